@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
 	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
@@ -66,8 +65,8 @@ type Config struct {
 	// among the DataNodes of a chunk, it is written to and read from first.
 	LocalDataNode string
 	// LocalReplicas is set by 'dfs server', whose DataNode runs in the same process: the client then
-	// reads its replicas without a socket. Other programs leave it nil.
-	LocalReplicas any
+	// reads its replicas without a socket. Other programs cannot set it.
+	LocalReplicas replicasHandle
 	// LocalConnect is set by 'dfs server', too: the client hands large chunks to that DataNode through it.
 	LocalConnect func(context.Context) (net.Conn, error)
 
@@ -98,6 +97,8 @@ type Network interface {
 
 // Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
+	internalsHandle
+
 	config    Config
 	session   *clientcore.Session
 	crew      *batch.Crew // of all batches
@@ -106,10 +107,9 @@ type Client struct {
 	buffers   datanodes.BufferPool
 	uploads   *upload.Uploader
 	downloads *download.Downloader
+	edits     *writebuffer.Client
 	notice    func(message string)
 	logins    *namenodes.LoginFollower // nil without Config.LatestLogin
-
-	clock atomic.Pointer[clockReading] // of the last renewal by a mount; may be nil
 }
 
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
@@ -158,13 +158,14 @@ func newClient(config Config) (*Client, error) {
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
 	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
-	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, ReadChunk: readChunk, RemoveMember: c.removeMember, Mount: forMount{c}}
+	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
+	c.internalsHandle = clientcore.NewHandle(internals{c.session, c})
 	c.names = namenodes.New(c.session, c.crew, log)
 	c.data = datanodes.New(config.Network, names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
 	longRunning := config.LongRunning || config.Relayed
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
-		c.data.Replicas, _ = config.LocalReplicas.(piece.LocalOpener)
+		c.data.Replicas = clientcore.Of(config.LocalReplicas)
 		if config.LocalConnect != nil {
 			c.data.Peers().ConnectInProcess(config.LocalConnect)
 		}
@@ -179,6 +180,7 @@ func newClient(config Config) (*Client, error) {
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
 		Parallelism: parallelism, Patience: patience, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
 	})
+	c.edits = &writebuffer.Client{Session: c.session, Names: c.names, Uploads: c.uploads, Downloads: c.downloads, Buffers: &c.buffers}
 	return c, nil
 }
 
@@ -201,7 +203,3 @@ func (c *Client) Close() {
 // ChunkSize returns the size in bytes that the cluster gives to the chunks of large files, as of its
 // last response to this client. It asks nobody, and returns 4 MiB before the first response.
 func (c *Client) ChunkSize() int64 { return c.session.NameNodes.ChunkSize() }
-
-// Session is for the other packages of this module that work with the same
-// connections, like client/admin. Nobody else can do anything with it.
-func (c *Client) Session() any { return c.session }

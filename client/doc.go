@@ -27,7 +27,7 @@
 //   - Change a file in place: [Client.Edit].
 //
 // Package client/transfer copies and syncs whole trees, and package client/admin manages keys,
-// servers and settings. Sessions, delegations and [Inodes] are for the mount; most programs need none of them.
+// servers and settings.
 //
 // # Errors and timeouts
 //
@@ -59,9 +59,8 @@ package client
 //     redundancy.go.
 //   - Buckets: bucket.go, objects.go, objectkeys.go, objectsnapshots.go, bucketrestore.go.
 //   - Dry runs: preflight.go, preflights3.go. Free space: room.go.
-//   - Editing a file at any offset: draft.go, draftbuffer.go, draftcommit.go, draftlayout.go,
-//     draftmerge.go, draftread.go, draftreader.go, draftsave.go, scratch.go.
-//   - Locks and mounts: leases.go, exclusive.go, inodes.go, delegations.go, formount.go.
+//   - Editing a file at any offset: draft.go. Locks: leases.go.
+//   - For the other packages of this module: internals.go.
 //
 // Lock order: File.mu, File.using (Close cancels the readers before it takes it), and then, in the
 // internal packages, version.refreshing and version.mu. The first three are held while waiting for

@@ -86,7 +86,7 @@ func (m *draftModel) read(offset, length int) {
 		m.t.Fatalf("%d bytes at %d of %d are wrong: got %d, %v", length, offset, len(m.content), n, err)
 	}
 	for offset += n; length > 0; offset += length { // and on from there, for as long as it is lent
-		lent, err := m.d.Lend(int64(offset), length)
+		lent, err := m.d.Buffer().Lend(int64(offset), length)
 		if succeeds(m.t, err); lent == nil {
 			return
 		}

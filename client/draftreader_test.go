@@ -14,8 +14,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
-	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -31,7 +35,7 @@ var compactSoon = inproc.OnNameNodes(func(config *namenode.Config) {
 type racingReader struct {
 	*rand.Rand
 	t      *testing.T
-	reader draftread.Reader
+	reader *writebuffer.Reader
 	next   int // where its last read has ended
 	served *atomic.Int64
 }
@@ -51,7 +55,7 @@ func (r *racingReader) read(contents [][]byte) {
 		n, err = r.reader.ReadAt(r.t.Context(), got, int64(offset))
 		got = got[:n]
 	}
-	if errors.Is(err, draftread.ErrUseDraft) {
+	if errors.Is(err, writebuffer.ErrUseOwner) {
 		return
 	}
 	if err != nil && err != io.EOF {
@@ -115,7 +119,7 @@ func racingChange(m *draftModel, other *client.Draft) (change func() error, cont
 	case dice < 17: // the draft is told of another writer
 		put(offset, data)
 		change = func() error {
-			return errors.Join(merge(m.d), write(other, offset, data), merge(other), m.d.Follow(other.Entry()))
+			return errors.Join(merge(m.d), write(other, offset, data), merge(other), m.d.Buffer().Follow(other.Buffer().Entry()))
 		}
 	case dice < 19: // its own commit meets one
 		put(offset, data)
@@ -145,7 +149,7 @@ func TestReadersBesideChangesAgainstModel(t *testing.T) {
 		other := sharedDraft(t, c, m.name, scratch)
 		var served atomic.Int64
 		var readers []*racingReader
-		for _, reader := range slices.Repeat([]draftread.Reader{m.d.NewReader(), m.d.NewReader()}, 2) {
+		for _, reader := range slices.Repeat([]*writebuffer.Reader{m.d.Buffer().NewReader(), m.d.Buffer().NewReader()}, 2) {
 			readers = append(readers, &racingReader{Rand: rand.New(rand.NewPCG(seed, m.Uint64())), t: t, reader: reader, served: &served})
 		}
 		const rounds, readsEach = 60, 6
@@ -218,7 +222,7 @@ func TestATransactionCostsTheSameInALargeFile(t *testing.T) {
 // readerAt binds a reader to a test.
 type readerAt struct {
 	t *testing.T
-	draftread.Reader
+	*writebuffer.Reader
 }
 
 func (r readerAt) ReadAt(p []byte, offset int64) (int, error) {
@@ -248,7 +252,7 @@ func TestReadsWaitForNoCommitAndNoOtherRead(t *testing.T) {
 			reachable, cutOff = cutOff, reachable
 		}
 		d := sharedDraft(t, c, "f", client.NewScratch(t.TempDir(), 1<<30, 1))
-		r := readerAt{t, d.NewReader()}
+		r := readerAt{t, d.Buffer().NewReader()}
 		wantAt(t, r, content, page, page)
 		flipByte(t, d, content, 9)
 
@@ -283,9 +287,9 @@ func TestAKeptLayoutSurvivesCompactionAndReplacement(t *testing.T) {
 		d := sharedDraft(t, c, "f", client.NewScratch(t.TempDir(), 1<<30, 1))
 		root, err := c.Stat(t.Context(), "/")
 		succeeds(t, err)
-		_, err = c.Inodes().KeepOpen(t.Context(), session.Token, nil, []client.Ref{{Dir: root.Inode, Name: "f"}}) // Draft.Pin would put compaction off
-		succeeds(t, err)
-		r := readerAt{t, d.NewReader()}
+		pin := protocol.KeepOpenRequest{Session: session.Token, Pin: []dfs.Ref{{Dir: root.Inode, Name: "f"}}} // Draft.Pin would put compaction off
+		succeeds(t, clientcore.Of(c).Call(t.Context(), protocol.KeepOpen, leader.Call{Body: pin}))
+		r := readerAt{t, d.Buffer().NewReader()}
 		wantAt(t, r, content, 1, page)
 		flipByte(t, d, content, 9)
 		succeeds(t, d.Merge(client.Attributes{}))
@@ -309,46 +313,11 @@ func TestAKeptLayoutSurvivesCompactionAndReplacement(t *testing.T) {
 func TestADraftReaderFindsAFlippedBit(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		c := withFlippedBit(t, block+9)
-		r := sharedDraft(t, c, "f", client.NewScratch(t.TempDir(), 1<<30, 1)).NewReader()
+		r := sharedDraft(t, c, "f", client.NewScratch(t.TempDir(), 1<<30, 1)).Buffer().NewReader()
 		n, err := r.ReadAt(t.Context(), make([]byte, page), block)
 		if n > 0 || !errors.Is(err, client.ErrCorrupt) && !errors.Is(err, client.ErrUnavailable) {
 			t.Errorf("%d bytes were read: %v", n, err)
 		}
 		succeeds(t, c.Delete(t.Context(), "f", client.DeleteOptions{Permanent: true}))
-	})
-}
-
-func TestOpenToEdit(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		cluster, c := inproc.Run(t, 1, 1)
-		store(t, c, "d/f", []byte("content"), client.UploadOptions{Replication: new(1)})
-		store(t, c, "d/other", nil, client.UploadOptions{Replication: new(1)})
-		succeeds(t, c.SetQuota(t.Context(), "d", client.Quota{Bytes: 100}))
-		dir, errDir := c.Stat(t.Context(), "d")
-		file, errFile := c.Stat(t.Context(), "d/f")
-		succeeds(t, errors.Join(errDir, errFile))
-		at := client.Ref{Dir: dir.Inode, Name: "f", Inode: file.Inode}
-		for _, test := range []struct {
-			key, grant, name string
-			want             error
-		}{
-			{"writer", "write:/d", "/d/f", nil},
-			{"late", "write:/d", "/d/other", client.ErrNotFound},
-			{"reader", "read:/d", "/d/f", client.ErrForbidden},
-			{"stranger", "write:/elsewhere", "/d/f", client.ErrForbidden},
-		} {
-			user := inproc.ClientWith(t, cluster, inproc.NewKey(t, c, test.key, test.grant))
-			session, err := user.NewSession(t.Context(), time.Hour)
-			succeeds(t, err)
-			for _, pinned := range []bool{false, true} {
-				opened, room, err := user.ForMount().OpenToEdit(t.Context(), session.Token, test.name, at, pinned)
-				if !errors.Is(err, test.want) || err == nil && (opened.Size() != 7 || room.QuotaBytes != 93) {
-					t.Errorf("%s, pinned %t: %+v, %v", test.key, pinned, room, err)
-				}
-				if err == nil {
-					succeeds(t, opened.Close())
-				}
-			}
-		}
 	})
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -41,9 +43,10 @@ func (r refusedDrafts) model(name string, spool int64) *draftModel {
 	store(r.t, r.operator, name, m.content, client.UploadOptions{ChunkSize: refusedChunk})
 	entry, err := r.user.Stat(r.t.Context(), name)
 	succeeds(r.t, err)
-	ctx := waiting.Persist(r.t.Context(), new(waiting.OutageMonitor))
-	m.d, err = r.user.EditShared(ctx, entry, nil, client.NewScratch(r.t.TempDir(), spool, 1))
+	options := writebuffer.Options{Scratch: writebuffer.NewScratch(r.t.TempDir(), spool, 1), Shared: true, Outages: new(waiting.OutageMonitor)}
+	buffer, err := clientcore.Of(r.user).NewWriteBuffer(r.t.Context(), entry, nil, options)
 	succeeds(r.t, err)
+	m.d = client.DraftOf(buffer)
 	r.t.Cleanup(m.d.Close)
 	return m
 }
@@ -98,7 +101,7 @@ func TestRefusedDraftAgainstModel(t *testing.T) {
 			}
 			if m.IntN(2) == 0 {
 				m.resize(1000 + m.upTo(len(m.content)-1000))
-				succeeds(r.t, m.d.Resize(int64(len(m.content)), client.Attributes{}))
+				succeeds(r.t, m.d.Buffer().Resize(int64(len(m.content)), ""))
 			}
 			end()
 			m.commit()
@@ -146,7 +149,7 @@ func TestRefusedAppendsAreReadAndCut(t *testing.T) {
 		m.content = append(m.content, appended...)
 		for _, size := range []int{len(m.content), 2000, 500} {
 			m.resize(size)
-			succeeds(r.t, m.d.Resize(int64(size), client.Attributes{}))
+			succeeds(r.t, m.d.Buffer().Resize(int64(size), ""))
 			m.read(0, size+1)
 			m.read(size-100, 50)
 		}
@@ -205,7 +208,7 @@ func TestARefusedDraftOverwritesNobody(t *testing.T) {
 			other := sharedDraft(r.t, r.operator, name, client.NewScratch(r.t.TempDir(), 1<<20, 1))
 			succeeds(r.t, other.Truncate(0))
 			_, err := other.WriteAt([]byte("newer"), 0)
-			succeeds(r.t, errors.Join(err, other.Merge(client.Attributes{}), m.d.Follow(other.Entry())))
+			succeeds(r.t, errors.Join(err, other.Merge(client.Attributes{}), m.d.Buffer().Follow(other.Buffer().Entry())))
 			end()
 			if err := m.d.Merge(client.Attributes{}); !errors.Is(err, want) {
 				r.t.Errorf("the late commit of %s says %v, want %v", name, err, want)

@@ -100,8 +100,10 @@ func TestSharedDraftAgainstModel(t *testing.T) {
 				}
 
 				// A draft with a condition, and the other edits, go on from the extents.
-				m.d, err = c.Edit(t.Context(), m.d.Entry(), nil, scratch)
-				succeeds(t, errors.Join(err, m.d.Moved(m.name), m.d.Pin(session)))
+				merged, err := c.Stat(t.Context(), m.name)
+				succeeds(t, err)
+				m.d, err = c.Edit(t.Context(), merged, nil, scratch)
+				succeeds(t, errors.Join(err, m.d.Pin(session)))
 				defer m.d.Close()
 				for m.shared = false; m.IntN(30) > 0; {
 					m.step()
@@ -140,7 +142,7 @@ func TestSharedDraftsMerge(t *testing.T) {
 		merge("0aabbb6789AAB")
 
 		do(a.WriteAt([]byte("!"), 0))
-		succeeds(t, a.Follow(b.Entry()))
+		succeeds(t, a.Buffer().Follow(b.Buffer().Entry()))
 		got := make([]byte, 20)
 		if n, err := a.ReadAt(got, 0); string(got[:n]) != "!aabbb6789AAB" || err != io.EOF || !a.Foreign() {
 			t.Errorf("it reads %q, %v", got[:n], err)
@@ -148,7 +150,7 @@ func TestSharedDraftsMerge(t *testing.T) {
 
 		session, err := c.NewSession(t.Context(), time.Hour)
 		succeeds(t, err)
-		a.Fence(session.Token)
+		a.Buffer().Fence(session.Token)
 		succeeds(t, c.Release(t.Context(), session.Token))
 		if err := a.Merge(client.Attributes{}); !errors.Is(err, client.ErrConflict) {
 			t.Errorf("a write under a session that is over: %v", err)
@@ -185,14 +187,14 @@ func TestDeletedFileIsWrittenAndLinked(t *testing.T) {
 		const hole, size = 1 << 30, 100 << 10
 		_, err = d.WriteAt(bytes.Repeat([]byte("x"), size), hole)
 		succeeds(t, errors.Join(err, d.Merge(client.Attributes{})))
-		succeeds(t, errors.Join(c.Link(t.Context(), "tmp", "one", client.LinkOptions{Inode: d.Entry().Inode}), c.Link(t.Context(), "one", "two", client.LinkOptions{})))
+		succeeds(t, errors.Join(c.Link(t.Context(), "tmp", "one", client.LinkOptions{Inode: d.Buffer().Entry().Inode}), c.Link(t.Context(), "one", "two", client.LinkOptions{})))
 		f, err := c.Open(t.Context(), "two")
 		succeeds(t, err)
 		defer f.Close()
 		stat, err := c.Stat(t.Context(), "one")
 		succeeds(t, err)
 		for _, e := range []client.Entry{f.Entry(), stat} {
-			if e.Links != 2 || e.Holes != hole || e.Inode != d.Entry().Inode || !slices.Equal(f.Data(), []client.Range{{Offset: hole, Length: size}}) {
+			if e.Links != 2 || e.Holes != hole || e.Inode != d.Buffer().Entry().Inode || !slices.Equal(f.Data(), []client.Range{{Offset: hole, Length: size}}) {
 				t.Errorf("%+v has its data in %v", e, f.Data())
 			}
 		}

@@ -1,6 +1,6 @@
 package client
 
-import "github.com/dfs-go/dfs-go/internal/draftread"
+import "github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 
 // Outcome is the form of errors that programs get.
 func Outcome(err error) error { return outcome(err) }
@@ -9,8 +9,8 @@ func Outcome(err error) error { return outcome(err) }
 // once.
 func (c *Client) SetFanOut(limit int) { c.uploads.FanOut = limit }
 
-// ForMount returns the calls that only a mount needs.
-func (c *Client) ForMount() forMount { return forMount{c} }
+// Buffer returns the write buffer, which has the calls that only a mount makes.
+func (d *Draft) Buffer() *writebuffer.Buffer { return d.buffer }
 
-// NewReader returns a reader as a mount gets it.
-func (d *Draft) NewReader() draftread.Reader { return forMount{}.NewReader(d) }
+// DraftOf wraps a write buffer that has the options of a mount.
+func DraftOf(buffer *writebuffer.Buffer) *Draft { return &Draft{buffer} }

@@ -182,7 +182,7 @@ func (f *File) Close() error {
 	f.using.Lock()
 	defer f.using.Unlock()
 	if f.closed {
-		return outcome(errClosed(f.v.Path))
+		return outcome(download.ClosedError(f.v.Path))
 	}
 	f.closed = true
 	f.cursor.Stop()
@@ -195,15 +195,11 @@ func (f *File) use(read func() error) error {
 	f.using.RLock()
 	defer f.using.RUnlock()
 	if f.closed {
-		return outcome(errClosed(f.v.Path))
+		return outcome(download.ClosedError(f.v.Path))
 	}
 	err := read()
 	if err == nil || err == io.EOF {
 		return err
 	}
 	return outcome(f.v.Interrupted(f.ctx, err))
-}
-
-func errClosed(path dfs.Path) error {
-	return dfs.Errorf(dfs.Invalid, "%s cannot be read any more: %w", path, fs.ErrClosed)
 }

@@ -26,9 +26,3 @@ func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored
 	}
 	return outcome(dfs.Errorf(dfs.Unavailable, "no DataNode has taken chunk %s (%s)", offer.ID, failures))
 }
-
-// readChunk is clientcore.Session.ReadChunk.
-func readChunk(file any, p []byte, extent int, from int64) error {
-	f := file.(*File)
-	return f.use(func() error { return f.v.FillFromChunk(f.ctx, p, extent, from) })
-}

@@ -66,8 +66,8 @@ type UploadOptions struct {
 // editing makes the options those for new content of a file.
 func (o *UploadOptions) editing(file Entry) {
 	o.Inode, o.ChunkSize, o.Overwrite, o.Replication = cmp.Or(o.Inode, file.Inode), cmp.Or(o.ChunkSize, file.ChunkSize), true, nil
-	if file.Type == TypeFile && file.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
-		o.Replication = &file.Replication
+	if file.Type == TypeFile {
+		o.Replication = upload.KeptReplication(file.Replication)
 	}
 }
 

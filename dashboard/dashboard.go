@@ -22,6 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -65,7 +66,7 @@ type Host interface {
 type Dashboard struct {
 	// These are passed on to client.Config. They may be set before the first request.
 	LocalDataNode string
-	LocalReplicas any
+	LocalReplicas piece.LocalOpener
 
 	host    Host
 	logger  hclog.Logger

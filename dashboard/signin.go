@@ -73,7 +73,7 @@ func (d *Dashboard) authorize(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	url, err := clientcore.BeginSignIn(c.ctx, c.client, protocol.AuthorizeRequest{
+	url, err := clientcore.Of(c.client).BeginSignIn(c.ctx, protocol.AuthorizeRequest{
 		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
 		State: step.State, Challenge: step.Challenge,
 	})
@@ -86,7 +86,7 @@ func (d *Dashboard) redeem(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	issued, err := clientcore.RedeemSignIn(c.ctx, c.client, protocol.CodeRequest{
+	issued, err := clientcore.Of(c.client).RedeemSignIn(c.ctx, protocol.CodeRequest{
 		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
 		Code: step.Code, Issuer: step.Issuer, Verifier: step.Verifier,
 	})

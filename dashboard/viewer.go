@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -152,7 +153,7 @@ func (d *Dashboard) connect(c *call) error {
 		var err error
 		own, err = client.New(client.Config{
 			NameNodes: d.host.Members(), Credential: c.key, Relayed: true, Parallelism: transferChunks, Timeout: retryTimeout,
-			Network: network.FromContext(d.ctx), LocalDataNode: d.LocalDataNode, LocalReplicas: d.LocalReplicas,
+			Network: network.FromContext(d.ctx), LocalDataNode: d.LocalDataNode, LocalReplicas: clientcore.NewHandle(d.LocalReplicas),
 		})
 		if err != nil {
 			return err

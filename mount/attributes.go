@@ -193,7 +193,7 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 	at, asked := fs.nodes.PlaceOf(n), time.Now()
 	info, err := fs.cluster.Stat(ctx, at)
 	if n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
-		info, err = fs.c.Inodes().Stat(ctx, client.Ref{Name: at.Path})
+		info, err = fs.requests.Stat(ctx, dfs.Ref{Name: at.Path})
 	}
 	switch {
 	case err == nil && fs.nodes.Refresh(n, info, asked):
@@ -296,7 +296,7 @@ func (fs *fileSystem) changesOf(in *fuse.SetAttrIn, of inodes.View) map[string]s
 func formatTime(t time.Time) string { return dfs.FormatTime(posix.StorableTime(t)) }
 
 // keepATime adds the atime to a change of the mtime, which it would otherwise follow.
-func keepATime(set map[string]string, info client.Inode) {
+func keepATime(set map[string]string, info inodes.Inode) {
 	if _, moves := set[dfs.AttrMTime]; moves && set[dfs.AttrATime] == "" {
 		if _, stored := info.Attributes.Get(dfs.AttrATime); !stored {
 			set[dfs.AttrATime] = dfs.FormatTime(info.MTime)
@@ -319,7 +319,7 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 	if err != nil {
 		return err
 	}
-	var outcome client.Touched
+	var outcome inodes.Touched
 	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) { // else only this mount knows it still
 		outcome, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}

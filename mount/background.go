@@ -9,7 +9,6 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
@@ -80,7 +79,7 @@ func (fs *fileSystem) every(task func(round int)) {
 // pinReaders pins the files that have been open for some time. To pin each at its open would cost an entry
 // in the log of the cluster.
 func (fs *fileSystem) pinReaders(openFor time.Duration) {
-	var refs []client.Ref
+	var refs []dfs.Ref
 	for _, n := range fs.nodes.OpenNodes() {
 		at := fs.nodes.PlaceOf(n)
 		asked, _ := fs.session.state(at.Inode)

@@ -31,7 +31,7 @@ type Config struct {
 	// attributes, and lets close return before a small new file is stored. See docs/connect/mount.md for what can be lost.
 	Writeback bool
 	// Exclusive locks Root against other exclusive mounts, or fails with client.ErrLocked. A mount that loses its
-	// lease fails all calls from then on. Give it a client of its own: see client.Inodes.NewExclusiveSession.
+	// lease fails all calls from then on. Give it a client of its own: see inodes.Client.NewExclusiveSession.
 	Exclusive bool
 	// AllowDevices and AllowSetID lift nodev and nosuid, which only root may do. Whoever can write to
 	// the mounted directory, through any client, can then become root on this machine.

@@ -14,7 +14,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
@@ -186,7 +186,7 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 	}
 	mapped := fs.mayBeMappedByAny(h.file)
 	var found int64
-	seek := func(draft *client.Draft) (err error) {
+	seek := func(draft *writebuffer.Buffer) (err error) {
 		switch {
 		case offset < 0:
 			err = io.EOF

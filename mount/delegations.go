@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -20,11 +22,11 @@ func (c *Config) takesDelegations() bool {
 
 // newDelegator returns the namespace of a mount.
 func newDelegator(fs *fileSystem) *delegation.Delegator {
-	c, requests := &fs.config, fs.c.Inodes()
+	c, requests := &fs.config, fs.requests
 	if !c.Delegations && !c.Writeback {
 		requests = requests.UnlessAudited()
 	}
-	return delegation.New(fs.ctx, grantor{byInode{fs.c}, requests, fs.c}, holder{fs}, delegation.Config{
+	return delegation.New(fs.ctx, grantor{byInode{fs.requests}, requests, fs.c}, holder{fs}, delegation.Config{
 		Log: fs.log, Go: fs.running.Go, Clock: leaseClock(fs.ctx), Outages: &fs.outages,
 		Off: !c.takesDelegations(), Writeback: c.Writeback,
 		AskAfter: c.askAfter, QueueDelay: c.queueDelay, DelegationTime: c.delegationTime, RoomWait: c.roomWait,
@@ -41,13 +43,13 @@ func bootTime() time.Duration {
 // grantor is the delegation.Cluster of a mount.
 type grantor struct {
 	inodes.Namespace
-	requests client.Inodes
+	requests inodes.Client
 	c        *client.Client
 }
 
 func (g grantor) ActAs(session uint64) { g.requests.ActAs(session) }
 
-func (g grantor) Delegate(ctx context.Context, dir string, write bool, reserved int) (client.Delegation, error) {
+func (g grantor) Delegate(ctx context.Context, dir string, write bool, reserved int) (protocol.Delegation, error) {
 	return g.requests.Delegate(ctx, dir, write, reserved)
 }
 
@@ -55,7 +57,7 @@ func (g grantor) RenewDelegation(ctx context.Context, token uint64, wait time.Du
 	return g.requests.RenewDelegation(ctx, token, wait)
 }
 
-func (g grantor) Apply(ctx context.Context, operations client.Operations) (uint64, error) {
+func (g grantor) Apply(ctx context.Context, operations inodes.Operations) (uint64, error) {
 	return g.requests.Apply(ctx, operations)
 }
 
@@ -68,7 +70,7 @@ func (h holder) LatestIndex() uint64 { return h.fs.nodes.LatestIndex() }
 func (h holder) PinCount() int       { return h.fs.session.pinCount() }
 func (h holder) PinReaders()         { h.fs.pinReaders(0) }
 
-func (h holder) Lost(at client.Ref, made bool) {
+func (h holder) Lost(at dfs.Ref, made bool) {
 	above := h.fs.nodes.NotStored(at, made)
 	h.fs.files.Losses.RecordQueued(at, above)
 }

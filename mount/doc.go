@@ -2,7 +2,7 @@
 // docs/connect/mount.md says what programs can rely on.
 //
 // The kernel knows files and directories as nodes. A node is an inode of the cluster. An open node
-// has one client.Draft, whose changed bytes close, fsync, unlocking and a timer merge into the file.
+// has one writebuffer.Buffer, whose changed bytes close, fsync, unlocking and a timer merge into the file.
 // When somebody else has written to it, the kernel's pages are dropped before it learns the new size.
 //
 // fileSystem answers the kernel, and these parts own the state:

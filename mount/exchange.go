@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
@@ -25,9 +25,9 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 		return err
 	}
 	asked := time.Now()
-	var outcome client.Touched
+	var outcome inodes.Touched
 	err := fs.cluster.Alone(ctx, func() (err error) {
-		outcome, err = expecting(fs.c, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
+		outcome, err = expecting(fs.requests, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
 		return err
 	})
 	if err != nil {

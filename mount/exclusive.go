@@ -28,7 +28,7 @@ func (s *session) open(ctx context.Context, config *Config) error {
 	deadline := time.Now().Add(handover)
 	for {
 		asked := time.Now()
-		held, err := s.c.Inodes().NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
+		held, err := s.requests.NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
 		if err == nil {
 			s.set(held.Token, asked)
 			s.Renew(ctx) // likewise

@@ -18,7 +18,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
@@ -36,14 +38,15 @@ func streamsFor(memory int64) int {
 type fileSystem struct {
 	fuse.RawFileSystem // says ENOSYS, for which the kernel has its own ways
 
-	c      *client.Client
-	ctx    context.Context // ends with the mount
-	config Config
-	log    hclog.Logger
-	owner  fuse.Owner // of all that has none, and inherits none, in the IDs of the cluster
-	ids    idMap
-	cancel context.CancelFunc // ends ctx
-	fenced <-chan struct{}    // closed when the cluster refuses the mount for good; see fence.go
+	c        *client.Client
+	requests inodes.Client
+	ctx      context.Context // ends with the mount
+	config   Config
+	log      hclog.Logger
+	owner    fuse.Owner // of all that has none, and inherits none, in the IDs of the cluster
+	ids      idMap
+	cancel   context.CancelFunc // ends ctx
+	fenced   <-chan struct{}    // closed when the cluster refuses the mount for good; see fence.go
 
 	// generation is part of each handle of name_to_handle_at(2). Node IDs count from 1 in every mount, so without
 	// it a handle would open some other file in the next one. The kernel keeps 32 bits.
@@ -80,7 +83,7 @@ type fileSystem struct {
 
 // newFileSystem asks the cluster until ctx ends. The result works until life ends, which cancel brings about.
 func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *client.Client, config Config) (*fileSystem, error) {
-	fenced := callsOf(c).BindToGeneration() // before the first response, on which all else builds
+	fenced := clientcore.Of(c).NameNodes.BindToGeneration() // before the first response, on which all else builds
 	entry, err := c.Stat(ctx, config.Root)
 	if err != nil {
 		return nil, err
@@ -99,6 +102,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		ids:           ids,
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		c:             c,
+		requests:      inodes.NewClient(c),
 		ctx:           life,
 		config:        config,
 		fenced:        fenced,
@@ -109,7 +113,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		prefetcher:    newPrefetcher(),
 		pacer:         pacer{wake: make(chan struct{}, 1)},
 	}
-	root, err := c.Inodes().Stat(ctx, client.Ref{Name: entry.Path})
+	root, err := fs.requests.Stat(ctx, dfs.Ref{Name: entry.Path})
 	if err != nil {
 		return nil, err
 	}
@@ -128,12 +132,12 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	fs.session.files = sessionFilesOf(config)
 	fs.orphans.nodes, fs.orphans.session = fs.nodes, fs.session
 	fs.files = &openfile.Mount[file]{
-		Life: life, Go: fs.running.Go, Log: fs.log, Client: c, Drafts: fs.session.extra, SavedDir: config.savedDir, SpareDir: config.spareDir,
-		Scratch: client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
+		Life: life, Go: fs.running.Go, Log: fs.log, Client: c, SavedDir: config.savedDir, SpareDir: config.spareDir,
+		Scratch: writebuffer.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
 		Outages: &fs.outages, Nodes: fs.nodes, Cluster: fs.cluster, Session: fs.session, Writeback: config.Writeback,
 		CommitInterval: config.CommitInterval, Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
 	}
-	fs.session.extra.KeepCopies(fs.files.Scratch, config.roomForCopies())
+	fs.files.Scratch.KeepCopies(config.roomForCopies())
 	if err := fs.session.meetPredecessors(ctx, &config); err != nil {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
@@ -39,7 +38,7 @@ type listing struct {
 
 // listed is an entry, with the name that programs see, and when the cluster was asked for it.
 type listed struct {
-	client.Inode
+	inodes.Inode
 	offset uint64
 	asked  time.Time
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const (
@@ -21,12 +23,12 @@ const (
 	closeGrace = 50 * time.Millisecond
 )
 
-var lockKinds = map[uint32]string{syscall.F_RDLCK: client.LockShared, syscall.F_WRLCK: client.LockExclusive, syscall.F_UNLCK: client.LockNone}
+var lockKinds = map[uint32]dfs.LockKind{syscall.F_RDLCK: dfs.LockShared, syscall.F_WRLCK: dfs.LockExclusive, syscall.F_UNLCK: dfs.LockNone}
 
-func lockOf(in *fuse.LkIn) client.FileLock {
-	return client.FileLock{
+func lockOf(in *fuse.LkIn) dfs.FileLock {
+	return dfs.FileLock{
 		Owner: in.Owner, Kind: lockKinds[in.Lk.Typ], Flock: in.LkFlags&fuse.FUSE_LK_FLOCK != 0, PID: in.Lk.Pid,
-		Start: int64(min(in.Lk.Start, client.LockToEnd)), End: int64(min(in.Lk.End, client.LockToEnd)),
+		Start: int64(min(in.Lk.Start, dfs.MaxOffset)), End: int64(min(in.Lk.End, dfs.MaxOffset)),
 	}
 }
 
@@ -47,15 +49,15 @@ func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) f
 			return err
 		}
 		wanted.Session = fs.session.current()
-		other, err := fs.c.Inodes().TestLock(ctx, at.Ref, wanted)
-		if other.Kind != client.LockNone && other.Session != wanted.Session {
+		other, err := fs.requests.TestLock(ctx, at.Ref, wanted)
+		if other.Kind != dfs.LockNone && other.Session != wanted.Session {
 			time.Sleep(closeGrace)
-			other, err = fs.c.Inodes().TestLock(ctx, at.Ref, wanted)
+			other, err = fs.requests.TestLock(ctx, at.Ref, wanted)
 		}
-		if err != nil || other.Kind == client.LockNone {
+		if err != nil || other.Kind == dfs.LockNone {
 			return err
 		}
-		if out.Lk = (fuse.FileLock{Typ: syscall.F_WRLCK, Start: uint64(other.Start), End: uint64(other.End)}); other.Kind == client.LockShared {
+		if out.Lk = (fuse.FileLock{Typ: syscall.F_WRLCK, Start: uint64(other.Start), End: uint64(other.End)}); other.Kind == dfs.LockShared {
 			out.Lk.Typ = syscall.F_RDLCK
 		}
 		if other.Session == wanted.Session {
@@ -84,7 +86,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	if at := fs.nodes.PlaceOf(h.Node); at.InSnapshot() { // nobody writes there
 		return fuse.OK
 	}
-	if wanted.Kind == client.LockNone {
+	if wanted.Kind == dfs.LockNone {
 		return fs.serve(&in.InHeader, func(ctx context.Context) error {
 			if h.Locked() {
 				if err := h.collectForUnlock(ctx, fs, in.Pid); err != nil {
@@ -132,7 +134,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 
 // beforeLock stores what a new lock must not overtake. It tells whether its holder has locks on the file,
 // and whether others on this mount have.
-func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.FileLock, thread uint32) (holds, contended bool, _ error) {
+func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.FileLock, thread uint32) (holds, contended bool, _ error) {
 	if err := fs.cluster.Drain(ctx); err != nil {
 		return false, false, err
 	}
@@ -141,7 +143,7 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.F
 	}
 	holds, contended = h.Holds(wanted)
 	h.Give()
-	mayDowngrade := holds && wanted.Kind == client.LockShared
+	mayDowngrade := holds && wanted.Kind == dfs.LockShared
 	if mayDowngrade {
 		if err := h.collectForUnlock(ctx, fs, thread); err != nil {
 			return false, false, err
@@ -151,9 +153,9 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.F
 }
 
 // lock asks for a lock once. When it returns, the kernel has nothing that is older than the lock.
-func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLock, wait time.Duration) error {
+func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, wait time.Duration) error {
 	at, asked := fs.nodes.PlaceOf(h.Node), time.Now()
-	var outcome client.Touched
+	var outcome inodes.Touched
 	err := fs.session.with(ctx, func(token uint64) (err error) {
 		if wanted.Session = token; token == 0 {
 			return syscall.ENOLCK
@@ -169,7 +171,7 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 				return err
 			}
 		}
-		outcome, err = fs.c.Inodes().Lock(ctx, at.Ref, wanted, wait)
+		outcome, err = fs.requests.Lock(ctx, at.Ref, wanted, wait)
 		return err
 	})
 	switch {

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
@@ -59,8 +60,8 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 	if err != nil {
 		return nil, err
 	}
-	options := client.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
-	return fs.arrive(ctx, t, at, out, func(p place) (outcome client.Touched, err error) {
+	options := inodes.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
+	return fs.arrive(ctx, t, at, out, func(p place) (outcome inodes.Touched, err error) {
 		if !what.pinned {
 			return fs.cluster.Create(ctx, p, options)
 		}
@@ -81,7 +82,7 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 }
 
 // arrive has do give a name to something, and tells the kernel of its node.
-func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(place) (client.Touched, error)) (*node, error) {
+func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(place) (inodes.Touched, error)) (*node, error) {
 	p, err := fs.writablePlace(t, at)
 	if err != nil {
 		return nil, err
@@ -92,7 +93,7 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 		return nil, fs.failedIn(ctx, at.Dir, err)
 	}
 	fs.nodes.Touched(outcome, asked, at.Dir)
-	i := slices.IndexFunc(outcome.Inodes, func(info client.Inode) bool { return info.Inode == outcome.Inode })
+	i := slices.IndexFunc(outcome.Inodes, func(info inodes.Inode) bool { return info.Inode == outcome.Inode })
 	if i < 0 { // somebody has removed it already
 		return nil, syscall.ENOENT
 	}
@@ -154,7 +155,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if err := fs.storeLongName(ctx, n, text); err != nil {
 			return err
 		}
-		_, err = fs.arrive(ctx, t, at, out, func(to place) (client.Touched, error) {
+		_, err = fs.arrive(ctx, t, at, out, func(to place) (inodes.Touched, error) {
 			outcome, err := fs.cluster.Link(ctx, source, to)
 			return outcome, fs.nodes.Failed(n, err)
 		})
@@ -163,7 +164,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 }
 
 // displace has free take a name from what has it, and keeps that for those who have it open, or may open it again.
-func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Keep) (client.Touched, error)) error {
+func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.Keeping) (inodes.Touched, error)) error {
 	n := fs.nodes.Child(at)
 	var f *file
 	if n != nil && fs.nodes.Info(n).Type == client.TypeFile {
@@ -173,10 +174,10 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 		}
 		defer f.Give()
 	}
-	var keep client.Keep
+	var keep protocol.Keeping
 	orphaned := f != nil && fs.orphans.keep(ctx, n)
 	if orphaned || f != nil && f.State() != openfile.Closed {
-		keep = client.Keep{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
+		keep = protocol.Keeping{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
 	}
 	outcome, err := free(keep)
 	if outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
@@ -199,7 +200,7 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	return fs.serveChange(in, at, func(ctx context.Context, t try) error {
-		return fs.displace(ctx, at, func(keep client.Keep) (outcome client.Touched, err error) {
+		return fs.displace(ctx, at, func(keep protocol.Keeping) (outcome inodes.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return outcome, err
 			}
@@ -263,7 +264,9 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 			}
 			f.Give()
 		}
-		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, t, from, to, in.Flags == 0, keep) })
+		return fs.displace(ctx, to, func(keep protocol.Keeping) (inodes.Touched, error) {
+			return fs.move(ctx, t, from, to, in.Flags == 0, keep)
+		})
 	})
 }
 
@@ -310,7 +313,7 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	return fs.setAttributes(ctx, f, map[string]string{attribute: value}, former...)
 }
 
-func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep client.Keep) (outcome client.Touched, err error) {
+func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (outcome inodes.Touched, err error) {
 	source, err := fs.writablePlace(t, from)
 	target, bad := fs.writablePlace(t, to)
 	asked := time.Now()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -72,14 +73,14 @@ func fullForLong(b bed, root string) {
 	b.refused("sync", top.Sync(), syscall.ENOSPC)
 	b.refused("sync again", top.Sync(), syscall.ENOSPC)
 
-	inodes := inproc.ClientWith(b.t, b.Cluster, b.Credential()).Inodes()
-	session, err := inodes.NewSession(b.t.Context(), time.Hour, "another mount")
+	requests := inodes.NewClient(inproc.ClientWith(b.t, b.Cluster, b.Credential()))
+	session, err := requests.NewSession(b.t.Context(), time.Hour, "another mount")
 	must(b.t, err)
-	inodes.ActAs(session.Token)
-	if _, err := inodes.Delegate(b.t.Context(), "/ballast", true, 1); !errors.Is(err, client.ErrNoSpace) {
+	requests.ActAs(session.Token)
+	if _, err := requests.Delegate(b.t.Context(), "/ballast", true, 1); !errors.Is(err, client.ErrNoSpace) {
 		b.t.Errorf("asking for a write delegation: %v", err)
 	}
-	must(b.t, errorOf(inodes.Delegate(b.t.Context(), "/ballast", false, 0)))
+	must(b.t, errorOf(requests.Delegate(b.t.Context(), "/ballast", false, 0)))
 
 	must(b.t, b.Operator.Delete(b.t.Context(), "/ballast", client.DeleteOptions{Recursive: true, Permanent: true}))
 	virtual.Eventually(b.t, "sync succeeds", func() bool { return top.Sync() == nil })

@@ -11,6 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -107,10 +108,10 @@ func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Dura
 }
 
 // statName asks the cluster what a name stands for.
-func (fs *fileSystem) statName(ctx context.Context, at name) (_ client.Inode, asked time.Time, _ error) {
+func (fs *fileSystem) statName(ctx context.Context, at name) (_ inodes.Inode, asked time.Time, _ error) {
 	p, err := fs.nodes.PlaceIn(at)
 	if err != nil {
-		return client.Inode{}, asked, err
+		return inodes.Inode{}, asked, err
 	}
 	asked = time.Now()
 	info, err := fs.cluster.Stat(ctx, p)
@@ -159,14 +160,14 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 // missingByPath tells whether a name in a directory that is gone is also missing at the path of that directory. After
 // ESTALE for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
 func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
-	dir, err := fs.c.Inodes().Stat(ctx, client.Ref{Name: fs.nodes.Info(at.Dir).Path})
+	dir, err := fs.requests.Stat(ctx, dfs.Ref{Name: fs.nodes.Info(at.Dir).Path})
 	if errors.Is(err, client.ErrNotFound) {
 		return at.Dir.ID != inodes.RootID && !isHidden(ctx, fs.c, fs.nodes.Info(at.Dir).Path)
 	}
 	if err != nil || !dir.IsDir() {
 		return false
 	}
-	_, err = fs.c.Inodes().Stat(ctx, client.Ref{Dir: dir.Inode, Name: posix.EscapeName(at.Name)})
+	_, err = fs.requests.Stat(ctx, dfs.Ref{Dir: dir.Inode, Name: posix.EscapeName(at.Name)})
 	return missing(err)
 }
 

@@ -78,7 +78,7 @@ func hostLabel() string {
 
 // meetPredecessors comes before the first session of the mount.
 func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
-	locks, err := s.extra.Locks(ctx, config.Root)
+	locks, err := s.requests.Locks(ctx, config.Root)
 	if unanswered(err) || ctx.Err() != nil {
 		return err
 	}
@@ -134,16 +134,16 @@ func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool
 
 // awaitDoubts returns when no lock of a doubted session below the root is in the way.
 // To ask for a lock takes it from a silent session.
-func (s *session) awaitDoubts(ctx context.Context, root string, at client.Ref, wanted client.FileLock) error {
+func (s *session) awaitDoubts(ctx context.Context, root string, at dfs.Ref, wanted dfs.FileLock) error {
 	for s.doubts.any() {
-		locks, err := s.extra.Locks(ctx, root)
+		locks, err := s.requests.Locks(ctx, root)
 		if err != nil {
 			return err
 		}
 		s.doubts.resolve(locks)
 		wanted.Session = s.current()
-		other, err := s.c.Inodes().TestLock(ctx, at, wanted)
-		if err != nil || other.Kind == client.LockNone || !s.doubts.has(other.Session) {
+		other, err := s.requests.TestLock(ctx, at, wanted)
+		if err != nil || other.Kind == dfs.LockNone || !s.doubts.has(other.Session) {
 			return err
 		}
 		if err := dfs.Sleep(ctx, lockPoll); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const (
@@ -61,7 +62,7 @@ func newPrefetcher() *prefetcher {
 }
 
 // listed takes note of a page of a listing.
-func (p *prefetcher) listed(dir *node, page []client.Inode) {
+func (p *prefetcher) listed(dir *node, page []inodes.Inode) {
 	var names []string
 	for _, info := range page {
 		if info.Type == client.TypeFile && info.Size > 0 && info.Size <= maxPrefetchSize {

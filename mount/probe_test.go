@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 // Probe looks at the delegation of a mount.
@@ -29,7 +29,7 @@ func (p *Probe) Covers(path string, write bool) bool { return p.status().Covers(
 // Queued tells whether an inode has an operation in the queue.
 func (p *Probe) Queued(inode uint64) bool {
 	status := p.status()
-	return status.Usable && slices.ContainsFunc(status.Queue, func(o client.Operation) bool { return o.At.Inode == inode })
+	return status.Usable && slices.ContainsFunc(status.Queue, func(o inodes.Operation) bool { return o.At.Inode == inode })
 }
 
 // PinIsIdle tells whether the next UnpinIdle ends the pin of an inode.

@@ -12,13 +12,13 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
-	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // A read does not lock its file, so it waits for no other read and for no commit. That is safe because:
 //
-//   - A handle has a draftread.Reader only while the handle can be used. Whoever makes it unusable
+//   - A handle has a writebuffer.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
 //   - A version, an overdue write or an overdue backlog that the draft has yet to take, and locks that are lost, send the read to the file's lock.
 //   - The node is marked as cached before the draft is looked at, and the kernel keeps a page locked
@@ -45,7 +45,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		err := fs.await(&in.InHeader, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.Node) // also a direct handle can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
-			if errors.Is(err, draftread.ErrUseDraft) || errors.Is(err, client.ErrConflict) { // the draft may have an old path
+			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) { // the draft may have an old path
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
 			}
 			unavailable = unanswered(err) && h.Reader() != nil || context.Cause(ctx) == errTimedOut
@@ -68,14 +68,14 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	}
 }
 
-// readUnlocked fails with draftread.ErrUseDraft if the read needs the file's lock.
+// readUnlocked fails with writebuffer.ErrUseOwner if the read needs the file's lock.
 func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte, offset int64) (fuse.ReadResult, error) {
 	reader, view := h.Reader(), fs.nodes.View(h.Node)
 	if reader == nil || view.Behind || h.backlog.isOverdue() || h.LocksLost() {
-		return nil, draftread.ErrUseDraft
+		return nil, writebuffer.ErrUseOwner
 	}
 	if w := h.overdue.Load(); w != nil && !w.ended.Load() {
-		return nil, draftread.ErrUseDraft
+		return nil, writebuffer.ErrUseOwner
 	}
 	if view.Size <= maxPrefetchSize {
 		if data := fs.readPrefetched(h.file, offset, len(buffer)); data != nil {
@@ -102,7 +102,7 @@ func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offse
 	data := make([]byte, size)
 	var n int
 	err := h.InTurn(ctx, func() error {
-		return h.Read(h.Handle, func(draft *client.Draft) (err error) {
+		return h.Read(h.Handle, func(draft *writebuffer.Buffer) (err error) {
 			fs.nodes.Caching(h.Node)
 			if n, err = draft.ReadAt(data, offset); err == io.EOF {
 				err = nil
@@ -120,7 +120,7 @@ func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offse
 // time of a long read. Without Slices, go-fuse would call Done before they are there.
 type loan struct {
 	data   []byte // not empty, or go-fuse would not call Done
-	reader draftread.Reader
+	reader *writebuffer.Reader
 }
 
 func (l *loan) Bytes([]byte) ([]byte, fuse.Status) { return l.data, fuse.OK }

@@ -108,7 +108,7 @@ func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)
 // lockHolders describes the processes that hold locks through the other mount at this one's directory,
 // given the root of that mount.
 func (s *session) lockHolders(ctx context.Context, root string) (holders []string, _ error) {
-	locks, err := s.extra.Locks(ctx, root)
+	locks, err := s.requests.Locks(ctx, root)
 	for _, l := range locks {
 		if l.Holder == nil {
 			return nil, dfs.Errorf(dfs.Unavailable, "the leader does not say who has locked %q; upgrade the servers first", l.Path)

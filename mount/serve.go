@@ -19,6 +19,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testhook"
 )
@@ -36,7 +37,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		return err
 	}
 	if !config.Exclusive { // other uses of the client must not share the mount's session and generation
-		own, err := c.Fork()
+		own, err := clientcore.Of(c).Fork()
 		if err != nil {
 			return err
 		}

@@ -13,9 +13,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
@@ -29,13 +30,13 @@ const (
 // session is the lease of the mount, and the files that it pins. Without one, as for a key that may
 // open none, files are only lost sooner when they are moved or deleted.
 type session struct {
-	c      *client.Client
-	extra  clientCalls
-	log    hclog.Logger
-	ttl    time.Duration
-	label  string
-	files  sessionFiles
-	doubts doubts
+	c        *client.Client
+	requests inodes.Client
+	log      hclog.Logger
+	ttl      time.Duration
+	label    string
+	files    sessionFiles
+	doubts   doubts
 
 	cluster *delegation.Delegator // whose queue may have files to pin
 
@@ -65,7 +66,7 @@ type pin struct {
 }
 
 func newSession(clock func() time.Duration, c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
-	return &session{clock: clock, awake: clock(), c: c, extra: callsOf(c), cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
+	return &session{clock: clock, awake: clock(), c: c, requests: inodes.NewClient(c), cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
 }
 
 // current returns the token, or 0.
@@ -102,7 +103,7 @@ func (s *session) isPossible() bool {
 }
 
 func (s *session) rejectsAnonymous(err error) bool {
-	return !s.extra.HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
+	return !clientcore.Of(s.c).HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
 }
 
 // noteDenial takes the outcome of a request for a session. A key that may not read gets none, and has no use for one.
@@ -146,10 +147,10 @@ func (s *session) Renew(ctx context.Context) uint64 {
 		}
 	}
 	if token == 0 {
-		lease, err := s.c.Inodes().NewSession(ctx, s.ttl, s.label)
+		lease, err := s.requests.NewSession(ctx, s.ttl, s.label)
 		token = lease.Token
 		s.noteDenial(err)
-		if errors.Is(err, client.ErrUnauthenticated) && s.extra.HasCredential() {
+		if errors.Is(err, client.ErrUnauthenticated) && clientcore.Of(s.c).HasCredential() {
 			refusal = err
 		}
 	}
@@ -162,7 +163,7 @@ func (s *session) Renew(ctx context.Context) uint64 {
 
 // sendRenewal also acknowledges the loss of the locks of an inode, unless that is 0. The caller holds calls.
 func (s *session) sendRenewal(ctx context.Context, token, acknowledge uint64) error {
-	revoked, err := s.extra.Renew(ctx, token, acknowledge)
+	revoked, err := s.requests.Renew(ctx, token, acknowledge)
 	if err != nil {
 		return err
 	}
@@ -309,7 +310,7 @@ func (s *session) state(inode uint64) (asked, held bool) {
 }
 
 // pin pins at most dfs.MaxPinsPerRequest files that are in use, and tells whether it has found all.
-func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err error) {
+func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error) {
 	if err := s.cluster.Flush(ctx); err != nil {
 		return false, err
 	}
@@ -317,7 +318,7 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 		if token == 0 {
 			return nil
 		}
-		count, err := s.c.Inodes().KeepOpen(ctx, token, nil, refs)
+		count, err := s.requests.KeepOpen(ctx, token, nil, refs)
 		all = err == nil && count == len(refs)
 		for _, ref := range refs {
 			s.note(token, ref.Inode, all)
@@ -325,21 +326,6 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 		return err
 	})
 	return all, err
-}
-
-// clientCalls are those that package client has only for a mount; see client/formount.go.
-type clientCalls interface {
-	openfile.DraftCalls
-	BindToGeneration() (fenced <-chan struct{})
-	HasCredential() bool
-	KeepCopies(s *client.Scratch, bytes int64)
-	Locks(ctx context.Context, name string) ([]protocol.Lock, error)
-	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
-	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)
-}
-
-func callsOf(c *client.Client) clientCalls {
-	return c.Session().(interface{ ForMount() any }).ForMount().(clientCalls)
 }
 
 // editable is a file that is pinned and may be written, with the room of its directory if that is known.
@@ -355,7 +341,7 @@ func (s *session) openToEdit(ctx context.Context, at place) (granted editable, e
 			return nil
 		}
 		_, held := s.state(at.Inode)
-		granted.File, granted.Room, err = s.extra.OpenToEdit(ctx, token, at.Path, at.Ref, held)
+		granted.File, granted.Room, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
 		s.note(token, at.Inode, err == nil && !held)
 		return err
 	})
@@ -363,7 +349,7 @@ func (s *session) openToEdit(ctx context.Context, at place) (granted editable, e
 }
 
 // hold tells whether a file that is about to be used is pinned, or could be. It stays so for pinLinger at least.
-func (s *session) hold(ctx context.Context, ref client.Ref) bool {
+func (s *session) hold(ctx context.Context, ref dfs.Ref) bool {
 	if s.Use(ctx, ref.Inode) != nil {
 		return false
 	}
@@ -404,7 +390,7 @@ func (s *session) unpin(ctx context.Context, token uint64, inodes []uint64) erro
 			return err
 		}
 	}
-	_, err := s.c.Inodes().KeepOpen(ctx, token, inodes, nil)
+	_, err := s.requests.KeepOpen(ctx, token, inodes, nil)
 	return err
 }
 

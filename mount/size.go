@@ -7,7 +7,7 @@ import (
 	"io"
 	"syscall"
 
-	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
@@ -75,7 +75,7 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 	var size int64
 	last := make([]byte, 1)
 	err := h.InTurn(ctx, func() error {
-		return h.Read(h.Handle, func(draft *client.Draft) error {
+		return h.Read(h.Handle, func(draft *writebuffer.Buffer) error {
 			size = draft.Size()
 			_, err := draft.ReadAt(last, max(0, size-1))
 			return err

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 const (
@@ -97,11 +97,11 @@ func (fs *fileSystem) watch() {
 // takeChanges takes in what has changed below a directory after a log index, and returns the index to go on from.
 func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait time.Duration) (next uint64, changed bool, _ error) {
 	asked := time.Now()
-	changes, next, err := fs.c.Inodes().Changes(ctx, top, since, wait)
+	changes, next, err := fs.requests.Changes(ctx, top, since, wait)
 	if err != nil {
 		return 0, false, err
 	}
-	if since != 0 && slices.ContainsFunc(changes, func(c client.Invalidation) bool { return c.Inode == 0 }) {
+	if since != 0 && slices.ContainsFunc(changes, func(c protocol.Invalidation) bool { return c.Inode == 0 }) {
 		fs.expireAll()
 	}
 	for _, id := range fs.nodes.Invalidate(changes, asked) {

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/members"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/server/daemon"
@@ -363,7 +364,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	gateway.Gate.Secured = !hasLeader
 	gateway.Gate.Starting = s.voter.loading.Load
 	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gate.Client.LocalReplicas = piece.LocalOpener(s.openReplica)
+	gateway.Gate.Client.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](s.openReplica)
 	gateway.Gate.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
 	if gateway.Gate.CertFile == "" {
 		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)

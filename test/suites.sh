@@ -137,7 +137,8 @@ run_compat() {
   go_test ./test/compare -parallel=4 -binary="$DFS_BINARY"
   go_test ./cmd/internal/cli -parallel=4 -run=ReleasedScripts -released-scripts
   # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
-  named_tests ./test/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
+  named_tests ./mount/internal/inodes TestSilentExclusiveSessionEndsOnlyOnDemand
+  named_tests ./test/testbed/inproc TestALoneNameNodeWhoseClockHasJumped
   named_tests ./namenode/internal/plan/striping TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort
   named_tests ./namenode/internal/plan/gc TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
 }

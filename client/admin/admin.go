@@ -13,7 +13,7 @@ import (
 type Client struct{ session *clientcore.Session }
 
 // New makes a Client that works through c, for as long as c is not closed.
-func New(c *client.Client) *Client { return &Client{c.Session().(*clientcore.Session)} }
+func New(c *client.Client) *Client { return &Client{clientcore.Of(c).Session} }
 
 // call makes one metadata call, whose errors are those of package client.
 func (c *Client) call(ctx context.Context, route protocol.Route, call leader.Call) error {

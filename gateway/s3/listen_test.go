@@ -18,6 +18,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
@@ -52,13 +54,14 @@ func (b *bed) save(name string) {
 	ctx := b.caller.t.Context()
 	entry, err := b.Operator.Stat(ctx, name)
 	check(b.caller.t, err)
-	draft, err := b.Operator.EditShared(ctx, entry, nil, client.NewScratch(b.caller.t.TempDir(), 1<<20, 1))
+	options := writebuffer.Options{Scratch: writebuffer.NewScratch(b.caller.t.TempDir(), 1<<20, 1), Shared: true}
+	draft, err := clientcore.Of(b.Operator).NewWriteBuffer(ctx, entry, nil, options)
 	check(b.caller.t, err)
 	defer draft.Close()
 	draft.BeginSave()
 	for range 3 {
 		_, err := draft.Append([]byte("more"))
-		check(b.caller.t, errors.Join(err, draft.Merge(client.Attributes{})))
+		check(b.caller.t, errors.Join(err, draft.Merge("")))
 	}
 	check(b.caller.t, draft.FinishSave())
 }

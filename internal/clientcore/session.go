@@ -2,6 +2,7 @@ package clientcore
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -24,15 +25,26 @@ type Session struct {
 	MendChunk func(ctx context.Context, chunk protocol.ChunkInfo, stored []byte) error
 	// RemoveMember takes a NameNode out of the Raft group, and waits up to Timeout for the other voters.
 	RemoveMember func(ctx context.Context, request protocol.MemberRequest) error
-	// ReadChunk fills p with the bytes from an offset on of the chunk of one extent of a *client.File.
-	// The file need not use them.
-	ReadChunk func(file any, p []byte, extent int, from int64) error
-	// Mount has the calls that only a mount needs. Their types are those of package client.
-	Mount any
+
+	clock atomic.Pointer[clockReading] // of the last renewal by a mount; may be nil
 }
 
-// ForMount returns Mount to a package that may not import this one.
-func (s *Session) ForMount() any { return s.Mount }
+// clockReading is the time of the cluster, and a local time that is no earlier.
+type clockReading struct{ cluster, local time.Time }
+
+// NoteClusterTime takes the time of the cluster from a response that has just arrived.
+func (s *Session) NoteClusterTime(cluster time.Time) {
+	s.clock.Store(&clockReading{cluster, time.Now()})
+}
+
+// ClusterTimeAt converts a local time. The result is not known before NoteClusterTime.
+func (s *Session) ClusterTimeAt(local time.Time) (_ time.Time, known bool) {
+	clock := s.clock.Load()
+	if clock == nil {
+		return time.Time{}, false
+	}
+	return clock.cluster.Add(local.Sub(clock.local)), true
+}
 
 // Call makes one metadata call.
 func (s *Session) Call(ctx context.Context, route protocol.Route, call leader.Call) error {

@@ -56,7 +56,7 @@ func checkLost(chunks []protocol.LostChunk) error {
 // MendChunk is part of offsite.Cluster.
 func (d *Destination) MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error {
 	chunk := protocol.ChunkInfo{ID: id, Size: int64(len(stored)), CRC32C: dfs.ChecksumOf(stored)}
-	return d.Client.Session().(*clientcore.Session).MendChunk(ctx, chunk, stored)
+	return clientcore.Of(d.Client).MendChunk(ctx, chunk, stored)
 }
 
 // Rewrite is part of offsite.Cluster.

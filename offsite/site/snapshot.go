@@ -151,7 +151,7 @@ func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, er
 		return nil, err
 	}
 	if f.Layout().Version == e.Version {
-		return &file{File: f, session: s.client.Session().(*clientcore.Session), blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
+		return &file{File: f, client: s.client, blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
 	}
 	_ = f.Close()       // only read from
 	if e.Noncurrent() { // a null version
@@ -186,7 +186,7 @@ func (s *snapshot) unreadable(ctx context.Context, failure error) error {
 
 type file struct {
 	*client.File
-	session *clientcore.Session
+	client  *client.Client
 	blame   func(error) error
 	partial map[archive.Chunk]int // an extent of each chunk that is used in part; Extents sets it
 }
@@ -204,7 +204,7 @@ func (f *file) ReadChunk(p []byte, chunk archive.Chunk, from int64) error {
 	if !has {
 		return offsite.ErrCompacted
 	}
-	return f.session.ReadChunk(f.File, p, extent, from)
+	return clientcore.Of(f.client).ReadChunk(f.File, p, extent, from)
 }
 
 func (f *file) Extents() (extents []offsite.Extent, _ error) {

@@ -101,7 +101,9 @@ func (e exposure) hides(p *types.Package, message string) bool {
 func (e exposure) add(t types.Type) {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		e.addNamed(t)
+		if !isHandle(t) {
+			e.addNamed(t)
+		}
 	case *types.Map:
 		e.add(t.Key())
 		e.add(t.Elem())
@@ -125,6 +127,12 @@ func (e exposure) add(t types.Type) {
 			e.add(method.Type())
 		}
 	}
+}
+
+// isHandle tells whether a type is clientcore.Handle, whose value no program can reach.
+func isHandle(t *types.Named) bool {
+	object := t.Obj()
+	return object.Name() == "Handle" && object.Pkg().Path() == module+"internal/clientcore"
 }
 
 func (e exposure) addNamed(t *types.Named) {

@@ -18,6 +18,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
@@ -122,7 +125,7 @@ func TestProgramIsFencedWithItsExclusiveMount(t *testing.T) {
 		}
 		site.WaitUntil("another mount gets the root", func() bool {
 			rival := site.Client()
-			session, err := rival.Inodes().NewExclusiveSession(ctx, "/volume", time.Minute, "a rival")
+			session, err := clientcore.Of(rival).TakeLease(ctx, time.Minute, protocol.LeaseRequest{Path: "/volume", Owner: "a rival", Exclusive: true})
 			return err == nil && rival.Release(ctx, session.Token) == nil
 		})
 		next = site.mount(flags...)
@@ -169,8 +172,11 @@ func TestProgramIsFencedWithItsExclusiveMount(t *testing.T) {
 func fencesEveryWay(t *testing.T, site *site) {
 	c, ctx := site.Client(), t.Context()
 	check(t, c.Mkdir(ctx, "/library"))
-	session, err := c.Inodes().NewExclusiveSession(ctx, "/library", time.Hour, "a program")
+	core := clientcore.Of(c)
+	fenced := core.NameNodes.BindToGeneration()
+	session, err := core.TakeLease(ctx, time.Hour, protocol.LeaseRequest{Path: "/library", Owner: "a program", Exclusive: true})
 	check(t, err)
+	core.NameNodes.SetSession(dfs.Session{Token: session.Token, Exclusive: true})
 	upload := func(name string, size int) error {
 		_, err := c.Upload(ctx, "/library/"+name, bytes.NewReader(make([]byte, size)), client.UploadOptions{})
 		return err
@@ -190,7 +196,7 @@ func fencesEveryWay(t *testing.T, site *site) {
 	}
 	running.Wait()
 	select {
-	case <-session.Fenced:
+	case <-fenced:
 	default:
 		t.Error("the client was not told")
 	}

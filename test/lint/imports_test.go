@@ -68,8 +68,12 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the messages in internal/protocol",
 	},
 	{
-		of: []string{"dashboard", "gateway", "mount"}, only: []string{"client", "dashboard", "gateway", "health", "internal", "mount"}, never: []string{"internal/rpc/leader", "internal/rpc/peer"},
+		of: []string{"dashboard", "gateway", "mount"}, only: []string{"client", "dashboard", "gateway", "health", "internal", "mount"}, never: []string{"internal/rpc/peer"},
 		instead: "a gateway reaches a cluster through client, as everybody does: add what is missing there",
+	},
+	{
+		of: []string{"dashboard", "gateway", "mount"}, except: []string{"mount/internal/inodes"}, never: []string{"internal/rpc/leader"},
+		instead: "add the request to client or, if only a mount needs it, to mount/internal/inodes",
 	},
 	{
 		of: []string{"offsite", "migrate"}, only: []string{"client", "health", "internal", "migrate", "offsite"},

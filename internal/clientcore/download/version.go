@@ -2,6 +2,7 @@ package download
 
 import (
 	"context"
+	"io/fs"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -151,4 +152,9 @@ func (v *Version) locate(list []piece.Piece) {
 			v.locations[p.ID] = p.Locations
 		}
 	}
+}
+
+// ClosedError is the error of a call on a file that is closed.
+func ClosedError(path dfs.Path) error {
+	return dfs.Errorf(dfs.Invalid, "%s cannot be read any more: %w", path, fs.ErrClosed)
 }

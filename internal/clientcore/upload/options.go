@@ -125,3 +125,12 @@ func chunksOf(size, chunkSize int64) int64 {
 	}
 	return (size-1)/chunkSize + 1
 }
+
+// KeptReplication returns Options.Replication for new content of a file with that replication. It is nil for the
+// default, which makes do with fewer DataNodes.
+func KeptReplication(replication int) *int {
+	if replication == dfs.DefaultReplication {
+		return nil
+	}
+	return &replication
+}

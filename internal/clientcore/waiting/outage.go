@@ -48,14 +48,6 @@ func Persist(ctx context.Context, m *OutageMonitor) context.Context {
 	return context.WithValue(ctx, monitorKey{}, m)
 }
 
-// Bounded undoes Persist.
-func Bounded(ctx context.Context) context.Context {
-	if !Persistent(ctx) {
-		return ctx
-	}
-	return Persist(ctx, nil)
-}
-
 // Persistent tells whether ctx comes from Persist.
 func Persistent(ctx context.Context) bool { return monitorOf(ctx) != nil }
 

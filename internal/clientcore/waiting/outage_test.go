@@ -20,7 +20,7 @@ func TestOnlyCertainRefusalsAreRetried(t *testing.T) {
 			{persistent, dfs.Unavailable, 5},
 			{persistent, dfs.UnknownOutcome, 1},
 			{persistent, dfs.OverQuota, 1},
-			{Bounded(persistent), dfs.Unavailable, 1},
+			{t.Context(), dfs.Unavailable, 1},
 		} {
 			tries := 0
 			err := Retry(test.ctx, time.Millisecond, func() error {

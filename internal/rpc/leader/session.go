@@ -14,21 +14,17 @@ type ownSession struct {
 	named      dfs.Session
 	bound      bool          // to a generation
 	generation string        // "" until a leader has told it
-	fenced     chan struct{} // of an exclusive session or a generation; nil once it is closed
+	fenced     chan struct{} // see BindToGeneration; nil once it is closed
 }
 
 // BindToGeneration has all later tries name the generation that a leader reports next. After a restore or
 // a recovery of the namespace every call fails with dfs.Fenced, and fenced is closed at the first.
+// It is also closed when a NameNode first refuses a change because an exclusive session has ended.
 func (c *Caller) BindToGeneration() (fenced <-chan struct{}) {
 	s := &c.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bound = true
-	return s.fence()
-}
-
-// fence is called with mu held.
-func (s *ownSession) fence() chan struct{} {
 	if s.fenced == nil {
 		s.fenced = make(chan struct{})
 	}
@@ -55,20 +51,17 @@ func (s *ownSession) setHeaders(header http.Header) {
 	}
 }
 
-// SetSession has all later tries name a session. An exclusive one stays for good, and fenced is closed when a
-// NameNode first refuses a change because it has ended. After that one, SetSession does nothing and ok is false.
-func (c *Caller) SetSession(session dfs.Session) (fenced <-chan struct{}, ok bool) {
+// SetSession has all later tries name a session. An exclusive one stays for good: after that one,
+// SetSession does nothing and ok is false.
+func (c *Caller) SetSession(session dfs.Session) (ok bool) {
 	s := &c.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.named.Exclusive {
-		return nil, false
+		return false
 	}
 	s.named = session
-	if session.Exclusive {
-		fenced = s.fence()
-	}
-	return fenced, true
+	return true
 }
 
 // PinsOpenFiles has all later tries send protocol.HeaderPins.

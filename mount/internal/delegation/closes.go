@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const (
@@ -84,7 +84,7 @@ func (c *closeGroup) start() {
 
 // BeginClose keeps the delegation until LateClose.End. It returns nil if the close must wait for its commit.
 // The size is that of the content, and changed the ctime that programs have seen.
-func (d *Delegator) BeginClose(at client.Ref, size int64, changed time.Time) *LateClose {
+func (d *Delegator) BeginClose(at dfs.Ref, size int64, changed time.Time) *LateClose {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	g := d.writer()
@@ -97,7 +97,7 @@ func (d *Delegator) BeginClose(at client.Ref, size int64, changed time.Time) *La
 		return nil
 	}
 	if changed.After(info.CTime) { // the commit keeps the ctime that it finds
-		g.operations = append(g.operations, client.Operation{Kind: client.OperationSetattr, At: at, Time: changed})
+		g.operations = append(g.operations, inodes.Operation{Kind: inodes.OperationSetattr, At: at, Time: changed})
 		d.schedule(g)
 	}
 	if g.group == nil || isClosed(g.group.started) {

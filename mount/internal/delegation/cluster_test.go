@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -35,7 +36,7 @@ type fakeCluster struct {
 	acting    uint64
 	recalling int
 	log       []string // changes by the mount, in the order in which they were stored
-	lost      []client.Ref
+	lost      []dfs.Ref
 
 	delay               time.Duration // of each way, at most
 	lossy               bool
@@ -59,8 +60,8 @@ func (c *fakeCluster) LatestIndex() uint64 { return 0 }
 func (c *fakeCluster) PinCount() int       { return 0 }
 func (c *fakeCluster) PinReaders()         {}
 
-func (c *fakeCluster) Lost(at client.Ref, _ bool) { c.locked(func() { c.lost = append(c.lost, at) }) }
-func (c *fakeCluster) ActAs(session uint64)       { c.locked(func() { c.acting = session }) }
+func (c *fakeCluster) Lost(at dfs.Ref, _ bool) { c.locked(func() { c.lost = append(c.lost, at) }) }
+func (c *fakeCluster) ActAs(session uint64)    { c.locked(func() { c.acting = session }) }
 
 func (c *fakeCluster) travel(ctx context.Context) error {
 	var wait time.Duration
@@ -98,12 +99,12 @@ func (c *fakeCluster) request(ctx context.Context, losable bool, serve func() er
 
 func (c *fakeCluster) full() bool { return time.Now().Before(c.fullUntil) }
 
-func (c *fakeCluster) Delegate(ctx context.Context, dir string, write bool, reserved int) (granted client.Delegation, _ error) {
+func (c *fakeCluster) Delegate(ctx context.Context, dir string, write bool, reserved int) (granted protocol.Delegation, _ error) {
 	err := c.request(ctx, false, func() error {
 		if c.recalling > 0 || write && c.full() {
 			return refusal(client.ErrUnavailable)
 		}
-		granted = client.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2}
+		granted = protocol.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2}
 		c.lastID += uint64(1 + reserved)
 		c.leases[granted.Token] = &fakeLease{wish: wish{dir, write}, session: c.acting, heard: time.Now()}
 		return nil
@@ -158,17 +159,17 @@ func (c *fakeCluster) recall(ctx context.Context, then func(revoked bool)) {
 	}
 }
 
-func describe(o client.Operation) string {
+func describe(o inodes.Operation) string {
 	mode, _ := o.Attributes.Get(dfs.AttrMode)
 	return fmt.Sprint(o.Kind, " ", o.At.Dir, "/", o.At.Name, " ", mode)
 }
 
 // isStamp tells whether an operation only carries the ctime of a late close.
-func isStamp(o client.Operation) bool {
-	return o.Kind == client.OperationSetattr && o.Attributes == client.Attributes{}
+func isStamp(o inodes.Operation) bool {
+	return o.Kind == inodes.OperationSetattr && o.Attributes == client.Attributes{}
 }
 
-func (c *fakeCluster) store(o client.Operation) (uint64, error) {
+func (c *fakeCluster) store(o inodes.Operation) (uint64, error) {
 	id, err := c.tree.apply(o)
 	if err == nil && !isStamp(o) {
 		c.log = append(c.log, describe(o))
@@ -176,14 +177,14 @@ func (c *fakeCluster) store(o client.Operation) (uint64, error) {
 	return id, err
 }
 
-func (c *fakeCluster) changedSince(o client.Operation) bool {
+func (c *fakeCluster) changedSince(o inodes.Operation) bool {
 	e := c.tree[o.At.Inode]
 	previous, _ := o.Previous.Get(dfs.AttrMode)
 	mode, setsMode := o.Attributes.Get(dfs.AttrMode)
-	return o.Version != 0 && o.Version != e.version || o.Kind == client.OperationSetattr && setsMode && e.mode != previous && e.mode != mode
+	return o.Version != 0 && o.Version != e.version || o.Kind == inodes.OperationSetattr && setsMode && e.mode != previous && e.mode != mode
 }
 
-func (c *fakeCluster) applyBatch(batch client.Operations) (applied uint64, err error) {
+func (c *fakeCluster) applyBatch(batch inodes.Operations) (applied uint64, err error) {
 	l := c.leases[batch.Delegation]
 	switch {
 	case c.full():
@@ -214,7 +215,7 @@ func (c *fakeCluster) applyBatch(batch client.Operations) (applied uint64, err e
 	return applied, nil
 }
 
-func (c *fakeCluster) Apply(ctx context.Context, batch client.Operations) (applied uint64, _ error) {
+func (c *fakeCluster) Apply(ctx context.Context, batch inodes.Operations) (applied uint64, _ error) {
 	err := c.request(ctx, true, func() (err error) {
 		applied, err = c.applyBatch(batch)
 		return err
@@ -226,7 +227,7 @@ func (c *fakeCluster) Apply(ctx context.Context, batch client.Operations) (appli
 }
 
 // write stores the first content of a file. A late close names its delegation.
-func (c *fakeCluster) write(ctx context.Context, before client.Operations, inode, delegation uint64, content int) (committed client.Committed, _ error) {
+func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode, delegation uint64, content int) (committed inodes.Committed, _ error) {
 	err := c.request(ctx, false, func() error {
 		if c.full() {
 			return refusal(client.ErrNoSpace)
@@ -244,13 +245,13 @@ func (c *fakeCluster) write(ctx context.Context, before client.Operations, inode
 			return refusal(client.ErrConflict)
 		}
 		c.tree.write(inode, content)
-		committed = client.Committed{Applied: applied, File: c.tree.inode(inode, c.index)}
+		committed = inodes.Committed{Applied: applied, File: c.tree.inode(inode, c.index)}
 		return nil
 	})
 	return committed, err
 }
 
-func (c *fakeCluster) Stat(ctx context.Context, at inodes.Place) (info client.Inode, _ error) {
+func (c *fakeCluster) Stat(ctx context.Context, at inodes.Place) (info inodes.Inode, _ error) {
 	c.lookups.Add(1)
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.find(at.Ref)
@@ -267,7 +268,7 @@ type fakePager struct {
 
 func (c *fakeCluster) List(dir inodes.Place, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
 
-func (p fakePager) Next(ctx context.Context) (page client.InodePage, _ error) {
+func (p fakePager) Next(ctx context.Context) (page inodes.InodePage, _ error) {
 	p.c.lookups.Add(1)
 	c := p.c
 	err := c.request(ctx, false, func() error {
@@ -275,14 +276,14 @@ func (p fakePager) Next(ctx context.Context) (page client.InodePage, _ error) {
 		for _, id := range c.tree.children(p.dir) {
 			page.Inodes = append(page.Inodes, c.tree.inode(id, c.index))
 		}
-		slices.SortFunc(page.Inodes, func(a, b client.Inode) int { return strings.Compare(a.Name, b.Name) })
-		_, err := c.tree.find(client.Ref{Dir: p.dir})
+		slices.SortFunc(page.Inodes, func(a, b inodes.Inode) int { return strings.Compare(a.Name, b.Name) })
+		_, err := c.tree.find(dfs.Ref{Dir: p.dir})
 		return err
 	})
 	return page, err
 }
 
-func (c *fakeCluster) touched(ids ...uint64) (all []client.Inode) {
+func (c *fakeCluster) touched(ids ...uint64) (all []inodes.Inode) {
 	for _, id := range ids {
 		if _, exists := c.tree[id]; exists {
 			all = append(all, c.tree.inode(id, c.index))
@@ -292,12 +293,12 @@ func (c *fakeCluster) touched(ids ...uint64) (all []client.Inode) {
 }
 
 // change is a request of a mount that does not queue. Full NameNodes still delete.
-func (c *fakeCluster) change(ctx context.Context, o client.Operation) (outcome client.Touched, _ error) {
+func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (outcome inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() (err error) {
-		if c.full() && o.Kind != client.OperationUnlink && o.Kind != client.OperationRmdir {
+		if c.full() && o.Kind != inodes.OperationUnlink && o.Kind != inodes.OperationRmdir {
 			return refusal(client.ErrNoSpace)
 		}
-		if o.Kind == client.OperationCreate || o.Kind == client.OperationMkdir {
+		if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
 			c.lastID++
 			o.At.Inode = c.lastID
 		}
@@ -308,27 +309,27 @@ func (c *fakeCluster) change(ctx context.Context, o client.Operation) (outcome c
 	return outcome, err
 }
 
-func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what client.MakeOptions) (client.Touched, error) {
-	kind := client.OperationCreate
+func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what inodes.MakeOptions) (inodes.Touched, error) {
+	kind := inodes.OperationCreate
 	if what.Directory {
-		kind = client.OperationMkdir
+		kind = inodes.OperationMkdir
 	}
-	return c.change(ctx, client.Operation{Kind: kind, At: at.Ref, Attributes: what.Attributes})
+	return c.change(ctx, inodes.Operation{Kind: kind, At: at.Ref, Attributes: what.Attributes})
 }
 
-func (c *fakeCluster) Remove(ctx context.Context, at inodes.Place, directory bool, _ client.Keep) (client.Touched, error) {
-	kind := client.OperationUnlink
+func (c *fakeCluster) Remove(ctx context.Context, at inodes.Place, directory bool, _ protocol.Keeping) (inodes.Touched, error) {
+	kind := inodes.OperationUnlink
 	if directory {
-		kind = client.OperationRmdir
+		kind = inodes.OperationRmdir
 	}
-	return c.change(ctx, client.Operation{Kind: kind, At: at.Ref})
+	return c.change(ctx, inodes.Operation{Kind: kind, At: at.Ref})
 }
 
-func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, _ []string) (client.Touched, error) {
-	return c.change(ctx, client.Operation{Kind: client.OperationSetattr, At: at.Ref, Attributes: set})
+func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, _ []string) (inodes.Touched, error) {
+	return c.change(ctx, inodes.Operation{Kind: inodes.OperationSetattr, At: at.Ref, Attributes: set})
 }
 
-func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Place, _ bool, _ client.Keep) (outcome client.Touched, _ error) {
+func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Place, _ bool, _ protocol.Keeping) (outcome inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.move(from.Ref, to.Ref)
 		if err == nil {

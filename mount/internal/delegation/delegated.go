@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -28,7 +29,7 @@ const (
 // queuedAttributes are those that a queued setattr may have.
 var queuedAttributes = []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrMTime, dfs.AttrATime}
 
-func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (client.Inode, error) {
+func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (inodes.Inode, error) {
 	lookup := at.Inode == 0
 	if lookup {
 		d.fillAround(ctx, at)
@@ -46,7 +47,7 @@ func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (client.Inode, er
 	return info, err
 }
 
-func (d *Delegator) statLocally(at inodes.Place) (info client.Inode, found bool, err error) {
+func (d *Delegator) statLocally(at inodes.Place) (info inodes.Inode, found bool, err error) {
 	latest := d.mount.LatestIndex() // first, so that a change which follows never has a lower one
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -68,7 +69,7 @@ func (d *Delegator) knowing(dir uint64) *delegation {
 // indexOf returns the log index of an answer from a subtree. That is current, so it gets the highest index that the
 // mount knows. But that may be the index of a change that is under way, whose outcome must not look older than the
 // answer. Under a write delegation the outcome is dated for that. The caller holds mu.
-func (d *Delegator) indexOf(g *delegation, info client.Inode, latest uint64) uint64 {
+func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uint64 {
 	if d.underWay > 0 && !g.write {
 		return info.Index
 	}
@@ -135,7 +136,7 @@ type delegatedPager struct {
 	remote inodes.Pager // nil until the cluster is asked
 }
 
-func (p *delegatedPager) Next(ctx context.Context) (client.InodePage, error) {
+func (p *delegatedPager) Next(ctx context.Context) (inodes.InodePage, error) {
 	if p.remote == nil {
 		p.d.fill(ctx, p.dir.Dir, p.dir.Path)
 		if page, known := p.d.listLocally(p.dir, p.after); known {
@@ -144,12 +145,12 @@ func (p *delegatedPager) Next(ctx context.Context) (client.InodePage, error) {
 		p.remote = p.d.cluster.List(p.dir, p.after)
 	}
 	if err := p.d.Flush(ctx); err != nil {
-		return client.InodePage{}, err
+		return inodes.InodePage{}, err
 	}
 	return p.remote.Next(ctx)
 }
 
-func (d *Delegator) listLocally(dir inodes.Place, after string) (page client.InodePage, known bool) {
+func (d *Delegator) listLocally(dir inodes.Place, after string) (page inodes.InodePage, known bool) {
 	latest := d.mount.LatestIndex()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -166,7 +167,7 @@ func (d *Delegator) listLocally(dir inodes.Place, after string) (page client.Ino
 }
 
 // dated raises the indexes of an outcome under a write delegation to those of all answers before it.
-func (d *Delegator) dated(outcome client.Touched, index uint64) client.Touched {
+func (d *Delegator) dated(outcome inodes.Touched, index uint64) inodes.Touched {
 	index = max(index, d.mount.LatestIndex())
 	for i := range outcome.Inodes {
 		outcome.Inodes[i].Index = max(outcome.Inodes[i].Index, index)
@@ -175,7 +176,7 @@ func (d *Delegator) dated(outcome client.Touched, index uint64) client.Touched {
 }
 
 // tryQueue has plan make a change in the subtree and queue it, or else return the zero Touched.
-func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*delegation) client.Touched) (_ client.Touched, queued bool) {
+func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*delegation) inodes.Touched) (_ inodes.Touched, queued bool) {
 	d.note(at, true)
 	d.fillAround(ctx, at)
 	d.mu.Lock()
@@ -183,9 +184,9 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*de
 	usable := d.usable(g)
 	d.mu.Unlock()
 	if !usable || d.await(ctx, g, func() bool { return len(g.operations) < maxQueued }) != nil {
-		return client.Touched{}, false
+		return inodes.Touched{}, false
 	}
-	var outcome client.Touched
+	var outcome inodes.Touched
 	d.mu.Lock()
 	if d.usable(g) && g.fulfils(at) {
 		outcome = plan(g)
@@ -204,7 +205,7 @@ func (g *delegation) fulfils(at inodes.Place) bool {
 
 // change makes one in the cluster, after all that is queued. Then follow changes the names of each subtree, in
 // some directories. The kernel lets no other change of names happen in those meanwhile.
-func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (client.Touched, error), follow func(*delegation, client.Touched)) (client.Touched, error) {
+func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes.Touched, error), follow func(*delegation, inodes.Touched)) (inodes.Touched, error) {
 	d.mu.Lock()
 	d.countChanges(dirs, 1)
 	writer := d.writer()
@@ -213,7 +214,7 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (client
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.countChanges(dirs, -1)
-		return client.Touched{}, err
+		return inodes.Touched{}, err
 	}
 	outcome, err := do()
 	d.mu.Lock()
@@ -263,18 +264,18 @@ func (d *Delegator) countChanges(dirs []uint64, by int) {
 	}
 }
 
-func (d *Delegator) Create(ctx context.Context, at inodes.Place, what client.MakeOptions) (client.Touched, error) {
+func (d *Delegator) Create(ctx context.Context, at inodes.Place, what inodes.MakeOptions) (inodes.Touched, error) {
 	if at.Name == "" { // it changes no name, and the kernel does not lock the directory for it
 		if err := d.Flush(ctx); err != nil {
-			return client.Touched{}, err
+			return inodes.Touched{}, err
 		}
 		return d.cluster.Create(ctx, at, what)
 	}
 	// A directory is never queued. If another client made it too during an outage, all below it would be lost.
 	mayQueue := !what.Directory && what.Unfinished && d.mount.PinCount() < maxPinsForQueue
-	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched {
+	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched {
 		if !mayQueue {
-			return client.Touched{}
+			return inodes.Touched{}
 		}
 		return d.queueCreate(g, at.Ref, what)
 	})
@@ -282,8 +283,8 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Place, what client.Mak
 		return outcome, nil
 	}
 	return d.change(ctx, []uint64{at.Dir},
-		func() (client.Touched, error) { return d.cluster.Create(ctx, at, what) },
-		func(g *delegation, outcome client.Touched) {
+		func() (inodes.Touched, error) { return d.cluster.Create(ctx, at, what) },
+		func(g *delegation, outcome inodes.Touched) {
 			g.setName(at.Ref, outcome.Inode)
 			if what.Directory && outcome.Inodes[0].Inode == outcome.Inode {
 				g.learnEmpty(at.Dir, outcome.Inodes[0])
@@ -291,13 +292,13 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Place, what client.Mak
 		})
 }
 
-func (d *Delegator) queueCreate(g *delegation, at client.Ref, what client.MakeOptions) client.Touched {
+func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptions) inodes.Touched {
 	dir, exactly := g.dirs[at.Dir], time.Now().Round(0)
 	now := inodes.ChangeTime(exactly)
 	if _, known := g.inode(at.Dir); !known || dir == nil || dir.names[at.Name] != 0 || dfs.CheckName(at.Name) != nil {
-		return client.Touched{}
+		return inodes.Touched{}
 	}
-	info := client.Inode{
+	info := inodes.Inode{
 		Entry: client.Entry{
 			Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeFile, MTime: now, Inode: g.nextInode, Attributes: what.Attributes,
 			Version: g.nextInode, Replication: dir.replication, ChunkSize: dfs.DefaultChunkSize,
@@ -308,27 +309,27 @@ func (d *Delegator) queueCreate(g *delegation, at client.Ref, what client.MakeOp
 	// A key with a root does not see the whole path. The grant leaves half of the limits to what it sees.
 	tooLong := len(info.Path) > dfs.MaxPathLength/2 || strings.Count(info.Path, "/") > dfs.MaxPathDepth/2
 	// An upload that begins before the queue is stored must not meet a directory on its path.
-	changesType := slices.ContainsFunc(g.operations, func(o client.Operation) bool {
-		return o.Kind == client.OperationRmdir && o.At.Dir == at.Dir && o.At.Name == at.Name
+	changesType := slices.ContainsFunc(g.operations, func(o inodes.Operation) bool {
+		return o.Kind == inodes.OperationRmdir && o.At.Dir == at.Dir && o.At.Name == at.Name
 	})
 	if tooLong || changesType || sizeOf(info.Attributes) > maxQueuedAttributes {
-		return client.Touched{}
+		return inodes.Touched{}
 	}
 	if g.nextInode == g.endInode || len(g.inodes) > maxSubtreeInodes {
 		d.reservation = min(4*d.reservation, maxReservation)
 		d.retire(g)
-		return client.Touched{}
+		return inodes.Touched{}
 	}
 	g.nextInode++
 	at.Inode = info.Inode
-	g.operations = append(g.operations, client.Operation{Kind: client.OperationCreate, At: at, Attributes: info.Attributes, Session: what.Session, Time: now})
+	g.operations = append(g.operations, inodes.Operation{Kind: inodes.OperationCreate, At: at, Attributes: info.Attributes, Session: what.Session, Time: now})
 	g.inodes[info.Inode] = info
 	g.setName(at, info.Inode)
-	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{info, g.touchDirectory(at.Dir, 0, now)}}
+	return inodes.Touched{Inode: info.Inode, Inodes: []inodes.Inode{info, g.touchDirectory(at.Dir, 0, now)}}
 }
 
 // contentVersion returns 0 for all but files.
-func contentVersion(info client.Inode) uint64 {
+func contentVersion(info inodes.Inode) uint64 {
 	if info.Type != client.TypeFile {
 		return 0
 	}
@@ -342,64 +343,64 @@ func sizeOf(attributes client.Attributes) (bytes int) {
 	return bytes
 }
 
-func (d *Delegator) Remove(ctx context.Context, at inodes.Place, directory bool, keep client.Keep) (client.Touched, error) {
-	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched { return g.queueRemove(at.Ref, directory, keep) })
+func (d *Delegator) Remove(ctx context.Context, at inodes.Place, directory bool, keep protocol.Keeping) (inodes.Touched, error) {
+	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueRemove(at.Ref, directory, keep) })
 	if queued {
 		return outcome, nil
 	}
 	return d.change(ctx, []uint64{at.Dir},
-		func() (client.Touched, error) { return d.cluster.Remove(ctx, at, directory, keep) },
-		func(g *delegation, outcome client.Touched) {
+		func() (inodes.Touched, error) { return d.cluster.Remove(ctx, at, directory, keep) },
+		func(g *delegation, outcome inodes.Touched) {
 			g.setName(at.Ref, 0)
 			g.forget(outcome.Inode)
 		})
 }
 
-func (g *delegation) queueRemove(at client.Ref, directory bool, keep client.Keep) client.Touched {
+func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keeping) inodes.Touched {
 	info, found, _ := g.find(at)
 	if _, known := g.inode(at.Dir); !known || !found || info.IsDir() != directory {
-		return client.Touched{}
+		return inodes.Touched{}
 	}
 	at.Inode = info.Inode
 	now := inodes.ChangeTime(time.Now())
-	operation, subdirectories := client.Operation{Kind: client.OperationUnlink, At: at, Time: now, Version: contentVersion(info)}, 0
+	operation, subdirectories := inodes.Operation{Kind: inodes.OperationUnlink, At: at, Time: now, Version: contentVersion(info)}, 0
 	if directory {
 		if inside := g.dirs[info.Inode]; inside == nil || len(inside.names) > 0 || g.Snapshots {
-			return client.Touched{}
+			return inodes.Touched{}
 		}
-		operation.Kind, subdirectories = client.OperationRmdir, -1
+		operation.Kind, subdirectories = inodes.OperationRmdir, -1
 	} else if keep.Inode == info.Inode {
 		operation.Session = keep.Session
 	}
 	g.operations = append(g.operations, operation)
 	g.setName(at, 0)
 	g.forget(info.Inode)
-	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{g.touchDirectory(at.Dir, subdirectories, now)}}
+	return inodes.Touched{Inode: info.Inode, Inodes: []inodes.Inode{g.touchDirectory(at.Dir, subdirectories, now)}}
 }
 
-func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, remove []string) (client.Touched, error) {
+func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, remove []string) (inodes.Touched, error) {
 	// A commit may run beside a rename of its file, which would overtake a queued operation.
 	if len(remove) == 0 && !waiting.Persistent(ctx) {
-		outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched { return g.queueSetAttributes(at.Ref, set) })
+		outcome, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueSetAttributes(at.Ref, set) })
 		if queued {
 			return outcome, nil
 		}
 	}
 	return d.change(ctx, nil,
-		func() (client.Touched, error) { return d.cluster.SetAttributes(ctx, at, set, remove) },
-		func(*delegation, client.Touched) {})
+		func() (inodes.Touched, error) { return d.cluster.SetAttributes(ctx, at, set, remove) },
+		func(*delegation, inodes.Touched) {})
 }
 
-func (g *delegation) queueSetAttributes(at client.Ref, set client.Attributes) client.Touched {
+func (g *delegation) queueSetAttributes(at dfs.Ref, set client.Attributes) inodes.Touched {
 	info, found, _ := g.find(at)
 	_, hasACL := info.Attributes.Get(dfs.AttrAccessACL)
 	if !found || hasACL || sizeOf(info.Attributes) > maxQueuedAttributes {
-		return client.Touched{}
+		return inodes.Touched{}
 	}
 	replaced := make(map[string]string)
 	for name := range set.All() {
 		if !slices.Contains(queuedAttributes, name) {
-			return client.Touched{}
+			return inodes.Touched{}
 		}
 		if value, has := info.Attributes.Get(name); has {
 			replaced[name] = value
@@ -407,30 +408,30 @@ func (g *delegation) queueSetAttributes(at client.Ref, set client.Attributes) cl
 	}
 	previous, err := client.NewAttributes(replaced)
 	if err != nil {
-		return client.Touched{}
+		return inodes.Touched{}
 	}
 	info = inodes.WithAttributes(info, maps.Collect(set.All()), nil)
 	info.CTime = inodes.ChangeTime(time.Now())
 	at.Inode = info.Inode
-	g.operations = append(g.operations, client.Operation{
-		Kind: client.OperationSetattr, At: at, Attributes: set, Time: info.CTime, Version: contentVersion(info), Previous: previous,
+	g.operations = append(g.operations, inodes.Operation{
+		Kind: inodes.OperationSetattr, At: at, Attributes: set, Time: info.CTime, Version: contentVersion(info), Previous: previous,
 	})
 	g.inodes[info.Inode] = info
-	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{info}}
+	return inodes.Touched{Inode: info.Inode, Inodes: []inodes.Inode{info}}
 }
 
-func (d *Delegator) Link(ctx context.Context, source, to inodes.Place) (client.Touched, error) {
+func (d *Delegator) Link(ctx context.Context, source, to inodes.Place) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{source.Dir, to.Dir},
-		func() (client.Touched, error) { return d.cluster.Link(ctx, source, to) },
-		func(g *delegation, outcome client.Touched) { g.setName(to.Ref, outcome.Inode) })
+		func() (inodes.Touched, error) { return d.cluster.Link(ctx, source, to) },
+		func(g *delegation, outcome inodes.Touched) { g.setName(to.Ref, outcome.Inode) })
 }
 
 // Move follows a file. The caller moves a directory alone, unless the kernel has taken it for a file.
-func (d *Delegator) Move(ctx context.Context, from, to inodes.Place, replace bool, keep client.Keep) (client.Touched, error) {
+func (d *Delegator) Move(ctx context.Context, from, to inodes.Place, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{from.Dir, to.Dir},
-		func() (client.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },
-		func(g *delegation, outcome client.Touched) {
-			i := slices.IndexFunc(outcome.Inodes, func(info client.Inode) bool {
+		func() (inodes.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },
+		func(g *delegation, outcome inodes.Touched) {
+			i := slices.IndexFunc(outcome.Inodes, func(info inodes.Inode) bool {
 				return info.Name == to.Name && info.Inode != outcome.Inode && !info.IsDir() && !info.Deleted
 			})
 			if i < 0 || outcome.Inodes[i].Links > 0 { // a rename between two names of one file changes nothing

@@ -10,14 +10,16 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 // workIn changes names in some directories in turn, for long enough to earn a delegation.
 func (w *world) workIn(dirs ...uint64) Status {
 	for range 4 * defaultAskAfter {
 		for _, dir := range dirs {
-			w.create(w.place(dir, "probe"), client.OperationMkdir)
-			w.remove(w.place(dir, "probe"), client.OperationRmdir)
+			w.create(w.place(dir, "probe"), inodes.OperationMkdir)
+			w.remove(w.place(dir, "probe"), inodes.OperationRmdir)
 			synctest.Wait()
 		}
 	}
@@ -107,12 +109,12 @@ func TestOriginalOfALostCopyStays(t *testing.T) {
 		c := w.cluster
 		w.workIn(topInode)
 		w.storesAll()
-		dir := w.create(w.place(topInode, "d"), client.OperationMkdir)
+		dir := w.create(w.place(topInode, "d"), inodes.OperationMkdir)
 		c.locked(func() { c.cutUntil = time.Now().Add(time.Minute) })
 		w.writeFile(w.place(dir, "copy"), 1)
 		c.recall(w.ctx, func(bool) {
 			c.lastID++
-			if _, err := c.tree.apply(client.Operation{Kind: client.OperationMkdir, At: client.Ref{Dir: dir, Name: "copy", Inode: c.lastID}}); err != nil {
+			if _, err := c.tree.apply(inodes.Operation{Kind: inodes.OperationMkdir, At: dfs.Ref{Dir: dir, Name: "copy", Inode: c.lastID}}); err != nil {
 				w.t.Error(err)
 			}
 		})
@@ -129,7 +131,7 @@ func TestOriginalOfALostCopyStays(t *testing.T) {
 func TestMkdirIsNotQueued(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.workIn(topInode)
-		dir := w.create(w.place(topInode, "day"), client.OperationMkdir)
+		dir := w.create(w.place(topInode, "day"), inodes.OperationMkdir)
 		w.cluster.locked(func() {
 			if !w.cluster.tree[dir].directory {
 				w.t.Error("mkdir has returned before the cluster had the directory")

@@ -13,6 +13,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const (
@@ -63,7 +65,7 @@ type Delegator struct {
 
 // delegation is one that was granted. Delegator.mu guards what changes.
 type delegation struct {
-	client.Delegation
+	protocol.Delegation
 	wish
 	subtree
 	queue
@@ -82,7 +84,7 @@ type delegation struct {
 func New(life context.Context, cluster Cluster, mount Mount, config Config) *Delegator {
 	config.AskAfter = cmp.Or(config.AskAfter, defaultAskAfter)
 	config.QueueDelay = cmp.Or(config.QueueDelay, defaultQueueDelay)
-	config.DelegationTime = cmp.Or(config.DelegationTime, client.DelegationTime)
+	config.DelegationTime = cmp.Or(config.DelegationTime, inodes.DelegationTime)
 	config.RoomWait = cmp.Or(config.RoomWait, defaultRoomWait)
 	return &Delegator{
 		life: life, config: config, cluster: cluster, mount: mount, wishes: make(chan demand, 1), reservation: firstReservation, listable: maxListable,
@@ -370,7 +372,7 @@ type Status struct {
 	Top     string
 	Write   bool
 	Usable  bool
-	Queue   []client.Operation
+	Queue   []inodes.Operation
 	Closing int // late closes
 
 	reliable []wish // of all delegations

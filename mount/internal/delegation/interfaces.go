@@ -8,8 +8,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -28,13 +29,13 @@ type Config struct {
 	QueueDelay, DelegationTime, RoomWait time.Duration
 }
 
-// Cluster is the requests that a Delegator makes. See client.Inodes and client.Client.Release.
+// Cluster is the requests that a Delegator makes. See inodes.Client and client.Client.Release.
 type Cluster interface {
 	inodes.Namespace
 	ActAs(session uint64)
-	Delegate(ctx context.Context, dir string, write bool, inodes int) (client.Delegation, error)
+	Delegate(ctx context.Context, dir string, write bool, inodes int) (protocol.Delegation, error)
 	RenewDelegation(ctx context.Context, token uint64, wait time.Duration) (recalled bool, _ error)
-	Apply(ctx context.Context, operations client.Operations) (applied uint64, _ error)
+	Apply(ctx context.Context, operations inodes.Operations) (applied uint64, _ error)
 	Release(ctx context.Context, token uint64) error
 }
 
@@ -47,5 +48,5 @@ type Mount interface {
 	// PinReaders pins all open files.
 	PinReaders()
 	// Lost is told of an operation that was dropped, and whether that was to make the inode. It must not call the Delegator.
-	Lost(at client.Ref, made bool)
+	Lost(at dfs.Ref, made bool)
 }

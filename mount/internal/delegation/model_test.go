@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -66,12 +67,12 @@ func inWorldWith(t *testing.T, seed uint64, writeback bool, test func(*world)) {
 }
 
 func (w *world) place(dir uint64, name string) inodes.Place {
-	return inodes.Place{Ref: client.Ref{Dir: dir, Name: name}, Path: path.Join(w.model.path(dir), name), Attached: true}
+	return inodes.Place{Ref: dfs.Ref{Dir: dir, Name: name}, Path: path.Join(w.model.path(dir), name), Attached: true}
 }
 
 func (w *world) placeOf(id uint64) inodes.Place {
 	if w.model[id].directory {
-		return inodes.Place{Ref: client.Ref{Dir: id, Inode: id}, Path: w.model.path(id), Attached: true}
+		return inodes.Place{Ref: dfs.Ref{Dir: id, Inode: id}, Path: w.model.path(id), Attached: true}
 	}
 	at := w.place(w.model[id].parent, w.model[id].name)
 	at.Inode = id
@@ -109,13 +110,13 @@ func (w *world) lock(id uint64) {
 }
 
 // agree compares the result of a change with the model's, and tells whether it was made.
-func (w *world) agree(o client.Operation, outcome client.Touched, err error) bool {
+func (w *world) agree(o inodes.Operation, outcome inodes.Touched, err error) bool {
 	w.t.Helper()
 	if client.CodeOf(err) == client.ErrNoSpace {
 		w.counts["refusals"]++
 		return false
 	}
-	if o.Kind == client.OperationCreate || o.Kind == client.OperationMkdir {
+	if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
 		o.At.Inode = outcome.Inode
 	}
 	id, want := w.model.apply(o)
@@ -130,8 +131,8 @@ func (w *world) agree(o client.Operation, outcome client.Touched, err error) boo
 
 // create returns the inode, or 0.
 func (w *world) create(at inodes.Place, kind string) uint64 {
-	o := client.Operation{Kind: kind, At: at.Ref, Attributes: withMode(w.nextMode())}
-	outcome, err := w.Create(w.ctx, at, client.MakeOptions{Directory: kind == client.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
+	o := inodes.Operation{Kind: kind, At: at.Ref, Attributes: withMode(w.nextMode())}
+	outcome, err := w.Create(w.ctx, at, inodes.MakeOptions{Directory: kind == inodes.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
 	if !w.agree(o, outcome, err) {
 		return 0
 	}
@@ -140,13 +141,13 @@ func (w *world) create(at inodes.Place, kind string) uint64 {
 
 // writeFile makes a file and closes it as the mount does. It returns nil unless the close was late.
 func (w *world) writeFile(at inodes.Place, size int64) *LateClose {
-	id := w.create(at, client.OperationCreate)
+	id := w.create(at, inodes.OperationCreate)
 	if id == 0 {
 		return nil
 	}
 	content := w.serial
 	commit := func(delegation uint64) error {
-		return w.Commit(w.ctx, id, func(before client.Operations) (client.Committed, error) {
+		return w.Commit(w.ctx, id, func(before inodes.Operations) (inodes.Committed, error) {
 			return w.cluster.write(w.ctx, before, id, delegation, content)
 		})
 	}
@@ -179,13 +180,13 @@ func (w *world) remove(at inodes.Place, kind string) {
 	} else if err != nil {
 		w.t.Fatal(err)
 	}
-	outcome, err := w.Remove(w.ctx, at, kind == client.OperationRmdir, client.Keep{})
-	w.agree(client.Operation{Kind: kind, At: at.Ref}, outcome, err)
+	outcome, err := w.Remove(w.ctx, at, kind == inodes.OperationRmdir, protocol.Keeping{})
+	w.agree(inodes.Operation{Kind: kind, At: at.Ref}, outcome, err)
 }
 
 func (w *world) chmod(id uint64) {
 	w.lock(id)
-	o := client.Operation{Kind: client.OperationSetattr, At: w.placeOf(id).Ref, Attributes: withMode(w.nextMode())}
+	o := inodes.Operation{Kind: inodes.OperationSetattr, At: w.placeOf(id).Ref, Attributes: withMode(w.nextMode())}
 	outcome, err := w.SetAttributes(w.ctx, w.placeOf(id), o.Attributes, nil)
 	w.agree(o, outcome, err)
 }
@@ -196,7 +197,7 @@ func (w *world) rename() {
 		return
 	}
 	from := w.placeOf(id)
-	_, err := w.Move(w.ctx, from, to, false, client.Keep{})
+	_, err := w.Move(w.ctx, from, to, false, protocol.Keeping{})
 	if _, want := w.model.move(from.Ref, to.Ref); client.CodeOf(err) != client.CodeOf(want) {
 		w.t.Fatalf("moving %s to %s: %v, want %v", from.Path, to.Path, err, want)
 	}
@@ -205,7 +206,7 @@ func (w *world) rename() {
 	}
 }
 
-func (w *world) shows(got client.Inode, id uint64) {
+func (w *world) shows(got inodes.Inode, id uint64) {
 	w.t.Helper()
 	mode, _ := got.Attributes.Get(dfs.AttrMode)
 	if got.Inode != id || got.Path != w.model.path(id) || mode != w.model[id].mode {
@@ -243,13 +244,13 @@ func (w *world) list() {
 func (w *world) call() {
 	switch n := w.random.IntN(20); {
 	case n < 2:
-		w.create(w.somePlace(), client.OperationMkdir)
+		w.create(w.somePlace(), inodes.OperationMkdir)
 	case n < 7:
 		w.writeFile(w.somePlace(), w.random.Int64N(maxLateSize/4))
 	case n < 10:
-		w.remove(w.somePlace(), client.OperationUnlink)
+		w.remove(w.somePlace(), inodes.OperationUnlink)
 	case n < 12:
-		w.remove(w.somePlace(), client.OperationRmdir)
+		w.remove(w.somePlace(), inodes.OperationRmdir)
 	case n < 15:
 		w.chmod(w.pick(w.model, anything))
 	case n < 16:
@@ -360,10 +361,10 @@ func (w *world) conflict() {
 			c.tree.write(id, -1)
 			written = true
 		case !c.tree[id].directory:
-			_, _ = c.tree.apply(client.Operation{Kind: client.OperationSetattr, At: client.Ref{Dir: c.tree[id].parent, Name: c.tree[id].name}, Attributes: withMode(w.nextMode())})
+			_, _ = c.tree.apply(inodes.Operation{Kind: inodes.OperationSetattr, At: dfs.Ref{Dir: c.tree[id].parent, Name: c.tree[id].name}, Attributes: withMode(w.nextMode())})
 		default:
 			c.lastID++
-			id, _ = c.tree.apply(client.Operation{Kind: client.OperationMkdir, At: client.Ref{Dir: id, Name: name, Inode: c.lastID}}) // 0 if it exists
+			id, _ = c.tree.apply(inodes.Operation{Kind: inodes.OperationMkdir, At: dfs.Ref{Dir: id, Name: name, Inode: c.lastID}}) // 0 if it exists
 		}
 		theirs = c.tree[id]
 	})

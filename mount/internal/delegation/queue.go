@@ -12,12 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const (
 	defaultQueueDelay = 25 * time.Millisecond // an operation waits for twice that at most
 	maxLostInodes     = 1 << 16
-	maxQueued         = 4 * client.MaxOperations
+	maxQueued         = 4 * inodes.MaxOperations
 )
 
 // ErrLost refuses the commit of a file whose creation was dropped.
@@ -26,7 +27,7 @@ var ErrLost = dfs.Errorf(dfs.Conflict, "the file was made under a delegation, an
 // queue is the operations of a write delegation that the cluster has not confirmed, in order. It always holds a
 // prefix of them, without those that were reported as lost. They travel in batches, or with the commit of a file that they concern. Delegator.mu guards it.
 type queue struct {
-	operations          []client.Operation
+	operations          []inodes.Operation
 	applied             uint64 // operations before those, stored or lost
 	nextInode, endInode uint64 // of the numbers that are reserved
 
@@ -69,7 +70,7 @@ func (q *queue) concerning(inode uint64) int {
 // those that may make room under a quota, and those that depend on the content which the commit replaces.
 func (g *delegation) preceding(inode uint64) int {
 	for i, o := range slices.Backward(g.operations) {
-		if g.Quota && o.Kind == client.OperationUnlink || o.At.Inode == inode && o.Version != 0 {
+		if g.Quota && o.Kind == inodes.OperationUnlink || o.At.Inode == inode && o.Version != 0 {
 			return i + 1
 		}
 	}
@@ -77,10 +78,10 @@ func (g *delegation) preceding(inode uint64) int {
 }
 
 // begin returns the next batch, for a request that is followed by finish.
-func (g *delegation) begin() client.Operations {
+func (g *delegation) begin() inodes.Operations {
 	g.sending++
-	list := slices.Clone(g.operations[:min(len(g.operations), client.MaxOperations)])
-	return client.Operations{Delegation: g.Token, After: g.applied, List: list, Replay: true}
+	list := slices.Clone(g.operations[:min(len(g.operations), inodes.MaxOperations)])
+	return inodes.Operations{Delegation: g.Token, After: g.applied, List: list, Replay: true}
 }
 
 func (q *queue) finish(applied uint64) {
@@ -94,7 +95,7 @@ func (q *queue) finish(applied uint64) {
 
 // schedule sees to it that operations which nobody waits for are sent. The caller holds mu.
 func (d *Delegator) schedule(g *delegation) {
-	if len(g.operations) >= client.MaxOperations {
+	if len(g.operations) >= inodes.MaxOperations {
 		g.kick()
 	}
 	if g.timed || len(g.operations) == 0 || d.life.Err() != nil {
@@ -167,7 +168,7 @@ func (d *Delegator) loseFirst(g *delegation, cause error) {
 		name = path.Join(dir.path, name)
 	}
 	d.config.Log.Error("a change that was queued under a delegation is lost", "change", o.Kind, "path", name, "error", cause)
-	made := o.Kind == client.OperationCreate
+	made := o.Kind == inodes.OperationCreate
 	if made {
 		d.lostInodes[o.At.Inode] = true
 	}
@@ -214,9 +215,9 @@ func (d *Delegator) flushSome(ctx context.Context, count func(*delegation) int) 
 	return d.await(ctx, g, func() bool { return g.applied >= due })
 }
 
-// Commit makes a request that commits a file: see client.Draft.Around. The request carries the operations that
+// Commit makes a request that commits a file: see writebuffer.Buffer.Around. The request carries the operations that
 // it must follow, so that the name, the content and the attributes of a new file are one commit.
-func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(client.Operations) (client.Committed, error)) error {
+func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(inodes.Operations) (inodes.Committed, error)) error {
 	if err := d.flushSome(ctx, func(g *delegation) int { return g.preceding(inode) }); err != nil {
 		return err
 	}
@@ -236,11 +237,11 @@ func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(client.O
 	if d.WasLost(inode) {
 		return ErrLost
 	}
-	return d.sendCommit(ctx, inode, nil, client.Operations{}, send)
+	return d.sendCommit(ctx, inode, nil, inodes.Operations{}, send)
 }
 
 // sendCommit has the subtrees follow a commit. The batch is of the delegation carrying, which is nil without one.
-func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *delegation, batch client.Operations, send func(client.Operations) (client.Committed, error)) error {
+func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *delegation, batch inodes.Operations, send func(inodes.Operations) (inodes.Committed, error)) error {
 	d.mu.Lock()
 	d.underWay++
 	d.mu.Unlock()
@@ -267,17 +268,17 @@ func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *dele
 
 // attach returns the operations that the commit of an inode is to carry, and their delegation; or none, when all of
 // that inode are stored.
-func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, client.Operations, error) {
+func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, inodes.Operations, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for {
 		g := d.writer()
 		switch {
 		case d.lostInodes[inode]:
-			return nil, client.Operations{}, ErrLost
+			return nil, inodes.Operations{}, ErrLost
 		case g == nil || g.concerning(inode) == 0:
-			return nil, client.Operations{}, nil
-		case g.sending == 0 && g.concerning(inode) <= client.MaxOperations:
+			return nil, inodes.Operations{}, nil
+		case g.sending == 0 && g.concerning(inode) <= inodes.MaxOperations:
 			return g, g.begin(), nil
 		case g.sending == 0:
 			g.kick()
@@ -287,7 +288,7 @@ func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, clie
 		err := d.waitFor(ctx, g, progress, lasting)
 		d.mu.Lock()
 		if err != nil {
-			return nil, client.Operations{}, err
+			return nil, inodes.Operations{}, err
 		}
 	}
 }

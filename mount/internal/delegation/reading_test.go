@@ -136,10 +136,10 @@ func TestDelegationEndsByEitherClock(t *testing.T) {
 			w.mu.Lock()
 			w.config.Clock = func() time.Duration { return stopped }
 			w.mu.Unlock()
-			time.Sleep(client.DelegationTime)
+			time.Sleep(inodes.DelegationTime)
 		},
 		"the monotonic clock": func(w *world) {
-			later := w.config.Clock() + client.DelegationTime
+			later := w.config.Clock() + inodes.DelegationTime
 			w.mu.Lock()
 			w.config.Clock = func() time.Duration { return later }
 			w.mu.Unlock()
@@ -178,7 +178,7 @@ func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
 		}
 		w.searchIn(topInode)
 		w.cluster.locked(func() { w.cluster.cutUntil = time.Now().Add(time.Second) })
-		var during client.Inode
+		var during inodes.Inode
 		w.running.Go(func() {
 			time.Sleep(time.Millisecond)
 			during, _ = w.Stat(w.ctx, top)
@@ -205,11 +205,11 @@ type longPager struct {
 	listed *int
 }
 
-func (p longPager) Next(ctx context.Context) (client.InodePage, error) {
+func (p longPager) Next(ctx context.Context) (inodes.InodePage, error) {
 	page, err := p.Pager.Next(ctx)
 	for i := range 1000 {
 		*p.listed++
-		page.Inodes = append(page.Inodes, client.Inode{Entry: client.Entry{Name: fmt.Sprint(i), Inode: uint64(1<<20 + *p.listed)}})
+		page.Inodes = append(page.Inodes, inodes.Inode{Entry: client.Entry{Name: fmt.Sprint(i), Inode: uint64(1<<20 + *p.listed)}})
 	}
 	return page, err
 }
@@ -251,14 +251,14 @@ type flatPager struct {
 	given   int
 }
 
-func (p *flatPager) Next(ctx context.Context) (page client.InodePage, err error) {
+func (p *flatPager) Next(ctx context.Context) (page inodes.InodePage, err error) {
 	if p.given == 0 {
 		page, err = p.Pager.Next(ctx)
 	}
 	for range 1000 {
 		p.given++
 		p.cluster.listed++
-		page.Inodes = append(page.Inodes, client.Inode{Entry: client.Entry{Name: fmt.Sprint(p.given), Inode: uint64(1<<20 + p.given)}})
+		page.Inodes = append(page.Inodes, inodes.Inode{Entry: client.Entry{Name: fmt.Sprint(p.given), Inode: uint64(1<<20 + p.given)}})
 	}
 	page.More = p.given < p.cluster.names
 	return page, err

@@ -29,7 +29,7 @@ var errNoName = dfs.Errorf(dfs.NotFound, "%w", client.ErrNotFound)
 // Nobody else changes it, so what it has stays true. It may lack any directory and any inode.
 type subtree struct {
 	index   uint64 // the highest that it has seen
-	inodes  map[uint64]client.Inode
+	inodes  map[uint64]inodes.Inode
 	dirs    map[uint64]*directory // nil for one that is left to the cluster
 	listing map[uint64]*filling
 	long    map[uint64]*longDirectory // of those that are left to the cluster
@@ -56,31 +56,31 @@ type filling struct {
 
 func newSubtree(index uint64) subtree {
 	return subtree{
-		index: index, inodes: make(map[uint64]client.Inode), dirs: make(map[uint64]*directory),
+		index: index, inodes: make(map[uint64]inodes.Inode), dirs: make(map[uint64]*directory),
 		listing: make(map[uint64]*filling), long: make(map[uint64]*longDirectory),
 	}
 }
 
 // inode returns nothing for a file with hard links, which others may change under another name, nor for
 // one that is closed: the cluster refuses what is asked of that.
-func (s *subtree) inode(id uint64) (client.Inode, bool) {
+func (s *subtree) inode(id uint64) (inodes.Inode, bool) {
 	info, known := s.inodes[id]
 	return info, known && info.Links == 0 && !info.Closed
 }
 
 // find tells what a Ref leads to: an inode, errNoName, or, with neither, that the cluster must be asked.
-func (s *subtree) find(ref client.Ref) (_ client.Inode, found bool, _ error) {
+func (s *subtree) find(ref dfs.Ref) (_ inodes.Inode, found bool, _ error) {
 	if ref.Name == "" {
 		info, known := s.inode(ref.Dir)
 		return info, known && (ref.Inode == 0 || ref.Inode == ref.Dir), nil
 	}
 	dir := s.dirs[ref.Dir]
 	if dir == nil {
-		return client.Inode{}, false, nil
+		return inodes.Inode{}, false, nil
 	}
 	id := dir.names[ref.Name]
 	if id == 0 && ref.Inode == 0 {
-		return client.Inode{}, false, errNoName
+		return inodes.Inode{}, false, errNoName
 	}
 	info, known := s.inode(id)
 	info.Name, info.Path = ref.Name, path.Join(dir.path, ref.Name)
@@ -89,7 +89,7 @@ func (s *subtree) find(ref client.Ref) (_ client.Inode, found bool, _ error) {
 
 // page returns all of a directory that follows a name, if all is known.
 // The cluster lists a long one, so that no reader holds a copy of all of it.
-func (s *subtree) page(id uint64, after string) (page client.InodePage, known bool) {
+func (s *subtree) page(id uint64, after string) (page inodes.InodePage, known bool) {
 	dir := s.dirs[id]
 	if page.Dir, known = s.inode(id); dir == nil || !known || len(dir.names) > firstListed {
 		return page, false
@@ -98,7 +98,7 @@ func (s *subtree) page(id uint64, after string) (page client.InodePage, known bo
 		if name <= after {
 			continue
 		}
-		info, found, _ := s.find(client.Ref{Dir: id, Name: name})
+		info, found, _ := s.find(dfs.Ref{Dir: id, Name: name})
 		if !found {
 			return page, false
 		}
@@ -108,7 +108,7 @@ func (s *subtree) page(id uint64, after string) (page client.InodePage, known bo
 }
 
 // setName gives a name to an inode, or for 0 frees it.
-func (s *subtree) setName(at client.Ref, inode uint64) {
+func (s *subtree) setName(at dfs.Ref, inode uint64) {
 	switch dir := s.dirs[at.Dir]; {
 	case dir == nil:
 	case inode == 0:
@@ -125,7 +125,7 @@ func (s *subtree) forget(inode uint64) {
 }
 
 // touchDirectory notes a queued change of a name, and returns the directory.
-func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) client.Inode {
+func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) inodes.Inode {
 	dir := s.inodes[id]
 	dir.MTime, dir.CTime = now, now
 	if dir.Subdirectories >= 0 {
@@ -137,7 +137,7 @@ func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) c
 
 // absorb takes in what the cluster has said after a change by this mount. None of those inodes has a queued
 // operation: the queue was stored before, and the kernel or the turn of the file has kept others away since.
-func (g *delegation) absorb(inodes ...client.Inode) {
+func (g *delegation) absorb(inodes ...inodes.Inode) {
 	for _, info := range inodes {
 		g.index = max(g.index, info.Index)
 		switch {
@@ -236,11 +236,11 @@ func (d *Delegator) boundMemory() {
 }
 
 // listWhole needs no stored queue: nothing is queued in a directory that the subtree lacks.
-func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (client.InodePage, error) {
-	pages := d.cluster.List(inodes.Place{Ref: client.Ref{Dir: id}}, "")
+func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.InodePage, error) {
+	pages := d.cluster.List(inodes.Place{Ref: dfs.Ref{Dir: id}}, "")
 	all, err := pages.Next(ctx)
 	for err == nil && all.More && len(all.Inodes) < most {
-		var page client.InodePage
+		var page inodes.InodePage
 		page, err = pages.Next(ctx)
 		all.Inodes, all.More = append(all.Inodes, page.Inodes...), page.More
 	}
@@ -248,9 +248,9 @@ func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (client.
 }
 
 // learn keeps the inodes that it has: they may have queued changes.
-func (g *delegation) learn(id uint64, all client.InodePage) {
+func (g *delegation) learn(id uint64, all inodes.InodePage) {
 	// A new file can displace the alias of an S3 key.
-	hasAlias := slices.ContainsFunc(all.Inodes, func(info client.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })
+	hasAlias := slices.ContainsFunc(all.Inodes, func(info inodes.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })
 	if delete(g.long, id); all.More {
 		g.long[id] = &longDirectory{listed: len(all.Inodes)}
 	}
@@ -272,7 +272,7 @@ func (g *delegation) learn(id uint64, all client.InodePage) {
 }
 
 // learnEmpty spares the listing of a directory that this mount has just made, if it has done so under this delegation.
-func (g *delegation) learnEmpty(parent uint64, made client.Inode) {
+func (g *delegation) learnEmpty(parent uint64, made inodes.Inode) {
 	_, known := g.dirs[made.Inode]
 	if above := g.dirs[parent]; above != nil && !known {
 		g.dirs[made.Inode] = &directory{path: made.Path, replication: above.replication, names: make(map[string]uint64)}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const topInode = 1
@@ -47,7 +48,7 @@ func (t tree) children(dir uint64) (ids []uint64) {
 	return ids
 }
 
-func (t tree) find(at client.Ref) (uint64, error) {
+func (t tree) find(at dfs.Ref) (uint64, error) {
 	if !t[at.Dir].directory {
 		return 0, refusal(client.ErrConflict)
 	}
@@ -70,16 +71,16 @@ func (t tree) find(at client.Ref) (uint64, error) {
 }
 
 // apply makes a change, and returns the inode that it concerns. Something new has the number in o.At.
-func (t tree) apply(o client.Operation) (uint64, error) {
+func (t tree) apply(o inodes.Operation) (uint64, error) {
 	mode, setsMode := o.Attributes.Get(dfs.AttrMode)
-	if o.Kind == client.OperationCreate || o.Kind == client.OperationMkdir {
-		switch _, err := t.find(client.Ref{Dir: o.At.Dir, Name: o.At.Name}); client.CodeOf(err) {
+	if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
+		switch _, err := t.find(dfs.Ref{Dir: o.At.Dir, Name: o.At.Name}); client.CodeOf(err) {
 		case "":
 			return 0, refusal(client.ErrExists)
 		case client.ErrConflict:
 			return 0, err
 		}
-		t[o.At.Inode] = entry{parent: o.At.Dir, name: o.At.Name, directory: o.Kind == client.OperationMkdir, mode: mode, version: o.At.Inode}
+		t[o.At.Inode] = entry{parent: o.At.Dir, name: o.At.Name, directory: o.Kind == inodes.OperationMkdir, mode: mode, version: o.At.Inode}
 		return o.At.Inode, nil
 	}
 	id, err := t.find(o.At)
@@ -87,14 +88,14 @@ func (t tree) apply(o client.Operation) (uint64, error) {
 	switch {
 	case err != nil:
 		return 0, err
-	case o.Kind == client.OperationSetattr:
+	case o.Kind == inodes.OperationSetattr:
 		if setsMode {
 			e.mode = mode
 		}
 		t[id] = e
-	case e.directory && o.Kind == client.OperationUnlink:
+	case e.directory && o.Kind == inodes.OperationUnlink:
 		return 0, refusal(client.ErrIsDirectory)
-	case !e.directory && o.Kind == client.OperationRmdir:
+	case !e.directory && o.Kind == inodes.OperationRmdir:
 		return 0, refusal(client.ErrNotDirectory)
 	case len(t.children(id)) > 0:
 		return 0, refusal(client.ErrNotEmpty)
@@ -105,7 +106,7 @@ func (t tree) apply(o client.Operation) (uint64, error) {
 }
 
 // move never replaces anything.
-func (t tree) move(from, to client.Ref) (uint64, error) {
+func (t tree) move(from, to dfs.Ref) (uint64, error) {
 	id, err := t.find(from)
 	if err != nil {
 		return 0, err
@@ -131,9 +132,9 @@ func withMode(mode string) client.Attributes {
 	return attributes
 }
 
-func (t tree) inode(id, index uint64) client.Inode {
+func (t tree) inode(id, index uint64) inodes.Inode {
 	e := t[id]
-	info := client.Inode{Entry: client.Entry{Name: e.name, Path: t.path(id), Type: client.TypeFile, Inode: id, Version: e.version}, Index: index, Subdirectories: -1}
+	info := inodes.Inode{Entry: client.Entry{Name: e.name, Path: t.path(id), Type: client.TypeFile, Inode: id, Version: e.version}, Index: index, Subdirectories: -1}
 	if e.directory {
 		info.Type, info.Version = client.TypeDirectory, 0
 	}

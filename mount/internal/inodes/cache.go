@@ -5,7 +5,7 @@ package inodes
 import (
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // maxRecent is how many changes a stream remembers at least, for responses that they overtake.
@@ -30,7 +30,7 @@ func (s *stream) stamp(index uint64) stamp {
 
 func (s *stream) changedAt(inode uint64) uint64 { return max(s.recent[inode], s.earlier[inode]) }
 
-func (s *stream) note(change client.Invalidation) {
+func (s *stream) note(change protocol.Invalidation) {
 	if s.recent == nil || len(s.recent) >= maxRecent {
 		for _, index := range s.earlier {
 			s.floor = max(s.floor, index)
@@ -46,7 +46,7 @@ func (s *stream) follows(changedAt uint64, since stamp) bool {
 }
 
 // Invalidate takes in all changes before a time. It returns the nodes to which they are news.
-func (t *Table[F]) Invalidate(changes []client.Invalidation, before time.Time) (ids []uint64) {
+func (t *Table[F]) Invalidate(changes []protocol.Invalidation, before time.Time) (ids []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, change := range changes {
@@ -105,7 +105,7 @@ func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 
 // View is what the kernel is told of a node.
 type View struct {
-	client.Inode
+	Inode
 	Ino      uint64    // unless 0, its st_ino
 	Above    Ownership // with InheritOwner, what the directories above it have
 	Valid    time.Duration

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -62,7 +63,7 @@ func (t *Table[F]) EndEdits(n *Node[F]) {
 }
 
 // TakeNewer returns the version that the draft has yet to follow, or nil.
-func (t *Table[F]) TakeNewer(n *Node[F]) *client.Inode {
+func (t *Table[F]) TakeNewer(n *Node[F]) *Inode {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	newer := n.edits.newer
@@ -195,7 +196,7 @@ func (t *Table[F]) EndCommit(n *Node[F], d DraftState) {
 }
 
 // Discard has a node describe its last commit again, before EndEdits. It returns false for a node that is lost.
-func (t *Table[F]) Discard(n *Node[F], stored client.Entry) bool {
+func (t *Table[F]) Discard(n *Node[F], stored writebuffer.Committed) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n.lost {

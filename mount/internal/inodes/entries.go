@@ -54,6 +54,6 @@ func SnapshotOf(path string) string {
 func ChangeTime(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }
 
 // Plain is the inode of an entry of which nothing else is known.
-func Plain(entry client.Entry) client.Inode {
-	return client.Inode{Entry: entry, CTime: entry.MTime, Subdirectories: -1}
+func Plain(entry client.Entry) Inode {
+	return Inode{Entry: entry, CTime: entry.MTime, Subdirectories: -1}
 }

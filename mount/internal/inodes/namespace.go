@@ -6,22 +6,23 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // Namespace asks the cluster about names and attributes. Its errors are client.ErrConflict or ESTALE
 // when a directory or an inode is not where the place says.
 type Namespace interface {
-	Stat(ctx context.Context, at Place) (client.Inode, error)
+	Stat(ctx context.Context, at Place) (Inode, error)
 	List(dir Place, after string) Pager
-	Create(ctx context.Context, at Place, what client.MakeOptions) (client.Touched, error)
-	Link(ctx context.Context, source, to Place) (client.Touched, error)
-	Remove(ctx context.Context, at Place, directory bool, keep client.Keep) (client.Touched, error)
-	Move(ctx context.Context, from, to Place, replace bool, keep client.Keep) (client.Touched, error)
-	SetAttributes(ctx context.Context, at Place, set client.Attributes, remove []string) (client.Touched, error)
+	Create(ctx context.Context, at Place, what MakeOptions) (Touched, error)
+	Link(ctx context.Context, source, to Place) (Touched, error)
+	Remove(ctx context.Context, at Place, directory bool, keep protocol.Keeping) (Touched, error)
+	Move(ctx context.Context, from, to Place, replace bool, keep protocol.Keeping) (Touched, error)
+	SetAttributes(ctx context.Context, at Place, set client.Attributes, remove []string) (Touched, error)
 }
 
 // Pager goes through a directory.
 type Pager interface {
 	// Next returns the next page, whose Dir may be zero.
-	Next(ctx context.Context) (client.InodePage, error)
+	Next(ctx context.Context) (InodePage, error)
 }

@@ -20,15 +20,15 @@ type Node[F any] struct {
 	last     Name[F]   // that it was given, also when it has lost it
 	children map[string]*Node[F]
 
-	info      client.Inode // with the size and the time of changes that are not committed
-	stamp     stamp        // of info
-	asked     time.Time    // info was true at some moment after this; zero when it is outdated
-	known     time.Time    // a response to an earlier request may be older than info
-	changedAt uint64       // the log index of the latest change that is known
-	changed   time.Time    // of a directory: when this mount has last changed a name in it
-	queued    bool         // the uploader has it, and the cluster not yet
-	ino       uint64       // the st_ino that it was given then; else 0
-	missing   bool         // the cluster does not find it any more
+	info      Inode     // with the size and the time of changes that are not committed
+	stamp     stamp     // of info
+	asked     time.Time // info was true at some moment after this; zero when it is outdated
+	known     time.Time // a response to an earlier request may be older than info
+	changedAt uint64    // the log index of the latest change that is known
+	changed   time.Time // of a directory: when this mount has last changed a name in it
+	queued    bool      // the uploader has it, and the cluster not yet
+	ino       uint64    // the st_ino that it was given then; else 0
+	missing   bool      // the cluster does not find it any more
 
 	file  *F     // nil until it is needed
 	edits *edits // nil unless it is open
@@ -44,7 +44,7 @@ type edits struct {
 	deferred   map[string]string // attributes that go with the next commit
 	deferredAt time.Time         // when the first of those was set
 	replaced   client.Attributes // what the cluster had then
-	newer      *client.Inode     // that the draft has yet to follow
+	newer      *Inode            // that the draft has yet to follow
 }
 
 // pages is what is known of the kernel's cache of a file.
@@ -129,7 +129,7 @@ func (n *Node[F]) setAttributes(set map[string]string, remove []string) {
 }
 
 // WithAttributes returns an inode as it is after a change of its attributes.
-func WithAttributes(info client.Inode, set map[string]string, remove []string) client.Inode {
+func WithAttributes(info Inode, set map[string]string, remove []string) Inode {
 	all := maps.Collect(info.Attributes.All())
 	for _, name := range remove {
 		delete(all, name)

@@ -83,8 +83,8 @@ func (t *Table[F]) DoubtfulEntries() (dirs []*Node[F]) {
 
 // Expected is a path that led to an inode when the kernel resolved it.
 type Expected struct {
-	Ref  client.Ref // its Dir is the root of the mount, and its Name is relative to that
-	Path string     // from the root of the cluster
+	Ref  dfs.Ref // its Dir is the root of the mount, and its Name is relative to that
+	Path string  // from the root of the cluster
 }
 
 // Expect returns the path by which the kernel has reached a node under a name. It returns nil for the root, and
@@ -107,13 +107,13 @@ func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
 	slices.Reverse(steps)
 	relative := strings.Join(steps, "/")
 	return &Expected{
-		Ref:  client.Ref{Dir: t.root.info.Inode, Name: relative, Inode: n.info.Inode},
+		Ref:  dfs.Ref{Dir: t.root.info.Inode, Name: relative, Inode: n.info.Inode},
 		Path: path.Join(t.root.info.Path, relative),
 	}, nil
 }
 
 // FormerName returns the node of an inode that was found under a name, if the table still has it under another.
-func (t *Table[F]) FormerName(at Name[F], info client.Inode) (former Name[F], _ *Node[F]) {
+func (t *Table[F]) FormerName(at Name[F], info Inode) (former Name[F], _ *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.byInode[info.Inode]

@@ -46,7 +46,7 @@ type Table[F any] struct {
 }
 
 // NewTable returns a table that has only the root. Attributes are believed for the timeout.
-func NewTable[F any](root client.Inode, timeout time.Duration, newFile func(*Node[F]) *F) *Table[F] {
+func NewTable[F any](root Inode, timeout time.Duration, newFile func(*Node[F]) *F) *Table[F] {
 	n := &Node[F]{ID: RootID, info: root, lookups: 1}
 	t := &Table[F]{
 		timeout: timeout, root: n, newFile: newFile, lastID: RootID,
@@ -60,7 +60,7 @@ func NewTable[F any](root client.Inode, timeout time.Duration, newFile func(*Nod
 }
 
 // identifies tells whether the inode of an entry is all that tells it from others.
-func identifies(info client.Inode) bool { return SnapshotOf(info.Path) == "" }
+func identifies(info Inode) bool { return SnapshotOf(info.Path) == "" }
 
 // Root returns the node of the mount point.
 func (t *Table[F]) Root() *Node[F] { return t.root }
@@ -80,7 +80,7 @@ func (t *Table[F]) Child(at Name[F]) *Node[F] {
 }
 
 // Info returns what is known of a node.
-func (t *Table[F]) Info(n *Node[F]) client.Inode {
+func (t *Table[F]) Info(n *Node[F]) Inode {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return n.info
@@ -88,7 +88,7 @@ func (t *Table[F]) Info(n *Node[F]) client.Inode {
 
 // Place is how the cluster is asked for a node or a name.
 type Place struct {
-	client.Ref
+	dfs.Ref
 	Path     string
 	Attached bool // Path leads there, as far as is known
 	// Expected is the path by which the kernel has reached the place, if a change must check that. It may be nil.
@@ -102,7 +102,7 @@ func (p *Place) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := Place{Ref: client.Ref{Dir: t.root.info.Inode, Inode: n.info.Inode}, Path: n.info.Path, Attached: !n.lost}
+	p := Place{Ref: dfs.Ref{Dir: t.root.info.Inode, Inode: n.info.Inode}, Path: n.info.Path, Attached: !n.lost}
 	switch {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode
@@ -127,7 +127,7 @@ func (t *Table[F]) PlaceIn(at Name[F]) (Place, error) {
 }
 
 // standsFor tells whether info is of the node, and not of something that has replaced it.
-func (t *Table[F]) standsFor(n *Node[F], info client.Inode) bool {
+func (t *Table[F]) standsFor(n *Node[F], info Inode) bool {
 	if n.lost || info.Inode != n.info.Inode || TypeOf(info.Entry) != TypeOf(n.info.Entry) {
 		return false
 	}
@@ -138,10 +138,10 @@ func (t *Table[F]) standsFor(n *Node[F], info client.Inode) bool {
 func (t *Table[F]) Matches(n *Node[F], entry client.Entry) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.standsFor(n, client.Inode{Entry: entry})
+	return t.standsFor(n, Inode{Entry: entry})
 }
 
-func (t *Table[F]) stampOf(info client.Inode) stamp {
+func (t *Table[F]) stampOf(info Inode) stamp {
 	top := strings.TrimSuffix(t.root.info.Path, "/") + "/"
 	if !identifies(info) || info.Deleted || !strings.HasPrefix(info.Path+"/", top) { // no change of it would be reported
 		return stamp{}
@@ -150,7 +150,7 @@ func (t *Table[F]) stampOf(info client.Inode) stamp {
 }
 
 // take makes info that of the node, unless the node has something newer.
-func (t *Table[F]) take(n *Node[F], info client.Inode, asked time.Time) {
+func (t *Table[F]) take(n *Node[F], info Inode, asked time.Time) {
 	older := n.known.After(asked) && info.Index <= n.info.Index
 	if older || !info.IsDir() && info.Version < n.info.Version {
 		return
@@ -190,7 +190,7 @@ func laterOf(a, b time.Time) time.Time {
 
 // Learn takes what the cluster has said of a name, and counts a lookup of its node. Without a name,
 // the node gets none.
-func (t *Table[F]) Learn(at Name[F], info client.Inode, asked time.Time) *Node[F] {
+func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := at.Dir.children[at.Name]
@@ -219,7 +219,7 @@ func (t *Table[F]) Learn(at Name[F], info client.Inode, asked time.Time) *Node[F
 }
 
 // Refresh takes what the cluster has said of a node, and tells whether it was of that node.
-func (t *Table[F]) Refresh(n *Node[F], info client.Inode, asked time.Time) bool {
+func (t *Table[F]) Refresh(n *Node[F], info Inode, asked time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == t.root && info.Inode != n.info.Inode && info.IsDir() { // another directory has its path
@@ -236,7 +236,7 @@ func (t *Table[F]) Refresh(n *Node[F], info client.Inode, asked time.Time) bool 
 }
 
 // Touched takes the outcome of a change that this mount has made in some directories.
-func (t *Table[F]) Touched(outcome client.Touched, asked time.Time, dirs ...*Node[F]) {
+func (t *Table[F]) Touched(outcome Touched, asked time.Time, dirs ...*Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
@@ -254,7 +254,7 @@ func (t *Table[F]) Touched(outcome client.Touched, asked time.Time, dirs ...*Nod
 }
 
 // Moved notes that this mount has renamed something.
-func (t *Table[F]) Moved(from, to Name[F], outcome client.Touched) {
+func (t *Table[F]) Moved(from, to Name[F], outcome Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if old := to.Dir.children[to.Name]; old != nil {
@@ -268,7 +268,7 @@ func (t *Table[F]) Moved(from, to Name[F], outcome client.Touched) {
 }
 
 // Exchanged notes that this mount has swapped two names.
-func (t *Table[F]) Exchanged(a, b Name[F], outcome client.Touched) {
+func (t *Table[F]) Exchanged(a, b Name[F], outcome Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	move := func(n *Node[F], from, to Name[F]) {
@@ -284,7 +284,7 @@ func (t *Table[F]) Exchanged(a, b Name[F], outcome client.Touched) {
 }
 
 // nameChanged keeps a lookup that was under way from bringing an old name back.
-func (t *Table[F]) nameChanged(n *Node[F], outcome client.Touched) {
+func (t *Table[F]) nameChanged(n *Node[F], outcome Touched) {
 	if len(outcome.Inodes) > 0 {
 		n.changedAt = max(n.changedAt, outcome.Inodes[0].Index)
 	}
@@ -292,7 +292,7 @@ func (t *Table[F]) nameChanged(n *Node[F], outcome client.Touched) {
 
 // Unnamed notes that this mount has taken a name from the inode of outcome. For a node that the
 // cluster does not describe any more, that was the last name unless the file has links.
-func (t *Table[F]) Unnamed(at Name[F], n *Node[F], outcome client.Touched) {
+func (t *Table[F]) Unnamed(at Name[F], n *Node[F], outcome Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == nil {
@@ -300,7 +300,7 @@ func (t *Table[F]) Unnamed(at Name[F], n *Node[F], outcome client.Touched) {
 	}
 	t.nameChanged(n, outcome)
 	n.detach(at)
-	described := slices.ContainsFunc(outcome.Inodes, func(info client.Inode) bool { return info.Inode == outcome.Inode })
+	described := slices.ContainsFunc(outcome.Inodes, func(info Inode) bool { return info.Inode == outcome.Inode })
 	if outcome.Inode == n.info.Inode && !described {
 		n.info.Deleted, n.info.Links, n.info.CTime = n.info.Links < 2, max(0, n.info.Links-1), time.Now()
 		n.expire()
@@ -381,7 +381,7 @@ func (t *Table[F]) unindex(n *Node[F]) {
 }
 
 // NotStored undoes what the nodes have learned of a lost operation. It returns the lineage of its directory.
-func (t *Table[F]) NotStored(at client.Ref, made bool) []uint64 {
+func (t *Table[F]) NotStored(at dfs.Ref, made bool) []uint64 {
 	t.mu.Lock()
 	n, dir := t.byInode[at.Inode], t.byInode[at.Dir]
 	if n != nil {

@@ -9,7 +9,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -23,7 +26,7 @@ func (f *File[F]) Commit() error {
 		return err
 	}
 	asked, wasHeld := time.Now(), f.State() == Held
-	merge := func() error { return f.store((*client.Draft).Merge) }
+	merge := func() error { return f.store((*writebuffer.Buffer).Merge) }
 	err := f.send(f.m.persistent(), merge)
 	if f.saveIfDeleted(err) {
 		wasHeld, err = false, f.send(f.m.persistent(), merge)
@@ -56,15 +59,15 @@ func (m *Mount[F]) mayEnd(err error) bool {
 }
 
 // store sends the changes once, with the attributes that go with them.
-func (f *File[F]) store(merge func(*client.Draft, client.Attributes) error) error {
+func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) error {
 	nodes, asked := f.m.Nodes, time.Now()
 	attributes, err := client.NewAttributes(nodes.BeginCommit(f.Node))
-	f.described = client.Inode{}
+	f.described = inodes.Inode{}
 	f.pending.Store(0) // the cluster may count them at any moment
 	switch {
 	case err != nil:
 	case f.draft.Changed():
-		err = merge(f.draft, attributes)
+		err = merge(f.draft, clientcore.Of(f.m.Client).Pack(attributes))
 	default: // the draft has committed its content by itself
 		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.PlaceOf(f.Node), attributes, nil)
 	}
@@ -75,7 +78,7 @@ func (f *File[F]) store(merge func(*client.Draft, client.Attributes) error) erro
 	f.mapped = false
 	nodes.EndCommit(f.Node, f.draftState())
 	if f.described.Inode != 0 && !f.m.Writeback { // a queue may know better by now
-		nodes.Touched(client.Touched{Inodes: []client.Inode{f.described}}, asked)
+		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, asked)
 	}
 	return nil
 }

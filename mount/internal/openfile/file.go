@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
@@ -29,8 +31,8 @@ type File[F any] struct {
 	late    atomic.Pointer[delegation.LateClose] // that has the turn; may be nil
 	handles handleSet
 
-	draft *client.Draft // nil while it is Closed
-	cause error         // why it is Held or Lost
+	draft *writebuffer.Buffer // nil while it is Closed
+	cause error               // why it is Held or Lost
 	use
 }
 
@@ -41,7 +43,7 @@ type use struct {
 
 	users     int          // between Enter and Leave
 	commits   uint64       // that have stored changes
-	described client.Inode // by the response to the last commit; may be zero
+	described inodes.Inode // by the response to the last commit; may be zero
 	madeAt    time.Time
 	heldSince time.Time
 	saved     string // the local file with its lost bytes; "" for none
@@ -133,27 +135,28 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 	return nil
 }
 
-func (f *File[F]) newDraft(entry client.Entry, stored *client.File) (*client.Draft, error) {
+func (f *File[F]) newDraft(entry client.Entry, stored *client.File) (*writebuffer.Buffer, error) {
 	m := f.m
+	core := clientcore.Of(m.Client)
 	if inodes.SnapshotOf(entry.Path) != "" {
-		return m.Client.Edit(m.Life, entry, stored, m.Scratch)
+		return core.NewWriteBuffer(m.Life, entry, stored, writebuffer.Options{Scratch: m.Scratch})
 	}
-	draft, err := m.Client.EditShared(m.persistent(), entry, stored, m.Scratch)
+	draft, err := core.NewWriteBuffer(m.Life, entry, stored, writebuffer.Options{Scratch: m.Scratch, Shared: true, Outages: m.Outages})
 	if err != nil {
 		return nil, err
 	}
-	draft.Around(func(ctx context.Context, send func(client.Operations) (client.Committed, error)) error {
+	draft.Around(m.requests().Around(func(ctx context.Context, send func(inodes.Operations) (inodes.Committed, error)) error {
 		if f.sleptUnnoticed() { // while the chunks were sent
 			return errSlept
 		}
-		return m.Cluster.Commit(ctx, entry.Inode, func(before client.Operations) (client.Committed, error) {
+		return m.Cluster.Commit(ctx, entry.Inode, func(before inodes.Operations) (inodes.Committed, error) {
 			committed, err := send(before)
 			f.described = committed.File
 			return committed, err
 		})
-	})
+	}))
 	draft.BeginSave()
-	m.Drafts.Supervise(draft, m.CommitInterval, func() bool { return !f.removed })
+	draft.Supervise(m.CommitInterval, func() bool { return !f.removed })
 	return draft, nil
 }
 
@@ -200,12 +203,12 @@ func (f *File[F]) Follow() {
 		return
 	}
 	newer := f.m.Nodes.TakeNewer(f.Node)
-	if newer == nil || f.draft.Follow(newer.Entry) != nil { // the call that has failed the draft has lost the file
+	if newer == nil || f.draft.Follow(clientcore.Of(f.m.Client).Committed(newer.Entry)) != nil { // the call that has failed the draft has lost the file
 		return
 	}
 	f.m.Nodes.Followed(f.Node, newer.Version)
 	f.describe(inodes.NoEdit)
-	if f.m.Drafts.Overtaken(f.draft) {
+	if f.draft.Overtaken() {
 		f.hurry()
 	}
 }
@@ -216,9 +219,9 @@ func (f *File[F]) Ready() error {
 	f.Follow()
 	switch {
 	case f.State() == Lost:
-	case f.m.Drafts.Overtaken(f.draft):
+	case f.draft.Overtaken():
 		return f.Lose(errOvertaken)
-	case f.State() != Held && !f.m.Drafts.Late(f.draft) && f.removed != f.m.Nodes.Info(f.Node).Deleted:
+	case f.State() != Held && !f.draft.Late() && f.removed != f.m.Nodes.Info(f.Node).Deleted:
 		f.removed, f.deletedAt = !f.removed, time.Now()
 	}
 	return f.Err()
@@ -232,7 +235,7 @@ func (f *File[F]) Rest() {
 }
 
 // Read lends the draft to a function that does not change it. The draft may commit appends by itself.
-func (f *File[F]) Read(h *Handle, read func(*client.Draft) error) error {
+func (f *File[F]) Read(h *Handle, read func(*writebuffer.Buffer) error) error {
 	if err := f.Usable(h); err != nil {
 		return err
 	}
@@ -271,7 +274,7 @@ func (f *File[F]) note(what inodes.Edit, err error) error {
 	} else {
 		f.apply(emptied, nil)
 	}
-	if refusal := f.m.Drafts.Refusal(f.draft); refusal != nil {
+	if refusal := f.draft.Rejection(); refusal != nil {
 		f.apply(refused, refusal)
 	}
 	return AboutContent(err)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -24,8 +24,8 @@ type Handle struct {
 	Mappable bool // it allows a shared mapping that can be written
 	Direct   bool // the kernel caches nothing of it
 
-	reader atomic.Pointer[draftread.Reader] // nil unless Check passes
-	saving atomic.Bool                      // it has made or changed the file
+	reader atomic.Pointer[writebuffer.Reader] // nil unless Check passes
+	saving atomic.Bool                        // it has made or changed the file
 
 	closeCommits uint64    // its close commits until File.commits has reached this
 	closed       time.Time // when a descriptor of it was last closed
@@ -34,16 +34,11 @@ type Handle struct {
 }
 
 // Reader returns one that needs no turn, or nil if the handle cannot be used.
-func (h *Handle) Reader() draftread.Reader {
-	if reader := h.reader.Load(); reader != nil {
-		return *reader
-	}
-	return nil
-}
+func (h *Handle) Reader() *writebuffer.Reader { return h.reader.Load() }
 
 func (h *Handle) closeReader() {
 	if old := h.reader.Swap(nil); old != nil {
-		(*old).Close()
+		old.Close()
 	}
 }
 
@@ -83,7 +78,7 @@ func (f *File[F]) Add(h *Handle) {
 		f.draft.BeginSave()
 	}
 	if f.State() != Lost {
-		h.reader.Store(new(f.m.Drafts.NewReader(f.draft)))
+		h.reader.Store(f.draft.NewReader())
 	}
 	f.handles.add(h)
 }
@@ -179,7 +174,7 @@ func (f *File[F]) saveIfDeleted(failure error) bool {
 	if !errors.Is(failure, client.ErrConflict) || f.removed || f.users == 0 || f.State() == Lost || f.late.Load() != nil {
 		return false
 	}
-	if info, err := f.m.Client.Inodes().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref); err != nil || !info.Deleted {
+	if info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref); err != nil || !info.Deleted {
 		return false // the file is lost with that failure
 	}
 	f.saveChanges(errDeleted)
@@ -212,7 +207,7 @@ func (f *File[F]) giveUpIfDeleted() {
 		_ = f.Lose(errDeleted) // it is recorded
 		return
 	}
-	f.m.Drafts.Discard(f.draft)
+	f.draft.Discard()
 	f.m.Nodes.EndCommit(f.Node, f.draftState())
 	f.m.Nodes.Rewritten(f.Node)
 	f.m.Discarded(f.Node.ID)

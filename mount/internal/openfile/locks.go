@@ -12,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -28,24 +29,24 @@ type Holder struct {
 	Flock bool
 }
 
-func holderOf(l client.FileLock) Holder { return Holder{l.Owner, l.Flock} }
+func holderOf(l dfs.FileLock) Holder { return Holder{l.Owner, l.Flock} }
 
-func (holder Holder) unlock() client.FileLock {
-	return client.FileLock{Owner: holder.Owner, Flock: holder.Flock, Kind: client.LockNone, End: client.LockToEnd}
+func (holder Holder) unlock() dfs.FileLock {
+	return dfs.FileLock{Owner: holder.Owner, Flock: holder.Flock, Kind: dfs.LockNone, End: dfs.MaxOffset}
 }
 
 // holding is what a holder has on a file. It may have more: a request that timed out may have been granted.
 type holding struct {
-	through   *Handle           // it has asked last
-	exclusive bool              // what it has asked for last
-	granted   []byteRange       // disjoint; the program relies on these, or its uncommitted changes do
-	deferred  []client.FileLock // unlocks that wait for the end of a refusal, in order
+	through   *Handle        // it has asked last
+	exclusive bool           // what it has asked for last
+	granted   []byteRange    // disjoint; the program relies on these, or its uncommitted changes do
+	deferred  []dfs.FileLock // unlocks that wait for the end of a refusal, in order
 }
 
 type byteRange struct{ first, last int64 }
 
 // apply notes a lock or an unlock that the cluster has confirmed.
-func (h *holding) apply(l client.FileLock) {
+func (h *holding) apply(l dfs.FileLock) {
 	var ranges []byteRange
 	for _, r := range h.granted {
 		if r.first < l.Start {
@@ -55,7 +56,7 @@ func (h *holding) apply(l client.FileLock) {
 			ranges = append(ranges, byteRange{max(r.first, l.End+1), r.last})
 		}
 	}
-	if l.Kind != client.LockNone {
+	if l.Kind != dfs.LockNone {
 		ranges = append(ranges, byteRange{l.Start, l.End})
 	}
 	h.granted = ranges
@@ -80,14 +81,14 @@ func (f *File[F]) reliesOnLocks() bool {
 }
 
 // Holds tells whether the holder of a lock has any on the file, and whether others on this mount have.
-func (f *File[F]) Holds(wanted client.FileLock) (holds, contended bool) {
+func (f *File[F]) Holds(wanted dfs.FileLock) (holds, contended bool) {
 	holds = f.holders[holderOf(wanted)] != nil
 	return holds, len(f.holders) > 1 || len(f.holders) == 1 && !holds
 }
 
 // AwaitCloses waits for some time at most until the locks are gone whose handles may just have had their last close.
 // The caller has no turn.
-func (f *File[F]) AwaitCloses(ctx context.Context, wanted client.FileLock, longest time.Duration) error {
+func (f *File[F]) AwaitCloses(ctx context.Context, wanted dfs.FileLock, longest time.Duration) error {
 	const poll = time.Millisecond // the time is counted in polls, so that a pause of the process does not use it up
 	for waited := time.Duration(0); ; waited += poll {
 		if err := f.Take(ctx); err != nil {
@@ -107,7 +108,7 @@ func (f *File[F]) AwaitCloses(ctx context.Context, wanted client.FileLock, longe
 
 // PrepareLock commits before an exclusive lock may become a shared one. As on Linux, a flock is
 // dropped before it is made exclusive: otherwise two that do so would wait for each other.
-func (f *File[F]) PrepareLock(h *Handle, wanted client.FileLock) error {
+func (f *File[F]) PrepareLock(h *Handle, wanted dfs.FileLock) error {
 	if err := f.Check(h); err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (f *File[F]) PrepareLock(h *Handle, wanted client.FileLock) error {
 	}
 	switch held := f.holders[holder]; {
 	case held == nil:
-	case wanted.Kind == client.LockShared:
+	case wanted.Kind == dfs.LockShared:
 		return f.Commit()
 	case holder.Flock && !held.exclusive:
 		held.deferred = append(held.deferred, holder.unlock())
@@ -128,7 +129,7 @@ func (f *File[F]) PrepareLock(h *Handle, wanted client.FileLock) error {
 
 // NoteLock notes a lock in a directory that was granted, or may have been: it ends with the close in either case.
 // From now on the file is lost with that lock.
-func (f *File[F]) NoteLock(h *Handle, l client.FileLock, dir uint64, granted bool) error {
+func (f *File[F]) NoteLock(h *Handle, l dfs.FileLock, dir uint64, granted bool) error {
 	if f.State() == Closed { // after an interrupt; the lock ends with the pin
 		return syscall.EBADF
 	}
@@ -138,7 +139,7 @@ func (f *File[F]) NoteLock(h *Handle, l client.FileLock, dir uint64, granted boo
 		f.lockedIn, f.lossesBeforeLock = dir, f.m.Losses.queuedIn(dir)
 	}
 	held := cmp.Or(f.holders[holderOf(l)], new(holding))
-	held.through, held.exclusive = h, l.Kind == client.LockExclusive
+	held.through, held.exclusive = h, l.Kind == dfs.LockExclusive
 	if granted {
 		held.apply(l)
 	}
@@ -153,7 +154,7 @@ func (f *File[F]) NoteLock(h *Handle, l client.FileLock, dir uint64, granted boo
 // Unlock commits, and then releases a range, also if the changes were lost. It outlasts an outage. After a refusal
 // it succeeds, and the cluster keeps the range locked until Retry has sent it: SQLite would take an error
 // to mean that it still has the lock, and never ask for it again.
-func (f *File[F]) Unlock(l client.FileLock) error {
+func (f *File[F]) Unlock(l dfs.FileLock) error {
 	held := f.holders[holderOf(l)]
 	if held == nil {
 		return nil
@@ -220,7 +221,7 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 		}
 		held.deferred = held.deferred[1:]
 		held.apply(l)
-		if l.Start == 0 && l.End == client.LockToEnd {
+		if l.Start == 0 && l.End == dfs.MaxOffset {
 			delete(f.holders, holder)
 			held.deferred = nil
 		}
@@ -232,12 +233,12 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 }
 
 // sendUnlock returns nil once the range is free, also if that is because the locks are lost.
-func (f *File[F]) sendUnlock(l client.FileLock) error {
+func (f *File[F]) sendUnlock(l dfs.FileLock) error {
 	if len(f.holders) == 0 {
 		return nil
 	}
 	l.Session = f.fence.Load()
-	_, err := f.m.Client.Inodes().Lock(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref, l, 0)
+	_, err := f.m.requests().Lock(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref, l, 0)
 	if !errors.Is(err, client.ErrConflict) {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -61,7 +62,7 @@ func (l *Losses) record(err error, closed bool, inodes ...uint64) {
 }
 
 // RecordQueued notes that a queued operation was lost. That concerns its inode, and the directories above it.
-func (l *Losses) RecordQueued(at client.Ref, above []uint64) {
+func (l *Losses) RecordQueued(at dfs.Ref, above []uint64) {
 	l.record(syscall.EIO, true, append(above, at.Inode, at.Dir)...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,9 +159,9 @@ func (f *File[F]) LoseWrite(w *Write, cause error) {
 		offset = f.Size()
 	}
 	_ = f.Lose(cause) // the caller has the cause
-	f.save(cause, func(to io.WriterAt) ([]client.Range, error) {
+	f.save(cause, func(to io.WriterAt) ([]writebuffer.Range, error) {
 		n, err := to.WriteAt(w.Data, offset)
-		return []client.Range{{Offset: offset, Length: int64(n)}}, err
+		return []writebuffer.Range{{Offset: offset, Length: int64(n)}}, err
 	})
 	f.m.Losses.record(cause, false, f.inode())
 }
@@ -196,23 +197,23 @@ func (m *Mount[F]) LoseUpload(name string, content *io.SectionReader, cause erro
 		m.Log.Error("a new file was not stored", "path", name, "error", cause)
 		return
 	}
-	m.save("", name, cause, func(to io.WriterAt) ([]client.Range, error) {
+	m.save("", name, cause, func(to io.WriterAt) ([]writebuffer.Range, error) {
 		n, err := io.Copy(io.NewOffsetWriter(to, 0), content)
-		return []client.Range{{Length: n}}, err
+		return []writebuffer.Range{{Length: n}}, err
 	})
 }
 
 func (f *File[F]) saveChanges(cause error) {
-	f.save(cause, func(to io.WriterAt) ([]client.Range, error) { return f.m.Drafts.SaveChanges(f.draft, to) })
+	f.save(cause, func(to io.WriterAt) ([]writebuffer.Range, error) { return f.draft.SaveChanges(to) })
 }
 
-func (f *File[F]) save(cause error, write func(io.WriterAt) ([]client.Range, error)) {
+func (f *File[F]) save(cause error, write func(io.WriterAt) ([]writebuffer.Range, error)) {
 	f.saved = f.m.save(f.saved, f.path(), cause, write)
 }
 
 // save has bytes of the file with a name written into a sparse local file, and returns that. It makes one if local is "".
 // If some bytes are missing there, its name says so: they read as zeros, like those that were never written.
-func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]client.Range, error)) string {
+func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]writebuffer.Range, error)) string {
 	saved, ranges, err := saveIn(m.SavedDir, local, name, write)
 	if local == "" && isLocalFailure(err) {
 		if dir := m.SpareDir(); dir != "" {
@@ -236,7 +237,7 @@ func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt)
 }
 
 // saveIn is one try of save. Dir is for a new file.
-func saveIn(dir, local, name string, write func(io.WriterAt) ([]client.Range, error)) (saved string, _ []client.Range, err error) {
+func saveIn(dir, local, name string, write func(io.WriterAt) ([]writebuffer.Range, error)) (saved string, _ []writebuffer.Range, err error) {
 	var file *os.File
 	if local == "" {
 		file, err = os.CreateTemp(dir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
@@ -260,7 +261,7 @@ func isLocalFailure(err error) bool {
 	return local
 }
 
-func lengthOf(ranges []client.Range) (length int64) {
+func lengthOf(ranges []writebuffer.Range) (length int64) {
 	for _, r := range ranges {
 		length += r.Length
 	}
@@ -281,7 +282,7 @@ const incompleteSuffix = ".incomplete"
 const savedPrefix = "dfs-saved-"
 
 // describeRanges returns the first of them as OFFSET+LENGTH.
-func describeRanges(ranges []client.Range) (text string) {
+func describeRanges(ranges []writebuffer.Range) (text string) {
 	const most = 32
 	for _, r := range ranges[:min(len(ranges), most)] {
 		text += fmt.Sprintf(" %d+%d", r.Offset, r.Length)

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -18,24 +17,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
-	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
-
-// DraftCalls are those that package client has only for a mount; see client/formount.go.
-type DraftCalls interface {
-	NewReader(*client.Draft) draftread.Reader
-	Refusal(*client.Draft) error
-	Guard(*client.Draft)
-	Supervise(d *client.Draft, interval time.Duration, named func() bool)
-	Backdate(d *client.Draft, at time.Time, version uint64)
-	Late(*client.Draft) bool
-	Overtaken(*client.Draft) bool
-	Discard(*client.Draft)
-	MergeOrDiscard(*client.Draft, client.Attributes) error
-	SaveChanges(*client.Draft, io.WriterAt) ([]client.Range, error)
-}
 
 // Mount is what the files of one mount share. F is the caller's state of a node. The exported fields are set before
 // the first use. Its methods are safe for concurrent use, and need no turn.
@@ -44,8 +29,7 @@ type Mount[F any] struct {
 	Go       func(func())    // starts work that no request waits for
 	Log      hclog.Logger
 	Client   *client.Client
-	Drafts   DraftCalls
-	Scratch  *client.Scratch
+	Scratch  *writebuffer.Scratch
 	SavedDir string        // takes the bytes that are lost
 	SpareDir func() string // makes and returns one for those that do not fit there, or ""
 	Outages  *waiting.OutageMonitor
@@ -74,6 +58,8 @@ type Mount[F any] struct {
 // persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
 // the cluster responds. Only work under InTurn or Eventually may use it, so that the caller can time out.
 func (m *Mount[F]) persistent() context.Context { return waiting.Persist(m.Life, m.Outages) }
+
+func (m *Mount[F]) requests() inodes.Client { return inodes.NewClient(m.Client) }
 
 func (m *Mount[F]) setOpen(f *File[F], open bool) {
 	m.mu.Lock()

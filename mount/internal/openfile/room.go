@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -191,7 +192,7 @@ func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quo
 
 // charge returns how much of client.Room.QuotaBytes the commit of a draft takes at least, with some more bytes.
 // That may stand for a quota of raw bytes, to which holes cost nothing and fewer replicas cost less.
-func charge(stored client.Entry, draft inodes.DraftState, more int64) int64 {
+func charge(stored writebuffer.Committed, draft inodes.DraftState, more int64) int64 {
 	bytes := more + min(draft.Size-stored.Size, draft.Allocated-(stored.Size-stored.Holes))
 	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
 }

@@ -15,7 +15,7 @@ import (
 // Every commit names the session of the mount. The cluster refuses it with a conflict if that session has ended, or has
 // lost the file while it was silent: because another asked for its locks, or wrote to it. That reaches a commit that is
 // already on its way. The mount then guards the draft, so that the commit succeeds only if it overwrites nobody.
-// A commit that stalls while the session goes on is late by its own deadline; see client/draftlate.go.
+// A commit that stalls while the session goes on is late by its own deadline; see writebuffer/late.go.
 
 // Session is the lease of the mount, and the files that it pins.
 type Session interface {
@@ -71,7 +71,7 @@ func (f *File[F]) checkSession() {
 	}
 	if (revoked || term != f.term) && f.late.Load() == nil { // its delegation fences a late close
 		f.term, f.revoked, f.guardedAt = term, revoked, time.Now()
-		f.m.Drafts.Guard(f.draft)
+		f.draft.Guard()
 		f.draft.Fence(term.Token)
 	}
 }
@@ -82,11 +82,11 @@ func (f *File[F]) backdate(since time.Time) {
 	if since.Before(f.foreignAt) {
 		version = f.first // any that is outdated will do
 	}
-	f.m.Drafts.Backdate(f.draft, since, version)
+	f.draft.Backdate(since, version)
 	if since.Before(f.guardedAt) {
-		f.m.Drafts.Guard(f.draft)
+		f.draft.Guard()
 	}
-	if since.Before(f.deletedAt) && f.m.Drafts.Late(f.draft) {
+	if since.Before(f.deletedAt) && f.draft.Late() {
 		f.removed = false
 	}
 }

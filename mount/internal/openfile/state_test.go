@@ -23,7 +23,9 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -32,16 +34,9 @@ import (
 
 const silence = 35 * time.Second
 
-type mountCalls interface {
-	DraftCalls
-	KeepCopies(*client.Scratch, int64)
-	Renew(ctx context.Context, session, acknowledge uint64) ([]uint64, error)
-}
-
 // session is renewed only on demand, so it is silent whenever time passes.
 type session struct {
-	c       *client.Client
-	calls   mountCalls
+	calls   inodes.Client
 	term    Term
 	refusal error
 	revoked []uint64
@@ -62,7 +57,7 @@ func (s *session) Renew(ctx context.Context) uint64 {
 	s.refusal = s.Acknowledge(ctx, 0)
 	if s.term.Token == 0 || errors.Is(s.refusal, client.ErrConflict) {
 		var lease client.Lease
-		lease, s.refusal = s.c.Inodes().NewSession(ctx, 30*time.Second, "a mount")
+		lease, s.refusal = s.calls.NewSession(ctx, 30*time.Second, "a mount")
 		s.term.Token = lease.Token
 	}
 	return s.term.Token
@@ -85,19 +80,19 @@ func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key 
 	_, err := operator.Upload(r.ctx, r.dir+"/f", strings.NewReader("0123"), client.UploadOptions{})
 	r.must(err)
 	c := inproc.ClientWith(t, cluster, inproc.NewKey(t, operator, key, "read:"+r.dir, "write:"+r.dir))
-	r.session = &session{c: c, calls: c.Session().(interface{ ForMount() any }).ForMount().(mountCalls)}
+	r.session = &session{calls: inodes.NewClient(c)}
 	r.session.Renew(r.ctx)
 	r.session.Renew(r.ctx) // for the time of the cluster
-	root, err := c.Inodes().Stat(r.ctx, client.Ref{Name: r.dir})
+	root, err := inodes.NewClient(c).Stat(r.ctx, dfs.Ref{Name: r.dir})
 	r.must(err)
 	var running sync.WaitGroup
 	m := &Mount[struct{}]{
-		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, Drafts: r.session.calls, SavedDir: t.TempDir(),
+		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, SavedDir: t.TempDir(),
 		Outages: new(waiting.OutageMonitor), Nodes: inodes.NewTable[struct{}](root, time.Hour, nil), Session: r.session,
 		Collect: func(context.Context, *inodes.Node[struct{}]) error { return nil }, Discarded: func(uint64) {},
 		SpareDir: t.TempDir,
 	}
-	m.Scratch = client.NewScratch(m.SavedDir, 1<<30, 1)
+	m.Scratch = writebuffer.NewScratch(m.SavedDir, 1<<30, 1)
 	m.Cluster = delegation.New(r.ctx, nil, nil, delegation.Config{Log: m.Log, Go: m.Go, Clock: func() time.Duration { return 0 }, Outages: m.Outages, Off: true})
 	t.Cleanup(m.Close)
 	r.File, r.h = r.open(m, "f")
@@ -105,10 +100,10 @@ func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key 
 }
 
 func (r *rig) open(m *Mount[struct{}], name string) (*File[struct{}], *Handle) {
-	info, err := m.Client.Inodes().Stat(r.ctx, client.Ref{Name: r.dir + "/" + name})
+	info, err := m.requests().Stat(r.ctx, dfs.Ref{Name: r.dir + "/" + name})
 	r.must(err)
 	f := m.NewFile(m.Nodes.Learn(inodes.Name[struct{}]{Dir: m.Nodes.Root(), Name: name}, info, time.Now()))
-	_, err = m.Client.Inodes().KeepOpen(r.ctx, r.session.term.Token, nil, []client.Ref{m.Nodes.PlaceOf(f.Node).Ref})
+	_, err = m.requests().KeepOpen(r.ctx, r.session.term.Token, nil, []dfs.Ref{m.Nodes.PlaceOf(f.Node).Ref})
 	r.must(err, f.Enter(r.ctx, nil))
 	h := &Handle{Writable: true}
 	f.Add(h)
@@ -196,7 +191,7 @@ func (r *rig) unlink() {
 
 // hear has the mount take in what has become of the file.
 func (r *rig) hear() {
-	info, err := r.m.Client.Inodes().Stat(r.ctx, r.m.Nodes.PlaceOf(r.Node).Ref)
+	info, err := r.m.requests().Stat(r.ctx, r.m.Nodes.PlaceOf(r.Node).Ref)
 	r.must(err)
 	r.m.Nodes.Refresh(r.Node, info, time.Now())
 }
@@ -428,7 +423,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 		{"an unlink, and a read", func(r *rig) error {
 			r.remove()
 			r.Removed()
-			return r.Read(r.h, func(d *client.Draft) error { return errorOf(d.ReadAt(make([]byte, 4), 0)) })
+			return r.Read(r.h, func(d *writebuffer.Buffer) error { return errorOf(d.ReadAt(make([]byte, 4), 0)) })
 		}, [...]string{"ok Clean - -", "ok Dirty - -", "ok Held - -", "fails Lost - ...AB"}},
 		{"an unlink, and the last close", func(r *rig) error {
 			r.remove()
@@ -554,7 +549,7 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			withRigs(t, func(next func() *rig) {
 				r, began := next(), time.Now()
-				r.m.Drafts.Supervise(r.draft, interval, func() bool { return !r.removed })
+				r.draft.Supervise(interval, func() bool { return !r.removed })
 				time.Sleep(time.Second)
 				row.do(r, began)
 				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.outcome(err) != row.want {
@@ -634,12 +629,12 @@ func TestAMappedPageJoinsHeldAppends(t *testing.T) {
 func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r, expired := next(), true
-		r.draft.Around(func(_ context.Context, send func(client.Operations) (client.Committed, error)) error {
+		r.draft.Around(func(_ context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
 			if expired {
 				expired = false
 				return dfs.Errorf(dfs.NotFound, "there is no upload")
 			}
-			return errorOf(send(client.Operations{}))
+			return errorOf(send(nil))
 		})
 		if got := r.outcome(r.write(Write{Data: []byte("AB"), Appends: true, Synchronous: true})); got != "ok Clean 0123AB -" {
 			t.Error(got)
@@ -647,17 +642,17 @@ func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 	})
 }
 
-func (r *rig) lock(f *File[struct{}], h *Handle) client.FileLock {
-	l := client.FileLock{Session: r.session.term.Token, Owner: 1, Kind: client.LockExclusive, End: client.LockToEnd}
-	r.must(errorOf(r.m.Client.Inodes().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
+func (r *rig) lock(f *File[struct{}], h *Handle) dfs.FileLock {
+	l := dfs.FileLock{Session: r.session.term.Token, Owner: 1, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
+	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
 	return l
 }
 
 func (r *rig) lockElsewhere(f *File[struct{}]) error {
 	other, err := r.operator.NewSession(r.ctx, time.Minute)
 	r.must(err)
-	l := client.FileLock{Session: other.Token, Kind: client.LockExclusive, End: client.LockToEnd}
-	return errorOf(r.operator.Inodes().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0))
+	l := dfs.FileLock{Session: other.Token, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
+	return errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0))
 }
 
 func TestAnUnlockWaitsForHalfAMinute(t *testing.T) {
@@ -784,11 +779,11 @@ func TestLostBytesThatDoNotFitAreSavedInAnotherDirectory(t *testing.T) {
 		if missing {
 			m.SavedDir += "/missing"
 		}
-		saved := m.save("", "/f", errOvertaken, func(to io.WriterAt) ([]client.Range, error) {
+		saved := m.save("", "/f", errOvertaken, func(to io.WriterAt) ([]writebuffer.Range, error) {
 			if name := to.(*os.File).Name(); filepath.Dir(name) == first {
 				return nil, &os.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}
 			}
-			return []client.Range{{Length: 4}}, errorOf(to.WriteAt([]byte("lost"), 0))
+			return []writebuffer.Range{{Length: 4}}, errorOf(to.WriteAt([]byte("lost"), 0))
 		})
 		content, err := os.ReadFile(saved)
 		left, _ := filepath.Glob(first + "/*")
@@ -801,7 +796,7 @@ func TestLostBytesThatDoNotFitAreSavedInAnotherDirectory(t *testing.T) {
 func TestChunksThatWereSentAheadAreSavedWithoutTheCluster(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r := next()
-		r.session.calls.KeepCopies(r.m.Scratch, 1<<30)
+		r.m.Scratch.KeepCopies(1 << 30)
 		content := string(inproc.Content(10<<20, 1))
 		r.must(r.write(Write{Data: make([]byte, 5<<20)}), r.sync(), r.write(Write{Data: []byte(content)}))
 		time.Sleep(time.Second)

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -98,11 +100,11 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 	request := func() error {
 		defer f.describe(inodes.NoEdit)
 		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.draft.Changed() {
-			f.m.Drafts.Discard(f.draft)
+			f.draft.Discard()
 			return err
 		}
 		f.describe(what)
-		return f.store(f.m.Drafts.MergeOrDiscard)
+		return f.store((*writebuffer.Buffer).MergeOrDiscard)
 	}
 	err := f.send(ctx, request)
 	if errors.Is(err, client.ErrNotFound) && !waiting.IsRefusal(err) { // its upload has expired during a stall
@@ -168,7 +170,7 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 	}
 	attributes, err := client.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
 	if err == nil {
-		err = f.send(ctx, func() error { return f.draft.Resize(size, attributes) })
+		err = f.send(ctx, func() error { return f.draft.Resize(size, clientcore.Of(f.m.Client).Pack(attributes)) })
 	}
 	if err != nil {
 		return f.note(inodes.NoEdit, err)

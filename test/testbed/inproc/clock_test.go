@@ -206,7 +206,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 				f.expect("a credential from before", "", use(before))
 				config := f.cluster.ClientConfig()
 				config.Credential = before.Text
-				session := inproc.NewClient(t, config).Session().(*clientcore.Session)
+				session := clientcore.Of(inproc.NewClient(t, config))
 				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Call{})
 				f.expect("a call that the follower answers itself", "", err)
 				during := login()

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -33,21 +35,31 @@ func hold(ctx context.Context, t *testing.T, holder *client.Client, running *syn
 		t.Fatal(err)
 	}
 	dir, err := holder.Stat(ctx, top+"/held")
-	granted, refused := holder.Inodes().Delegate(ctx, dir.Path, true, 1)
+	var granted protocol.Delegation
+	request := protocol.DelegateRequest{Path: dir.Path, Write: true, Inodes: 1}
+	refused := clientcore.Of(holder).Names().Call(ctx, protocol.Delegate, leader.Call{Body: request, Out: &granted})
 	if err := errors.Join(err, refused); err != nil {
 		t.Fatal(err)
 	}
 	running.Go(func() {
 		var err error
 		for recalled := false; !recalled && err == nil; {
-			recalled, err = holder.Inodes().RenewDelegation(ctx, granted.Token, time.Second)
+			recalled, err = renewDelegation(ctx, holder, granted.Token, time.Second)
 		}
-		create := client.Operation{Kind: client.OperationCreate, At: client.Ref{Dir: dir.Inode, Name: "f", Inode: granted.FirstInode}}
+		create := protocol.Operation{Kind: "create", At: dfs.Ref{Dir: dir.Inode, Name: "f", Inode: granted.FirstInode}}
 		// On a slow machine it is revoked first, which the test takes for a recall, too.
-		_, _ = holder.Inodes().Apply(ctx, client.Operations{Delegation: granted.Token, List: []client.Operation{create}})
+		queue := protocol.Operations{Delegation: granted.Token, Operations: []protocol.Operation{create}}
+		_ = clientcore.Of(holder).Names().Call(ctx, protocol.ApplyOperations, leader.Call{Body: &queue})
 		_ = holder.Release(ctx, granted.Token)
 	})
 	return queueing{top, dir.Inode, granted.Token}
+}
+
+func renewDelegation(ctx context.Context, holder *client.Client, token uint64, wait time.Duration) (recalled bool, _ error) {
+	query := url.Values{protocol.QueryDelegation: {fmt.Sprint(token)}, protocol.QueryWait: {fmt.Sprint(wait.Milliseconds())}}
+	var reply protocol.DelegationState
+	err := clientcore.Of(holder).Call(ctx, protocol.RenewDelegation, leader.Call{Query: query, Out: &reply})
+	return reply.Recalled, err
 }
 
 // TestEveryReadRecallsAWriteDelegation asks each route for something that the holder has only queued.
@@ -60,11 +72,11 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 		defer running.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		session, err := holder.Inodes().NewSession(ctx, time.Hour, "test")
+		session, err := holder.NewSession(ctx, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
-		holder.Inodes().ActAs(session.Token)
+		clientcore.Of(holder).NameNodes.SetSession(dfs.Session{Token: session.Token})
 
 		file := func(q queueing) string { return q.top + "/held/f" }
 		get := func(route protocol.Route, query func(queueing) url.Values) func(queueing) {
@@ -88,14 +100,12 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 			protocol.BatchTree:    func(q queueing) { drain(operator.Walk(ctx, q.top, client.WalkOptions{})) },
 			protocol.BatchObjects: func(q queueing) { drain(operator.Bucket(q.top).List(ctx, client.ListObjectsOptions{})) },
 			protocol.KeepOpen: func(q queueing) {
-				type opener interface {
-					OpenToEdit(context.Context, uint64, string, client.Ref, bool) (*client.File, *client.Room, error)
-				}
-				forMount := operator.Session().(interface{ ForMount() any }).ForMount().(opener)
-				_, _, _ = forMount.OpenToEdit(ctx, 1, file(q), client.Ref{Dir: q.inode, Name: "f"}, true)
+				request := protocol.KeepOpenRequest{Session: 1, Edit: file(q)}
+				_ = clientcore.Of(operator).Names().Call(ctx, protocol.KeepOpen, leader.Call{Body: request})
 			},
 			protocol.LockFile: func(q queueing) {
-				_, _ = operator.Inodes().TestLock(ctx, client.Ref{Dir: q.inode, Name: "f"}, client.FileLock{Kind: client.LockShared})
+				request := protocol.LockFileRequest{At: dfs.Ref{Dir: q.inode, Name: "f"}, Lock: dfs.FileLock{Kind: dfs.LockShared}, Test: true}
+				_ = clientcore.Of(operator).Names().Call(ctx, protocol.LockFile, leader.Call{Body: request})
 			},
 		}
 		for _, route := range []protocol.Route{protocol.GetFile, protocol.Stat} {
@@ -121,8 +131,8 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 		}
 		untouched := hold(ctx, t, holder, &running, "/untouched")
 		ended := func(q queueing) bool {
-			_, err := holder.Inodes().RenewDelegation(ctx, q.token, 0)
-			return errors.Is(err, client.ErrConflict)
+			_, err := renewDelegation(ctx, holder, q.token, 0)
+			return client.CodeOf(err) == client.ErrConflict
 		}
 		for route, q := range held {
 			if ended(q) {

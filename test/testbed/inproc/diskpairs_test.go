@@ -223,7 +223,7 @@ func TestShardsFromTheOffsiteCopyAreSwept(t *testing.T) {
 		}
 		s.scrub("/c/f")
 		waitFsck(t, s.c, "the chunks are missing", func(r admin.Report) bool { return r.Missing >= 4 })
-		repairer := s.c.Session().(*clientcore.Session)
+		repairer := clientcore.Of(s.c)
 		var lost protocol.LostReply
 		must(t, repairer.Call(t.Context(), protocol.ListLost, leader.Call{Out: &lost}))
 		for data := range slices.Chunk(s.files["/c/f"], codedChunk) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -126,8 +127,7 @@ func TestNothingIsHeldBackForTheReadsOfAMount(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		cluster, operator := inproc.Run(t, 1, 2)
 		mount := inproc.ClientWith(t, cluster, cluster.Credential())
-		_, err := mount.Inodes().NewSession(t.Context(), time.Hour, "test")
-		must(t, err)
+		clientcore.Of(mount).NameNodes.PinsOpenFiles()
 		d := beginSlowDownload(t, operator, mount)
 		d.replace()
 		if err := d.finish(1, 2*time.Minute); !errors.Is(err, client.ErrNotFound) || d.heldBack() != 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -52,7 +53,7 @@ func newLocalReader(t *testing.T, cluster *inproc.Cluster, credential string, ca
 	r, node := &localReader{t: t, meter: &memnet.Meter{Network: cluster.Network("client")}}, cluster.DataNode("dn1")
 	config := cluster.ClientConfig()
 	config.Credential, config.Network, config.LocalDataNode = credential, r.meter, "dn1"
-	config.LocalReplicas = piece.LocalOpener(func(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
+	config.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](func(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
 		replica, err := node.OpenReplica(ctx, id, proof)
 		if err != nil {
 			return nil, err

@@ -38,7 +38,7 @@ func TestALostChunkTakesOnlyItsOwnBytes(t *testing.T) {
 		}
 		k.scrub("/c/f")
 		waitFsck(t, k.c, "the chunk is missing", func(r admin.Report) bool { return r.Missing == 1 })
-		s := k.c.Session().(*clientcore.Session)
+		s := clientcore.Of(k.c)
 		var lost protocol.LostReply
 		must(t, s.Call(t.Context(), protocol.ListLost, leader.Call{Out: &lost}))
 		if len(lost.Chunks) != 1 || len(lost.Chunks[0].Uses) != 1 || lost.Chunks[0].Uses[0].Path != "/c/f" {

@@ -68,13 +68,13 @@ func (f *federated) signIn(sub, name string, groups ...string) (protocol.Issued,
 	f.provider.SignIn(idp.Claims{"sub": sub, "preferred_username": name, "groups": groups})
 	const dashboard = "https://dfs.example"
 	verifier := oauth2.GenerateVerifier()
-	url, err := clientcore.BeginSignIn(f.Context(), f.stranger, protocol.AuthorizeRequest{
+	url, err := clientcore.Of(f.stranger).BeginSignIn(f.Context(), protocol.AuthorizeRequest{
 		Provider: "corp", DashboardURL: dashboard, State: "state", Nonce: "nonce", Challenge: oauth2.S256ChallengeFromVerifier(verifier),
 	})
 	if err != nil {
 		return protocol.Issued{}, err
 	}
-	return clientcore.RedeemSignIn(f.Context(), f.stranger, protocol.CodeRequest{Provider: "corp", DashboardURL: dashboard, Code: f.provider.Code(f.T, url), Verifier: verifier, Nonce: "nonce"})
+	return clientcore.Of(f.stranger).RedeemSignIn(f.Context(), protocol.CodeRequest{Provider: "corp", DashboardURL: dashboard, Code: f.provider.Code(f.T, url), Verifier: verifier, Nonce: "nonce"})
 }
 
 // staff signs a member of that group in, whose subject is the name.

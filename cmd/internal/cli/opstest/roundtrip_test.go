@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -20,7 +21,10 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway/s3"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 	"github.com/dfs-go/dfs-go/test/testbed/idp"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -192,8 +196,12 @@ func (s *served) sight(app *gateways.S3) map[string]string {
 		if strings.HasPrefix(path.Base(e.Path), dfs.AliasPrefix) { // its name depends on what else there was
 			continue
 		}
-		n, err := s.near.Inodes().Stat(ctx, client.Ref{Name: e.Path})
-		s.must(err)
+		var reply protocol.Inodes // as a mount asks: the time of a directory advances with its names
+		s.must(clientcore.Of(s.near).Call(ctx, protocol.GetInode, leader.Call{Query: url.Values{protocol.QueryPath: {e.Path}}, Out: &reply}))
+		n := clientcore.Of(s.near).Entry(reply.Inodes[0].Entry)
+		if modified := reply.Inodes[0].Modified; modified != 0 {
+			n.MTime = time.UnixMilli(modified)
+		}
 		attributes := maps.Collect(n.Attributes.All())
 		for _, name := range []string{dfs.AttrMTime, dfs.AttrETag, dfs.AttrLifecycle} {
 			delete(attributes, name)

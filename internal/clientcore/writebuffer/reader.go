@@ -1,14 +1,14 @@
-package client
+package writebuffer
 
 import (
 	"context"
+	"errors"
 	"io"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/clientcore/download"
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/draftread"
 )
 
 const (
@@ -17,12 +17,15 @@ const (
 	usualExtent    = 4 << 10 // bytes, for a guess at how many extents a short range has
 )
 
-// draftReader reads a draft from any number of goroutines, also while another one changes or commits
+// ErrUseOwner says that a Reader cannot serve a read. Buffer.ReadAt can, or has the reason why not.
+var ErrUseOwner = errors.New("the range must be read through the write buffer itself")
+
+// Reader reads a buffer from any number of goroutines, also while another one changes or commits
 // it. A read sees all changes that have returned before it began, and of the committed file one
-// version. It waits for no other read and for no commit. Each draftReader reads ahead by itself.
-type draftReader struct {
-	d     *Draft
-	owner bool            // it is the draft's own, so it may change the draft
+// version. It waits for no other read and for no commit. Each Reader reads ahead by itself.
+type Reader struct {
+	b     *Buffer
+	owner bool            // it is the buffer's own, so it may change the buffer
 	ctx   context.Context // ends with Close
 	end   context.CancelFunc
 
@@ -43,18 +46,18 @@ type draftReader struct {
 	stopCursor context.CancelFunc
 }
 
-// newReader returns a reader of the draft. It ends with its own Close, or with that of the draft.
-func (d *Draft) newReader() *draftReader {
-	r := &draftReader{d: d, cursorAt: -1}
-	r.ctx, r.end = context.WithCancel(d.ctx)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.readers[r] = struct{}{}
+// NewReader returns a reader of the buffer. Only the owner may call it. It ends with its own Close, or with that of the buffer.
+func (b *Buffer) NewReader() *Reader {
+	r := &Reader{b: b, cursorAt: -1}
+	r.ctx, r.end = context.WithCancel(b.ctx)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.readers[r] = struct{}{}
 	return r
 }
 
-// Close ends the reads under way with draftread.ErrUseDraft, and waits for them and for Return.
-func (r *draftReader) Close() {
+// Close ends the reads under way with ErrUseOwner, and waits for them and for Return.
+func (r *Reader) Close() {
 	r.mu.Lock()
 	r.closed = true
 	r.mu.Unlock()
@@ -65,13 +68,13 @@ func (r *draftReader) Close() {
 	r.dropCursor()
 	r.lending.Unlock()
 	r.mu.Unlock()
-	r.d.mu.Lock()
-	defer r.d.mu.Unlock()
-	delete(r.d.readers, r)
+	r.b.mu.Lock()
+	defer r.b.mu.Unlock()
+	delete(r.b.readers, r)
 }
 
 // rest drops what was read ahead, unless it was used since the last call.
-func (r *draftReader) rest() {
+func (r *Reader) rest() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.idle && !r.busy && r.lending.TryLock() {
@@ -82,18 +85,18 @@ func (r *draftReader) rest() {
 }
 
 // dropCursor needs mu and lending.
-func (r *draftReader) dropCursor() {
+func (r *Reader) dropCursor() {
 	if r.cursor != nil {
 		r.stopCursor()
 		r.cursor.Stop()
 	}
 	r.cursor, r.cursorAt = nil, -1
-	r.d.scratch.reads.LetGo(&r.reading)
+	r.b.scratch.reads.LetGo(&r.reading)
 }
 
-// draftRead is one call of a draftReader.
-type draftRead struct {
-	*draftReader
+// readCall is one call of a Reader.
+type readCall struct {
+	*Reader
 	call     context.Context // ends with the caller's context and with the reader's
 	endCall  func()
 	from, to int64
@@ -102,7 +105,7 @@ type draftRead struct {
 }
 
 // begin returns nil if the reader is closed. Otherwise the caller must call finish.
-func (r *draftReader) begin(ctx context.Context, from, to int64) *draftRead {
+func (r *Reader) begin(ctx context.Context, from, to int64) *readCall {
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()
@@ -110,8 +113,8 @@ func (r *draftReader) begin(ctx context.Context, from, to int64) *draftRead {
 	}
 	// A program that has several reads under way does its own read-ahead.
 	follows := from == r.cursorAt || from == r.readTo && r.active == 0
-	read := &draftRead{draftReader: r, from: from, to: to, follows: follows}
-	if read.ahead = follows && !r.busy && r.d.scratch.reads.Hold(&r.reading); read.ahead {
+	read := &readCall{Reader: r, from: from, to: to, follows: follows}
+	if read.ahead = follows && !r.busy && r.b.scratch.reads.Hold(&r.reading); read.ahead {
 		r.busy, r.idle = true, false
 	}
 	r.readTo = to
@@ -133,7 +136,7 @@ func (r *draftReader) begin(ctx context.Context, from, to int64) *draftRead {
 
 // finish returns what the caller is told of an error, which may be nil. Next is where the cursor
 // goes on. If keep is true, the caller still holds lending.
-func (r *draftRead) finish(next int64, keep bool, err error) error {
+func (r *readCall) finish(next int64, keep bool, err error) error {
 	interrupted := r.call.Err()
 	r.endCall()
 	defer r.running.Done()
@@ -152,23 +155,23 @@ func (r *draftRead) finish(next int64, keep bool, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case r.closed || err == draftread.ErrUseDraft:
-		return draftread.ErrUseDraft
+	case r.closed || err == ErrUseOwner:
+		return ErrUseOwner
 	case interrupted != nil:
-		return outcome(waiting.Interrupted(r.call, "the read was interrupted"))
+		return r.b.public(waiting.Interrupted(r.call, "the read was interrupted"))
 	}
-	return outcome(err)
+	return r.b.public(err)
 }
 
-// ReadAt is Draft.ReadAt that gives up when ctx ends. It fails with draftread.ErrUseDraft if the draft has failed
+// ReadAt is Buffer.ReadAt that gives up when ctx ends. It fails with ErrUseOwner if the buffer has failed
 // or is closed, has yet to follow another writer, or must first commit or fetch back its own changes.
-func (r *draftReader) ReadAt(ctx context.Context, p []byte, offset int64) (int, error) {
+func (r *Reader) ReadAt(ctx context.Context, p []byte, offset int64) (int, error) {
 	if offset < 0 {
-		return 0, draftread.ErrUseDraft
+		return 0, ErrUseOwner
 	}
 	read := r.begin(ctx, offset, offset+min(int64(len(p)), uncut-offset))
 	if read == nil {
-		return 0, draftread.ErrUseDraft
+		return 0, ErrUseOwner
 	}
 	n, err := read.fill(p[:read.to-offset])
 	if err = read.finish(offset+int64(n), false, err); err != nil {
@@ -182,14 +185,14 @@ func (r *draftReader) ReadAt(ctx context.Context, p []byte, offset int64) (int, 
 
 // Lend is ReadAt without a copy, for reads that follow each other. It returns nil when the bytes are
 // not at hand in one piece: use ReadAt then. Otherwise the caller must call Return soon.
-func (r *draftReader) Lend(ctx context.Context, offset int64, n int) ([]byte, error) {
+func (r *Reader) Lend(ctx context.Context, offset int64, n int) ([]byte, error) {
 	r.mu.Lock()
 	follows := offset == r.cursorAt && !r.busy
 	r.mu.Unlock()
 	if !follows || offset < 0 || n <= 0 {
 		return nil, nil
 	}
-	w, found := r.d.unchangedWindow(offset, offset+int64(n))
+	w, found := r.b.unchangedWindow(offset, offset+int64(n))
 	if !found {
 		return nil, nil
 	}
@@ -206,7 +209,7 @@ func (r *draftReader) Lend(ctx context.Context, offset int64, n int) ([]byte, er
 		})
 	}
 	if err != nil || data == nil {
-		if err = read.finish(offset, false, err); err == draftread.ErrUseDraft || r.d.isGone(w.Version, err) {
+		if err = read.finish(offset, false, err); err == ErrUseOwner || r.b.isGone(w.Version, err) {
 			return nil, nil // ReadAt follows the file
 		}
 		return nil, err
@@ -215,45 +218,45 @@ func (r *draftReader) Lend(ctx context.Context, offset int64, n int) ([]byte, er
 }
 
 // Return ends the use of the bytes that Lend has returned.
-func (r *draftReader) Return() { r.lending.Unlock() }
+func (r *Reader) Return() { r.lending.Unlock() }
 
-// fill returns how many bytes the draft has for p.
-func (r *draftRead) fill(p []byte) (int, error) {
+// fill returns how many bytes the buffer has for p.
+func (r *readCall) fill(p []byte) (int, error) {
 	var fetched *download.Version
 	// A download gets the whole layout as it begins, so that it survives a rename or a replacement of the file.
-	if r.follows && r.to > glance && r.d.lacksLayoutFrom(r.from) {
+	if r.follows && r.to > glance && r.b.lacksLayoutFrom(r.from) {
 		var err error
 		if fetched, err = r.fetchWindow(r.call, r.from, r.to, true); err != nil {
 			return 0, err
 		}
 	}
 	for range 2 * maxRereads { // each may take a round to fetch the layout, and one to read
-		plan, err := r.d.plan(p, r.from, fetched, r.owner)
+		plan, err := r.b.plan(p, r.from, fetched, r.owner)
 		if fetched = nil; err != nil {
 			return 0, err
 		}
 		if plan.unknown {
-			inOrder := r.ahead || r.follows && !r.d.shared
+			inOrder := r.ahead || r.follows && !r.b.shared
 			if fetched, err = r.fetchWindow(r.call, r.from, r.to, inOrder); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		if failed, err := r.carryOut(plan, p); !r.d.isGone(failed, err) {
+		if failed, err := r.carryOut(plan, p); !r.b.isGone(failed, err) {
 			return plan.length, err
 		}
 	}
 	if !r.owner {
-		return 0, draftread.ErrUseDraft
+		return 0, ErrUseOwner
 	}
-	return 0, dfs.Errorf(dfs.Unavailable, "the chunks of %s that were to be read are gone again and again; try again", r.d.path)
+	return 0, dfs.Errorf(dfs.Unavailable, "the chunks of %s that were to be read are gone again and again; try again", r.b.path)
 }
 
 // carryOut reads what a plan has left open. With an error of a Version it returns that.
-func (r *draftRead) carryOut(plan readPlan, p []byte) (*download.Version, error) {
+func (r *readCall) carryOut(plan readPlan, p []byte) (*download.Version, error) {
 	for _, c := range plan.sent { // only the owner has any
 		for c.Offset < c.End {
-			n, err := r.d.buffer.read(p[c.Offset-r.from:], c)
+			n, err := r.b.store.read(p[c.Offset-r.from:], c)
 			if err != nil {
 				return nil, err
 			}
@@ -279,7 +282,7 @@ func (r *draftRead) carryOut(plan readPlan, p []byte) (*download.Version, error)
 }
 
 // useCursor calls do with the cursor at an offset of a window. The cursor outlasts the call, unless that fails.
-func (r *draftRead) useCursor(w download.Window, offset int64, do func() error) error {
+func (r *readCall) useCursor(w download.Window, offset int64, do func() error) error {
 	if r.cursor == nil {
 		var ctx context.Context
 		ctx, r.stopCursor = context.WithCancel(r.ctx)
@@ -296,17 +299,17 @@ func (r *draftRead) useCursor(w download.Window, offset int64, do func() error) 
 }
 
 // fetchWindow asks the NameNode where a range is. A reader that goes on in order asks for more each time.
-func (r *draftReader) fetchWindow(ctx context.Context, from, to int64, inOrder bool) (*download.Version, error) {
-	d := r.d
-	d.mu.Lock()
-	partial := d.partial
-	version, unknown := d.entry.Version, d.layout.NextKnown(to)-from
-	d.mu.Unlock()
+func (r *Reader) fetchWindow(ctx context.Context, from, to int64, inOrder bool) (*download.Version, error) {
+	b := r.b
+	b.mu.Lock()
+	partial := b.partial
+	version, unknown := b.entry.Version, b.layout.NextKnown(to)-from
+	b.mu.Unlock()
 	if partial != nil {
-		return d.layout.FetchMore(ctx, partial, from, to, inOrder)
+		return b.layout.FetchMore(ctx, partial, from, to, inOrder)
 	}
-	if !d.shared {
-		return d.layout.FetchWhole(ctx)
+	if !b.shared {
+		return b.layout.FetchWhole(ctx)
 	}
 	limit := int(min(download.WindowExtents, 2+unknown/usualExtent))
 	if inOrder {
@@ -318,5 +321,5 @@ func (r *draftReader) fetchWindow(ctx context.Context, from, to int64, inOrder b
 		r.limit, r.limitFor = limit, version
 		r.mu.Unlock()
 	}
-	return d.layout.Fetch(ctx, from, to, limit)
+	return b.layout.Fetch(ctx, from, to, limit)
 }

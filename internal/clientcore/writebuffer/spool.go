@@ -1,4 +1,4 @@
-package spool
+package writebuffer
 
 import (
 	"errors"
@@ -18,8 +18,8 @@ type Disk struct {
 	free atomic.Int64 // bytes
 }
 
-// NewDisk allows so many bytes in files without a name in dir, where "" is os.TempDir.
-func NewDisk(dir string, bytes int64) *Disk {
+// newDisk allows so many bytes in files without a name in dir, where "" is os.TempDir.
+func newDisk(dir string, bytes int64) *Disk {
 	d := &Disk{dir: dir}
 	d.free.Store(bytes)
 	return d
@@ -37,8 +37,8 @@ type Spool struct {
 	size  int64           // of file
 }
 
-// New returns an empty Spool, which takes no room yet.
-func New(disk *Disk) Spool { return Spool{disk: disk} }
+// newSpool returns an empty Spool, which takes no room yet.
+func newSpool(disk *Disk) Spool { return Spool{disk: disk} }
 
 // Read fills p with bytes of one page that were written.
 func (s *Spool) Read(p []byte, offset int64) error {

@@ -1,4 +1,4 @@
-package spool
+package writebuffer
 
 import "slices"
 
@@ -9,10 +9,10 @@ type Kind uint8
 const (
 	Hole    Kind = iota // nowhere: they are zeros
 	Spooled             // in the pages of a Spool
-	Logged              // in the draft's log, from At on
+	Logged              // in the buffer's log, from At on
 )
 
-// Change is a range of a file that a draft has changed.
+// Change is a range of a file that a buffer has changed.
 type Change struct {
 	Offset, End int64
 	Kind        Kind

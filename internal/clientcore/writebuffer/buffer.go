@@ -1,0 +1,398 @@
+package writebuffer
+
+import (
+	"context"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+const (
+	uncut = math.MaxInt64
+	// maxChanges is how many ranges a shared buffer collects before it commits by itself.
+	maxChanges = dfs.MaxEdits/2 - 2
+	// glance is how many bytes at the start of a file can be read in order without its whole layout.
+	// It is less than one request of a program that downloads over SFTP.
+	glance = 16 << 10
+)
+
+// Buffer is a file with changes that nobody else sees until they are committed. It is read and
+// written at any offset, as a local file is. It is for one goroutine at a time, its owner.
+// When changes are lost, every later call fails with the same error.
+type Buffer struct {
+	c       *Client
+	ctx     context.Context
+	sending context.Context // for buffered changes. Unlike ctx it may be persistent: see waiting.Persist
+	scratch *Scratch
+	path    dfs.Path
+	pin     protocol.Pinned
+	opened  io.Closer // of Options.Opened, which may hold a pin; nil after the first commit
+	own     *Reader
+
+	shared  bool   // see Options.Shared
+	foreign bool   // see Foreign
+	session uint64 // see Fence
+	writer  uint64 // makes all its commits one version in a versioned bucket; drawn by the first
+
+	around   upload.Around // see Around; may be nil
+	saving   bool          // see BeginSave
+	finished bool          // the cluster needs no FinishSave for the last commit
+
+	// See rejection.go.
+	refusedSince time.Time // valid while the store has a refusal
+	base         uint64    // the version on which the changes were made
+	guarded      bool      // the commit fails unless the file is still at base
+
+	// See late.go.
+	supervision *supervision // may be nil
+	due         time.Time    // when the commit of the changes was or is to begin; zero if that is open
+
+	// Readers hold mu to look at what follows, and the owner holds it to change that. Only layout and
+	// readers are changed by others too. It is never held during a request.
+	mu      sync.Mutex
+	entry   Committed // the last version that it knows
+	failure error
+	layout  *download.Layout // of that version; see layout.go
+	readers map[*Reader]struct{}
+	partial *download.Version // the part that New was given, until the first change; else nil
+
+	// The content is the committed file, cut off or lengthened to cut and lengthened to end, with
+	// the store over it. While appending, it is the committed file and then the store.
+	store     changeStore
+	cut, end  int64
+	appending bool
+	changed   bool
+}
+
+// New begins a buffer of one version of a file. It works until ctx ends. The caller must call Close.
+func (c *Client) New(ctx context.Context, path dfs.Path, entry Committed, options Options) (*Buffer, error) {
+	scratch, shared := options.Scratch, options.Shared
+	sending := ctx
+	if options.Outages != nil {
+		sending = waiting.Persist(ctx, options.Outages)
+	}
+	chunkSize := entry.ChunkSize
+	if scratch.clusterChunks && entry.ChunkSize == dfs.DefaultChunkSize && entry.Size <= entry.ChunkSize {
+		chunkSize = c.Session.NameNodes.ChunkSize()
+	}
+	b := &Buffer{c: c, ctx: ctx, sending: sending, scratch: scratch, entry: entry, path: path, shared: shared, cut: uncut}
+	b.store = changeStore{c: c, mu: &b.mu, scratch: scratch, chunkSize: chunkSize, spool: newSpool(scratch.disk), copies: newSpool(scratch.disk), refuse: b.refuse, begin: func() (*upload.Staging, error) {
+		options := b.uploadOptions()
+		options.ChunkSize = chunkSize // the commit of these chunks raises that of the file
+		return c.Uploads.Stage(sending, b.path, options)
+	}}
+	b.layout = c.Downloads.NewLayout(b.ctx, path, entry.Inode)
+	opened := options.Opened
+	if opened != nil {
+		b.opened = opened.Closer
+	}
+	if opened != nil && opened.File.Content() == entry.Version {
+		v, err := b.layout.VersionOf(opened.File, shared)
+		if err != nil {
+			b.layout.Close()
+			return nil, c.Session.Outcome(err)
+		}
+		b.layout.Add(v)
+		if !shared && v.Partial() {
+			b.partial = v
+		}
+	}
+	b.readers = make(map[*Reader]struct{})
+	b.own = b.NewReader()
+	b.own.owner = true
+	return b, nil
+}
+
+// uploadOptions are those of an upload whose chunks suit the file.
+func (b *Buffer) uploadOptions() upload.Options {
+	return upload.Options{Late: true, Overwrite: true, ChunkSize: min(b.entry.ChunkSize, b.store.chunkSize), Replication: upload.KeptReplication(b.entry.Replication), Editing: true}
+}
+
+// Size returns how many bytes the buffer has. Appends may end up behind those of others.
+func (b *Buffer) Size() int64 {
+	switch {
+	case b.appending:
+		return b.entry.Size + b.end
+	case b.cut != uncut:
+		return max(b.cut, b.end)
+	}
+	return max(b.entry.Size, b.end)
+}
+
+// kept returns how many bytes of the committed file are part of the buffer.
+func (b *Buffer) kept() int64 { return min(b.entry.Size, b.cut) }
+
+// Allocated returns about how many bytes of the buffer are not holes.
+func (b *Buffer) Allocated() int64 {
+	return min(b.Size(), min(b.kept(), b.entry.Size-b.entry.Holes)+b.store.bytes())
+}
+
+// Version returns the one that the changes apply to.
+func (b *Buffer) Version() uint64 { return b.entry.Version }
+
+// Entry returns the file without the changes, as a shared buffer has learned of it last.
+func (b *Buffer) Entry() Committed { return b.entry }
+
+// Changed tells whether there is something to commit.
+func (b *Buffer) Changed() bool { return b.changed }
+
+// Err returns why changes were lost, or nil.
+func (b *Buffer) Err() error { return b.failure }
+
+// Moved tells the buffer where the file is now. Without a Pin, commit before the file is moved: what
+// was sent for another path fails with ErrConflict.
+func (b *Buffer) Moved(name string) error {
+	path, err := dfs.ParsePath(name)
+	if err != nil || path == b.path {
+		return b.public(err)
+	}
+	b.path = path
+	b.layout.Move(path)
+	return nil
+}
+
+// Pin has a session keep the file until Close: it can then be read when it is deleted, and
+// committed wherever it is moved. Errors: ErrConflict when the session is over or another file is
+// at the path, ErrTooLarge when the session has 1,024 pins.
+func (b *Buffer) Pin(session uint64) error {
+	if b.pin.Session == session {
+		return nil
+	}
+	var pin protocol.Pinned
+	if err := b.c.Names.Call(b.ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}); err != nil {
+		return b.public(err)
+	}
+	if pin.Inode != b.entry.Inode {
+		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Call{Body: pin})
+		return b.public(b.stale())
+	}
+	b.pin = pin
+	return nil
+}
+
+// public gives an error, which may be nil, the form that package client promises.
+func (b *Buffer) public(err error) error { return b.c.Session.Outcome(err) }
+
+func (b *Buffer) stale() error {
+	return dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", b.path)
+}
+
+// check refuses a range that no file can have, and everything once changes are lost.
+func (b *Buffer) check(offset, length int64) error {
+	switch most := dfs.MaxChunksPerFile * b.entry.ChunkSize; {
+	case offset < 0 || length < 0:
+		return b.public(dfs.Errorf(dfs.Invalid, "%s has no byte %d", b.path, min(offset, length)))
+	case offset > most-length:
+		return b.public(dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; upload it with a larger chunk size", b.path, most))
+	}
+	return b.failure
+}
+
+// fail keeps an error, which may be nil, for all later calls.
+func (b *Buffer) fail(err error) error {
+	switch {
+	case err == nil:
+	case b.shared: // the changes can be saved until Close
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.failure = b.public(err)
+	default:
+		b.abandon(err)
+	}
+	return b.failure
+}
+
+// change prepares for an append or for another change. A buffer holds only one of the two kinds,
+// because it is not known yet where appends go.
+func (b *Buffer) change(appends bool) error {
+	crowded := len(b.store.changes) >= maxChanges && b.store.refusal == nil
+	if b.shared && (b.appending != appends || crowded) {
+		err := b.Merge("")
+		if err != nil && b.failure == nil && b.appending && !appends {
+			err = b.placeAppends()
+		}
+		if err != nil && (b.failure != nil || b.appending != appends) {
+			return err
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.partial != nil { // the commit takes the layout for whole, if it has one
+		b.partial = nil
+		b.layout.Clear()
+	}
+	if !b.changed {
+		b.base = b.entry.Version
+		b.changedAt(time.Now())
+	}
+	b.appending, b.changed = appends, true
+	return nil
+}
+
+// WriteAt implements io.WriterAt, but not for several goroutines.
+func (b *Buffer) WriteAt(p []byte, offset int64) (int, error) {
+	if err := b.check(offset, int64(len(p))); err != nil || len(p) == 0 {
+		return 0, err
+	}
+	if err := b.change(false); err != nil {
+		return 0, err
+	}
+	return b.write(p, offset)
+}
+
+// Append adds p to the end of the file, in one piece. For a shared buffer that is the end which the
+// file has at the commit, so appenders never overwrite each other.
+func (b *Buffer) Append(p []byte) (int, error) {
+	if !b.shared {
+		return b.WriteAt(p, b.Size())
+	}
+	if err := b.check(b.Size(), int64(len(p))); err != nil || len(p) == 0 {
+		return 0, err
+	}
+	if err := b.change(true); err != nil {
+		return 0, err
+	}
+	return b.write(p, b.end)
+}
+
+func (b *Buffer) write(p []byte, offset int64) (int, error) {
+	began := time.Now()
+	n, err := b.store.write(p, offset)
+	if time.Since(began) >= lateAfter { // no commit could begin meanwhile
+		b.dueBy(began)
+	}
+	if err != nil {
+		if !b.shared {
+			return 0, b.fail(err)
+		}
+		// The earlier changes are whole, as when the spool is full. The size stays, so no part of an append does.
+		b.mu.Lock()
+		b.store.truncate(b.end)
+		b.mu.Unlock()
+		n = int(max(0, min(int64(n), b.end-offset)))
+		b.resetIfEmpty()
+		return n, b.public(err)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.end = max(b.end, offset+int64(len(p)))
+	return len(p), nil
+}
+
+// Truncate cuts the buffer off, or lengthens it with zeros. The commit also cuts off what others have
+// written until then; Resize does not.
+func (b *Buffer) Truncate(size int64) error {
+	// Unless it is cut already, a shared buffer does not know the size: others may have appended.
+	if err := b.check(size, 0); err != nil || size == b.Size() && (!b.shared || b.cut != uncut) {
+		return err
+	}
+	atOnce := size == b.Size() && !b.changed // so that it does not cut off what others write later
+	if err := b.change(false); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	b.cut, b.end = min(b.cut, size), size
+	b.store.truncate(size)
+	b.mu.Unlock()
+	if atOnce {
+		return b.Merge("")
+	}
+	return nil
+}
+
+// Grow lengthens the buffer with zeros if it is shorter than size. Unlike Truncate, it never cuts off
+// what others have written.
+func (b *Buffer) Grow(size int64) error {
+	if err := b.check(size, 0); err != nil || size <= b.Size() {
+		return err
+	}
+	if err := b.change(false); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.end = size
+	return nil
+}
+
+// Punch makes zeros of a range, which take no space once they are merged. The size stays.
+func (b *Buffer) Punch(offset, length int64) error {
+	if err := b.check(min(offset, length, 0), 0); err != nil || length == 0 || offset >= b.Size() {
+		return err
+	}
+	if err := b.change(false); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if length = min(length, b.Size()-offset); length > 0 {
+		b.store.changes.Put(Change{Offset: offset, End: offset + length})
+	}
+	return nil
+}
+
+// Close gives up what was not committed, and closes the readers.
+func (b *Buffer) Close() {
+	b.abandon(download.ClosedError(b.path))
+	for _, r := range b.allReaders() {
+		r.Close()
+	}
+	b.layout.Close()
+	if b.pin.Session != 0 {
+		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Call{Body: b.pin})
+	}
+	b.pin = protocol.Pinned{}
+}
+
+func (b *Buffer) allReaders() []*Reader {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Keys(b.readers))
+}
+
+// abandon fails the buffer, and frees all that the content takes: others may need the room.
+func (b *Buffer) abandon(why error) {
+	b.endRequests()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.failure = b.public(why)
+	b.store.release()
+	b.layout.Clear()
+}
+
+// endRequests ends what the content holds in the cluster.
+func (b *Buffer) endRequests() {
+	if b.store.staging != nil {
+		b.store.staging.Abort(b.ctx)
+	}
+	if b.opened != nil {
+		_ = b.opened.Close() // only read from
+		b.opened = nil
+	}
+}
+
+// committed begins anew from what a commit has made. Unless edits is nil, that differs from the last
+// version by just those. Readers see either the store over the old version, or the new one.
+func (b *Buffer) committed(entry Committed, edits []dfs.Edit) {
+	b.endRequests()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if edits == nil {
+		b.layout.Clear()
+	}
+	b.forgetEdited(edits)
+	b.store.release()
+	b.entry = entry
+	b.cut, b.end, b.appending, b.changed = uncut, 0, false, false
+	b.guarded, b.due = false, time.Time{}
+}

@@ -1,0 +1,65 @@
+package writebuffer
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// The commit of a mount's buffer is late when it is guarded, or when the cluster applies it lateAfter after it was due.
+// Each commit tells the cluster that time, and what must hold from then on. So it does not matter where it stalls.
+
+const lateAfter = 30 * time.Second
+
+// supervision is what a mount has said of a buffer.
+type supervision struct {
+	interval time.Duration // from a change to its commit; 0 or less for none
+	named    func() bool   // whether the changes are meant for a file that has a name
+}
+
+// Supervise has the cluster reject a late commit of a buffer that has begun a save, if the commit would overwrite
+// another, or if the file is deleted and named says that it should not be.
+func (b *Buffer) Supervise(interval time.Duration, named func() bool) {
+	b.supervision = &supervision{interval, named}
+}
+
+// Backdate says that a change may have been made as early as at a time, and on a version.
+func (b *Buffer) Backdate(at time.Time, version uint64) {
+	b.changedAt(at)
+	b.base = min(b.base, version)
+}
+
+// dueBy notes that the commit is due at a time, at the latest.
+func (b *Buffer) dueBy(at time.Time) {
+	if b.due.IsZero() || at.Before(b.due) {
+		b.due = at
+	}
+}
+
+// changedAt notes the time of a change.
+func (b *Buffer) changedAt(at time.Time) {
+	if s := b.supervision; s != nil && s.interval > 0 {
+		b.dueBy(at.Add(s.interval))
+	}
+}
+
+// Late tells whether the commit of the changes is late already.
+func (b *Buffer) Late() bool {
+	return b.guarded || !b.due.IsZero() && time.Since(b.due) >= lateAfter
+}
+
+// lateTerms returns nil unless the buffer is supervised, its commit is due, and the cluster has told its time.
+func (b *Buffer) lateTerms() *protocol.Late {
+	due, known := b.c.Session.ClusterTimeAt(b.due)
+	if b.supervision == nil || b.due.IsZero() || !known {
+		return nil
+	}
+	late := &protocol.Late{Named: b.supervision.named()}
+	if !b.guarded {
+		late.From = due.Add(lateAfter).UnixMilli()
+	}
+	if !b.appending {
+		late.Version = b.base
+	}
+	return late
+}

@@ -1,0 +1,122 @@
+package writebuffer
+
+import (
+	"cmp"
+	"io"
+)
+
+// Follow tells a shared buffer of a newer version of its file. Its own changes stay on top.
+func (b *Buffer) Follow(entry Committed) error {
+	if b.shared && entry.Inode == b.entry.Inode && entry.Version > b.entry.Version {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.layout.Clear()
+		b.entry, b.foreign = entry, true
+	}
+	return b.failure
+}
+
+// Foreign tells whether a shared buffer has met the commit of another writer since the last call.
+// What the caller has cached of the file is outdated then.
+func (b *Buffer) Foreign() bool {
+	foreign := b.foreign
+	b.foreign = false
+	return foreign
+}
+
+// settle prepares for a look at the bytes up to an offset: appends must have their place by then.
+func (b *Buffer) settle(to int64) error {
+	if b.appending && to > b.entry.Size {
+		return b.Merge("")
+	}
+	return b.failure
+}
+
+// changesBehind returns the changes of known offsets that end behind one.
+func (b *Buffer) changesBehind(offset int64) Changes {
+	if b.appending {
+		return nil
+	}
+	return b.store.changes.Behind(offset)
+}
+
+// ReadAt implements io.ReaderAt, but not for several goroutines.
+func (b *Buffer) ReadAt(p []byte, offset int64) (int, error) {
+	if err := b.check(min(offset, 0), 0); err != nil {
+		return 0, err
+	}
+	for {
+		if err := b.settle(offset + min(int64(len(p)), uncut-offset)); err != nil && b.failure == nil {
+			return b.readRefusedAppends(p, offset)
+		} else if err != nil {
+			return 0, err
+		}
+		// The read may find that another writer has shortened the file. Then appends need their place after all.
+		if n, err := b.own.ReadAt(b.ctx, p, offset); err != ErrUseOwner {
+			return n, err
+		}
+	}
+}
+
+// Lend is ReadAt without a copy, for reads that follow each other. The bytes are valid until the
+// next call of any method. It returns nil when they are not at hand in one piece: use ReadAt then.
+func (b *Buffer) Lend(offset int64, n int) ([]byte, error) {
+	data, err := b.own.Lend(b.ctx, offset, n)
+	if data != nil {
+		b.own.Return() // only the next call uses that reader
+	}
+	return data, err
+}
+
+// Rest drops what the buffer and its readers have read ahead, unless they have used it since the last call.
+func (b *Buffer) Rest() {
+	for _, r := range b.allReaders() {
+		r.rest()
+	}
+}
+
+// SeekData returns the first offset from one on that is not in a hole, or io.EOF if there is none.
+func (b *Buffer) SeekData(offset int64) (int64, error) {
+	offset, err := b.seek(offset, true)
+	if err == nil && offset >= b.Size() {
+		err = io.EOF
+	}
+	return offset, err
+}
+
+// SeekHole returns the first offset from one on that is in a hole, or else the size. It returns
+// io.EOF for an offset that the buffer does not have.
+func (b *Buffer) SeekHole(offset int64) (int64, error) { return b.seek(offset, false) }
+
+func (b *Buffer) seek(offset int64, wantData bool) (int64, error) {
+	if err := cmp.Or(b.check(min(offset, 0), 0), b.settle(uncut)); err != nil {
+		return 0, err
+	}
+	if offset >= b.Size() {
+		return 0, io.EOF
+	}
+	for offset < b.Size() {
+		data, end, err := b.runAt(offset)
+		if err != nil || data == wantData {
+			return offset, b.public(err)
+		}
+		offset = end
+	}
+	return b.Size(), nil
+}
+
+// runAt tells whether an offset has data, and up to where that holds at least.
+func (b *Buffer) runAt(offset int64) (data bool, end int64, err error) {
+	end = uncut
+	if next := b.changesBehind(offset); len(next) > 0 {
+		if end = next[0].Offset; end <= offset {
+			return next[0].Kind != Hole, next[0].End, nil
+		}
+	}
+	w, err := b.windowAt(offset)
+	if w.Version == nil {
+		return false, end, err
+	}
+	data, to := w.Version.RunAt(offset)
+	return data, min(end, to, w.To, b.kept()), nil
+}

@@ -1,0 +1,222 @@
+package writebuffer
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+// changeStore holds the bytes that were written to a buffer. The first 64 KiB, and all that comes in
+// ascending order, go into a log: its full chunks are sent to the DataNodes at once, and its tail is
+// in memory. All else goes into the spool.
+//
+// The buffer's readers look at changes, spool, sent and tail under mu, so those change only under it. write takes
+// it by itself, and not while it waits; the callers of truncate and release hold it.
+type changeStore struct {
+	c         *Client
+	mu        *sync.Mutex // of the buffer
+	scratch   *Scratch
+	chunkSize int64
+	begin     func() (*upload.Staging, error)
+	refuse    func(error) bool // see Buffer.refuse
+
+	changes Changes
+	spool   Spool
+	staging *upload.Staging // nil until tail outgrows a chunk in stock
+	sent    int64           // bytes of the log that are in chunks of the staging
+	copies  Spool           // of the first of those, at their places in the log; only the owner uses it
+	copied  int64           // bytes in copies
+	tail    []byte
+	memory  *[]byte // of the staging, in which tail lies
+	next    int64   // the offset behind what was logged last
+	writing bool    // it has a turn of the Scratch to send
+	refusal error   // of the last try to store the changes; the log then grows by no chunk
+}
+
+// write returns how many bytes it has taken.
+func (s *changeStore) write(p []byte, offset int64) (done int, _ error) {
+	for done < len(p) {
+		at := offset + int64(done)
+		n, err := s.writeSome(p[done:][:min(int64(len(p)-done), PageSize-at%PageSize)], at)
+		if err != nil {
+			return done, cmp.Or(s.refusal, err) // that is why it has needed the spool
+		}
+		done += n
+	}
+	return done, nil
+}
+
+// writeSome takes some bytes of one page.
+func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
+	if rest := s.changes.Behind(offset); len(rest) > 0 && rest[0].Offset <= offset && rest[0].Kind == Logged {
+		if at := rest[0].From(offset).At - s.sent; at >= 0 {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return copy(s.tail[at:at+rest[0].End-offset], p), nil
+		}
+	}
+	length := int64(len(s.tail) + len(p))
+	switch {
+	case s.memory == nil && length <= PageSize && length < s.chunkSize:
+	case offset >= s.next && s.refusal == nil && s.scratch.writes.Hold(&s.writing):
+		// A tail that fits a chunk in stock needs no upload, and so takes only one log entry.
+		if s.staging != nil || length > frame.MaxReserved || length >= s.chunkSize {
+			if err := s.growTail(); s.refuse(err) {
+				return len(p), s.writeToSpool(p, offset)
+			} else if err != nil {
+				return 0, err
+			}
+		}
+		p = p[:min(int64(len(p)), s.chunkSize-int64(len(s.tail)))]
+	default:
+		return len(p), s.writeToSpool(p, offset)
+	}
+	s.next = offset + int64(len(p))
+	s.mu.Lock()
+	s.changes.Put(Change{Offset: offset, End: s.next, Kind: Logged, At: s.sent + int64(len(s.tail))})
+	s.tail = append(s.tail, p...)
+	s.mu.Unlock()
+	if s.staging == nil || len(s.tail) < s.staging.Enough() {
+		return len(p), nil
+	}
+	if err := s.sendChunk(); !s.refuse(err) {
+		return len(p), err
+	}
+	return len(p), nil
+}
+
+func (s *changeStore) writeToSpool(p []byte, offset int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.spool.Write(p, offset); err != nil {
+		return err
+	}
+	s.changes.Put(Change{Offset: offset, End: offset + int64(len(p)), Kind: Spooled})
+	return nil
+}
+
+// sendChunk makes a chunk of the beginning of the tail, which has enough for one.
+func (s *changeStore) sendChunk() error {
+	full, end := s.memory, s.staging.Boundary(s.tail)
+	s.keepCopy(s.tail[:end])
+	s.mu.Lock()
+	s.sent += int64(end)
+	s.tail, s.memory = bytes.Clone(s.tail[end:]), nil // it must leave the memory before that is given away
+	s.mu.Unlock()
+	if err := s.staging.Send(full, end); err != nil {
+		return err
+	}
+	return s.growTail()
+}
+
+// keepCopy puts the next chunk on the local disk too, if that has room to spare. The DataNodes give it back
+// only while its upload lasts, and to a caller who may still use that.
+func (s *changeStore) keepCopy(chunk []byte) {
+	if leave := s.scratch.copiesLeave; leave == 0 || s.copied != s.sent || s.scratch.disk.Free()-int64(len(chunk)) < leave {
+		return
+	}
+	for len(chunk) > 0 {
+		n := min(int64(len(chunk)), PageSize-s.copied%PageSize)
+		if s.copies.Write(chunk[:n], s.copied) != nil { // others need the room more
+			s.dropCopies()
+			return
+		}
+		chunk, s.copied = chunk[n:], s.copied+n
+	}
+}
+
+func (s *changeStore) dropCopies() {
+	s.copies.Clear()
+	s.copied = 0
+}
+
+func (s *changeStore) stage() (err error) {
+	if s.staging == nil {
+		s.staging, err = s.begin()
+	}
+	return err
+}
+
+// growTail moves the tail into memory that takes a whole chunk.
+func (s *changeStore) growTail() (err error) {
+	if err := s.stage(); err != nil || s.memory != nil {
+		return err
+	}
+	if s.memory, err = s.staging.Buffer(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tail = append((*s.memory)[:0], s.tail...)
+	return nil
+}
+
+// isLocal tells whether a change can be read without a request.
+func (s *changeStore) isLocal(c Change) bool { return c.Kind != Logged || c.At >= s.sent }
+
+// read fills the beginning of p with the beginning of a change, and returns how many bytes that were.
+func (s *changeStore) read(p []byte, c Change) (int, error) {
+	p = p[:min(int64(len(p)), c.End-c.Offset)]
+	switch inTail := c.At - s.sent; {
+	case c.Kind == Hole:
+		clear(p)
+		return len(p), nil
+	case c.Kind == Spooled:
+		p = p[:min(int64(len(p)), PageSize-c.Offset%PageSize)]
+		return len(p), s.spool.Read(p, c.Offset)
+	case inTail >= 0:
+		return copy(p, s.tail[inTail:]), nil
+	case c.At < s.copied:
+		p = p[:min(int64(len(p)), PageSize-c.At%PageSize, s.copied-c.At)]
+		return len(p), s.copies.Read(p, c.At)
+	}
+	data, err := s.staging.Read(c.At)
+	if err != nil {
+		return 0, err
+	}
+	return copy(p, data), nil
+}
+
+// truncate drops what lies at and behind an offset.
+func (s *changeStore) truncate(size int64) {
+	s.changes.Cut(size)
+	s.spool.Truncate(size)
+	if s.next = min(s.next, size); slices.ContainsFunc(s.changes, func(c Change) bool { return c.Kind == Logged }) {
+		return
+	}
+	s.dropCopies()
+	if s.tail, s.sent, s.next = s.tail[:0], 0, 0; s.staging != nil {
+		s.staging.Chunks = nil
+	}
+}
+
+// bytes returns how many the changes have, without holes.
+func (s *changeStore) bytes() (sum int64) {
+	for _, c := range s.changes {
+		if c.Kind != Hole {
+			sum += c.End - c.Offset
+		}
+	}
+	return sum
+}
+
+// release frees memory, disk and turn. The caller has ended the staging.
+func (s *changeStore) release() {
+	s.releaseLog()
+	s.spool.Clear()
+	s.changes, s.refusal = nil, nil
+}
+
+// releaseLog is release for a log that no change refers to any more.
+func (s *changeStore) releaseLog() {
+	if s.memory != nil {
+		s.c.Buffers.Put(s.memory)
+	}
+	s.dropCopies()
+	s.scratch.writes.LetGo(&s.writing)
+	s.staging, s.tail, s.memory, s.sent, s.next = nil, nil, nil, 0, 0
+}

@@ -1,0 +1,146 @@
+//go:build linux
+
+package inodes
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// ActAs has all later requests of the Client count as those of a session, whose delegations they do not recall.
+// A Client that is bound to an exclusive session stays so.
+func (c Client) ActAs(session uint64) {
+	clientcore.Of(c.client).NameNodes.SetSession(dfs.Session{Token: session})
+}
+
+// DelegationTime is how long a delegation can be relied on, from when the request was sent that has granted or
+// renewed it without a recall.
+const DelegationTime = 2 * time.Second
+
+// UnlessAudited returns a Client whose delegations hide no open from an audit log. While the leader writes such a log,
+// Delegate fails with ErrConflict. RenewDelegation reports a recall once the log is on.
+func (c Client) UnlessAudited() Client {
+	c.unlessAudited = true
+	return c
+}
+
+func (c Client) delegationQuery() url.Values {
+	query := make(url.Values)
+	if c.unlessAudited {
+		query.Set(protocol.QueryUnlessAudited, "true")
+	}
+	return query
+}
+
+// Delegate asks for a delegation for the session of ActAs: a subtree that nobody else changes while it lasts.
+// Nobody else reads a subtree that is delegated for writing, and such a delegation reserves so many inode numbers.
+// Errors: ErrLocked where none is granted, ErrUnavailable if none is just now.
+func (c Client) Delegate(ctx context.Context, dir string, write bool, inodes int) (protocol.Delegation, error) {
+	var reply protocol.Delegation
+	request := protocol.DelegateRequest{Path: dir, Write: write, Inodes: inodes}
+	err := c.call(ctx, protocol.Delegate, leader.Call{Query: c.delegationQuery(), Body: request, Out: &reply})
+	return reply, err
+}
+
+// RenewDelegation renews one, and waits up to a second for its recall. Errors: ErrConflict when it has ended.
+func (c Client) RenewDelegation(ctx context.Context, token uint64, wait time.Duration) (recalled bool, _ error) {
+	query := c.delegationQuery()
+	setNumber(query, protocol.QueryDelegation, token)
+	setNumber(query, protocol.QueryWait, uint64(max(0, wait.Milliseconds())))
+	var reply protocol.DelegationState
+	err := c.call(ctx, protocol.RenewDelegation, leader.Call{Query: query, Out: &reply})
+	return reply.Recalled, err
+}
+
+// The kinds of an Operation.
+const (
+	OperationCreate  = "create" // of a file that is about to be written: see MakeOptions.Unfinished
+	OperationMkdir   = "mkdir"
+	OperationUnlink  = "unlink"
+	OperationRmdir   = "rmdir"
+	OperationSetattr = "setattr"
+)
+
+// MaxOperations is how many fit into one Operations.
+const MaxOperations = 128
+
+// Operation is a change under a write delegation. The Inode of At is required: for something new, a reserved one
+// that is higher than those used before.
+type Operation struct {
+	Kind       string
+	At         dfs.Ref
+	Attributes client.Attributes
+	Session    uint64 // pins a file that is made or unlinked, if it can
+
+	// These count only with Operations.Replay.
+	Time     time.Time         // unless zero, that of the change, to the millisecond
+	Version  uint64            // unless 0, what the content of the file must still be after a revocation
+	Previous client.Attributes // the values that Attributes replace, which must still be there then
+}
+
+// Operations are consecutive ones of a delegation. Sending them again does no harm.
+type Operations struct {
+	Delegation uint64
+	After      uint64 // how many come before these
+	List       []Operation
+	// Replay has them applied also after a revocation, unless another client has changed their inodes. An error
+	// is then that of the first in the List, which is given up by counting it in After.
+	Replay bool
+}
+
+// request returns nil for none.
+func (c Client) request(o Operations) *protocol.Operations {
+	if len(o.List) == 0 {
+		return nil
+	}
+	r := &protocol.Operations{Delegation: o.Delegation, After: o.After, Replay: o.Replay}
+	for _, op := range o.List {
+		sent := protocol.Operation{Kind: op.Kind, At: op.At, Attributes: c.pack(op.Attributes), Session: op.Session}
+		if o.Replay {
+			sent.Version, sent.Previous = op.Version, c.pack(op.Previous)
+			sent.Time = max(0, op.Time.UnixMilli())
+		}
+		r.Operations = append(r.Operations, sent)
+	}
+	return r
+}
+
+// Apply applies operations up to the first that fails, and returns how many of the delegation were applied in all.
+// An error is that of the first which was not applied before, or ErrConflict when the delegation has ended.
+func (c Client) Apply(ctx context.Context, operations Operations) (applied uint64, _ error) {
+	var reply protocol.OperationsReply
+	err := c.call(ctx, protocol.ApplyOperations, leader.Call{Body: c.request(operations), Out: &reply})
+	return reply.Applied, err
+}
+
+// Committed is the outcome of a request that has committed changes of a write buffer.
+type Committed struct {
+	Applied uint64 // as from Client.Apply; 0 if it is not known
+	File    Inode  // zero if it is not known
+}
+
+// Around adapts a function for writebuffer.Buffer.Around. The operations that the function gives to send, which may
+// be none, are applied before the changes and in the same commit.
+func (c Client) Around(around func(ctx context.Context, send func(before Operations) (Committed, error)) error) upload.Around {
+	return func(ctx context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
+		return around(ctx, func(before Operations) (Committed, error) {
+			reply, err := send(c.request(before))
+			if err != nil {
+				return Committed{}, c.public(err)
+			}
+			committed := Committed{Applied: reply.Applied}
+			if reply.File != nil && len(reply.File.Inodes) > 0 {
+				committed.File = c.inodesOf(reply.File)[0]
+			}
+			return committed, nil
+		})
+	}
+}
