@@ -216,7 +216,7 @@ func TestAFileThatSharesOnlySomeChunksHidesNoDeletion(t *testing.T) {
 
 func TestAnArchiveHasOneOriginAndOneKey(t *testing.T) {
 	r := newRig(t)
-	r.archive.Key = must(archive.ParseKey("\ufeff# a comment\r\n" + testKey + "\r\n"))
+	r.archive.Key = must(archive.ParseKey("# a comment\r\n" + testKey + "\r\n"))
 	r.fill(1, 10)
 	r.run()
 	for words, change := range map[string]func(*rig){

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
@@ -109,7 +109,7 @@ func checkAgainstMachine(flags *Config) error {
 		return arguments.Errorf("--bind: %s is not an address of this machine", flags.Bind)
 	}
 	if flags.TLSCert != "" {
-		if _, err := tls.LoadX509KeyPair(flags.TLSCert, flags.TLSKey); err != nil {
+		if _, err := credential.LoadKeyPair(flags.TLSCert, flags.TLSKey); err != nil {
 			return arguments.Errorf("--tls-cert and --tls-key cannot be used: %s", err)
 		}
 	}

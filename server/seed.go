@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 const (
@@ -134,7 +135,7 @@ func seedValue(variable string, check func(string) error) (string, error) {
 		variable += "_FILE"
 		content, err := owner.ReadFile(file, maxSeedFile)
 		if err == nil {
-			value, err = dfs.DecodeText(content)
+			value, err = textfile.Decode(content)
 		}
 		if err != nil {
 			return "", arguments.Errorf("$%s: %s", variable, err)

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // The owner of a bucket, its policy, ownership controls and public access block. The NameNodes keep
@@ -109,7 +109,7 @@ func (c *call) putBucketPolicy() error {
 	if err != nil {
 		return err
 	}
-	policy := string(bytes.TrimPrefix(text, []byte("\ufeff")))
+	policy := string(textfile.TrimMark(text))
 	parsed, err := iam.ParseBucketPolicy(policy, c.bucket.name)
 	if err := cmp.Or(iam.CheckNewBucketPolicy(policy), err); err != nil {
 		_, lacking := c.bucket.entry()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // export is the files in iam-assets/ of the archive, each an object by name.
@@ -63,22 +64,22 @@ func readFile(archive *zip.Reader, name string, into any) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return dfs.Errorf(dfs.Invalid, "the archive has no %s; make it with 'mc admin cluster iam export'", name)
 	}
-	var text []byte
+	var content []byte
 	if err == nil {
 		defer file.Close()
-		text, err = io.ReadAll(io.LimitReader(file, MaxInput+1))
+		content, err = io.ReadAll(io.LimitReader(file, MaxInput+1))
 	}
 	switch {
 	case err != nil:
 		return dfs.Errorf(dfs.Invalid, "%s in the archive cannot be read: %w", name, err)
-	case len(text) > MaxInput:
+	case len(content) > MaxInput:
 		return dfs.Errorf(dfs.Invalid, "%s in the archive has more than %d bytes", name, MaxInput)
 	}
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
-	if err := dfs.CheckJSON(string(text)); err != nil {
+	text, err := textfile.Decode(content)
+	if err := cmp.Or(err, dfs.CheckJSON(text)); err != nil {
 		return dfs.Errorf(dfs.Invalid, "%s in the archive is not JSON: %w", name, err)
 	}
-	if json.Unmarshal(text, into) != nil { // the decoder would quote a value
+	if json.Unmarshal([]byte(text), into) != nil { // the decoder would quote a value
 		return dfs.Errorf(dfs.Invalid, "%s in the archive is not the JSON that MinIO writes", name)
 	}
 	return nil

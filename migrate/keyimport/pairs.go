@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // MaxInput bounds the input, and each file in an archive, in bytes.
@@ -59,7 +60,7 @@ func Read(data []byte, root string) ([]User, []Skipped, error) {
 	case IsArchive(data):
 		return readMinIO(data, root)
 	}
-	text, err := dfs.DecodeText(data)
+	text, err := textfile.Decode(data)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -75,7 +76,7 @@ func readPairs(text string) (users []User, skipped []Skipped, _ error) {
 	}
 	for line := range strings.Lines(text) {
 		number++
-		line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
+		line = strings.TrimSpace(textfile.TrimMark(line))
 		if strings.HasPrefix(line, "#") || strings.Trim(line, `-=+|,;" `+"\t") == "" { // also a rule, or an empty row
 			continue
 		}

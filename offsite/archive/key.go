@@ -31,7 +31,7 @@ func NewKey() (string, error) {
 func ParseKey(text string) (*Key, error) {
 	key, err := agekey.Parse(text)
 	if err != nil {
-		return nil, dfs.Errorf(dfs.Invalid, "%w; create one with 'dfs offsite keygen FILE' or age-keygen", err)
+		return nil, dfs.Errorf(dfs.Invalid, "%w", err)
 	}
 	return &Key{key.Identities, key.Recipient}, nil
 }

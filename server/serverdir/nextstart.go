@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 const nextStartFile = "next-start.json"
@@ -23,7 +23,7 @@ func (d *Dir) NextStart() (flags []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := dfs.DecodeText(content)
+	text, err := textfile.Decode(content)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &flags)
 	}

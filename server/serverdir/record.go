@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 const (
@@ -77,7 +78,7 @@ func (d *Dir) Load() (*Record, error) {
 		return nil, unusable(d.Path, err)
 	}
 	r := new(Record)
-	text, err := dfs.DecodeText(content)
+	text, err := textfile.Decode(content)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), r)
 	}

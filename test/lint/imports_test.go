@@ -35,7 +35,7 @@ var importRules = []importRule{
 		instead: "shared code imports none of its users: move this package below its owner",
 	},
 	{
-		of: []string{"internal/auth/credential", "internal/auth/ticket"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol"}, stdlib: true, nor: []string{"math/rand/..."},
+		of: []string{"internal/auth/credential", "internal/auth/ticket"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol", "internal/textfile"}, stdlib: true, nor: []string{"math/rand/..."},
 		instead: "authentication stands on the standard library's cryptography alone",
 	},
 	{

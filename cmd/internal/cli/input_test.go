@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -83,14 +82,6 @@ func TestLastValueIsAnnounced(t *testing.T) {
 	}
 }
 
-func utf16LE(text string) string {
-	var wide []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
-		wide = binary.LittleEndian.AppendUint16(wide, unit)
-	}
-	return string(wide)
-}
-
 // TestCredentialsAsSaved: keys, secrets, logins and config files are read as Windows saves them and
 // as people paste them. The key is not an administrator's, and is told so under advice.
 func TestCredentialsAsSaved(t *testing.T) {
@@ -111,12 +102,11 @@ func TestCredentialsAsSaved(t *testing.T) {
 		}
 		key := run(t, cli.Main, "", "--secret-file", cluster.SecretFile(), "admin", "key", "new", "alice", "--grant", "metrics").out
 		join := run(t, cli.Main, "", "--secret-file", cluster.SecretFile(), "secret", "join").out
-		crlf := strings.NewReplacer("\n", "\r\n").Replace
 		for name, form := range map[string]func(string) string{
-			"CRLF":   crlf,
-			"BOM":    func(text string) string { return "\ufeff" + crlf(text) },
-			"UTF-16": func(text string) string { return utf16LE("\ufeff" + crlf(text)) },
-			"bare":   func(text string) string { return utf16LE(crlf(text)) },
+			"CRLF":   withCRLF,
+			"BOM":    func(text string) string { return "\ufeff" + withCRLF(text) },
+			"UTF-16": func(text string) string { return utf16Of(binary.LittleEndian, "\ufeff"+withCRLF(text)) },
+			"bare":   func(text string) string { return utf16Of(binary.LittleEndian, withCRLF(text)) },
 			"pasted": func(text string) string { return "\n \t\"" + strings.TrimSpace(text) + "\u200b\"\u00a0\n\n" },
 		} {
 			want("operator", "", "--secret-file", save("saved-secret", form(cluster.Credential())), "whoami")

@@ -91,11 +91,11 @@ func (a *app) readToken(command *cobra.Command) error {
 	if command.Flag("join").Value.String() != "-" {
 		return nil
 	}
-	input, err := a.ReadInput(command.Context(), "-", server.MaxTokenInput)
+	input, err := a.ReadDecoded(command.Context(), "-", server.MaxTokenInput)
 	if err != nil {
 		return err
 	}
-	token := strings.TrimSpace(string(input))
+	token := strings.TrimSpace(input)
 	if token == "" {
 		return arguments.Errorf("--join - reads the token from standard input, which is empty")
 	}

@@ -17,7 +17,8 @@ import (
 // Prefix is how every identity begins.
 const Prefix = "AGE-SECRET-KEY-"
 
-var errNoKey = errors.New("it is not an age key, which begins with " + Prefix)
+// errNoKey advises no new key, which would open nothing that the lost one has encrypted.
+var errNoKey = errors.New("it is not an age key, or is damaged; give another copy of the key file, whose key begins with " + Prefix)
 
 // Key is the content of a key file. The first identity encrypts, and all decrypt.
 type Key struct {
@@ -29,7 +30,7 @@ type Key struct {
 
 // Parse reads the text of a key file. Its error quotes nothing of the text.
 func Parse(text string) (*Key, error) {
-	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
+	lines := strings.Split(text, "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}

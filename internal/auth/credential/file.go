@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 const (
@@ -77,7 +78,21 @@ func (s *Secrets) add(line string) error {
 	return err
 }
 
-// ReadPrivate reads a small file that nobody else may read.
+// ReadPrivateText is ReadPrivate with textfile.Decode. Errors: dfs.Invalid.
+func ReadPrivateText(name string) (string, error) {
+	content, err := ReadPrivate(name)
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode([]byte(content))
+	if err != nil {
+		return "", dfs.Errorf(dfs.Invalid, "the file %s cannot be read: %w", name, err)
+	}
+	return text, nil
+}
+
+// ReadPrivate returns the bytes of a small file that nobody else may read. They are for the parsers
+// of this package, which call Clean; any other parser needs ReadPrivateText.
 func ReadPrivate(name string) (string, error) {
 	if text := Clean(name); strings.HasPrefix(text, secretPrefix) || strings.HasPrefix(text, joinPrefix) || strings.HasPrefix(text, keyPrefix) || strings.HasPrefix(text, tokenPrefix) {
 		return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(text))

@@ -8,12 +8,12 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // Clean undoes what saving and pasting do to keys, secrets and DataNode tokens: it drops byte order
 // marks, the zero bytes of UTF-16, invisible characters, and the white space and quotes around the
-// text. Credentials are ASCII and carry a checksum, so this is safe, and unlike dfs.DecodeText it
+// text. Credentials are ASCII and carry a checksum, so this is safe, and unlike textfile.Decode it
 // also reads a file to which PowerShell has appended a line in another encoding.
 func Clean(text string) string {
 	text = strings.Map(func(r rune) rune {
@@ -25,7 +25,7 @@ func Clean(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Quotation_Mark, r) })
 }
 
-// ReadPEM reads a file of certificates or keys in any encoding that dfs.DecodeText knows. A
+// ReadPEM reads a file of certificates or keys in any encoding that textfile.Decode knows. A
 // missing file is fs.ErrNotExist.
 func ReadPEM(name string) ([]byte, error) {
 	file, err := os.Open(name) // it may be a pipe
@@ -37,7 +37,7 @@ func ReadPEM(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := dfs.DecodeText(content)
+	text, err := textfile.Decode(content)
 	return []byte(text), err
 }
 

@@ -60,7 +60,7 @@ func parseMasterKey(file string) (*agekey.Key, error) {
 	if strings.Contains(file, agekey.Prefix) {
 		return nil, dfs.Errorf(dfs.Invalid, "--master-key takes the name of a file, not the key")
 	}
-	text, err := credential.ReadPrivate(file)
+	text, err := credential.ReadPrivateText(file)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "--master-key: %w", err)
 	}

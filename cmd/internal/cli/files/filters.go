@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 const maxListFile = 64 << 20 // bytes of a file of patterns or paths
@@ -119,7 +120,7 @@ func (l *listReader) read(flag, name string) ([]string, error) {
 	content, err := l.content(name)
 	text, separators := string(content), "\x00"
 	if err == nil && !l.from0 {
-		text, err = dfs.DecodeText(content)
+		text, err = textfile.Decode(content)
 		if separators = "\r\n"; err == nil && strings.Contains(text, "\x00") {
 			err = dfs.Errorf(dfs.Invalid, "%s contains NUL bytes; save it as UTF-8, or pass --from0 to sync if they end its lines", name)
 		}

@@ -39,9 +39,9 @@ func keyPolicy(run *verb.Run) *cobra.Command {
 			case len(args) == 1:
 				return printPolicy(ctx, run, c, args[0])
 			}
-			text, err := run.ReadInput(ctx, args[1], iam.MaxKeyPolicy)
+			text, err := run.ReadDecoded(ctx, args[1], iam.MaxKeyPolicy)
 			if err == nil {
-				err = iam.CheckNewKeyPolicy(string(text)) // an empty file must not remove a deny
+				err = iam.CheckNewKeyPolicy(text) // an empty file must not remove a deny
 			}
 			if err != nil {
 				return err
@@ -49,7 +49,7 @@ func keyPolicy(run *verb.Run) *cobra.Command {
 			if buckets, err = bucketsDir(ctx, c, buckets); err != nil {
 				return err
 			}
-			change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Buckets: buckets, Policy: new(string(text))})
+			change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Buckets: buckets, Policy: new(text)})
 			return printChange(run, change, err, "key %s has the policy, for the buckets in %s", args[0], buckets)
 		}, verb.Unannounced),
 	}

@@ -1,11 +1,11 @@
 package operator
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -90,16 +90,16 @@ Adding a name again changes its URL and token, and keeps its queue.`,
 		Example: "  dfs admin webhook add thumbnails https://hooks.example.com/s3 --token-file token.txt",
 		Args:    cobra.ExactArgs(2),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) (err error) {
-			var token []byte
+			var token string
 			if tokenFile != "" {
-				if token, err = run.ReadInput(ctx, tokenFile, maxTokenFile); err != nil {
+				if token, err = run.ReadDecoded(ctx, tokenFile, maxTokenFile); err != nil {
 					return err
 				}
-				if token = bytes.TrimSpace(token); len(token) == 0 {
+				if token = strings.TrimSpace(token); token == "" {
 					return arguments.Errorf("the file of --token-file is empty")
 				}
 			}
-			added, err := c.AddWebhook(ctx, args[0], args[1], string(token))
+			added, err := c.AddWebhook(ctx, args[0], args[1], token)
 			if err != nil {
 				return err
 			}

@@ -12,9 +12,12 @@ import (
 // useEnvFile replaces the AWS_ variables of the process by those of a file. On a server, the shell's
 // point at the cluster itself, so none of them may fill in for one that the file leaves out.
 func useEnvFile(name string) error {
-	text, err := credential.ReadPrivate(name)
+	text, err := credential.ReadPrivateText(name)
 	if err != nil {
 		return err
+	}
+	if strings.Contains(text, "\x00") { // as in UTF-16 without a byte order mark
+		return dfs.Errorf(dfs.Invalid, "%s cannot be used: it has a NUL byte; save the file as UTF-8", name)
 	}
 	variables, err := parseEnvFile(text)
 	if err != nil {
@@ -29,8 +32,10 @@ func useEnvFile(name string) error {
 		}
 	}
 	for key, value := range variables {
-		if strings.HasPrefix(key, "AWS_") && os.Setenv(key, value) != nil {
-			return dfs.Errorf(dfs.Invalid, "%s cannot be used: %.80q has a NUL byte; save the file as UTF-8", name, key)
+		if strings.HasPrefix(key, "AWS_") {
+			if err := os.Setenv(key, value); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -43,7 +48,7 @@ func parseEnvFile(text string) (map[string]string, error) {
 	whole := text
 	line := func() int { return 1 + strings.Count(whole[:len(whole)-len(text)], "\n") }
 	variables := make(map[string]string)
-	for text = strings.TrimPrefix(text, "\ufeff"); text != ""; {
+	for text != "" {
 		text = strings.TrimLeft(text, " \t\r\n")
 		end := strings.IndexAny(text+"\n", "\r\n")
 		key, _, assigns := strings.Cut(text[:end], "=")

@@ -10,7 +10,7 @@ import (
 
 var envFiles = []struct{ text, want string }{
 	{"A=a$b&c`d`;e #f", "a$b&c`d`;e #f"},
-	{"\ufeffA=b\r\n", "b"},
+	{"A=b\r\n", "b"},
 	{"  A \t=  b c  \r\n\r\n", "b c"},
 	{"# A=no\n; A=no\nwords\nA=first\nA=last", "last"},
 	{`A='it'"'"'s $x \n'`, `it's $x \n`},
@@ -36,6 +36,7 @@ func TestAMistakeInAnEnvFileIsNamedWithoutTheSecret(t *testing.T) {
 		"A=b\nexport AWS_KEY=hush\n":               "line 2 begins with 'export'",
 		"\ufeff# c\r\n\r\n export\tAWS_KEY = hush": "line 3 begins with 'export'",
 		"A='b\nc'\nAWS_KEY=\"hush\n":               "line 3 opens a quote",
+		"A\x00W\x00S\x00_\x00=\x00":                "it has a NUL byte",
 		"AWS_KEY='hush":                            "line 1 opens a quote",
 		"AWS_KEY=\"hush\nB=\"c\"\n":                "line 1 opens a quote",
 		"\nFLAGS='-v\nAWS_KEY='hush'\n":            "line 2 opens a quote",

@@ -162,7 +162,7 @@ func readKey(file string) (*archive.Key, error) {
 	if strings.Contains(file, "AGE-SECRET-KEY-") {
 		return nil, arguments.Errorf("--encryption-key takes the name of a file, not the key")
 	}
-	text, err := credential.ReadPrivate(file)
+	text, err := credential.ReadPrivateText(file)
 	if err != nil {
 		return nil, err
 	}

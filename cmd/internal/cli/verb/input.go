@@ -1,7 +1,6 @@
 package verb
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -11,9 +10,10 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
-// ReadInput returns a local file, or for "-" standard input, of at most limit bytes and without a BOM.
+// ReadInput returns the bytes of a local file, or for "-" of standard input, if they are at most limit.
 func (r *Run) ReadInput(ctx context.Context, name string, limit int) ([]byte, error) {
 	type result struct {
 		data []byte
@@ -45,12 +45,20 @@ func (r *Run) ReadInput(ctx context.Context, name string, limit int) ([]byte, er
 		if len(read.data) > limit {
 			return nil, dfs.Errorf(dfs.TooLarge, "%s has more than %d bytes", shown, limit)
 		}
-		return bytes.TrimPrefix(read.data, []byte("\ufeff")), nil
+		return read.data, nil
 	}
 }
 
-// ReadText reads a file, or standard input for "-", in any encoding that editors save, without the
-// white space around its text. UTF-16 takes twice the limit.
+// ReadDecoded is ReadInput with textfile.Decode. It reads twice the limit, which UTF-16 takes.
+func (r *Run) ReadDecoded(ctx context.Context, name string, limit int) (string, error) {
+	content, err := r.ReadInput(ctx, name, 2*limit)
+	if err != nil {
+		return "", err
+	}
+	return textfile.Decode(content)
+}
+
+// ReadText is ReadDecoded without the white space around the text. It rejects an empty text.
 func (r *Run) ReadText(ctx context.Context, name string, limit int) (string, error) {
 	text, err := r.readUntrimmed(ctx, name, limit)
 	return strings.TrimSpace(text), err
@@ -69,11 +77,7 @@ func (r *Run) ReadJSON(ctx context.Context, name string, limit int) (string, err
 }
 
 func (r *Run) readUntrimmed(ctx context.Context, name string, limit int) (string, error) {
-	raw, err := r.ReadInput(ctx, name, 2*limit)
-	if err != nil {
-		return "", err
-	}
-	text, err := dfs.DecodeText(raw)
+	text, err := r.ReadDecoded(ctx, name, limit)
 	if strings.TrimSpace(text) != "" || err != nil {
 		return text, err
 	}

@@ -43,7 +43,7 @@ func LoginsPath() string {
 // also when others may read it.
 func ReadLogins() (file Logins, err error) {
 	if _, missing := os.Stat(LoginsPath()); missing == nil {
-		text, err := credential.ReadPrivate(LoginsPath())
+		text, err := credential.ReadPrivateText(LoginsPath())
 		if err != nil {
 			return file, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 const (
@@ -42,7 +43,7 @@ func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := dfs.DecodeText(content)
+	text, err := textfile.Decode(content)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the list %s cannot be read: %w", f.Name(), err)
 	}

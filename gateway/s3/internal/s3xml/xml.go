@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // Bounds of a document in a request.
@@ -31,7 +32,7 @@ const (
 // Decode takes exactly one element, within the bounds, and no DOCTYPE. It refuses what into has no
 // place for, and names that.
 func Decode(text []byte, into any) error {
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	text = textfile.TrimMark(text)
 	tokens := xml.NewDecoder(bytes.NewReader(text))
 	c := checker{root: schemaOf(reflect.TypeOf(into))}
 	for elements := 0; ; {

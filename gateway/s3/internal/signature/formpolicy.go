@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // formPolicy is what the signer of a form allows.
@@ -51,7 +52,7 @@ func parseFormPolicy(encoded string) (*formPolicy, error) {
 		return nil, invalidPolicy("invalid Base64 encoding.")
 	case len(text) == 0:
 		return nil, invalidPolicy("Expecting '{' but found End-of-Input")
-	case json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &document) != nil:
+	case json.Unmarshal(textfile.TrimMark(text), &document) != nil:
 		return nil, errPolicyJSON
 	}
 	for _, name := range slices.Sorted(maps.Keys(document)) {

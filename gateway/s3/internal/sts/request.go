@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
 // Action is what a request asks for.
@@ -29,7 +30,6 @@ const (
 	minDuration = 15 * time.Minute
 	maxDuration = 12 * time.Hour // of AssumeRole
 	maxRoleARN  = 2048           // bytes
-	bom         = "\ufeff"
 )
 
 // Request is one whose parameters are valid. Those that were not given are zero.
@@ -138,10 +138,10 @@ func (r *Request) set(name, value string) error {
 			return invalid("DurationSeconds is a number from %.0f to %.0f, not %.32q.", minDuration.Seconds(), longest.Seconds(), value)
 		}
 	case "Policy":
-		r.Policy = strings.TrimPrefix(value, bom)
+		r.Policy = textfile.TrimMark(value)
 		return checkPolicy(r.Policy)
 	case "WebIdentityToken":
-		r.Token = strings.TrimSpace(strings.TrimPrefix(value, bom)) // SDKs send a file as it is
+		r.Token = strings.TrimSpace(textfile.TrimMark(value)) // SDKs send a file as it is
 		if len(r.Token) > dfs.MaxJWT {
 			return invalid("WebIdentityToken has %d bytes, and may have %d.", len(r.Token), dfs.MaxJWT)
 		}

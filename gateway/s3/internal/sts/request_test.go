@@ -19,13 +19,13 @@ const (
 
 func TestParse(t *testing.T) {
 	for body, want := range map[string]Request{
-		"Action=GetCallerIdentity&Version=2011-06-15":    {Action: GetCallerIdentity},
-		assume + "PolicyArns=&Tags=&ExternalId=x":        {Action: AssumeRole},
-		assume + "DurationSeconds=900&RoleArn=any":       {Action: AssumeRole, Duration: 15 * time.Minute, RoleARN: "any"},
-		assume + "DurationSeconds=43200":                 {Action: AssumeRole, Duration: 12 * time.Hour},
-		assume + "RoleSessionName=a%2Bb@c":               {Action: AssumeRole, SessionName: "a+b@c"},
-		assume + "Policy=" + url.QueryEscape(bom+policy): {Action: AssumeRole, Policy: policy},
-		web + "WebIdentityToken=%EF%BB%BFa.b.c%0D%0A":    {Action: AssumeRoleWithWebIdentity, Token: "a.b.c"},
+		"Action=GetCallerIdentity&Version=2011-06-15":         {Action: GetCallerIdentity},
+		assume + "PolicyArns=&Tags=&ExternalId=x":             {Action: AssumeRole},
+		assume + "DurationSeconds=900&RoleArn=any":            {Action: AssumeRole, Duration: 15 * time.Minute, RoleARN: "any"},
+		assume + "DurationSeconds=43200":                      {Action: AssumeRole, Duration: 12 * time.Hour},
+		assume + "RoleSessionName=a%2Bb@c":                    {Action: AssumeRole, SessionName: "a+b@c"},
+		assume + "Policy=" + url.QueryEscape("\ufeff"+policy): {Action: AssumeRole, Policy: policy},
+		web + "WebIdentityToken=%EF%BB%BFa.b.c%0D%0A":         {Action: AssumeRoleWithWebIdentity, Token: "a.b.c"},
 	} {
 		query, _ := url.ParseQuery(body)
 		inBody, err := Parse(nil, body)
