@@ -120,7 +120,7 @@ func ofVerbs() []Mutant {
 			Name: "names-in-json-as-they-are",
 			Edits: []Edit{{
 				File: "cmd/internal/cli/display/json.go",
-				Old:  "\treturn escapeJSON(text.Bytes()), nil",
+				Old:  "\treturn dfs.PrintableJSON(text.Bytes()), nil",
 				New:  "\treturn text.Bytes(), nil",
 			}},
 			Scenario: "TestJSONIsPrintable", Package: "cmd/internal/cli/verb", Symptom: `is printed as it is`,
