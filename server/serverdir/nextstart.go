@@ -74,20 +74,10 @@ func (d *Dir) replaceForOwner(name string, content []byte) error {
 	if !known {
 		uid, known = ownerOf(d.Path)
 	}
-	temporary := d.File(name + ".tmp")
-	file, err := durable.Create(temporary)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	if err == nil && known && os.Geteuid() == 0 {
-		err = file.Chown(uid, -1)
-	}
-	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
-		err = os.Rename(temporary, d.File(name))
-	}
-	if err != nil {
-		return errors.Join(err, durable.Remove(temporary))
-	}
-	return durable.SyncDir(d.Path)
+	return durable.ReplaceVia(d.File(name+".tmp"), d.File(name), content, func(f *os.File) error {
+		if !known || os.Geteuid() != 0 {
+			return nil
+		}
+		return f.Chown(uid, -1)
+	})
 }

@@ -11,12 +11,21 @@ import (
 // Replace puts data in the place of file so that a power cut leaves the old
 // or the new content.
 func Replace(file string, data []byte) error {
-	temporary := file + ".tmp"
+	return ReplaceVia(file+".tmp", file, data, nil)
+}
+
+// ReplaceVia is Replace by way of the given temporary file in the same directory: processes that
+// may replace a file at the same time each need their own. prepare, unless it is nil, sets the
+// owner or the mode before the new content gets its name.
+func ReplaceVia(temporary, file string, data []byte, prepare func(*os.File) error) error {
 	f, err := Create(temporary)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
+	if err == nil && prepare != nil {
+		err = prepare(f)
+	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(temporary, file)
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
@@ -151,19 +152,8 @@ func (d *directory) makeCopiesDir(path string) error {
 // replaceCopy is durable.Replace for a file that several processes may write at once. Everybody may
 // read it, since root may write it for a server, and it is of no use without the master key.
 func replaceCopy(file string, wrapped []byte) error {
-	temporary, err := os.CreateTemp(filepath.Dir(file), ".tmp-*")
-	if err != nil {
-		return err
-	}
-	_, err = temporary.Write(wrapped)
-	err = errors.Join(err, temporary.Chmod(0o644), temporary.Sync(), temporary.Close())
-	if err == nil {
-		err = os.Rename(temporary.Name(), file)
-	}
-	if err != nil {
-		return errors.Join(err, durable.Remove(temporary.Name()))
-	}
-	return durable.SyncDir(filepath.Dir(file))
+	temporary := filepath.Join(filepath.Dir(file), ".tmp-"+dfs.RandomHex())
+	return durable.ReplaceVia(temporary, file, wrapped, func(f *os.File) error { return f.Chmod(0o644) })
 }
 
 // rewrapCopies encrypts the files in the copiesDir of a server to the first identity of master. So a
