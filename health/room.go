@@ -166,16 +166,7 @@ func (c *Capacity) Usable() (bytes int64, redundancy string) {
 }
 
 // Size writes bytes for people, like "4.0 MiB".
-func Size(bytes int64) string {
-	if bytes < 1024 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	value, unit := float64(bytes)/1024, 0
-	for math.Round(value*10) >= 10240 {
-		value, unit = value/1024, unit+1
-	}
-	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
-}
+func Size(bytes int64) string { return capacity.Format(bytes) }
 
 // Span writes seconds for people, in one unit, like "3 minutes".
 func Span(seconds float64) string {

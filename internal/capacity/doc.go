@@ -3,6 +3,7 @@
 //
 //   - disks.go: what the disks of one DataNode take, since no chunk is split between them
 //   - capacity.go: what unequal DataNodes take, since each shard or replica needs a node of its own
+//   - format.go: a number of bytes, for people
 //
 // Replicas are a code with one data shard.
 package capacity

@@ -3,6 +3,8 @@ package fitness
 import (
 	"fmt"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/capacity"
 )
 
 // Explain says what a member lacks, as a sentence that begins with "it". It returns "" for a fit one.
@@ -11,9 +13,9 @@ func (n Needs) Explain(m Member) string {
 	case LogRoom:
 		return "it has no space for more log"
 	case Memory:
-		return fmt.Sprintf("it has %s of memory for the namespace, which takes %s", mebibytes(m.Facts.StateLimit), mebibytes(n.StateBytes))
+		return fmt.Sprintf("it has %s of memory for the namespace, which takes %s", capacity.Format(m.Facts.StateLimit), capacity.Format(n.StateBytes))
 	case SnapshotRoom:
-		return fmt.Sprintf("it has %s of free space, and needs %s for two snapshots", mebibytes(m.Facts.Free), mebibytes(n.Room()))
+		return fmt.Sprintf("it has %s of free space, and needs %s for two snapshots", capacity.Format(m.Facts.Free), capacity.Format(n.Room()))
 	case Progress:
 		return fmt.Sprintf("it has applied the log up to entry %d of %d", m.Facts.Applied, n.Applied)
 	case Link:
@@ -21,5 +23,3 @@ func (n Needs) Explain(m Member) string {
 	}
 	return ""
 }
-
-func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -286,7 +287,7 @@ func (m *measurement) print() error {
 	t := display.NewTable(m.Stdout)
 	t.Row("WHAT", "AT ONCE", "OPS", "ERRORS", "OPS/S", "BYTES/S", "P50", "P99", "MAX", "CPU CLIENT", "NAMENODES", "DATANODES")
 	for _, r := range m.results {
-		t.Row(r.Name, r.Concurrency, r.Operations, r.Errors, fmt.Sprintf("%.1f", r.PerSecond), display.Size(int64(r.BytesPerSec)),
+		t.Row(r.Name, r.Concurrency, r.Operations, r.Errors, fmt.Sprintf("%.1f", r.PerSecond), health.Size(int64(r.BytesPerSec)),
 			shortTime(r.P50), shortTime(r.P99), shortTime(r.Max), cpu(r.Client), cpu(r.NameNodes), cpu(r.DataNodes))
 	}
 	if err := t.Flush(); err != nil {
@@ -322,5 +323,5 @@ func shortTime(seconds float64) string {
 }
 
 func cpu(u Usage) string {
-	return fmt.Sprintf("%.1fs %s", u.CPUSeconds, display.Size(u.Resident))
+	return fmt.Sprintf("%.1fs %s", u.CPUSeconds, health.Size(u.Resident))
 }

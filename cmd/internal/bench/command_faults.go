@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -166,5 +166,5 @@ func (v *verbs) shell(command string) func(context.Context, string) error {
 
 func repairSentence(r *Repair) string {
 	return fmt.Sprintf("%s had %d chunks, %s: %s from its death until all was healthy, of which %s until it was declared down and %s copying, at %s/s",
-		r.Node, r.Chunks, display.Size(r.Bytes), shortTime(r.Total), shortTime(r.Down), shortTime(r.Copying), display.Size(int64(r.BytesPerSec)))
+		r.Node, r.Chunks, health.Size(r.Bytes), shortTime(r.Total), shortTime(r.Down), shortTime(r.Copying), health.Size(int64(r.BytesPerSec)))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
@@ -55,7 +56,7 @@ func (s summary) size() string {
 	if s.Bytes == nil {
 		return ""
 	}
-	return display.Size(*s.Bytes)
+	return health.Size(*s.Bytes)
 }
 
 func (s summary) lock() string {

@@ -1,4 +1,4 @@
-// Package display turns values into text for a terminal: sizes, times, tables and JSON. Names
+// Package display turns values into text for a terminal: times, tables and JSON. Names
 // and messages may come from other machines, so nothing that it returns plays with the
 // terminal or the eye.
 //

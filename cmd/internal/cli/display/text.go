@@ -2,12 +2,10 @@ package display
 
 import (
 	"errors"
-	"math"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -26,14 +24,6 @@ func Quoted(name string) string {
 		return name
 	}
 	return `"` + Line(strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name)) + `"`
-}
-
-// Size writes a number of bytes for people: 4.0 MiB.
-func Size(bytes int64) string {
-	if bytes < 0 {
-		return "-" + health.Size(-max(bytes, -math.MaxInt64))
-	}
-	return health.Size(bytes)
 }
 
 // Time writes a time in the local zone, and nothing for none.

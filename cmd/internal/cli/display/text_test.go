@@ -5,16 +5,6 @@ import (
 	"time"
 )
 
-func TestSizes(t *testing.T) {
-	for bytes, want := range map[int64]string{
-		0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 4 << 20: "4.0 MiB", 1<<20 - 1: "1.0 MiB", 30_000_000: "28.6 MiB", 1 << 62: "4.0 EiB", -5: "-5 B",
-	} {
-		if got := Size(bytes); got != want {
-			t.Errorf("%d: got %q, want %q", bytes, got, want)
-		}
-	}
-}
-
 func TestTimes(t *testing.T) {
 	now := time.Now()
 	for want, at := range map[string]time.Time{"never": {}, "1.5s ago": now.Add(-1500 * time.Millisecond), "0s ago": now.Add(time.Hour)} {

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
@@ -124,7 +125,7 @@ func listLong(r *verb.Run, entries func(func(client.Entry, error) bool), owners 
 		}
 		replication, size := "-", "-"
 		if entry.Type == client.TypeFile {
-			replication, size = fmt.Sprint(entry.Replication), display.Size(entry.Size)
+			replication, size = fmt.Sprint(entry.Replication), health.Size(entry.Size)
 		}
 		cells := []any{entry.Type}
 		if owners {

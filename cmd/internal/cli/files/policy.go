@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -165,11 +166,11 @@ func waitForPolicy(ctx context.Context, r *verb.Run, c *client.Client, path stri
 		}
 		if blocked == policyLooks {
 			w := policy.Waiting[slices.IndexFunc(policy.Waiting, func(w client.PolicyWaiting) bool { return w.State == client.PolicyBlocked })]
-			return policy, dfs.Errorf(dfs.Conflict, "%s of %s cannot be converted: %s", display.Size(w.Bytes), policy.Path, w.Reason)
+			return policy, dfs.Errorf(dfs.Conflict, "%s of %s cannot be converted: %s", health.Size(w.Bytes), policy.Path, w.Reason)
 		}
 		if converting && time.Since(told) >= policyTell {
 			told = time.Now()
-			r.Notice(fmt.Sprintf("%s: %s left", policy.Path, display.Size(bytesIn(policy, client.PolicyConverting))))
+			r.Notice(fmt.Sprintf("%s: %s left", policy.Path, health.Size(bytesIn(policy, client.PolicyConverting))))
 		}
 		select {
 		case <-ctx.Done():
@@ -208,15 +209,15 @@ func printPolicy(r *verb.Run, p client.Policy) error {
 	} else {
 		describeRedundancy(t, p)
 	}
-	t.Row("files", fmt.Sprintf("%s, of which %s coded; %s on disk", display.Size(p.Bytes), display.Size(p.Coded), display.Size(p.Stored)))
+	t.Row("files", fmt.Sprintf("%s, of which %s coded; %s on disk", health.Size(p.Bytes), health.Size(p.Coded), health.Size(p.Stored)))
 	if saved := p.SavedByCompression + p.SavedByDedup; saved > 0 {
-		t.Row("reduced", fmt.Sprintf("from %s: compression saves %s, dedup %s", display.Size(p.Bytes+saved), display.Size(p.SavedByCompression), display.Size(p.SavedByDedup)))
+		t.Row("reduced", fmt.Sprintf("from %s: compression saves %s, dedup %s", health.Size(p.Bytes+saved), health.Size(p.SavedByCompression), health.Size(p.SavedByDedup)))
 	}
 	if p.NoMatches {
 		t.Row("no matches", "uploads with this key are stored whole: dedup needs the grant read on the directory that has the setting")
 	}
 	for _, w := range p.Waiting {
-		t.Row(strings.ReplaceAll(w.State, "_", " "), display.Size(w.Bytes)+": "+w.Reason)
+		t.Row(strings.ReplaceAll(w.State, "_", " "), health.Size(w.Bytes)+": "+w.Reason)
 	}
 	return t.Flush()
 }

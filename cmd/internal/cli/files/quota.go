@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -97,8 +98,8 @@ func quotaShowCommand(r *verb.Run) *cobra.Command {
 				}
 				t.Row(name, format(used), format(trash), bound)
 			}
-			row("bytes", display.Size, u.Bytes, u.Trash.Bytes, u.Quota.Bytes)
-			row("raw bytes", display.Size, u.Raw, u.Trash.Raw, u.Quota.Raw)
+			row("bytes", health.Size, u.Bytes, u.Trash.Bytes, u.Quota.Bytes)
+			row("raw bytes", health.Size, u.Raw, u.Trash.Raw, u.Quota.Raw)
 			row("files", func(n int64) string { return strconv.FormatInt(n, 10) }, u.Files, u.Trash.Files, u.Quota.Files)
 			return t.Flush()
 		})

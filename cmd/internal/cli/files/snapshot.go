@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -128,7 +129,7 @@ func listSnapshots(ctx context.Context, r *verb.Run, c *client.Client, path dfs.
 		if s.Holds == nil {
 			t.Row(display.Quoted(s.Name), display.Time(s.MTime))
 		} else {
-			t.Row(display.Quoted(s.Name), display.Time(s.MTime), "holds "+display.Size(*s.Holds))
+			t.Row(display.Quoted(s.Name), display.Time(s.MTime), "holds "+health.Size(*s.Holds))
 		}
 	}
 	return t.Flush()
@@ -147,7 +148,7 @@ func listAllSnapshots(ctx context.Context, r *verb.Run, c *client.Client, top df
 	for _, s := range all {
 		holds := "-"
 		if s.Holds != nil {
-			holds = display.Size(*s.Holds)
+			holds = health.Size(*s.Holds)
 		}
 		t.Row(display.Quoted(s.Name), display.Time(s.Taken), holds, display.Quoted(s.Dir))
 	}

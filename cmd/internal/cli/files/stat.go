@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -64,12 +65,12 @@ func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, 
 	t.Row("changed", display.Time(entry.MTime))
 	t.Row("inode", entry.Inode)
 	if isFile {
-		t.Row("size", fmt.Sprintf("%s (%d bytes)", display.Size(entry.Size), entry.Size))
+		t.Row("size", fmt.Sprintf("%s (%d bytes)", health.Size(entry.Size), entry.Size))
 		t.Row("replication", entry.Replication)
-		t.Row("chunks", fmt.Sprintf("%d of %s at most", entry.Chunks, display.Size(entry.ChunkSize)))
+		t.Row("chunks", fmt.Sprintf("%d of %s at most", entry.Chunks, health.Size(entry.ChunkSize)))
 	}
 	if entry.Holes > 0 {
-		t.Row("holes", fmt.Sprintf("%s (%d bytes)", display.Size(entry.Holes), entry.Holes))
+		t.Row("holes", fmt.Sprintf("%s (%d bytes)", health.Size(entry.Holes), entry.Holes))
 	}
 	if entry.Links > 1 {
 		t.Row("links", entry.Links)

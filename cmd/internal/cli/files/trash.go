@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -135,7 +136,7 @@ func trashLsCommand(r *verb.Run) *cobra.Command {
 			if i == 0 {
 				t.Row("ID", "DELETED", "KEPT UNTIL", "SIZE", "FILES", "PATH")
 			}
-			t.Row(item.ID, display.Time(item.Deleted), cmp.Or(display.Time(item.Expires), "emptied (has snapshots)"), display.Size(item.Bytes), item.Files, display.Quoted(item.Path))
+			t.Row(item.ID, display.Time(item.Deleted), cmp.Or(display.Time(item.Expires), "emptied (has snapshots)"), health.Size(item.Bytes), item.Files, display.Quoted(item.Path))
 		}
 		return t.Flush()
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -165,7 +166,7 @@ func moveTree(ctx context.Context, r *verb.Run, c *client.Client, move mover, fr
 	summary, err := move(ctx, c, from, to, o)
 	bar.end(err)
 	tellTroubles(r, troubles)
-	counts := fmt.Sprintf("%d copied (%s), %d skipped, %d deleted, %d failed", summary.Copied, display.Size(summary.Bytes), summary.Skipped, summary.Deleted, summary.Failed)
+	counts := fmt.Sprintf("%d copied (%s), %d skipped, %d deleted, %d failed", summary.Copied, health.Size(summary.Bytes), summary.Skipped, summary.Deleted, summary.Failed)
 	if errors.Is(err, transfer.ErrIncomplete) {
 		err = errors.New(counts)
 	} else if err == nil && bar != nil {

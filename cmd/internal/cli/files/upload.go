@@ -15,8 +15,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -151,7 +151,7 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 			r.Notice(path.String() + " is " + shortfall(result))
 		}
 		if result.Sent+result.Resumed < result.Size {
-			r.Notice(fmt.Sprintf("%s: all %s are stored; compression or dedup cut what was sent to %s", path, display.Size(result.Size), display.Size(result.Sent)))
+			r.Notice(fmt.Sprintf("%s: all %s are stored; compression or dedup cut what was sent to %s", path, health.Size(result.Size), health.Size(result.Sent)))
 		}
 		if r.JSON {
 			return r.PrintJSON(result)

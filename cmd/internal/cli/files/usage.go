@@ -23,7 +23,7 @@ func sizeFlag(command *cobra.Command) func(int64) string {
 	human := command.Flags().BoolP("human-readable", "h", false, "print sizes like 4.0 MiB")
 	return func(bytes int64) string {
 		if *human {
-			return display.Size(bytes)
+			return health.Size(bytes)
 		}
 		return strconv.FormatInt(bytes, 10)
 	}
@@ -94,7 +94,7 @@ func noteUndo(ctx context.Context, r *verb.Run, c *client.Client) error {
 		}
 	}
 	if bytes > 0 {
-		r.Notice(fmt.Sprintf("undo snapshots hold another %s in the whole cluster, which counts as free; 'dfs snapshot ls /' lists them", display.Size(bytes)))
+		r.Notice(fmt.Sprintf("undo snapshots hold another %s in the whole cluster, which counts as free; 'dfs snapshot ls /' lists them", health.Size(bytes)))
 	}
 	return err
 }

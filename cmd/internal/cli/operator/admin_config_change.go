@@ -155,7 +155,7 @@ func (s *settingChange) countTrash(ctx context.Context, expiry time.Duration) (a
 		if item.Snapshots == 0 && time.Since(item.Deleted)+clusterconfig.SparePeriod > expiry {
 			files += item.Files
 			size += item.Bytes
-			amount = plural(files, "file") + ", " + display.Size(size)
+			amount = plural(files, "file") + ", " + health.Size(size)
 		}
 	}
 	return amount, nil
@@ -181,5 +181,5 @@ func (s *settingChange) countPaired(ctx context.Context) (amount string, _ error
 	if err != nil {
 		return "", err
 	}
-	return display.Size(policy.PairBytes) + " now", nil
+	return health.Size(policy.PairBytes) + " now", nil
 }

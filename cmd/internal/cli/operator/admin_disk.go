@@ -61,7 +61,7 @@ func listDisks(ctx context.Context, run *verb.Run, c *admin.Client) error {
 				notes = append(notes, fmt.Sprintf("%s: the drain of %s is held up: %s", n.ID, d.Dir, d.DrainProblem))
 			}
 			if d.ToBalance > 0 && n.State != admin.StateDown {
-				notes = append(notes, fmt.Sprintf("%s: balancing; about %s are still to move from %s to its emptier disks", n.ID, display.Size(d.ToBalance), d.Dir))
+				notes = append(notes, fmt.Sprintf("%s: balancing; about %s are still to move from %s to its emptier disks", n.ID, health.Size(d.ToBalance), d.Dir))
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func listDisks(ctx context.Context, run *verb.Run, c *admin.Client) error {
 		if state == "loading" {
 			state += fmt.Sprintf(" %d%%", row.LoadedPercent)
 		}
-		t.Row(row.Server, row.Dir, row.Kind, state, display.Size(row.Used), display.Size(row.Free), display.Size(row.Capacity), row.Chunks, fmt.Sprintf("%d%%", row.ScrubbedPercent))
+		t.Row(row.Server, row.Dir, row.Kind, state, health.Size(row.Used), health.Size(row.Free), health.Size(row.Capacity), row.Chunks, fmt.Sprintf("%d%%", row.ScrubbedPercent))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -216,7 +216,7 @@ func awaitRemoved(ctx context.Context, run *verb.Run, c *admin.Client, disk admi
 }
 
 func drainProgress(disk admin.Disk, obstacle string) string {
-	progress := fmt.Sprintf("%s still holds %d chunks (%s)", disk.Dir, disk.Chunks, display.Size(disk.Bytes))
+	progress := fmt.Sprintf("%s still holds %d chunks (%s)", disk.Dir, disk.Chunks, health.Size(disk.Bytes))
 	if obstacle != "" {
 		progress += "; the drain is held up: " + obstacle
 	}

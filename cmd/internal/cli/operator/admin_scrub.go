@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -93,7 +94,7 @@ func scrubProgress(run *verb.Run) func(admin.ScrubReport) {
 	return func(r admin.ScrubReport) {
 		if time.Since(last) >= scrubNews {
 			last = time.Now()
-			run.Notice(fmt.Sprintf("%d of %d replicas verified (%s), %d damaged", r.Good+r.Damaged, r.Total, display.Size(r.Bytes), r.Damaged))
+			run.Notice(fmt.Sprintf("%d of %d replicas verified (%s), %d damaged", r.Good+r.Damaged, r.Total, health.Size(r.Bytes), r.Damaged))
 		}
 	}
 }
@@ -105,7 +106,7 @@ func printScrub(run *verb.Run, r admin.ScrubReport) error {
 	t := display.NewTable(run.Stdout)
 	t.Row("NODE", "REPLICAS", "GOOD", "DAMAGED", "UNCHECKED", "GONE", "READ", "PROBLEM")
 	for _, n := range r.Nodes {
-		t.Row(n.Node, n.Total, n.Good, n.Damaged, n.Unchecked, n.Gone, display.Size(n.Bytes), n.Problem)
+		t.Row(n.Node, n.Total, n.Good, n.Damaged, n.Unchecked, n.Gone, health.Size(n.Bytes), n.Problem)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -125,7 +126,7 @@ func printScrub(run *verb.Run, r admin.ScrubReport) error {
 	case !r.Done:
 		return run.Say("The scrub has started. The DataNodes log what they find, and 'dfs fsck' shows what is not repaired yet.")
 	case r.Clean:
-		return run.Say("Nothing is damaged: %d good, %s read.", r.Good, display.Size(r.Bytes))
+		return run.Say("Nothing is damaged: %d good, %s read.", r.Good, health.Size(r.Bytes))
 	}
 	return run.Say("NOT clean: %d damaged and quarantined, %d not checked. 'dfs fsck' shows the progress of the repair.", r.Damaged, r.Unchecked)
 }

@@ -153,9 +153,9 @@ func disksCells(disks []health.Disk) (count, free string) {
 		counted[d.FileSystem] = true
 	}
 	if writable < len(disks) {
-		return fmt.Sprintf("%d/%d", writable, len(disks)), display.Size(bytes)
+		return fmt.Sprintf("%d/%d", writable, len(disks)), health.Size(bytes)
 	}
-	return fmt.Sprint(writable), display.Size(bytes)
+	return fmt.Sprint(writable), health.Size(bytes)
 }
 
 func gatewaysCell(gateways []health.Gateway) string {

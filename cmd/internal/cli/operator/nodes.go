@@ -112,7 +112,7 @@ func printNodes(run *verb.Run, nodes []admin.Node, problems []string) error {
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "STATE", "WRITABLE", "USED", "FREE", "CAPACITY", "CHUNKS", "HEARTBEAT", "VERSION", "RACK", "URL")
 	for _, n := range nodes {
-		t.Row(n.ID, stateAndService(n), writable(n), display.Size(n.Used), display.Size(n.Free), display.Size(n.Capacity),
+		t.Row(n.ID, stateAndService(n), writable(n), health.Size(n.Used), health.Size(n.Free), health.Size(n.Capacity),
 			n.Chunks, display.Age(n.LastHeartbeat, now), n.Version, n.Rack, n.URL)
 	}
 	if err := t.Flush(); err != nil {
