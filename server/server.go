@@ -99,7 +99,9 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.tasks.Go(func() { s.run(ctx) })
 	s.tasks.Go(func() { s.reporter.run(ctx) })
 	s.tasks.Go(func() { s.keepNames(ctx) })
-	if within := daemon.SystemdWatchdog(); within > 0 {
+	if within, err := daemon.SystemdWatchdog(); err != nil {
+		s.logger.Warn("the watchdog of systemd is not fed", "error", err)
+	} else if within > 0 {
 		s.tasks.Go(func() { s.keepAlive(ctx, within) })
 	}
 	return nil
