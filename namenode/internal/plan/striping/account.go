@@ -223,7 +223,7 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	case s.Partition:
 		return nodesDown
 	}
-	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
+	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity))
 	switch {
 	case m.complete() && s.cannotSeparate(m.keepers, shards):
 		return noRoom

@@ -188,5 +188,5 @@ func (s *site) mayMove(shards []fsm.Chunk, shard int, from, to *node, parity uin
 			keepers = append(keepers, s.nodes[holders[0]])
 		}
 	}
-	return s.apart(keepers, to, parity, s.limitFor(shards, parity))
+	return s.apart(keepers, to, parity, s.rackLimitToKeep(shards, parity))
 }

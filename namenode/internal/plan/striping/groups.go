@@ -16,7 +16,7 @@ type candidate struct {
 	size    int64
 	code    dfs.Redundancy
 	focused bool
-	spread  bool // see staysSpread
+	spread  bool // see mustStaySpread
 }
 
 // class sorts the chunks that stay spread apart from the others.

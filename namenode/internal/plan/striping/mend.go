@@ -31,7 +31,7 @@ func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 		return false
 	}
 	expected := s.holders(shards, func(n *node) bool { return n.Serving() || n.Expected })
-	return s.match(expected, stripe.Parity, s.limitFor(shards, stripe.Parity)).complete()
+	return s.match(expected, stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity)).complete()
 }
 
 // mend gives each shard of a sealed stripe a keeper, and then has all other replicas go.
@@ -42,7 +42,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	if w.audited != nil {
 		return s.trim(w, stripe, shards, w.audited)
 	}
-	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
+	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity))
 	if m.complete() {
 		return s.trim(w, stripe, shards, m.keepers)
 	}

@@ -27,7 +27,7 @@ func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.C
 	if !s.replaceable(stripe, shards) || slices.ContainsFunc(data, reliesOnBoth) {
 		return nil
 	}
-	limit := s.limitFor(shards, stripe.Parity)
+	limit := s.rackLimitToKeep(shards, stripe.Parity)
 	l := s.layOut(data, stripe.Parity, limit, shards, random)
 	if l == nil && !s.match(s.holders(shards, (*node).Serving), stripe.Parity, limit).complete() { // the old one is not spread either
 		l = s.layOut(data, stripe.Parity, noLimit, shards, random)

@@ -155,7 +155,7 @@ func (s *scanner) demandOf(file *fsm.File) demand {
 func (s *scanner) judge(c *fsm.Chunk, d demand) {
 	target := dfs.Copies(int(d.wanted))
 	stripe := s.State.StripeOf(c.ID)
-	spread := stripe == nil && s.staysSpread(c, d.code)
+	spread := stripe == nil && s.mustStaySpread(c, d.code)
 	if code := s.spreadIf(spread).fit(d.code); code.Coded() && int(d.wanted) <= code.Replication() && dfs.Codable(c.Size) {
 		target = code
 	}
@@ -289,7 +289,7 @@ func (s *scanner) judgeDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 
 // settled tells whether each shard has just one live replica, where it should be.
 func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	limit := s.attainableLimit(shards, stripe.Parity)
+	limit := s.rackLimitToReach(shards, stripe.Parity)
 	keepers := make([]*node, 0, len(shards))
 	for i := range shards {
 		for _, num := range shards[i].Replicas {

@@ -59,7 +59,7 @@ type site struct {
 	all   []*node
 	nodes map[fsm.NodeNum]*node
 
-	spread *site // the same nodes, with the rack limit whatever it costs; see unequalRacks
+	spread *site // the same nodes, with the rack limit whatever it costs; see racks.go
 
 	limits, widths, upWidths [dfs.MaxParityShards + 1]int // by the parity; see measure
 	pairWidths, upPairWidths [dfs.MaxParityShards + 1]int // likewise, with the second slots
