@@ -1,18 +1,56 @@
 // Package fsm is the replicated state machine: the namespace, the chunks, the
 // open uploads, the nodes and the memory of requests.
 //
-// Every NameNode holds a Machine and feeds it the same log entries in the same
-// order, so all hold the same State. Apply therefore uses no clock, no
-// randomness, no I/O and no map order; time and placement are stamped into a
-// command by the leader that proposes it. A command that makes no sense in the
-// present state is refused with a typed error, the same on every NameNode.
+// Every NameNode holds a Machine and feeds it the same log entries in the same order, so all hold
+// the same State. This package has no raft.FSM. That is StateMachine in
+// namenode/metadir/statemachine.go, which hands the committed entries to a Machine, and saves and
+// restores its snapshots.
 //
-// This package has no raft.FSM. That is StateMachine in namenode/metadir/statemachine.go, which
-// hands the committed entries to a Machine, and saves and restores its snapshots.
+// # The steps of a commit
+//
+//  1. A handler on the leader builds a Command. It stamps into it whatever the NameNodes could not
+//     derive alike, such as the DataNodes for a chunk. EncodeAsked adds the cluster's time, the
+//     caller, and the request ID that the client keeps for all its retries.
+//  2. The leader's proposer joins the commands that are waiting into one log entry (EncodeGroup).
+//     Raft commits the entry once a majority has synced it.
+//  3. Every NameNode calls Machine.ApplyGroup. For each command, that advances the state's clock to
+//     the stamp, and looks the request ID up. A known ID gets its first result, and nothing else happens.
+//  4. A new command must pass these checks, in this order: its feature level, the caller's key, the
+//     lease of an exclusive mount, the caller's rights (permit), and the delegations of others.
+//  5. The command's apply validates it against the state, and then changes the state.
+//  6. The result is remembered under the request ID, and so is a rejection. The exception is
+//     dfs.OverLimit, which a retry may overcome. On the leader, the result goes to the waiting handler.
+//
+// # What holds at any time
+//
+//   - Only Apply changes the state, and it uses no clock, no randomness, no I/O and no map order.
+//   - A command is all or nothing. There is no rollback: apply validates everything before its first
+//     change. A rejection is a typed error, the same on every NameNode.
+//   - No reader sees the state between two commands of one entry.
+//   - A request ID takes effect once. The last request.Max results are part of the state and of its
+//     snapshots, so every leader knows them. The leader answers a retry whose result may have been
+//     forgotten with dfs.UnknownOutcome.
+//   - An entry keeps its meaning for ever. New behaviour depends on the feature level, which is part
+//     of the state, and never on the version of the binary.
+//   - A Machine that cannot decode an entry halts. It applies nothing more, and writes no snapshot.
+//
+// # Why the simple ways fail
+//
+// To validate in the handler and apply blindly races with the entries that are ahead in the log: one
+// of them may delete the directory, or revoke the caller's right.
+//
+// To retry without a request ID applies a change twice. A leader can fail after the commit and before
+// its response, and the client cannot tell that from a request that never arrived. To remember the
+// results on the leader alone forgets them in just that failover.
+//
+// To read the clock in Apply, or to skip an entry that cannot be decoded, makes the NameNodes differ
+// without an error. The next failover would then change what users see.
+//
+// # Files
 //
 // state.go has the replicated data, in type tables. Its parts with rules of their own are the
-// packages tree, storage (with chunk, upload and fleet), lease, event, access, request and
-// roster. Three types work on the tables, which know none of them:
+// packages tree, storage (with chunk, upload and fleet), lease, event, access and request.
+// Three types work on the tables, which know none of them:
 //
 //   - State answers read-only queries (query.go, references.go; stored.go has their terms).
 //     View is a State as one caller may see and change it (view.go, access_permit.go).
@@ -21,9 +59,8 @@
 //   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
 //     validate.go). Package document has their syntax, and package snapshot their frame.
 //
-// machine.go has Apply, which authorizes a command, runs its transaction, and makes it take effect
-// exactly once for a request ID. command.go numbers the commands for ever; entry.go and the packages
-// envelope and codec encode them. A command's struct, encoding, permit and apply are in one file.
+// machine.go has Apply. command.go numbers the commands for ever; entry.go and the packages envelope
+// and codec encode them. A command's struct, encoding, permit and apply are in one file.
 //
 // The files by topic:
 //
