@@ -58,7 +58,8 @@ func TestEveryKindOfUserFileIsReadAsItIsSaved(t *testing.T) {
 		}
 	}
 	virtual.Run(t, func(t *testing.T) {
-		t.Chdir(t.TempDir())
+		dir := t.TempDir()
+		t.Chdir(dir)
 		cluster := startCluster(t, inproc.Config{NameNodes: 1, DataNodes: 3})
 		t.Setenv("DFS_NAMENODES", cluster.URLs()[0])
 		t.Setenv("DFS_SECRET_FILE", cluster.SecretFile())
@@ -106,7 +107,7 @@ func TestEveryKindOfUserFileIsReadAsItIsSaved(t *testing.T) {
 			{"key list", "AKIA1,secret-of-app,app\n", "admin key import --dry-run FILE", has("key app with the credentials [AKIA1]")},
 			{"exclude list", "übrig\n", "sync tree dfs:/FILE --exclude-from FILE", nil},
 			{"webhook token", "token-of-the-hook\n", "admin webhook add hook http://127.0.0.1:1/ --token-file FILE", nil},
-			{"certificate", certificateWithKey(t), "server next-start --dir FILE.dir --init --tls-cert FILE --tls-key FILE", nil},
+			{"certificate", certificateWithKey(t), strings.ReplaceAll("server next-start --dir PATH.dir --init --tls-cert PATH --tls-key PATH", "PATH", dir+"/FILE"), nil},
 		}
 		for _, kind := range kinds {
 			for form, save := range savedForms {
