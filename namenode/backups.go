@@ -3,7 +3,6 @@ package namenode
 import (
 	"context"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -11,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
-	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 // maxBackups is how many callers may wait for a backup, that of the one who is
@@ -21,16 +19,12 @@ const maxBackups = 8
 // backups gives copies of the state to whoever asks, one caller after the other.
 type backups struct {
 	*self
-	leading func() *leader.Duties // nil while another NameNode leads
-	waiting chan struct{}         // one token for each caller
-	serving chan struct{}         // one for the caller who is served
-
-	// Log indexes of the last backup that was begun, and of the last that was sent whole.
-	begun, sent atomic.Uint64
+	waiting chan struct{} // one token for each caller
+	serving chan struct{} // one for the caller who is served
 }
 
-func newBackups(n *self, leading func() *leader.Duties) *backups {
-	return &backups{self: n, leading: leading, waiting: make(chan struct{}, maxBackups), serving: make(chan struct{}, 1)}
+func newBackups(n *self) *backups {
+	return &backups{self: n, waiting: make(chan struct{}, maxBackups), serving: make(chan struct{}, 1)}
 }
 
 // enter waits for the caller's turn.
@@ -69,14 +63,14 @@ func (b *backups) backupCluster(c *api.Call) (api.Reply, error) {
 		write = backup.WriteCompressed
 	}
 	if byLeader {
-		if b.leading() == nil {
+		if b.current.Leading() == nil {
 			return api.Reply{}, api.NotLeader()
 		}
 		if err := b.group.ReadIndex(c.Context()); err != nil {
 			return api.Reply{}, err
 		}
 	}
-	if err := b.waitApplied(c.Context(), atLeast); err != nil {
+	if err := b.member.WaitApplied(c.Context(), atLeast); err != nil {
 		return api.Reply{}, err
 	}
 	leave, err := b.enter(c.Context())
@@ -88,14 +82,14 @@ func (b *backups) backupCluster(c *api.Call) (api.Reply, error) {
 		leave()
 		return api.Reply{}, err
 	}
-	if leader := b.leading(); leader != nil { // the caller may stop this NameNode right afterwards
+	if leader := b.current.Leading(); leader != nil { // the caller may stop this NameNode right afterwards
 		leader.NoteBackups()
 	}
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
 	return api.OK(&api.File{Name: name, Close: leave, Write: func(w io.Writer) error {
 		_, err := write(w, state, header)
 		if err == nil {
-			b.sent.Store(state.AppliedIndex())
+			b.member.Backups.Sent.Store(state.AppliedIndex())
 		}
 		return err
 	}}), nil
@@ -126,11 +120,11 @@ func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 		return nil, backup.Header{}, err
 	}
 	header := backup.Header{NodeID: b.config.ID, Created: b.asOf(state), Term: b.group.Term(), ClusterID: state.ClusterID(), Members: []backup.Member{}}
-	header.ClockJumpedFrom = b.meta.Current().ClockJumpedFrom
+	header.ClockJumpedFrom = b.member.Meta.Current().ClockJumpedFrom
 	for _, m := range members { // the state knows only those that have announced themselves
-		header.Members = append(header.Members, backup.Member{ID: m.ID, URL: b.urlOf(m.ID), RaftAddr: m.RaftAddr})
+		header.Members = append(header.Members, backup.Member{ID: m.ID, URL: b.member.URLOf(m.ID), RaftAddr: m.RaftAddr})
 	}
-	b.begun.Store(state.AppliedIndex())
+	b.member.Backups.Begun.Store(state.AppliedIndex())
 	return state, header, nil
 }
 
@@ -157,7 +151,7 @@ func (b *backups) takeSnapshot(c *api.Call) (api.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
-	if err := b.waitApplied(c.Context(), request.AtLeast); err != nil {
+	if err := b.member.WaitApplied(c.Context(), request.AtLeast); err != nil {
 		return api.Reply{}, err
 	}
 	index, err := b.group.Snapshot(c.Context())
@@ -167,15 +161,6 @@ func (b *backups) takeSnapshot(c *api.Call) (api.Reply, error) {
 	return api.OK(protocol.SnapshotReply{Index: index}), nil
 }
 
-// ownBackups returns the newest backups of this NameNode in the present history.
-func (n *NameNode) ownBackups() fsm.NoteBackups {
-	own := fsm.NoteBackups{Begun: n.backups.begun.Load(), Complete: n.backups.sent.Load()}
-	if n.keeper != nil {
-		n.machine.Read(func(s *fsm.State) { own.Complete = max(own.Complete, n.keeper.NewestIndex(s.Generation())) })
-	}
-	return own
-}
-
 // backupInterval returns the time between two backups of this NameNode, 0 while it makes none.
 func (n *NameNode) backupInterval() time.Duration {
 	if n.keeper == nil {
@@ -183,14 +168,4 @@ func (n *NameNode) backupInterval() time.Duration {
 	}
 	interval, _ := n.keeper.Schedule()
 	return interval
-}
-
-// memberBackups adds what the other NameNodes have last said. That is seconds old, which the grace
-// period of garbage covers.
-func (n *NameNode) memberBackups() []fsm.NoteBackups {
-	all := []fsm.NoteBackups{n.ownBackups()}
-	for _, other := range n.overview.Backups() {
-		all = append(all, fsm.NoteBackups{Begun: other.BegunIndex, Complete: other.CompleteIndex})
-	}
-	return all
 }

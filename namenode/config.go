@@ -156,6 +156,9 @@ func (c *Config) setDefaults() {
 	if c.DroppedLogLines == nil {
 		c.DroppedLogLines = func() uint64 { return 0 }
 	}
+	if c.MembersChanged == nil {
+		c.MembersChanged = func() {}
+	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
@@ -24,7 +23,6 @@ import (
 
 const (
 	encryptionInterval = 2 * time.Second // between looks at whether the cluster requires it
-	joinerTimeout      = 5 * time.Second // for a NameNode that wants to join to describe itself
 	maxNamedDirs       = 20              // in a refusal
 )
 
@@ -122,7 +120,7 @@ func (n *NameNode) followEncryption(ctx context.Context) {
 		n.logger.Warn("the meta-dir cannot record that encryption is required; the next start tries again", "error", err)
 	}
 	if err := n.config.Keyring.CheckRequired(n.config.MetaDir); err != nil {
-		n.fatal(err)
+		n.member.Fatal(err)
 	}
 }
 
@@ -145,7 +143,7 @@ func (n *NameNode) requireEncryption(c *api.Call) (api.Reply, error) {
 	if err := checkAllEncrypted(status.Directories()); err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.proposals.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.member.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil
@@ -175,30 +173,13 @@ func checkAllEncrypted(dirs []health.Directory) error {
 	return dfs.Errorf(dfs.Conflict, "encryption cannot be required yet: %s; see docs/encryption.md", strings.Join(faults, "; "))
 }
 
-// checkJoiner keeps the namespace away from a NameNode with a plain meta-dir.
-func (n *self) checkJoiner(ctx context.Context, joiner protocol.Target) error {
-	if !n.machine.Policy().EncryptedAtRest {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, joinerTimeout)
-	defer cancel()
-	var reply protocol.MemberStatusReply
-	if err := n.peers.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: joiner}, nil, &reply); err != nil {
-		return dfs.Errorf(dfs.Conflict, "%s cannot be added: this cluster requires encryption, and it does not say whether its meta-dir is encrypted: %s", joiner.ID, dfs.MessageOf(err))
-	}
-	if !reply.NameNode.Encryption.Encrypted() {
-		return dfs.Errorf(dfs.Conflict, "%s cannot be added: this cluster requires encryption, and its meta-dir is not encrypted; start it with an empty one and -master-key", joiner.ID)
-	}
-	return nil
-}
-
 // proposeEncryption requires encryption in a cluster that was founded with a master key.
-func (l *leadership) proposeEncryption() {
+func (n *NameNode) proposeEncryption(ctx context.Context) {
 	command := new(fsm.RequireEncryption)
-	if l.n.machine.Policy().EncryptedAtRest {
+	if n.machine.Policy().EncryptedAtRest {
 		return
 	}
-	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
-		l.n.logger.Debug("encryption at rest is required later", "error", err)
+	if _, err := n.member.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+		n.logger.Debug("encryption at rest is required later", "error", err)
 	}
 }

@@ -20,7 +20,7 @@ func (c *Config) SetRoom(room func() error) { c.room = room }
 
 // RaiseLevel raises the level of the state as far as it goes.
 func (n *NameNode) RaiseLevel(ctx context.Context) error {
-	_, err := n.proposals.Propose(ctx, &fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)}, fsm.Asked{})
+	_, err := n.member.State.Propose(ctx, &fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)}, fsm.Asked{})
 	return err
 }
 
@@ -65,7 +65,7 @@ func (n *NameNode) Contradictions() []string { return n.contradictions() }
 // are forgotten. Nothing goes through the log.
 func (n *NameNode) FillMemory() error {
 	var oldest uint64
-	for whole := true; whole || oldest < n.appliedIndex(); {
+	for whole := true; whole || oldest < n.member.AppliedIndex(); {
 		var index uint64
 		n.machine.Read(func(s *fsm.State) { index = s.AppliedIndex() })
 		group := make([][]byte, 64)
@@ -91,10 +91,10 @@ func (n *NameNode) ServeBackups() (end func()) {
 func (n *NameNode) CallersForBackups() int { return len(n.backups.waiting) }
 
 // HasFailed tells whether the process must end.
-func (n *NameNode) HasFailed() bool { return n.hasFailed() }
+func (n *NameNode) HasFailed() bool { return n.member.HasFailed() }
 
 // Incarnation says which process the NameNode is.
-func (n *NameNode) Incarnation() cluster.Incarnation { return n.incarnation }
+func (n *NameNode) Incarnation() cluster.Incarnation { return n.member.Incarnation }
 
 // Seat says which process the state takes for a member.
 func (n *NameNode) Seat(id dfs.NodeID) cluster.Incarnation {

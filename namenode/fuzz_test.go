@@ -67,7 +67,7 @@ func newFuzzedNode(f testing.TB) *fuzzedNode {
 	f.Helper()
 	n, err := New(Config{ID: "nn1", Insecure: true, Addr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", MetaDir: f.TempDir(), Network: memnet.New().Host("nn1")})
 	if err == nil {
-		n.peers = peer.New(peer.Config{ClusterID: n.clusterID, Wrap: func(http.RoundTripper) http.RoundTripper { return transportFunc(everyChunk) }})
+		n.member.Peers = peer.New(peer.Config{ClusterID: n.member.ClusterID, Wrap: func(http.RoundTripper) http.RoundTripper { return transportFunc(everyChunk) }})
 		err = n.Open(f.Context())
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func newFuzzedNode(f testing.TB) *fuzzedNode {
 			f.Error(err)
 		}
 	})
-	virtual.Eventually(f, "it leads", func() bool { return n.lead.Load() != nil })
+	virtual.Eventually(f, "it leads", func() bool { return n.current.Leading() != nil })
 	return &fuzzedNode{NameNode: n, handler: n.calls.Routes(n.endpoints(), n.metrics.handler())}
 }
 

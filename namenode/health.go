@@ -13,10 +13,10 @@ func (n *NameNode) health(*api.Call) (api.Reply, error) {
 	if err := n.progress.standstill(); err != nil {
 		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(err)}}, nil
 	}
-	if n.hasFailed() {
-		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(n.failure)}}, nil
+	if n.member.HasFailed() {
+		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(n.member.Failure())}}, nil
 	}
-	return api.OK(protocol.HealthReply{ID: n.config.ID, ClusterID: n.clusterID(), Status: "ok"}), nil
+	return api.OK(protocol.HealthReply{ID: n.config.ID, ClusterID: n.member.ClusterID(), Status: "ok"}), nil
 }
 
 // ready says whether this NameNode can be of use to a client.
@@ -24,16 +24,16 @@ func (n *NameNode) ready(c *api.Call) (api.Reply, error) {
 	if n.progress.standstill() != nil {
 		return n.health(c) // without asking what stands still
 	}
-	answer := protocol.HealthReply{ID: n.config.ID, ClusterID: n.clusterID(), Status: "ok"}
-	_, hasLeader := n.leader()
+	answer := protocol.HealthReply{ID: n.config.ID, ClusterID: n.member.ClusterID(), Status: "ok"}
+	_, hasLeader := n.member.KnownLeader()
 	member, err := n.isMember()
 	switch {
-	case n.hasFailed():
-		answer.Status = dfs.MessageOf(n.failure)
+	case n.member.HasFailed():
+		answer.Status = dfs.MessageOf(n.member.Failure())
 	case !member && n.config.Server:
 		answer.Status = "waiting to be added, which the server asks for by itself"
 	case !member && len(n.config.Join) > 0:
-		answer.Status = "waiting to be added: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.ownURL()
+		answer.Status = "waiting to be added: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.member.URL()
 	case err != nil:
 		answer.Status = dfs.MessageOf(err)
 	case !hasLeader:

@@ -8,8 +8,8 @@ import (
 )
 
 func (n *self) newInspection() *nodes.Inspection {
-	return &nodes.Inspection{Read: n.machine.Read, Peers: n.peers, Inspector: inspect.New(inspect.Config{
-		ID: n.config.ID, Role: dfs.RoleNameNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config, ClusterSettings: n.values.Load, Sizes: n.sizes,
+	return &nodes.Inspection{Backend: n.backend(), Inspector: inspect.New(inspect.Config{
+		ID: n.config.ID, Role: dfs.RoleNameNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config, ClusterSettings: n.member.Settings, Sizes: n.sizes,
 	})}
 }
 

@@ -30,7 +30,6 @@ const (
 type loading struct {
 	*self
 	steps func() uint64 // grows while the load makes progress
-	fail  func(error)
 
 	read, size atomic.Int64 // bytes of the snapshot; 0 until its checksum is verified
 	stalled    atomic.Bool
@@ -40,8 +39,8 @@ type loading struct {
 	done    chan struct{}
 }
 
-func newLoading(n *self, steps func() uint64, fail func(error)) *loading {
-	return &loading{self: n, steps: steps, fail: fail, slow: make(chan struct{}), done: make(chan struct{})}
+func newLoading(n *self, steps func() uint64) *loading {
+	return &loading{self: n, steps: steps, slow: make(chan struct{}), done: make(chan struct{})}
 }
 
 // note takes the progress. It ends a load that is no longer brief when ctx has ended.
@@ -80,7 +79,7 @@ func (l *loading) watch(ctx context.Context) {
 	watchdog.NewWatch(work).Run(ctx, func(still error) {
 		if still != nil {
 			l.stalled.Store(true)
-			l.fail(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w); check the disk of %s", still, l.config.MetaDir))
+			l.member.Fatal(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w); check the disk of %s", still, l.config.MetaDir))
 		}
 	})
 }
@@ -121,7 +120,7 @@ func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(protocol.HeaderNodeID, string(l.config.ID))
 	w.Header().Set(protocol.HeaderAppliedIndex, "0")
-	if id := l.clusterID(); id != "" {
+	if id := l.member.ClusterID(); id != "" {
 		w.Header().Set(protocol.HeaderClusterID, string(id))
 	}
 	var body any
@@ -132,7 +131,7 @@ func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == protocol.Health.Pattern:
 		body = protocol.BareHealth(true)
 	case r.URL.Path == protocol.MemberStatus.Pattern:
-		own := health.NameNode{Loading: true, Incarnation: l.incarnation.Count, Problem: "it " + l.describe(), Version: dfs.Version, Level: fsm.MaxLevel}
+		own := health.NameNode{Loading: true, Incarnation: l.member.Incarnation.Count, Problem: "it " + l.describe(), Version: dfs.Version, Level: fsm.MaxLevel}
 		body = protocol.MemberStatusReply{NameNode: own, Time: l.config.Now()}
 	default:
 		protocol.WriteError(w, dfs.Errorf(dfs.NotLeader, "NameNode %s %s", l.config.ID, l.describe()))

@@ -49,12 +49,12 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 }
 
 func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed cluster.EntryID) error {
-	url, guessed := n.saidURL()
+	url, guessed := n.member.AdvertisedURL()
 	var reply protocol.AnnounceReply
 	err := caller.Do(ctx, protocol.Announce, leader.Call{Out: &reply, Body: protocol.AnnounceRequest{
-		ID: n.config.ID, Instance: n.meta.Current().Instance, URL: url, GuessedURL: guessed, RaftAddr: n.group.RaftAddr(),
-		Incarnation: n.incarnation.Count, Nonce: n.incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
-		LastCommitted: n.describeCommitted(committed),
+		ID: n.config.ID, Instance: n.member.Meta.Current().Instance, URL: url, GuessedURL: guessed, RaftAddr: n.group.RaftAddr(),
+		Incarnation: n.member.Incarnation.Count, Nonce: n.member.Incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
+		LastCommitted: n.member.DescribeCommitted(committed),
 	}})
 	if err != nil || reply.Conflict == "" || n.group.Preserved() {
 		return err
@@ -66,18 +66,9 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 	return nil
 }
 
-func (n *self) describeCommitted(entry cluster.EntryID) protocol.LastCommitted {
-	return protocol.LastCommitted{Generation: n.meta.Current().Generation, CommittedIndex: entry.Index, CommittedTerm: entry.Term, CommittedCRC: entry.Checksum}
-}
-
-// lacks tells whether the log is of a generation and does not have an entry.
-func (n *self) lacks(generation uint64, entry cluster.EntryID) bool {
-	return generation == n.meta.Current().Generation && n.group.Lacks(entry)
-}
-
 // caller reaches the other NameNodes this one knows of.
 func (n *self) caller() (*leader.Caller, error) {
-	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.clusterID(), Party: n.guard.Party, Network: n.config.Network, Logger: n.logger})
+	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.member.ClusterID(), Party: n.guard.Party, Network: n.config.Network, Logger: n.logger})
 }
 
 // others returns the base URLs of the other NameNodes.
@@ -96,8 +87,8 @@ func (n *self) others() []string {
 			}
 		}
 	})
-	delete(urls, n.ownURL())
-	delete(urls, n.recordedURL(n.config.ID))
+	delete(urls, n.member.URL())
+	delete(urls, n.member.RecordedURL(n.config.ID))
 	list := make([]string, 0, len(urls))
 	for url := range urls {
 		list = append(list, url)
@@ -110,38 +101,24 @@ func (n *self) others() []string {
 // member of it any more.
 type membershipWatch struct {
 	*self
-	leads   func() bool
-	fatal   func(error)
 	outcast chan struct{} // a token when another member takes this process for none
 
-	doubts doubts
-
 	// What follows belongs to the goroutine of run.
-	member     bool   // was one at some time
+	wasMember  bool   // was one at some time
 	compared   bool   // -peers with what the group knows
 	problem    string // why its announcement was refused
 	announced  bool   // in this run
 	lastLeader time.Time
 }
 
-func newMembershipWatch(n *self, leads func() bool, fatal func(error)) *membershipWatch {
-	return &membershipWatch{self: n, leads: leads, fatal: fatal, outcast: make(chan struct{}, 1)}
+func newMembershipWatch(n *self) *membershipWatch {
+	return &membershipWatch{self: n, outcast: make(chan struct{}, 1)}
 }
 
 // DoubtsLeader tells whether the leader may be of a history that was rolled back: it lacks a committed
 // entry of this NameNode, or was not asked since this one started or the leader changed. It may be called after Open.
 func (n *NameNode) DoubtsLeader() bool {
-	return n.membership.doubts.any() || n.group.Preserved()
-}
-
-// entryToCompare returns the committed entry by which a leader's status tells whether it was rolled back.
-// The last one does not show that once such a leader, in a term that is used twice, has appended to this log.
-func (n *NameNode) entryToCompare() cluster.EntryID {
-	last := n.group.LastCommitted() // first: a doubt is noted before the entries of a new leader are
-	if doubted := n.membership.doubts.all(); len(doubted) > 0 {
-		return doubted[0]
-	}
-	return last
+	return n.member.Doubts.Any() || n.group.Preserved()
 }
 
 // noteOutcast makes this NameNode ask the leader at once whether it may go on.
@@ -157,7 +134,7 @@ func (w *membershipWatch) noteOutcast(err error) {
 // when it is no longer a member: the leader stops talking to a removed NameNode, so that
 // it has to ask.
 func (w *membershipWatch) run(ctx context.Context) {
-	w.member, w.lastLeader = w.group.HasState(), time.Now()
+	w.wasMember, w.lastLeader = w.group.HasState(), time.Now()
 	w.doubt()
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
@@ -175,33 +152,33 @@ func (w *membershipWatch) run(ctx context.Context) {
 }
 
 func (w *membershipWatch) look(ctx context.Context) {
-	if doubted := w.doubts.all(); w.leads() {
-		w.member, w.lastLeader = true, time.Now()
-		w.doubts.settle(doubted...)
+	if doubted := w.member.Doubts.All(); w.current.Leads() {
+		w.wasMember, w.lastLeader = true, time.Now()
+		w.member.Doubts.Settle(doubted...)
 		w.comparePeers()
 		return
 	}
 	if found, err := w.isMember(); err == nil && found {
-		w.member = true
+		w.wasMember = true
 	}
-	if _, ok := w.leader(); ok && w.member {
+	if _, ok := w.member.KnownLeader(); ok && w.wasMember {
 		w.lastLeader = time.Now()
 		w.comparePeers()
 		w.announceOnce(ctx)
 		return
 	}
 	w.doubt()
-	if w.member && time.Since(w.lastLeader) > loneliness {
+	if w.wasMember && time.Since(w.lastLeader) > loneliness {
 		w.announce(ctx) // it may have moved, so that the leader cannot reach it, or be no member any more
 	}
 }
 
 // doubt trusts no leader until one has confirmed that it has what is committed here.
-func (w *membershipWatch) doubt() { w.doubts.add(w.group.LastCommitted()) }
+func (w *membershipWatch) doubt() { w.member.Doubts.Add(w.group.LastCommitted()) }
 
 // comparePeers says once, when the group is known, what -peers has wrong.
 func (w *membershipWatch) comparePeers() {
-	if !w.compared && w.clusterID() != "" {
+	if !w.compared && w.member.ClusterID() != "" {
 		w.compared = true
 		w.reportContradictions()
 	}
@@ -211,7 +188,7 @@ func (w *membershipWatch) comparePeers() {
 // for the refusal of a member that has lost its memory.
 func (w *membershipWatch) announceOnce(ctx context.Context) {
 	known := w.announced || w.knownAsIs() && !w.group.NeedsAddressUpdate()
-	if known && !w.doubts.any() {
+	if known && !w.member.Doubts.Any() {
 		return
 	}
 	if w.announce(ctx) {
@@ -232,12 +209,12 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 	defer cancel()
 	switch err := w.announceWithDoubts(ctx, caller); {
 	case err == nil:
-		w.urlSettled.Store(true)
+		w.member.URLSettled.Store(true)
 		return true
 	case dfs.CodeOf(err) == dfs.Forbidden:
 		w.leaveForGood()
 	case dfs.CodeOf(err) == dfs.Conflict:
-		w.fatal(err)
+		w.member.Fatal(err)
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		if w.problem != err.Error() {
 			w.problem = err.Error()
@@ -256,7 +233,7 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 
 // announceWithDoubts announces once for each entry that is in doubt, and at least once.
 func (w *membershipWatch) announceWithDoubts(ctx context.Context, caller *leader.Caller) error {
-	entries := w.doubts.all()
+	entries := w.member.Doubts.All()
 	if len(entries) == 0 {
 		entries = append(entries, w.group.LastCommitted())
 	}
@@ -264,7 +241,7 @@ func (w *membershipWatch) announceWithDoubts(ctx context.Context, caller *leader
 		if err := w.announceTo(ctx, caller, entry); err != nil {
 			return err
 		}
-		w.doubts.settle(entry)
+		w.member.Doubts.Settle(entry)
 	}
 	return nil
 }
@@ -272,25 +249,19 @@ func (w *membershipWatch) announceWithDoubts(ctx context.Context, caller *leader
 // leaveForGood ends a NameNode that was removed.
 func (w *membershipWatch) leaveForGood() {
 	w.logger.Warn("this NameNode was removed from the Raft group")
-	if err := w.meta.SetRemoved(); err != nil {
+	if err := w.member.Meta.SetRemoved(); err != nil {
 		w.logger.Error("the removal could not be saved", "error", err)
 	}
-	w.fatal(dfs.Errorf(dfs.Conflict, "%s", metadir.RemovedAdvice(w.config.ID, w.config.MetaDir)))
+	w.member.Fatal(dfs.Errorf(dfs.Conflict, "%s", metadir.RemovedAdvice(w.config.ID, w.config.MetaDir)))
 }
 
 // knownAsIs tells whether the state already says the truth of this NameNode.
 func (n *self) knownAsIs() (same bool) {
-	url, _ := n.saidURL()
+	url, _ := n.member.AdvertisedURL()
 	n.machine.Read(func(s *fsm.State) {
 		m, ok := s.Member(n.config.ID)
-		same = ok && !m.Removed && m.Instance == n.meta.Current().Instance && m.URL == url && m.RaftAddr == n.group.RaftAddr() &&
-			m.Incarnation == fsm.Incarnation(n.incarnation)
+		same = ok && !m.Removed && m.Instance == n.member.Meta.Current().Instance && m.URL == url && m.RaftAddr == n.group.RaftAddr() &&
+			m.Incarnation == fsm.Incarnation(n.member.Incarnation)
 	})
 	return same
-}
-
-// lockedOut tells whether the key of a DataNode was revoked.
-func (n *self) lockedOut(id dfs.NodeID) bool {
-	enrolment, known := n.machine.Policy().Node(id)
-	return known && enrolment.Key == ""
 }

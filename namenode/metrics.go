@@ -1,9 +1,7 @@
 package namenode
 
 import (
-	"context"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,28 +12,19 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
-	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // metrics is what GET /metrics shows.
 type metrics struct {
 	registry       *prometheus.Registry
-	calls          *prometheus.HistogramVec
 	commits        prometheus.Histogram
 	syncs          prometheus.Histogram
-	deletes        prometheus.Counter
-	compacted      prometheus.Counter
 	backupFailures prometheus.Counter
 }
 
 func newMetrics(n *NameNode) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
-		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "dfs_namenode_call_seconds",
-			Help:    "Requests by route and HTTP status.",
-			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
-		}, []string{"method", "route", "status"}),
 		commits: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "dfs_namenode_raft_commit_seconds",
 			Help:    "From proposing a log entry until a majority has it and this NameNode has applied it.",
@@ -46,21 +35,22 @@ func newMetrics(n *NameNode) *metrics {
 			Help:    "Time of an fsync of the Raft log.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 4, 9),
 		}),
-		compacted: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "dfs_namenode_compacted_bytes_total",
-			Help: "Bytes of fragmented files that this NameNode has had rewritten, without replicas.",
-		}),
-		deletes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "dfs_namenode_deletes_ordered_total",
-			Help: "Garbage and orphan replicas that this NameNode has told DataNodes to delete.",
-		}),
 	}
+	compacted := prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "dfs_namenode_compacted_bytes_total",
+		Help: "Bytes of fragmented files that this NameNode has had rewritten, without replicas.",
+	}, func() float64 { return float64(n.current.CompactedBytes.Load()) })
+	deletes := prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "dfs_namenode_deletes_ordered_total",
+		Help: "Garbage and orphan replicas that this NameNode has told DataNodes to delete.",
+	}, func() float64 { return float64(n.current.DeletedReplicas.Load()) })
 	m.backupFailures = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "dfs_namenode_backup_failures_total",
 		Help: "Backups to the directory of backups that failed.",
 	})
-	m.registry.MustRegister(m.calls, m.commits, inspect.BuildInfo(), m.deletes, m.compacted, m.backupFailures, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n), n.calls.Collector())
+	m.registry.MustRegister(m.commits, inspect.BuildInfo(), deletes, compacted, m.backupFailures, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n))
+	m.registry.MustRegister(n.calls.Collectors()...)
 	m.registry.MustRegister(n.guard.Collectors()...)
 	m.registry.MustRegister(m.syncs,
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -86,26 +76,6 @@ func newMetrics(n *NameNode) *metrics {
 
 func (m *metrics) handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
-}
-
-func (m *metrics) observe(route *protocol.Route, status int, took time.Duration) {
-	m.calls.WithLabelValues(route.Method, route.Pattern, strconv.Itoa(status)).Observe(took.Seconds())
-}
-
-// timedLog measures how long entries take.
-type timedLog struct {
-	member.Group
-	seconds prometheus.Histogram
-}
-
-// Apply is part of member.Group.
-func (l timedLog) Apply(ctx context.Context, entry []byte) (any, error) {
-	began := time.Now()
-	response, err := l.Group.Apply(ctx, entry)
-	if err == nil {
-		l.seconds.Observe(time.Since(began).Seconds())
-	}
-	return response, err
 }
 
 // stateCollector reads the state when it is asked, so that nothing has to be
@@ -175,13 +145,13 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 		values <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	leads := 0.0
-	if l := s.n.lead.Load(); l != nil {
+	if l := s.n.current.Leading(); l != nil {
 		leads = 1
 		copies, trims := l.Repair.UnderWay()
 		gauge(s.copies, float64(copies))
 		gauge(s.trims, float64(trims))
-		skews, unreachable := l.dataNodes.Skews()
-		l.members.Contacts.AddSkews(skews)
+		skews, unreachable := l.Contacts.Skews()
+		l.NameNodes.AddSkews(skews)
 		gauge(s.unreachable, float64(unreachable))
 		for id, skew := range skews {
 			gauge(s.skew, skew.Seconds(), string(id))
@@ -201,7 +171,7 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	}
 	var inodes, chunks, uploads, garbage, orphans int
 	var kept, weight int64
-	nodes := leader.KnownNodes(s.n.proposals, s.n.leading())
+	nodes := leader.KnownNodes(s.n.member.State, s.n.current.Leading())
 	s.n.machine.Read(func(state *fsm.State) {
 		inodes, chunks, uploads = state.Counts()
 		garbage, orphans = state.Reclaimable()
@@ -217,7 +187,7 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	}
 	gauge(s.leads, leads)
 	gauge(s.term, float64(s.n.group.Term()))
-	gauge(s.applied, float64(s.n.appliedIndex()))
+	gauge(s.applied, float64(s.n.member.AppliedIndex()))
 	gauge(s.inodes, float64(inodes))
 	gauge(s.chunks, float64(chunks))
 	gauge(s.uploads, float64(uploads))

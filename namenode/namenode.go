@@ -10,17 +10,17 @@ import (
 	"net/http"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
@@ -43,8 +43,8 @@ type NameNode struct {
 	*self
 	metrics   *metrics
 	calls     *api.Server
-	proposals *member.Proposer     // set before opened is closed
-	namespace *namespace.Namespace // likewise
+	dataNodes *dataNodeClient
+	namespace *namespace.Namespace // set before opened is closed
 	nodes     *nodes.Table         // likewise
 	members   *nodes.Members       // likewise
 	webhooks  *webhooks.Webhooks   // likewise
@@ -52,7 +52,6 @@ type NameNode struct {
 	overview  *overview.Overview   // likewise
 	settings  *settings.Settings   // likewise
 	applied   *appliedSettings     // likewise
-	surveys   chan struct{}        // one for the caller of fsck being served
 	backups   *backups
 	keeper    *backup.Keeper // nil when none are kept
 
@@ -61,7 +60,6 @@ type NameNode struct {
 
 	guarded chan struct{} // closed when the guard is open, which is before the namespace loads
 
-	began  time.Time
 	server *http.Server
 	page   Page // nil for none
 
@@ -70,19 +68,11 @@ type NameNode struct {
 	membership *membershipWatch
 	desk       *probe.Desk // where others ask what this NameNode reaches
 
-	lead       atomic.Pointer[leadership]   // nil while another NameNode leads
-	clock      atomic.Pointer[leader.Clock] // that of lead, and set before it
-	handedOver atomic.Pointer[time.Time]    // when it last did because nobody reached it
-
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	serving    context.Context // ends before ctx: files are not sent to their end then
 	endServing context.CancelFunc
 	background sync.WaitGroup
-
-	failOnce sync.Once
-	failed   chan struct{}
-	failure  error // set before failed is closed
 }
 
 // New checks the configuration; nothing is opened or started yet.
@@ -96,16 +86,20 @@ func New(config Config) (*NameNode, error) {
 	}
 	n := &NameNode{
 		self:    &self{config: config, logger: config.Logger.Named("namenode"), opened: make(chan struct{})},
-		began:   time.Now(),
 		guarded: make(chan struct{}),
-		failed:  make(chan struct{}),
-		surveys: make(chan struct{}, 1),
 	}
-	own := config.LocalValues()
-	n.values.Store(own)
-	n.machine = fsm.New(n.fatal)
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.serving, n.endServing = context.WithCancel(n.ctx)
+	n.member = newMember(&n.config, n.logger)
+	n.machine = n.member.Machine
+	n.current = leader.NewCurrent(n.member)
+	n.member.State = member.NewProposer(n.ctx, n.member, n.current)
 	var err error
-	if n.guard, err = n.newGuard(); err != nil {
+	n.guard, err = api.NewGuard(api.GuardConfig{
+		Backend: n.backend(), Hosts: edge.Hosts(config.Advertise, config.Addr), TLSNames: config.TLSNames,
+		SecretFile: config.SecretFile, Insecure: config.Insecure, AdoptSecret: config.AdoptSecret,
+	})
+	if err != nil {
 		return nil, err
 	}
 	if config.CertFile != "" {
@@ -113,27 +107,38 @@ func New(config Config) (*NameNode, error) {
 			return nil, err
 		}
 	}
-	n.peers = peer.New(peer.Config{
-		DialTimeout: time.Second, IdlePerHost: 32, ClusterID: n.clusterID, Wrap: config.carry, Network: config.Network,
+	n.member.Peers = peer.New(peer.Config{
+		DialTimeout: time.Second, IdlePerHost: 32, ClusterID: n.member.ClusterID, Wrap: config.carry, Network: config.Network,
 		Party: n.guard.Party, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
 	})
-	n.desk = probe.NewDesk(n.dialer(), n.clusterID, n.dialRaft)
+	n.member.Dialer = &probe.Dialer{Peers: n.member.Peers, Now: config.Now}
+	n.dataNodes = &dataNodeClient{ctx: n.ctx, peers: n.member.Peers, guard: n.guard}
+	n.desk = probe.NewDesk(n.member.Dialer, n.member.ClusterID, n.member.DialRaft)
 	n.inspection = n.newInspection()
-	n.backups = newBackups(n.self, n.leading)
+	n.backups = newBackups(n.self)
 	n.progress = newProgress(n.self, &n.background)
-	n.membership = newMembershipWatch(n.self, n.leads, n.fatal)
-	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.serving, n.endServing = context.WithCancel(n.ctx)
-	n.calls = n.newCalls()
+	n.membership = newMembershipWatch(n.self)
+	n.calls = api.NewServer(api.Config{Backend: n.backend(), Guard: n.guard, Memory: config.Memory, Serving: n.serving})
 	n.metrics = newMetrics(n)
 	if config.BackupDir != "" {
+		own := n.member.Settings()
 		n.keeper = backup.NewKeeper(backup.KeeperConfig{
 			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Key: config.backupKey(),
 			Interval: own.Duration(clusterconfig.BackupInterval), Keep: int(own.Number(clusterconfig.BackupKeep)),
 			ClusterID: n.clusterToBackUp, Freeze: n.freezeForKeeper, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
+		n.member.Backups.Scheduler = n.keeper
 	}
 	return n, nil
+}
+
+func newMember(c *Config, logger hclog.Logger) *member.Self {
+	m := member.New(c.ID, logger)
+	m.MetaDir, m.InServer = c.MetaDir, c.Server
+	m.SetSettings(c.LocalValues())
+	m.Advertise, m.InitialPeers = c.Advertise, c.Peers
+	m.StateBytes, m.FoundingTime, m.WallClock = c.StateBytes, c.foundingTime, c.Now
+	return m
 }
 
 // Open takes the meta-dir and the ports, starts Raft, and then serves. It
@@ -157,12 +162,12 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if err := renewal.RefuseHalfDone(n.config.MetaDir, n.config.ID); err != nil {
 		return err
 	}
-	if n.meta, err = metadir.Open(n.config.MetaDir, n.config.ID); err != nil {
+	if n.member.Meta, err = metadir.Open(n.config.MetaDir, n.config.ID); err != nil {
 		return err
 	}
-	cleanup = append(cleanup, n.meta.Close)
-	n.meta.NoteSnapshot()
-	n.incarnation = newIncarnation(n.meta.Current().Incarnation)
+	cleanup = append(cleanup, n.member.Meta.Close)
+	n.member.Meta.NoteSnapshot()
+	n.member.Incarnation = newIncarnation(n.member.Meta.Current().Incarnation)
 	auditLog, err := n.openGuard()
 	if err != nil {
 		return err
@@ -172,8 +177,8 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.guessedURL = guessedURL(listener.Addr(), n.guard.Party().Mode)
-	load := newLoading(n.self, n.progress.steps, n.fatal)
+	n.member.ListenURL = guessedURL(listener.Addr(), n.guard.Party().Mode)
+	load := newLoading(n.self, n.progress.steps)
 	n.serveHTTP(listener, load)
 	watching, endWatch := context.WithCancel(n.ctx)
 	defer endWatch()
@@ -189,14 +194,14 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	n.proposals = member.New(n.ctx, member.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateLimit: n.stateLimit, Now: n.clusterTime, Check: n.checkCommand, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
+	n.member.Raft = &raftGroup{Group: n.group, seconds: n.metrics.commits, room: n.config.room}
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
 	load.finish(n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() { n.membership.run(n.ctx) })
 	n.background.Go(func() { n.progress.run(n.ctx) })
-	n.background.Go(func() { n.proposals.Recollect(n.ctx) })
+	n.background.Go(func() { n.member.State.Recollect(n.ctx) })
 	n.background.Go(func() { n.security.Run(n.ctx) })
 	n.background.Go(func() { n.webhooks.Run(n.ctx) })
 	n.background.Go(func() { n.overview.Run(n.ctx) })
@@ -207,37 +212,25 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		n.background.Go(func() { n.keeper.Run(n.serving) })
 	}
 	n.background.Go(func() { n.calls.Relieve(n.ctx) })
-	n.logger.Info("NameNode started", "id", n.config.ID, "url", n.ownURL(), "raft", n.group.RaftAddr(), "meta_dir", n.config.MetaDir)
+	n.logger.Info("NameNode started", "id", n.config.ID, "url", n.member.URL(), "raft", n.group.RaftAddr(), "meta_dir", n.config.MetaDir)
 	return nil
 }
 
-// openHandlers puts together what answers calls.
+// openHandlers puts together what serves requests.
 func (n *NameNode) openHandlers() {
+	backend, c := n.backend(), &n.config
 	n.security = security.New(security.Config{
-		Guard: n.guard, State: n.proposals, Peers: n.peers, Members: n.memberTargets, Leads: n.leads, WaitApplied: n.waitApplied,
-		LeaderTerm: func() uint64 { return n.group.LeaderTerm() }, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
-		IsServer: n.config.Server, Epoch: n.config.Epoch, Logger: n.logger,
-		DashboardURL: n.config.DashboardURL, AllowLinkLocal: n.config.AllowLinkLocal, Network: n.config.Network,
+		Backend: backend, Guard: n.guard, Epoch: c.Epoch, DashboardURL: c.DashboardURL, AllowLinkLocal: c.AllowLinkLocal, Network: c.Network,
 	})
-	n.webhooks = webhooks.New(webhooks.Config{
-		State: n.proposals, Machine: n.machine, Keyring: n.guard.Keyring, Leads: n.leads, Logger: n.logger,
-		AllowLinkLocal: n.config.AllowLinkLocal, Network: n.config.Network,
-	})
+	n.webhooks = webhooks.New(webhooks.Config{Backend: backend, Guard: n.guard, AllowLinkLocal: c.AllowLinkLocal, Network: c.Network})
 	n.namespace = namespace.New(namespace.Config{
-		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Awaits: n.awaitChunk, Contents: n.chunkContents, Settings: n.values.Load, Surveys: n.surveys, Logger: n.logger,
-		Now:      n.clusterTime,
-		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Audited: n.applied.audit.On, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
+		Backend: backend, Guard: n.guard, Webhooks: n.webhooks, DataNodes: n.dataNodes,
 	})
-	n.nodes = nodes.NewTable(nodes.TableConfig{
-		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,
-		Stamp: n.security.Stamp, Fatal: n.fatal, Logger: n.logger,
+	n.nodes = &nodes.Table{Backend: backend, Security: n.security}
+	n.members = &nodes.Members{Backend: backend, Table: n.nodes}
+	n.overview = overview.New(overview.Config{
+		Backend: backend, Server: n.calls, Security: n.security, Settings: n.settings, Others: n.member.Peers, Vitals: n.vitals,
 	})
-	n.members = nodes.NewMembers(nodes.MembersConfig{
-		LockedOut: n.lockedOut, Lacks: n.lacks, CheckJoiner: n.checkJoiner,
-		ID: n.config.ID, Starts: n.incarnation.Count, ClusterID: n.clusterID, Group: n.group, State: n.proposals, Leading: n.leadingMembers,
-		Leader: n.leader, URLOf: n.urlOf, Dialer: n.dialer(), MoveDataNode: n.nodes.Readdress, Logger: n.logger,
-	})
-	n.overview = n.newOverview()
 	n.metrics.registry.MustRegister(n.overview.Collector())
 }
 
@@ -255,10 +248,10 @@ func (n *NameNode) listen(ctx context.Context) (net.Listener, error) {
 }
 
 func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group, error) {
-	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.meta.Check, OnState: n.learnCluster, Saved: n.meta.NoteSnapshot, Steps: &n.progress.applies}
+	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check, OnState: n.learnCluster, Saved: n.member.Meta.NoteSnapshot, Steps: &n.progress.applies}
 	return cluster.Open(ctx, cluster.Config{
 		ID:                n.config.ID,
-		Instance:          n.meta.Current().Instance,
+		Instance:          n.member.Meta.Current().Instance,
 		Dir:               filepath.Join(n.config.MetaDir, "raft"),
 		RaftAddr:          n.config.RaftAddr,
 		Advertise:         n.config.RaftAdvertise,
@@ -268,28 +261,28 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		BootstrapWithAll:  n.config.Server,
 		MovedTo:           n.config.MovedTo,
 		Party:             n.guard.Party,
-		Incarnation:       n.incarnation,
+		Incarnation:       n.member.Incarnation,
 		Version:           dfs.Version,
 		Levels:            cluster.Levels{Min: fsm.MinLevel, Max: cmp.Or(n.config.maxLevel, fsm.MaxLevel)},
 		Floor:             dfs.FloorLevel,
-		Generation:        n.generation,
-		Level:             n.level,
+		Generation:        n.member.Generation,
+		Level:             n.member.Level,
 		Known:             n.knownMember,
 		Memory:            n.memory,
 		Foresee:           n.foresight.Read,
 		Refused:           n.membership.noteOutcast,
-		NewLeader:         n.membership.doubts.add,
-		DoubtsLeader:      n.membership.doubts.any,
+		NewLeader:         n.member.Doubts.Add,
+		DoubtsLeader:      n.member.Doubts.Any,
 		Join:              len(n.config.Join) > 0,
 		FSM:               n.wrapped(machine),
-		VerifySnapshot:    func(r io.Reader) error { return machine.Verify(r, n.clusterID(), n.progress.received.Moved) },
+		VerifySnapshot:    func(r io.Reader) error { return machine.Verify(r, n.member.ClusterID(), n.progress.received.Moved) },
 		Loading:           func(read, size int64) error { return load.note(ctx, read, size) },
 		CheckEntry:        fsm.CheckGroup,
-		ClusterID:         n.clusterID,
+		ClusterID:         n.member.ClusterID,
 		Admit:             n.askForAdmission,
-		Lead:              n.leadGroup,
-		HoldsBack:         n.holdsBack,
-		Check:             n.meta.Check,
+		Lead:              n.lead,
+		HoldsBack:         n.current.HoldsBack,
+		Check:             n.member.Meta.Check,
 		Timing:            n.config.Timing,
 		SnapshotThreshold: n.config.SnapshotThreshold,
 		SnapshotInterval:  n.config.SnapshotInterval,
@@ -297,33 +290,41 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		DiskTimeout:       n.config.DiskTimeout,
 		Moved:             n.progress.received.Moved,
 		Synced:            func(took time.Duration) { n.metrics.syncs.Observe(took.Seconds()) },
-		Fatal:             n.fatal,
+		Fatal:             n.member.Fatal,
 		Logger:            n.config.Logger,
 	})
 }
 
-// log is the group as changes need it.
-func (n *NameNode) log() member.Group {
-	if n.config.room != nil {
-		return roomOf{n.group, n.config.room}
+// raftGroup is the Raft group, with a metric of how long its entries take.
+type raftGroup struct {
+	*cluster.Group
+	seconds prometheus.Histogram
+	room    func() error // Config.room
+}
+
+// Apply is part of member.Raft.
+func (g *raftGroup) Apply(ctx context.Context, entry []byte) (any, error) {
+	began := time.Now()
+	response, err := g.Group.Apply(ctx, entry)
+	if err == nil {
+		g.seconds.Observe(time.Since(began).Seconds())
 	}
-	return n.group
+	return response, err
 }
 
-// roomOf is a group of which somebody else says whether there is room for more log.
-type roomOf struct {
-	member.Group
-	room func() error
+// Room is part of member.Raft.
+func (g *raftGroup) Room() error {
+	if g.room != nil {
+		return g.room()
+	}
+	return g.Group.Room()
 }
-
-// Room is part of member.Group.
-func (r roomOf) Room() error { return r.room() }
 
 // learnCluster is called by the state machine when it first sees the ID, and
 // when it has restored a state.
 func (n *NameNode) learnCluster(id dfs.ClusterID, generation uint64) {
-	if err := n.meta.Learn(id, generation); err != nil {
-		n.fatal(err)
+	if err := n.member.Meta.Learn(id, generation); err != nil {
+		n.member.Fatal(err)
 	}
 }
 
@@ -337,13 +338,13 @@ func (n *NameNode) serveHTTP(listener net.Listener, handler http.Handler) {
 	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.behindProxies(handler))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			n.fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))
+			n.member.Fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))
 		}
 	})
 }
 
 // URL returns the base URL that others reach this NameNode by.
-func (n *NameNode) URL() string { return n.ownURL() }
+func (n *NameNode) URL() string { return n.member.URL() }
 
 // RaftAddr returns the address that peers reach this NameNode by.
 func (n *NameNode) RaftAddr() string { return n.group.RaftAddr() }
@@ -354,31 +355,14 @@ func (n *NameNode) MetaDir() string { return n.config.MetaDir }
 // ID returns the NameNode's ID.
 func (n *NameNode) ID() dfs.NodeID { return n.config.ID }
 
-// fatal takes note of the first reason why the process must end.
-func (n *NameNode) fatal(err error) {
-	n.failOnce.Do(func() {
-		n.failure = err
-		close(n.failed)
-	})
-}
-
 // Failed is closed when something happened after which the process must end.
-func (n *NameNode) Failed() <-chan struct{} { return n.failed }
-
-func (n *NameNode) hasFailed() bool {
-	select {
-	case <-n.failed:
-		return true
-	default:
-		return false
-	}
-}
+func (n *NameNode) Failed() <-chan struct{} { return n.member.Failed() }
 
 // Wait returns when the NameNode cannot go on, with the reason; nil after Close.
 func (n *NameNode) Wait() error {
 	select {
-	case <-n.failed:
-		return n.failure
+	case <-n.member.Failed():
+		return n.member.Failure()
 	case <-n.ctx.Done():
 		return nil
 	}
@@ -397,12 +381,12 @@ func (n *NameNode) Close(ctx context.Context) error {
 	if n.page != nil {
 		n.page.Close()
 	}
-	n.proposals.Close()
+	n.member.State.Close()
 	n.namespace.Close()
 	n.background.Wait()
 	n.inspection.Inspector.Close()
-	n.peers.Close()
-	return errors.Join(err, n.meta.Close())
+	n.member.Peers.Close()
+	return errors.Join(err, n.member.Meta.Close())
 }
 
 func (n *NameNode) wrapped(machine *metadir.StateMachine) raft.FSM {

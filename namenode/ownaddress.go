@@ -8,9 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cluster"
-	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
@@ -18,51 +15,12 @@ import (
 // its own that it has not been told is right.
 const selfDialTimeout = 500 * time.Millisecond
 
-// ownURL is where others reach this NameNode: as it was told itself, or else as
-// the group was, or else as it guesses. What the group was told at some time
-// counts when it has been looked at in this run.
-func (n *self) ownURL() (url string) {
-	if n.config.Advertise != "" {
-		return n.config.Advertise
-	}
-	if url = n.recordedURL(n.config.ID); url != "" && n.urlSettled.Load() {
-		return url
-	}
-	return n.guessedURL
-}
-
-// saidURL is what this NameNode says of its URL by itself, and whether nobody
-// has told it.
-func (n *self) saidURL() (url string, guessed bool) {
-	if n.config.Advertise != "" {
-		return n.config.Advertise, false
-	}
-	return n.guessedURL, true
-}
-
-// itself is this NameNode as others should see it.
-func (n *self) itself() leader.Subject {
-	return leader.Subject{URL: n.ownURL(), Want: probe.Want{
-		ID: n.config.ID, Role: dfs.RoleNameNode, Instance: n.meta.Current().Instance, Nonce: n.incarnation.Nonce,
-	}}
-}
-
-// recordedURL is what the group knows of a member's URL.
-func (n *self) recordedURL(id dfs.NodeID) (url string) {
-	n.machine.Read(func(s *fsm.State) {
-		if m, ok := s.Member(id); ok && !m.Removed {
-			url = m.URL
-		}
-	})
-	return url
-}
-
 // urlToLeadWith is what a new leader records as its URL. What an operator told
 // the group stays. Only in a group of one, which nobody else could judge, it is
 // given up when this NameNode does not answer there any more.
-func (n *self) urlToLeadWith(ctx context.Context) string {
-	said, guessed := n.saidURL()
-	recorded := n.recordedURL(n.config.ID)
+func (n *self) urlToLeadWith(ctx context.Context, l *leader.Leader) string {
+	said, guessed := n.member.AdvertisedURL()
+	recorded := n.member.RecordedURL(n.config.ID)
 	if !guessed || recorded == "" || recorded == said {
 		return said
 	}
@@ -71,8 +29,8 @@ func (n *self) urlToLeadWith(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, selfDialTimeout)
 	defer cancel()
-	self := n.itself()
-	if _, problem := n.dialer().Dial(ctx, recorded, self.Want); problem == "" {
+	self := l.Contacts.Itself()
+	if _, problem := n.member.Dialer.Dial(ctx, recorded, self.Want); problem == "" {
 		return recorded
 	}
 	return said
@@ -97,7 +55,7 @@ func (n *self) contradictions() (differences []string) {
 		case members[i].RaftAddr != peer.RaftAddr:
 			differences = append(differences, fmt.Sprintf("the Raft address of %s is %s, not %s", peer.ID, members[i].RaftAddr, peer.RaftAddr))
 		}
-		if url := n.recordedURL(peer.ID); url != "" && url != peer.URL {
+		if url := n.member.RecordedURL(peer.ID); url != "" && url != peer.URL {
 			differences = append(differences, fmt.Sprintf("the URL of %s is %s, not %s", peer.ID, url, peer.URL))
 		}
 	}

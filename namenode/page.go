@@ -24,8 +24,8 @@ func (s Site) Mode() dfs.Mode { return s.n.guard.Party().Mode }
 
 // Members returns the base URLs of the group as far as they are known, the NameNode's own first.
 func (s Site) Members() []string {
-	urls := []string{s.n.ownURL()}
-	members, _ := s.n.memberTargets() // fails only while the NameNode stops
+	urls := []string{s.n.member.URL()}
+	members, _ := s.n.member.MemberTargets() // fails only while the NameNode stops
 	for _, m := range members {
 		if m.ID != s.n.config.ID && m.URL != "" {
 			urls = append(urls, m.URL)

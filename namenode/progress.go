@@ -40,13 +40,12 @@ type progress struct {
 	applies  watchdog.Steps // entries, and what is read of snapshots to restore
 	loop     watchdog.Steps // questions to Raft's main loop
 	received watchdog.Steps // pieces of snapshots: the loop sees to nothing else meanwhile
-	watch    *watchdog.Watch
 }
 
 func newProgress(n *self, background *sync.WaitGroup) *progress {
 	limit := max(standstillAfter, n.config.DiskTimeout+standstillMargin)
 	p := &progress{self: n, background: background}
-	p.watch = watchdog.NewWatch(
+	p.member.Watch = watchdog.NewWatch(
 		watchdog.Work{Name: "applying the Raft log", Limit: limit, Look: p.applies.Look},
 		watchdog.Work{Name: "Raft's main loop", Limit: limit, Look: p.lookAtLoop},
 	)
@@ -68,7 +67,7 @@ func (p *progress) steps() uint64 {
 }
 
 // standstill returns what does not go on, nil while everything does.
-func (p *progress) standstill() error { return p.watch.Standstill() }
+func (p *progress) standstill() error { return p.member.Watch.Standstill() }
 
 // run looks after the work of this NameNode. One that leads and stands
 // still hands over, and when that is impossible, or when it goes on standing
@@ -79,7 +78,7 @@ func (p *progress) run(ctx context.Context) {
 		p.loop.Repeat(ctx, loopPause, func() { p.group.AskLoop(ctx) })
 	})
 	stop := func() {}
-	p.watch.Run(ctx, func(still error) {
+	p.member.Watch.Run(ctx, func(still error) {
 		if still == nil {
 			p.logger.Info("this NameNode is no longer stalled")
 			stop()

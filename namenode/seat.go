@@ -28,11 +28,3 @@ func (n *self) knownMember(id dfs.NodeID) (known cluster.Known, ok bool) {
 	})
 	return known, ok
 }
-
-// ownSeat is this NameNode as a member that is reached at a base URL.
-func (n *self) ownSeat(url string) fsm.SeatMember {
-	return fsm.SeatMember{
-		ID: n.config.ID, Instance: n.meta.Current().Instance, Incarnation: fsm.Incarnation(n.incarnation),
-		URL: url, RaftAddr: n.group.RaftAddr(),
-	}
-}

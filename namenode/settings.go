@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -14,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
 
@@ -25,22 +25,19 @@ type appliedSettings struct {
 	config *Config
 	audit  *audit.Log
 	keeper *backup.Keeper // may be nil
-	values *atomic.Pointer[clusterconfig.Values]
+	member *member.Self
 
 	ownDownAfter string    // New has checked that it is longer than SuspectAfter
 	auditedAt    time.Time // when audit was last on; of apply alone
 }
 
 func (n *NameNode) openSettings(log *audit.Log) {
-	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper, values: &n.values}
-	n.applied.ownDownAfter = n.values.Load().Text(clusterconfig.DownAfter)
+	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper, member: n.member}
+	n.applied.ownDownAfter = n.member.Settings().Text(clusterconfig.DownAfter)
 	n.settings = settings.New(settings.Config{
-		ID: string(n.config.ID), State: n.proposals, Members: n.memberTargets, Local: n.config.LocalSettings,
-		Leads: n.leads, Behind: n.behind, Now: n.clusterTime, Check: n.checkSetting, Apply: n.applied.apply, Logger: n.logger,
+		Backend: n.backend(), Local: n.config.LocalSettings, Check: n.checkSetting, Apply: n.applied.apply,
 	})
 }
-
-func (n *NameNode) chunkSize() int64 { return n.values.Load().Number(clusterconfig.ChunkSize) }
 
 func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, value string) error {
 	if key == clusterconfig.Address {
@@ -51,11 +48,11 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 		return checkSharedAddress(value, status)
 	}
 	if key == clusterconfig.ShardsPerServer {
-		l := n.leading()
+		l := n.current.Leading()
 		if l == nil {
 			return api.NotLeader()
 		}
-		if err := n.proposals.ReadIndex(ctx); err != nil {
+		if err := n.member.State.ReadIndex(ctx); err != nil {
 			return err
 		}
 		return l.MaySetPairs(key.Number(value) > 1)
@@ -78,7 +75,7 @@ func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
 	if values.Duration(clusterconfig.DownAfter) <= a.config.SuspectAfter { // the cluster does not know this machine's suspect-after
 		values = values.With(clusterconfig.DownAfter, a.ownDownAfter)
 	}
-	a.values.Store(values)
+	a.member.SetSettings(values)
 
 	// Until the state has caught up, the cluster may want more kept than is known here.
 	keep, auditSize := math.MaxInt, int64(math.MaxInt64)

@@ -12,20 +12,14 @@ import (
 // begin at the highest level.
 const foundingTime = 10 * time.Minute
 
-// founding tells whether the group is so new that there is no way back from it:
-// nobody has to wait before it is at the highest level.
-func (n *NameNode) founding() bool {
-	return n.group.Founded() && time.Since(n.began) < n.config.foundingTime && n.level() < fsm.MaxLevel
-}
-
 // raiseToFloor asks nobody: a NameNode talks Raft only with members that support the floor, so a majority
 // of those has elected this leader.
 func (n *NameNode) raiseToFloor(ctx context.Context) error {
-	before := n.level()
+	before := n.member.Level()
 	if before >= dfs.FloorLevel {
 		return nil
 	}
-	if _, err := n.proposals.Propose(ctx, &fsm.RaiseLevel{Level: dfs.FloorLevel, Needs: dfs.FloorVersion}, fsm.Asked{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, &fsm.RaiseLevel{Level: dfs.FloorLevel, Needs: dfs.FloorVersion}, fsm.Asked{}); err != nil {
 		return err
 	}
 	n.logger.Info("the feature level of the cluster was raised to the lowest that this version works at", "from", before, "level", dfs.FloorLevel, "needs", dfs.FloorVersion)

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -88,7 +86,7 @@ func TestAnswersToChangesNeedNoRoom(t *testing.T) {
 func TestLateAnswersHaveTime(t *testing.T) {
 	for age, want := range map[time.Duration]bool{0: false, writeTimeout: true, time.Minute: true} {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
-		n := NewServer(Config{Memory: admission.MinMemory, Well: func() bool { return false }, Logger: hclog.NewNullLogger()})
+		n := newTestServer()
 		n.fail(&statusRecorder{ResponseWriter: w, started: time.Now().Add(-age)}, httptest.NewRequest(http.MethodGet, "/", nil), dfs.Errorf(dfs.Timeout, "too late"))
 		if set := len(w.write) == 1 && time.Until(w.write[0]) > 0; set != want {
 			t.Errorf("after %s: %v", age, w.write)

@@ -30,7 +30,8 @@ const (
 	tooOften       = "too_often"
 )
 
-// Admit is part of Authenticator.
+// Admit finds out who sends a request, by its head, and rejects those who lack the permission of
+// the route. It returns what it has found out also then.
 func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
 	k := g.Keyring()
 	caller := Caller{Mode: k.Party.Mode, Tickets: k.Mint}
@@ -206,7 +207,7 @@ type proof struct {
 // proofKey is the key of an *atomic.Pointer[proof] in the context of a connection.
 type proofKey struct{}
 
-// Connected is part of Authenticator.
+// Connected is for http.Server.ConnContext.
 func (g *Guard) Connected(ctx context.Context) context.Context {
 	return context.WithValue(ctx, proofKey{}, new(atomic.Pointer[proof]))
 }
@@ -251,7 +252,7 @@ func (g *Guard) byCertificate(k *Keyring, r *http.Request, route *protocol.Route
 		}
 	}
 	// This NameNode may only be behind.
-	if err = g.Current(r.Context()); err == nil && g.Keyring().Enrolled(who.ID, key) {
+	if err = g.confirmLeadership(r.Context()); err == nil && g.Keyring().Enrolled(who.ID, key) {
 		return nil
 	}
 	caller.Peer = credential.Identity{}
@@ -277,7 +278,7 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *Caller) error {
 		}
 		now := g.Keyring() // k may be older than the seal
 		if _, has := now.Secret(known.Secret.By); !has {
-			if err := g.Current(r.Context()); err != nil {
+			if err := g.confirmLeadership(r.Context()); err != nil {
 				return err // the leader may have sealed it anew
 			}
 		}
@@ -309,7 +310,7 @@ func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *acces
 		behind = s.AppliedIndex() < shown.Generation
 	}
 	if g.Machine.Read(look); behind {
-		if err := g.Current(ctx); err != nil {
+		if err := g.confirmLeadership(ctx); err != nil {
 			return nil, nil, err
 		}
 		g.Machine.Read(look)

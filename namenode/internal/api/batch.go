@@ -74,7 +74,7 @@ func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration)
 	}
 	s.Guard.Audit(item, item.route, err)
 	s.log.Note(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
-	s.Observe(item.route, status, took)
+	s.observe(item.route, status, took)
 }
 
 // Identify makes an item the same request as the plain call with this ID and body. A caller

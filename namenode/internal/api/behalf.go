@@ -39,7 +39,7 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *Caller)
 		}
 	}
 	if g.Machine.Read(look); behind {
-		if err := g.Current(r.Context()); err != nil {
+		if err := g.confirmLeadership(r.Context()); err != nil {
 			return err
 		}
 		if g.Machine.Read(look); behind {

@@ -2,8 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
-	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -12,19 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 )
-
-// Authenticator decides who is served.
-type Authenticator interface {
-	// Admit finds out who calls, by the head of a request, and refuses those who lack the
-	// permission of the route. What it has found out it returns also then.
-	Admit(*http.Request, *protocol.Route) (Caller, error)
-	// Audit is told of each call when it is over, with its refusal or nil.
-	Audit(*Call, *protocol.Route, error)
-	// Connected is for http.Server.ConnContext.
-	Connected(context.Context) context.Context
-}
 
 // Caller is who makes a call. The zero Caller is anybody in a cluster without a secret.
 type Caller struct {

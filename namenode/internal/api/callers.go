@@ -62,7 +62,8 @@ func (g *Guard) Unchecked() (hosts []string) {
 	return hosts
 }
 
-// Audit is part of Authenticator. It leaves out what probes and daemons do all day, and
+// Audit is told of each request when it is over, with its rejection or nil.
+// It leaves out what probes and daemons do all day, and
 // a batch that was served: its items have their own lines.
 func (g *Guard) Audit(c *Call, route *protocol.Route, err error) {
 	if !g.audit.On() {
@@ -79,7 +80,7 @@ func (g *Guard) Audit(c *Call, route *protocol.Route, err error) {
 		return
 	}
 	record := audit.Record{
-		Time: g.Now().UTC(), Key: c.By.Key, Peer: c.Peer.String(), Address: c.RemoteAddr, Route: route.Method + " " + route.Pattern,
+		Time: g.WallClock().UTC(), Key: c.By.Key, Peer: c.Peer.String(), Address: c.RemoteAddr, Route: route.Method + " " + route.Pattern,
 		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.Asked().ID, Person: c.Person, Reason: c.Reason,
 	}
 	if c.Object != "" || c.Version != 0 {

@@ -12,15 +12,8 @@ import (
 // Time returns the time by which credentials are issued and expire. It must not be called with
 // the state machine's lock held.
 func (g *Guard) Time() time.Time {
-	now, _ := g.time()
+	now, _ := g.TimeOfDay()
 	return now
-}
-
-func (g *Guard) time() (now time.Time, leads bool) {
-	if g.LeaderTime == nil {
-		return g.Now(), true
-	}
-	return g.LeaderTime()
 }
 
 // requestTime is the time by which a request is judged.
@@ -31,7 +24,7 @@ type requestTime struct {
 }
 
 func (g *Guard) timeOfRequest(route *protocol.Route) requestTime {
-	now, leads := g.time()
+	now, leads := g.TimeOfDay()
 	return requestTime{now: now, final: leads || route.Rule == protocol.AnyNode}
 }
 

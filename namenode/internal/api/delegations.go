@@ -70,12 +70,13 @@ func (s *Server) serveCurrent(c *Call, route *protocol.Route, serve Handler) (Re
 }
 
 // delegationsBefore returns those that a call may have to wait for. Probes and nodes never wait for the state here.
-func (s *Server) delegationsBefore(c *Call, route *protocol.Route) []fsm.Delegation {
+func (s *Server) delegationsBefore(c *Call, route *protocol.Route) (held []fsm.Delegation) {
 	users := route.Class == protocol.ClientClass || route.Class == protocol.WaitingClass
-	if s.Delegations == nil || !users || route.Rule == protocol.AnyNode || c.Query.Get(protocol.QueryConsistency) == protocol.Stale {
+	if !users || route.Rule == protocol.AnyNode || c.Query.Get(protocol.QueryConsistency) == protocol.Stale {
 		return nil
 	}
-	return s.Delegations()
+	s.Machine.Read(func(state *fsm.State) { held = state.Delegations() })
+	return held
 }
 
 func aboutNames(err error) bool {

@@ -9,10 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -21,43 +19,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// The Guard finds out who calls a NameNode, and refuses those who lack the permission
-// of the route. What a key may do at a path is for the state to judge: see fsm.View.
-//
-//   - guard.go: the secrets of a NameNode, from its start to its end
-//   - keyring.go: all that follows from the secret file and the replicated policy
-//   - admit.go: who calls, and who may call what
-//   - callers.go: what is remembered of addresses, and the audit log
-//
-// Package security answers the calls that change who may do what.
-//
-// Lock order: Guard.settling, which is held during disk writes, then Guard.changing or the locks
-// of the meta-dir and of the Raft connections. callers.mu is a leaf. Readers of the keyring take no lock.
+// currentTimeout bounds how long a caller who is not known yet can have this NameNode wait.
+const currentTimeout = 5 * time.Second
 
-// GuardConfig is a NameNode, as far as its guard needs it.
+// GuardConfig is what a Guard works with.
 type GuardConfig struct {
-	ID          dfs.NodeID
-	Hosts       []string        // under which it is known
+	Backend
+	Hosts       []string        // under which this NameNode is known
 	TLSNames    func() []string // further hosts for its certificate, which may change; nil for none
 	SecretFile  string          // "" for none
 	Insecure    bool
 	AdoptSecret bool // the secret in use may be missing from the file
-	Machine     *fsm.Machine
-	// Current returns nil when this NameNode leads and its state is not stale.
-	Current func(context.Context) error
-	// Behind tells whether this NameNode knows no leader, or is still catching up.
-	Behind       func() bool
-	Keep         func(*dfs.Trust) error // durably, for Open at the next start
-	PartyChanged func()                 // connections have to be checked again
-	Fatal        func(error)
-	Now          func() time.Time // the wall clock
-	// LeaderTime returns the time by which credentials expire, and whether this NameNode leads.
-	// Without it, Now decides.
-	LeaderTime func() (now time.Time, leads bool)
-	Logger     hclog.Logger
 }
 
-// Guard is a calls.Guard. It is safe for concurrent use.
+// Guard authenticates requests, and authorizes them for their routes. It is safe for concurrent use.
 type Guard struct {
 	GuardConfig
 	audit    *audit.Log // nil for none; set by Open
@@ -115,7 +90,7 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	if !mode.HasSecret() {
 		return nil
 	}
-	return g.Keep(&first.Trust)
+	return g.Meta.SetTrust(&first.Trust)
 }
 
 // Check returns the refusal of Open, and changes nothing.
@@ -210,10 +185,10 @@ func (g *Guard) Settle() error {
 	g.noteClusterTime()
 	k := g.refresh()
 	if k.Party != g.settled.Party {
-		g.PartyChanged()
+		g.Raft.CheckPeers()
 	}
 	if !reflect.DeepEqual(k.Trust, g.settled.Trust) {
-		if err := g.Keep(&k.Trust); err != nil {
+		if err := g.Meta.SetTrust(&k.Trust); err != nil {
 			return err
 		}
 	}
@@ -222,6 +197,19 @@ func (g *Guard) Settle() error {
 	}
 	g.settled = k
 	return nil
+}
+
+// Audits tells whether this NameNode writes an audit log now.
+func (g *Guard) Audits() bool { return g.audit.On() }
+
+// confirmLeadership returns nil when this NameNode leads and its state is not stale.
+func (g *Guard) confirmLeadership(ctx context.Context) error {
+	if !g.Leads() {
+		return NotLeader()
+	}
+	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
+	defer cancel()
+	return g.Raft.ReadIndex(ctx)
 }
 
 // Collectors returns the metrics of the guard.

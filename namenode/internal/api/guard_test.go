@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/x509"
 	"encoding/base64"
 	"os"
@@ -16,23 +17,53 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
 // rig is a state and a secret file, from which guards are started.
 type rig struct {
 	api.GuardConfig
-	kept *dfs.Trust
-	now  time.Time
+	now    time.Time
+	behind bool // it knows no leader
 }
 
 func newRig(t *testing.T) *rig {
-	r := &rig{now: time.Now()}
-	r.GuardConfig = api.GuardConfig{
-		ID: "nn1", SecretFile: filepath.Join(t.TempDir(), "secret"), Logger: hclog.NewNullLogger(), PartyChanged: func() {},
-		Keep: func(trust *dfs.Trust) error { r.kept = trust; return nil }, Now: func() time.Time { return r.now }, Fatal: func(err error) { t.Error(err) },
+	r := &rig{now: time.Now(), behind: true}
+	self := member.New("nn1", hclog.NewNullLogger())
+	self.WallClock, self.Raft = func() time.Time { return r.now }, rigRaft{rig: r}
+	self.MetaDir = filepath.Join(t.TempDir(), "meta")
+	var err error
+	if self.Meta, err = metadir.Open(self.MetaDir, self.ID); err != nil {
+		t.Fatal(err)
 	}
+	t.Cleanup(func() {
+		if err := self.Meta.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := self.Meta.SetClusterID(dfs.NewClusterID()); err != nil {
+		t.Fatal(err)
+	}
+	r.Backend = api.Backend{Self: self, Current: leader.NewCurrent(self)}
+	r.Publish(new(leader.Leader))
+	r.SecretFile = filepath.Join(t.TempDir(), "secret")
 	return r
 }
+
+// kept is what the meta-dir has for the next start.
+func (r *rig) kept() *dfs.Trust { return r.Meta.Current().Trust }
+
+type rigRaft struct {
+	member.Raft
+	rig *rig
+}
+
+func (r rigRaft) Leader() (dfs.NodeID, string, bool) { return "nn1", "nn1:7000", !r.rig.behind }
+func (rigRaft) CommitIndex() uint64                  { return 0 }
+func (rigRaft) ReadIndex(context.Context) error      { return nil }
+func (rigRaft) CheckPeers()                          {}
 
 // start begins with a log that is still to be applied, and then applies commands.
 func (r *rig) start(t *testing.T, file string, commands ...fsm.Command) *api.Guard {
@@ -45,7 +76,7 @@ func (r *rig) start(t *testing.T, file string, commands ...fsm.Command) *api.Gua
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Open(r.kept, nil); err != nil {
+	if err := g.Open(r.kept(), nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, command := range append([]fsm.Command{&fsm.RaiseLevel{Level: fsm.AccessLevel}}, commands...) {
@@ -53,6 +84,9 @@ func (r *rig) start(t *testing.T, file string, commands ...fsm.Command) *api.Gua
 		if err := g.Settle(); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := r.Failure(); err != nil {
+		t.Fatal(err)
 	}
 	return g
 }
@@ -124,8 +158,8 @@ func TestCertificateOfAWrongClockIsValidAtTheClustersTime(t *testing.T) {
 	for _, years := range []int{1, -1, -30} {
 		r := newRig(t)
 		right := r.now
-		r.Now = func() time.Time { return right.AddDate(years, 0, 0) }
-		r.Behind = func() bool { return false }
+		r.WallClock = func() time.Time { return right.AddDate(years, 0, 0) }
+		r.behind = false
 		g := r.start(t, credential.NewSecret().Text())
 		leaf := chainOf(t, g)[0]
 		if right.Before(leaf.NotBefore) || right.After(leaf.NotAfter) || leaf.NotAfter.Sub(leaf.NotBefore) > 825*24*time.Hour {

@@ -141,7 +141,7 @@ func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
 	if mode == last.Party.Mode && slices.Equal(believed, last.Party.Believed) && len(k.Issuer.Lineage) == len(last.Issuer.Lineage) && !g.aged(last) {
 		return nil
 	}
-	k.Issuer.Now, k.Issuer.ClusterTime = g.Now().Round(0), g.clusterTime
+	k.Issuer.Now, k.Issuer.ClusterTime = g.WallClock().Round(0), g.clusterTime
 	k.hosts = g.certifiedHosts()
 	own, err := k.Issuer.Issue(credential.Identity{Role: dfs.RoleNameNode, ID: g.ID}, k.hosts...)
 	k.Party = &credential.Party{Mode: mode, Believed: believed, Certificate: own}
@@ -163,13 +163,13 @@ func (g *Guard) certifiedHosts() []string {
 
 // aged tells whether the dates or the names of the certificate no longer fit.
 func (g *Guard) aged(k *Keyring) bool {
-	present := credential.Issuer{Now: g.Now().Round(0), ClusterTime: g.clusterTime}
+	present := credential.Issuer{Now: g.WallClock().Round(0), ClusterTime: g.clusterTime}
 	return k.Party.Certificate != nil && (present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts()))
 }
 
 // noteClusterTime keeps the time of the state for certificates, which are made without its lock.
 func (g *Guard) noteClusterTime() {
-	if g.Behind == nil || g.Behind() {
+	if g.Behind() {
 		return
 	}
 	var now time.Time

@@ -1,13 +1,35 @@
 package api
 
 import (
+	"strconv"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Collector returns the metrics of what is left for calls.
-func (s *Server) Collector() prometheus.Collector { return newEntranceCollector(s.entrance) }
+// Collectors returns the metrics of requests, and of what is left for more.
+func (s *Server) Collectors() []prometheus.Collector {
+	return []prometheus.Collector{s.seconds, newEntranceCollector(s.entrance)}
+}
+
+func newRequestSeconds() *prometheus.HistogramVec {
+	return prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name:    "dfs_namenode_call_seconds",
+		Help:    "Requests by route and HTTP status.",
+		Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
+	}, []string{"method", "route", "status"})
+}
+
+// observe measures a request that is over. Those that wait for events say nothing of how fast others are.
+func (s *Server) observe(route *protocol.Route, status int, took time.Duration) {
+	s.seconds.WithLabelValues(route.Method, route.Pattern, strconv.Itoa(status)).Observe(took.Seconds())
+	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern && route.Pattern != protocol.NextRecords.Pattern &&
+		route.Pattern != protocol.Invalidations.Pattern && route.Pattern != protocol.LockFile.Pattern && route.Pattern != protocol.RenewDelegation.Pattern {
+		s.ClientLatency.Add(took)
+	}
+}
 
 // entranceCollector shows what is left for calls, and how many were turned away.
 type entranceCollector struct {

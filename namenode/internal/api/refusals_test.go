@@ -50,9 +50,8 @@ func admit(g *api.Guard, route protocol.Route, headers ...string) (dfs.KeyID, er
 }
 
 func TestWhoIsAdmitted(t *testing.T) {
-	r, secret, behind := newRig(t), credential.NewSecret(), false
-	r.Current = func(context.Context) error { return nil }
-	r.Behind = func() bool { return behind }
+	r, secret := newRig(t), credential.NewSecret()
+	r.behind = false
 	g := r.start(t, secret.Text(), use(t, secret, secret, ""), &fsm.RaiseLevel{Level: fsm.MaxLevel})
 	gateway, former, ann := r.addKey(t, g, "gateway", "admin"), r.addKey(t, g, "former", "admin"), r.addKey(t, g, "ann", "read:/")
 	r.apply(t, &fsm.DisableKey{ID: former.ID, Disabled: true})
@@ -78,9 +77,9 @@ func TestWhoIsAdmitted(t *testing.T) {
 	}
 	// A NameNode that lags may have missed a grant, so its refusal must not be final.
 	for _, want := range []dfs.Code{dfs.Forbidden, dfs.NotLeader} {
-		behind = want == dfs.NotLeader
+		r.behind = want == dfs.NotLeader
 		if _, err := admit(g, protocol.ListKeys, authorization, "Bearer "+ann.Text()); dfs.CodeOf(err) != want {
-			t.Errorf("behind: %t: %v; want %s", behind, err, want)
+			t.Errorf("behind: %t: %v; want %s", r.behind, err, want)
 		}
 	}
 }
@@ -99,9 +98,6 @@ func TestProfilesStayPrivateWhileTheClusterIsBeingSecured(t *testing.T) {
 
 func TestNameNodeWithOnlyDroppedSecretsBelievesNobody(t *testing.T) {
 	r, first, second := newRig(t), credential.NewSecret(), credential.NewSecret()
-	var fatal error
-	r.Fatal = func(err error) { fatal = err }
-	r.Current = func(context.Context) error { return nil }
 	g := r.start(t, first.Text(), use(t, first, first, ""))
 	key := r.addKey(t, g, "root", "admin")
 	r.apply(t, use(t, first, second, first.Fingerprint()))
@@ -109,7 +105,7 @@ func TestNameNodeWithOnlyDroppedSecretsBelievesNobody(t *testing.T) {
 	if _, err := admit(g, protocol.Stat, protocol.HeaderAuthorization, "Bearer "+key.Text()); dfs.CodeOf(err) != dfs.Unauthenticated {
 		t.Errorf("a key under the dropped secret: %v", err)
 	}
-	if fatal == nil || !strings.Contains(fatal.Error(), "dropped every secret") {
+	if fatal := r.Failure(); fatal == nil || !strings.Contains(fatal.Error(), "dropped every secret") {
 		t.Errorf("it ends with %v", fatal)
 	}
 	if _, err := g.Keyring().OpenText("token", access.Sealed{Text: "x", By: first.Fingerprint()}); dfs.CodeOf(err) != dfs.Corrupt {
@@ -149,7 +145,7 @@ func TestSecuredNameNodeNeedsTheSecretItself(t *testing.T) {
 	}
 	r.SecretFile = ""
 	r.Insecure = true
-	for _, kept := range []*dfs.Trust{r.kept, nil} { // without that, the log still tells
+	for _, kept := range []*dfs.Trust{r.kept(), nil} { // without that, the log still tells
 		g, err := api.NewGuard(r.GuardConfig)
 		if err != nil {
 			t.Fatal(err)
@@ -165,13 +161,17 @@ func TestTrustIsWrittenAgainAfterAFailure(t *testing.T) {
 	r, first, second := newRig(t), credential.NewSecret(), credential.NewSecret()
 	g := r.start(t, first.Text()+"\n"+second.Text(), use(t, first, first, ""), use(t, first, second, first.Fingerprint()))
 	r.apply(t, &fsm.DropSecret{Fingerprint: first.Fingerprint()})
-	full := errors.New("the disk is full")
-	g.Keep = func(*dfs.Trust) error { return full }
-	if err := g.Settle(); !errors.Is(err, full) {
-		t.Errorf("on a full disk: %v", err)
+	away := r.MetaDir + ".away"
+	if err := os.Rename(r.MetaDir, away); err != nil {
+		t.Fatal(err)
 	}
-	g.Keep = r.Keep
-	if err := g.Settle(); err != nil || len(r.kept.Dropped) != 1 {
-		t.Errorf("afterwards %+v is kept: %v", r.kept, err)
+	if err := g.Settle(); err == nil {
+		t.Error("the trust was written without a meta-dir")
+	}
+	if err := os.Rename(away, r.MetaDir); err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Settle(); err != nil || len(r.kept().Dropped) != 1 {
+		t.Errorf("afterwards %+v is kept: %v", r.kept(), err)
 	}
 }

@@ -13,10 +13,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -79,27 +80,12 @@ type Endpoint struct {
 	Serve Handler
 }
 
-// Config is a NameNode, as far as its calls need it.
+// Config is what a Server works with.
 type Config struct {
-	ID           dfs.NodeID
-	ClusterID    func() dfs.ClusterID // "" while it is not known
-	AppliedIndex func() uint64
-	Generation   func() uint64 // as far as it is known; may be nil
-	ChunkSize    func() int64  // the setting of that name; may be nil
-	Well         func() bool   // that its work goes on: else what would be asked may be what stands still
-	Leads        func() bool
-	Leader       func() (protocol.Target, bool) // as far as it is known
-	ReadIndex    func(context.Context) error    // nil when the state is not stale
-	CheckAge     func(dfs.RequestID, string) error
-
+	Backend
+	Guard   *Guard
 	Memory  admission.Memory
 	Serving context.Context // ends when the NameNode begins to stop: files are not sent to their end then
-	Observe func(route *protocol.Route, status int, took time.Duration)
-	Logger  hclog.Logger
-	Guard   Authenticator
-
-	Delegations func() []fsm.Delegation                          // may be nil
-	Recall      func(ctx context.Context, tokens []uint64) error // returns when they have ended
 }
 
 // Server receives calls, has them answered, and decides which are served.
@@ -107,11 +93,15 @@ type Server struct {
 	Config
 	entrance *entrance
 	log      *inspect.CallLog
+	seconds  *prometheus.HistogramVec // of requests
+
+	// ClientLatency is how long the requests of clients take, but for those that wait for events.
+	ClientLatency inspect.LatencyHistogram
 }
 
 // NewServer returns a Server; HTTPServer and Routes make it serve.
 func NewServer(config Config) *Server {
-	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewCallLog(config.Logger)}
+	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewCallLog(config.Logger), seconds: newRequestSeconds()}
 }
 
 // HTTPServer returns the HTTP server for a handler, whose calls end with ctx, and the
@@ -179,7 +169,7 @@ func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 		started := time.Now()
 		recorder := &statusRecorder{ResponseWriter: w, started: started}
 		s.serve(recorder, r, route, class, serve)
-		s.Observe(route, recorder.status, time.Since(started))
+		s.observe(route, recorder.status, time.Since(started))
 	}
 }
 
@@ -248,12 +238,12 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 	defer cancel()
 	c.Request = c.WithContext(ctx)
 	if err := s.checkLead(c, route); err != nil {
-		if *route == protocol.ListNodes && dfs.CodeOf(err) == dfs.NotLeader && s.Well() {
+		if *route == protocol.ListNodes && dfs.CodeOf(err) == dfs.NotLeader && s.Healthy() {
 			return s.redirectWithNodes(c, serve)
 		}
 		return Reply{}, err
 	}
-	if err := s.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
+	if err := s.State.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
 		return Reply{}, err
 	}
 	return s.serveCurrent(c, route, serve)
@@ -299,14 +289,14 @@ func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
 
 // checkGeneration refuses a caller that relies on a history which the cluster has given up.
 func (s *Server) checkGeneration(header string) error {
-	if header == "" || s.Generation == nil {
+	if header == "" {
 		return nil
 	}
 	theirs, err := strconv.ParseUint(header, 10, 64)
 	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "the header %s is %.40q, which is no number", protocol.HeaderGeneration, header)
 	}
-	if theirs < s.Generation() {
+	if theirs < s.Meta.Current().Generation {
 		return dfs.Errorf(dfs.Fenced, "the namespace was restored or recovered after this mount had started; mount again")
 	}
 	return nil
@@ -330,7 +320,7 @@ func (s *Server) checkLead(c *Call, route *protocol.Route) error {
 		if !s.Leads() {
 			return NotLeader()
 		}
-		return s.ReadIndex(c.Context())
+		return s.State.ReadIndex(c.Context())
 	}
 	return nil
 }
@@ -345,20 +335,15 @@ func NotLeader() error {
 func (s *Server) setIdentity(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set(protocol.HeaderNodeID, string(s.ID))
-	if !s.Well() {
+	if !s.Healthy() {
 		return // what would be asked may be what stands still
 	}
 	if id := s.ClusterID(); id != "" {
 		h.Set(protocol.HeaderClusterID, string(id))
 	}
 	h.Set(protocol.HeaderAppliedIndex, strconv.FormatUint(s.AppliedIndex(), 10))
-	if s.Generation != nil {
-		h.Set(protocol.HeaderGeneration, strconv.FormatUint(s.Generation(), 10))
-	}
-	if s.ChunkSize == nil {
-		return
-	}
-	if size := s.ChunkSize(); size > dfs.DefaultChunkSize {
+	h.Set(protocol.HeaderGeneration, strconv.FormatUint(s.Meta.Current().Generation, 10))
+	if size := s.Settings().Number(clusterconfig.ChunkSize); size > dfs.DefaultChunkSize {
 		h.Set(protocol.HeaderChunkSize, strconv.FormatInt(size, 10))
 	}
 }
@@ -400,7 +385,7 @@ func unlessAbandoned(err error) error {
 
 // pointToLeader sends the caller on, or tells it to come back.
 func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
-	leader, ok := s.Leader()
+	leader, ok := s.KnownLeader()
 	if !ok || leader.URL == "" || leader.ID == s.ID {
 		w.Header().Set("Retry-After", "1")
 		return dfs.Errorf(dfs.Unavailable, "no NameNode is the leader at the moment: an election is under way, or a majority of the NameNodes is down; try again")

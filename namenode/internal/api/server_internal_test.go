@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
 // deadlines notes the deadlines that are set.
@@ -33,7 +36,7 @@ func (d *deadlines) SetWriteDeadline(t time.Time) error {
 func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 	w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 	r := httptest.NewRequest(http.MethodPost, protocol.Mkdir.Pattern, strings.NewReader(`{"path":"/a"}`))
-	n := NewServer(Config{Memory: admission.MinMemory, Leads: func() bool { return true }, ClusterID: func() dfs.ClusterID { return "" }})
+	n := newTestServer()
 	c := &Call{route: &protocol.Mkdir, Request: r, w: &statusRecorder{ResponseWriter: w}, Account: n.entrance.budget.Open("a")}
 	if err := c.read(&protocol.Mkdir); err != nil {
 		t.Fatal(err)
@@ -45,4 +48,10 @@ func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 	if len(w.read) != 2 || w.read[0].IsZero() || !w.read[1].IsZero() {
 		t.Fatalf("deadlines for reading: %v", w.read)
 	}
+}
+
+func newTestServer() *Server {
+	self := member.New("nn1", hclog.NewNullLogger())
+	self.Meta = new(metadir.Dir)
+	return NewServer(Config{Backend: Backend{Self: self}, Memory: admission.MinMemory})
 }

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -21,14 +20,10 @@ const (
 	adoptBackoff  = time.Minute // the longest pause between tries
 )
 
-// examiner is Options.Examine.
-type examiner = func(context.Context, protocol.Target, protocol.ContentRequest) (protocol.ContentReply, error)
-
 // adopter finds parity among the chunks that are kept aside after a restore, has it proved, and gives
 // it back to the files. Those were coded after the backup, and may have one replica or none.
 type adopter struct {
 	*group
-	examine examiner
 	repair  *Repair
 	stripes *Stripes
 
@@ -53,7 +48,7 @@ func (d *adopter) round() {
 	if !kept {
 		d.examined, d.found = nil, nil
 	}
-	if !kept || began.Before(d.next) || d.examine == nil {
+	if !kept || began.Before(d.next) {
 		return
 	}
 	if d.examined == nil {
@@ -103,7 +98,7 @@ func (d *adopter) unexamined(s *fsm.State) map[fsm.NodeNum][]dfs.ChunkID {
 // describe asks a DataNode which of some chunks are parity. What fails is left to the next round.
 func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
 	for batch := range slices.Chunk(ids, protocol.MaxContents) {
-		reply, err := d.examine(d.ctx, node, protocol.ContentRequest{IDs: batch, Describe: true})
+		reply, err := d.dataNodes.Examine(d.ctx, node, protocol.ContentRequest{IDs: batch, Describe: true})
 		if err != nil {
 			d.logger.Debug("a DataNode cannot describe its retained chunks", "datanode", node.ID, "error", err)
 			return
@@ -159,7 +154,7 @@ func (d *adopter) adopt(f *foundStripe) (err error) {
 	if err != nil {
 		return err
 	}
-	reply, err := d.examine(d.ctx, prover, protocol.ContentRequest{IDs: []dfs.ChunkID{}, Stripe: f.layout})
+	reply, err := d.dataNodes.Examine(d.ctx, prover, protocol.ContentRequest{IDs: []dfs.ChunkID{}, Stripe: f.layout})
 	if err != nil {
 		return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot prove stripe %s: %w", prover.ID, f.layout.ID(), err)
 	}

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -20,15 +19,9 @@ const (
 	stockWait  = 5 * time.Second
 )
 
-// Assembler has a DataNode store a chunk that is made of ranges of others. It adds the chunk access
-// tokens, and ends by itself in bounded time.
-type Assembler func(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (protocol.ChunkInfo, error)
-
 // assembler makes new chunks of ranges of old ones. No byte passes through the leader.
 type assembler struct {
 	*group
-	ask     Assembler
-	examine examiner
 	stock   *Stock
 	flights *Flights
 	repair  *Repair
@@ -56,7 +49,7 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 		return 0, stored, err
 	}
 	at := addresses(a.nodes())
-	info, err := a.ask(a.ctx, at[targets[0]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: a.locate(ranges, targets[0], at), Compress: compress})
+	info, err := a.dataNodes.Assemble(a.ctx, at[targets[0]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: a.locate(ranges, targets[0], at), Compress: compress})
 	if err != nil {
 		return 0, stored, dfs.Errorf(dfs.Unavailable, "DataNode %s could not assemble a chunk: %w", at[targets[0]].ID, err)
 	}
@@ -71,7 +64,7 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 	var copies sync.WaitGroup
 	for i := 1; i < len(targets); i++ {
 		copies.Go(func() {
-			_, failures[i] = a.ask(a.ctx, at[targets[i]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: []protocol.LocatedChunk{whole}})
+			_, failures[i] = a.dataNodes.Assemble(a.ctx, at[targets[i]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: []protocol.LocatedChunk{whole}})
 		})
 	}
 	copies.Wait()
@@ -92,7 +85,7 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 
 // recordContent has a DataNode decompress a new chunk, and tells the state what readers get of it.
 func (a *assembler) recordContent(pool dfs.UploadID, holder protocol.Target, info protocol.ChunkInfo, length int64) error {
-	reply, err := a.examine(a.ctx, holder, protocol.ContentRequest{IDs: []dfs.ChunkID{info.ID.Decompressed()}})
+	reply, err := a.dataNodes.Examine(a.ctx, holder, protocol.ContentRequest{IDs: []dfs.ChunkID{info.ID.Decompressed()}})
 	if err != nil {
 		return err
 	}

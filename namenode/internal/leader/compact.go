@@ -26,7 +26,6 @@ const (
 type compactor struct {
 	*assembler
 	idleAfter time.Duration
-	compacted func(bytes int64)
 	plain     *PlainCopies
 
 	seen map[uint64]*fileSighting // by inode
@@ -141,8 +140,8 @@ func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 	}
 	commit := func() error {
 		_, err := d.Propose(d.ctx, command, fsm.Asked{})
-		if err == nil && d.compacted != nil {
-			d.compacted(command.Chunk.Size)
+		if err == nil {
+			d.current.CompactedBytes.Add(command.Chunk.Size)
 		}
 		return err
 	}

@@ -12,12 +12,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+type assembling struct {
+	noDataNodes
+	with func(context.Context, protocol.Target, protocol.AssembleRequest) (protocol.ChunkInfo, error)
+}
+
+func (a assembling) Assemble(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (protocol.ChunkInfo, error) {
+	return a.with(ctx, node, request)
+}
+
 // A client before 0.6.0 opens a file while a DataNode assembles a chunk for its compaction.
 func TestCompactionYieldsToAPlainCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun atomic.Bool
 		opened := make(chan struct{})
-		l := leadWith(t, nil, func(ctx context.Context, _ protocol.Target, _ protocol.AssembleRequest) (protocol.ChunkInfo, error) {
+		l := leadWith(t, nil, assembling{with: func(ctx context.Context, _ protocol.Target, _ protocol.AssembleRequest) (protocol.ChunkInfo, error) {
 			if !begun.Swap(true) {
 				select {
 				case <-opened:
@@ -25,7 +34,7 @@ func TestCompactionYieldsToAPlainCopy(t *testing.T) {
 				}
 			}
 			return protocol.ChunkInfo{}, nil
-		})
+		}})
 		node, path := l.start("dn1")[0], pathOf("/f")
 		l.put("/f", node)
 		pool := l.apply(&fsm.ReserveChunks{Count: 1})

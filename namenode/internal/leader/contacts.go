@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/internal/runclock"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // Contacts are how a leader makes sure that the other daemons of a cluster
@@ -20,12 +20,10 @@ import (
 // believed: whoever is to be let in is dialled, and another daemon is asked to do
 // the same (decision 0018).
 //
-//   - sightings.go: what follows from who reached a daemon and who did not
-//   - prober.go: dials somebody, and asks witnesses
-//   - datanodes.go: whose heartbeats count
-//   - namenodes.go: the other members of the group, and when to hand over to one
-//
-// DataNodes.mu and NameNodes.mu are leaf locks. No node is probed while one is held.
+//   - contacts_sightings.go: what follows from who reached a daemon and who did not
+//   - this file: dials somebody, and asks witnesses
+//   - contacts_datanodes.go: whose heartbeats count
+//   - contacts_namenodes.go: the other members of the group, and when to hand over to one
 
 const (
 	maxWitnessMembers = 4 // NameNodes asked about one daemon
@@ -38,35 +36,32 @@ type Dialer interface {
 	Ask(ctx context.Context, witness probe.Witness, question protocol.ReachRequest) (reached, ok bool)
 }
 
-// ProberConfig is what a leader gives to its contacts.
-type ProberConfig struct {
-	ID        dfs.NodeID // of the leader
-	ClusterID func() dfs.ClusterID
-	Itself    func() Subject // the leader as others should see it
-	Read      func(look func(*fsm.State))
-	Dialer    Dialer
-	DialRaft  func(ctx context.Context, addr string, want probe.Want) probe.Problem
-	Logger    hclog.Logger
-
-	OwnDataNode dfs.NodeID // in the leader's process; "" for none
-
-	// RunningTime stands still while the leader is stalled; default time.Now.
-	RunningTime func() time.Time
-
-	SuspectAfter     time.Duration // silence after which a DataNode says nothing about whom the leader reaches
-	UnreachableAfter time.Duration // for which nobody has reached a DataNode that reports, before that no longer counts
-	MaxWaiting       int           // heartbeats that wait for their DataNode to be dialled; more come again
-}
-
 // Prober finds out who answers where, with the help of witnesses: other daemons
 // that are asked to reach somebody.
-type Prober struct{ ProberConfig }
+type Prober struct {
+	self   *member.Self
+	Dialer Dialer
+
+	ownDataNode      dfs.NodeID      // in the leader's process; "" for none
+	runningTime      *runclock.Clock // stands still while the leader is stalled; nil until its tasks are prepared
+	suspectAfter     time.Duration   // silence after which a DataNode says nothing about whom the leader reaches
+	unreachableAfter time.Duration   // for which nobody has reached a DataNode that reports, before that no longer counts
+	maxWaiting       int             // heartbeats that wait for their DataNode to be dialled; more come again
+}
 
 func (p *Prober) running() time.Time {
-	if p.RunningTime == nil {
+	if p.runningTime == nil {
 		return time.Now()
 	}
-	return p.RunningTime()
+	return p.runningTime.Now()
+}
+
+// Itself is the leader as others should see it.
+func (p *Prober) Itself() Subject {
+	self := p.self
+	return Subject{URL: self.URL(), Want: probe.Want{
+		ID: self.ID, Role: dfs.RoleNameNode, Instance: self.Meta.Current().Instance, Nonce: self.Incarnation.Nonce,
+	}}
 }
 
 // Subject is a daemon that is to be reached, and where.
@@ -86,7 +81,7 @@ func (s *Subject) question() protocol.ReachRequest {
 func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Answer, probe.Problem) {
 	answer, problem := p.Dialer.Dial(ctx, s.URL, s.Want)
 	if problem == "" && s.RaftAddr != "" {
-		problem = p.DialRaft(ctx, s.RaftAddr, s.Want)
+		problem = p.self.DialRaft(ctx, s.RaftAddr, s.Want)
 	}
 	return answer, problem
 }
@@ -101,8 +96,8 @@ func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Answer) {
 
 // sighting is what came of the leader's own attempt.
 func (p *Prober) sighting(s Subject, answer probe.Answer, problem probe.Problem) Sightings {
-	isOwn := s.Want.Role == dfs.RoleDataNode && s.Want.ID == p.OwnDataNode
-	return Sightings{leader: p.ID, own: problem, starved: isOwn && answer.Slow}
+	isOwn := s.Want.Role == dfs.RoleDataNode && s.Want.ID == p.ownDataNode
+	return Sightings{leader: p.self.ID, own: problem, starved: isOwn && answer.Slow}
 }
 
 // askWitnesses asks other daemons to reach the Subject, until enough of them
@@ -160,9 +155,9 @@ func (p *Prober) credible(ctx context.Context, w probe.Witness, about Subject) b
 // cannot dial Raft addresses.
 func (p *Prober) witnesses(s Subject) []probe.Witness {
 	var members, nodes []probe.Witness
-	p.Read(func(state *fsm.State) {
+	p.self.Machine.Read(func(state *fsm.State) {
 		for _, m := range state.Members() {
-			if !m.Removed && m.URL != "" && m.ID != p.ID && m.ID != s.Want.ID {
+			if !m.Removed && m.URL != "" && m.ID != p.self.ID && m.ID != s.Want.ID {
 				members = append(members, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: m.URL})
 			}
 		}
@@ -180,7 +175,7 @@ func (p *Prober) witnesses(s Subject) []probe.Witness {
 
 // controls are DataNodes that a witness should be able to reach.
 func (p *Prober) controls(witness, about dfs.NodeID) (controls []Subject) {
-	p.Read(func(state *fsm.State) {
+	p.self.Machine.Read(func(state *fsm.State) {
 		for _, node := range state.Nodes() {
 			if node.Liveness == fsm.Up && node.URL != "" && node.ID != witness && node.ID != about {
 				controls = append(controls, Subject{URL: node.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, Instance: node.Instance}})
@@ -223,7 +218,7 @@ func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Answer, error)
 // knows tells whether a daemon of this ID is, or was, of the cluster: what it is
 // called may be said to anybody.
 func (p *Prober) knows(id dfs.NodeID) (known bool) {
-	p.Read(func(s *fsm.State) {
+	p.self.Machine.Read(func(s *fsm.State) {
 		if _, known = s.Node(id); !known {
 			_, known = s.Member(id)
 		}
@@ -233,11 +228,11 @@ func (p *Prober) knows(id dfs.NodeID) (known bool) {
 
 // noteClock logs when a clock goes wrong, or is right again.
 func (p *Prober) noteClock(id dfs.NodeID, before, now time.Duration) {
-	was, is := clockProblem(before, p.ID), clockProblem(now, p.ID)
+	was, is := clockProblem(before, p.self.ID), clockProblem(now, p.self.ID)
 	switch {
 	case is != "" && was == "":
-		p.Logger.Warn("a clock is wrong; have NTP set both", "id", id, "problem", is)
+		p.self.Logger.Warn("a clock is wrong; have NTP set both", "id", id, "problem", is)
 	case is == "" && was != "":
-		p.Logger.Info("a clock is right again", "id", id)
+		p.self.Logger.Info("a clock is right again", "id", id)
 	}
 }

@@ -21,7 +21,7 @@ func (f *NameNodeContacts) DialForClock() {
 	defer cancel()
 	var dialling sync.WaitGroup
 	for _, m := range members {
-		if m.ID == f.ID || !m.Voter {
+		if m.ID == f.self.ID || !m.Voter {
 			continue
 		}
 		dialling.Go(func() {
@@ -54,7 +54,7 @@ func (f *NameNodeContacts) forgetClocks() {
 func (f *NameNodeContacts) OnlyVoter() bool {
 	members, err := f.peers.Members()
 	for _, m := range members {
-		if m.Voter && m.ID != f.ID {
+		if m.Voter && m.ID != f.self.ID {
 			return false
 		}
 	}
@@ -95,7 +95,7 @@ func (f *NameNodeContacts) VoterSkews() (skews []time.Duration, allRestarted boo
 // had when this leadership began.
 func (f *NameNodeContacts) hasRestarted(id dfs.NodeID) bool {
 	nonce := f.of(id).nonce
-	if id == f.ID {
+	if id == f.self.ID {
 		nonce = f.Itself().Want.Nonce
 	}
 	return nonce != f.seated[id]
@@ -104,7 +104,7 @@ func (f *NameNodeContacts) hasRestarted(id dfs.NodeID) bool {
 // skewOf returns how far a member's clock is ahead of this one, if it was reached.
 func (f *NameNodeContacts) skewOf(id dfs.NodeID) (skew time.Duration, known bool) {
 	seen := f.of(id)
-	return seen.skew, seen.reached || id == f.ID
+	return seen.skew, seen.reached || id == f.self.ID
 }
 
 // majorityHas tells whether the clocks of most voters are about skew ahead of this one.
@@ -137,6 +137,6 @@ func (f *NameNodeContacts) handOverIfClockIsWrong(members []cluster.Member) {
 		return
 	}
 	skew, _ := f.skewOf(successors[0])
-	f.Logger.Error("most NameNodes have another time than this one, so leadership is being transferred; synchronize this machine's clock", "to", successors[0], "problem", clockProblem(skew, f.ID))
+	f.self.Logger.Error("most NameNodes have another time than this one, so leadership is being transferred; synchronize this machine's clock", "to", successors[0], "problem", clockProblem(skew, f.self.ID))
 	f.handOverToOneOf(successors)
 }

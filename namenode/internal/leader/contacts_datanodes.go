@@ -86,8 +86,8 @@ type DataNodeContacts struct {
 	waiting int                   // heartbeats
 }
 
-// NewDataNodeContacts returns those of a leadership that lasts until ctx ends.
-func NewDataNodeContacts(ctx context.Context, p *Prober) *DataNodeContacts {
+// newDataNodeContacts returns those of a leadership that lasts until ctx ends.
+func newDataNodeContacts(ctx context.Context, p *Prober) *DataNodeContacts {
 	return &DataNodeContacts{
 		Prober: p, ctx: ctx, dials: make(chan struct{}, maxDials), attempts: make(chan func(), maxDials),
 		nodes: make(map[dfs.NodeID]*contact), moves: make(map[dfs.NodeID]string),
@@ -168,7 +168,7 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	switch {
 	case k.refusal != nil:
 		return nil, k.refusal
-	case k.dialing == nil || c.waiting >= c.MaxWaiting:
+	case k.dialing == nil || c.waiting >= c.maxWaiting:
 		return nil, beingDialled(who)
 	}
 	c.waiting++
@@ -212,7 +212,7 @@ func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
 
 // admission dials a DataNode that does not count.
 func (c *DataNodeContacts) admission(k *contact) {
-	seen, answer := c.See(c.ctx, k.claim.Subject(c.ClusterID()))
+	seen, answer := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
 	if c.ctx.Err() != nil {
 		return // what was cut short says nothing
 	}
@@ -247,7 +247,7 @@ func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
 	}
 	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
 	if news {
-		c.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
+		c.self.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
 	}
 }
 
@@ -257,7 +257,7 @@ func (c *DataNodeContacts) NoteOutdated(who Claim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.nodes[who.ID]
-	if k != nil && k.claim != who && k.counts && time.Since(k.heard) < c.SuspectAfter {
+	if k != nil && k.claim != who && k.counts && time.Since(k.heard) < c.suspectAfter {
 		return // another process has that ID, and works
 	}
 	if k == nil || k.claim != who {
@@ -327,7 +327,7 @@ func (c *DataNodeContacts) Round() {
 // due lists the DataNodes that count, and forgets those that are nowhere.
 func (c *DataNodeContacts) due() (due []*contact) {
 	var known []fsm.Node
-	c.Read(func(s *fsm.State) { known = s.Nodes() })
+	c.self.Machine.Read(func(s *fsm.State) { known = s.Nodes() })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -355,7 +355,7 @@ func (c *DataNodeContacts) due() (due []*contact) {
 
 // dialOwn makes the leader's own attempt at a DataNode that counts.
 func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
-	subject := k.claim.Subject(c.ClusterID())
+	subject := k.claim.Subject(c.self.ClusterID())
 	answer, problem := c.Dial(c.ctx, subject)
 	if c.ctx.Err() != nil {
 		return Sightings{}
@@ -378,7 +378,7 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 // judges it.
 func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	begun := c.running()
-	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.ClusterID()), 1))
+	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.self.ClusterID()), 1))
 	if c.ctx.Err() != nil {
 		return
 	}
@@ -392,7 +392,7 @@ func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	case isReached, notJudged:
 		k.reached = c.running()
 	case notReached:
-		if begun.Sub(k.reached) > c.UnreachableAfter {
+		if begun.Sub(k.reached) > c.unreachableAfter {
 			c.refuse(k, &seen)
 		}
 	}
@@ -402,7 +402,7 @@ func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 func (c *DataNodeContacts) cutOff() bool {
 	reached, reporting := 0, 0
 	for _, k := range c.nodes {
-		if !k.counts || k.tried.IsZero() || time.Since(k.heard) > c.SuspectAfter {
+		if !k.counts || k.tried.IsZero() || time.Since(k.heard) > c.suspectAfter {
 			continue
 		}
 		reporting++

@@ -11,7 +11,7 @@ import (
 // Strangers in crowds keep no DataNode out: those that are registered always have a
 // place, and what was dialled in vain makes room for what was not.
 func TestCrowdOfStrangers(t *testing.T) {
-	c := NewDataNodeContacts(t.Context(), &Prober{ProberConfig{MaxWaiting: 1000}})
+	c := newDataNodeContacts(t.Context(), &Prober{maxWaiting: 1000})
 	for range cap(c.dials) {
 		c.dials <- struct{}{} // all are busy
 	}

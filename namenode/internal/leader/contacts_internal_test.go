@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
@@ -38,11 +36,7 @@ func newFakeNet(t *testing.T, nodes ...dfs.NodeID) *fakeNet {
 }
 
 func (f *fakeNet) prober() *Prober {
-	return &Prober{ProberConfig{
-		ID: "nn1", ClusterID: func() dfs.ClusterID { return "c" }, Read: f.Read, Dialer: f, Logger: hclog.NewNullLogger(),
-		Itself:       func() Subject { return Subject{URL: "http://nn1", Want: probe.Want{ID: "nn1", Role: dfs.RoleNameNode}} },
-		SuspectAfter: 6 * time.Second, UnreachableAfter: 20 * time.Second, MaxWaiting: 10,
-	}}
+	return &Prober{self: newSelf(f.Machine.Machine), Dialer: f, suspectAfter: 6 * time.Second, unreachableAfter: 20 * time.Second, maxWaiting: 10}
 }
 
 func (f *fakeNet) cut(off bool, paths ...string) {
@@ -81,7 +75,7 @@ func TestDataNodeCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeNet(t, "dn1", "dn2", "dn3")
 		ctx, cancel := context.WithCancel(t.Context())
-		c := NewDataNodeContacts(ctx, f.prober())
+		c := newDataNodeContacts(ctx, f.prober())
 		ended := make(chan error)
 		go func() { ended <- c.Run() }()
 		newcomer := Claim{ID: "dn4", URL: "http://dn4", Instance: "dn4", Incarnation: 1}
@@ -112,8 +106,8 @@ func TestDataNodeCounts(t *testing.T) {
 			}
 			c.Round()
 		}
-		if refused < c.UnreachableAfter {
-			t.Errorf("what nobody reaches is refused after %s; want %s or a little more", refused, c.UnreachableAfter)
+		if refused < c.unreachableAfter {
+			t.Errorf("what nobody reaches is refused after %s; want %s or a little more", refused, c.unreachableAfter)
 		}
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
@@ -138,10 +132,10 @@ func TestAStarvedServerKeepsItsOwnDataNode(t *testing.T) {
 			f.slow = c.slow
 			f.cut(true, "nn1 http://dn1", c.unreached)
 			prober := f.prober()
-			prober.OwnDataNode = c.own
+			prober.ownDataNode = c.own
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			nodes := NewDataNodeContacts(ctx, prober)
+			nodes := newDataNodeContacts(ctx, prober)
 			go func() { _ = nodes.Run() }() // it ends with ctx
 			claim := Claim{ID: "dn1", URL: "http://dn1", Instance: "dn1", Incarnation: 2}
 			for round := range 6 {
@@ -168,10 +162,10 @@ type fakePeers struct {
 func (p *fakePeers) Members() ([]cluster.Member, error) {
 	return []cluster.Member{{ID: "nn1", Voter: true}, {ID: "nn2"}, {ID: "nn3", Voter: true}}, nil
 }
-func (p *fakePeers) URLOf(id dfs.NodeID) string               { return "http://" + string(id) }
-func (p *fakePeers) GuessedURL() string                       { return "" }
-func (p *fakePeers) CorrectURL(context.Context, string) error { return nil }
-func (p *fakePeers) HandedOver() time.Time                    { return p.last }
+func (p *fakePeers) URLOf(id dfs.NodeID) string              { return "http://" + string(id) }
+func (p *fakePeers) GuessedURL() string                      { return "" }
+func (p *fakePeers) RecordURL(context.Context, string) error { return nil }
+func (p *fakePeers) HandedOver() time.Time                   { return p.last }
 func (p *fakePeers) HandOver(_ context.Context, to dfs.NodeID) error {
 	p.successors, p.last = append(p.successors, to), time.Now()
 	return p.refusal
@@ -182,7 +176,7 @@ func (p *fakePeers) HandOver(_ context.Context, to dfs.NodeID) error {
 func TestUnreachableLeaderHandsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, peers := newFakeNet(t), new(fakePeers)
-		c := NewNameNodeContacts(t.Context(), f.prober(), peers)
+		c := newNameNodeContacts(t.Context(), f.prober(), peers)
 		f.cut(true, "nn2 http://nn1")
 		if c.LookAround(); len(peers.successors) > 0 {
 			t.Error("one of two reaches it, and it hands over")

@@ -11,7 +11,7 @@ import (
 // farMember finds a member of the group, other than id, that is on another
 // machine than one that others reach by a loopback address.
 func (p *Prober) farMember(id dfs.NodeID) (far fsm.Member, found bool) {
-	p.Read(func(s *fsm.State) {
+	p.self.Machine.Read(func(s *fsm.State) {
 		for _, m := range s.Members() {
 			if !found && !m.Removed && m.ID != id && m.URL != "" && !dfs.IsLoopback(m.URL) {
 				far, found = m, true

@@ -29,14 +29,14 @@ type fellow struct {
 	skew        time.Duration
 }
 
-// Peers are the NameNodes of the group, this one included, as only it knows them.
+// Peers are the NameNodes of the group, this one included, as only it knows them: a *member.Self.
 type Peers interface {
 	Members() ([]cluster.Member, error)
 	URLOf(id dfs.NodeID) string
 	// GuessedURL is where this NameNode takes itself to be, "" when somebody has told it.
 	GuessedURL() string
-	// CorrectURL has the group know where this NameNode is.
-	CorrectURL(ctx context.Context, url string) error
+	// RecordURL has the group know where this NameNode is.
+	RecordURL(ctx context.Context, url string) error
 	// HandOver gives the leadership to a voter that is fit for it. With an empty ID it tries every
 	// voter, also those that are not. HandedOver is when it last tried.
 	HandOver(ctx context.Context, to dfs.NodeID) error
@@ -57,10 +57,10 @@ type NameNodeContacts struct {
 	known map[dfs.NodeID]fellow // guarded by mu
 }
 
-// NewNameNodeContacts returns those of a leadership that lasts until ctx ends.
-func NewNameNodeContacts(ctx context.Context, p *Prober, peers Peers) *NameNodeContacts {
+// newNameNodeContacts returns those of a leadership that lasts until ctx ends.
+func newNameNodeContacts(ctx context.Context, p *Prober, peers Peers) *NameNodeContacts {
 	seated := make(map[dfs.NodeID]uint64)
-	p.Read(func(s *fsm.State) {
+	p.self.Machine.Read(func(s *fsm.State) {
 		for _, m := range s.Members() {
 			seated[m.ID] = m.Incarnation.Nonce
 		}
@@ -79,7 +79,7 @@ func (f *NameNodeContacts) LookAround() {
 	var mu sync.Mutex
 	var dialling sync.WaitGroup
 	for _, m := range members {
-		if m.ID == f.ID {
+		if m.ID == f.self.ID {
 			continue
 		}
 		dialling.Go(func() {
@@ -106,14 +106,14 @@ func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) fellow {
 		return fellow{problem: "it has not announced its URL yet"}
 	}
 	var record fsm.Member
-	f.Read(func(s *fsm.State) { record, _ = s.Member(id) })
-	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.ClusterID(), Instance: record.Instance}
+	f.self.Machine.Read(func(s *fsm.State) { record, _ = s.Member(id) })
+	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.self.ClusterID(), Instance: record.Instance}
 	answer, problem := f.Dial(ctx, Subject{URL: url, Want: want})
 	if problem != "" {
-		return fellow{problem: (&Sightings{leader: f.ID, own: problem}).Problem(url)}
+		return fellow{problem: (&Sightings{leader: f.self.ID, own: problem}).Problem(url)}
 	}
 	f.noteClock(id, f.of(id).skew, answer.Skew)
-	return fellow{reached: true, problem: clockProblem(answer.Skew, f.ID), incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
+	return fellow{reached: true, problem: clockProblem(answer.Skew, f.self.ID), incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
 }
 
 // of returns what was last seen of a NameNode.
@@ -169,7 +169,7 @@ func (f *NameNodeContacts) handOverIfUnreachable(members []cluster.Member) {
 	if f.correctGuess(witnesses, self.URL) || len(successors) == 0 {
 		return
 	}
-	f.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; check this machine's firewall, or set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL)
+	f.self.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; check this machine's firewall, or set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL)
 	f.handOverToOneOf(append(successors, ""))
 }
 
@@ -180,7 +180,7 @@ func (f *NameNodeContacts) handOverToOneOf(successors []dfs.NodeID) {
 		if err == nil || f.ctx.Err() != nil {
 			return
 		}
-		f.Logger.Warn("leadership could not be transferred", "error", err)
+		f.self.Logger.Warn("leadership could not be transferred", "error", err)
 	}
 }
 
@@ -226,8 +226,8 @@ func (f *NameNodeContacts) correctGuess(witnesses []probe.Witness, recorded stri
 	if _, reached := f.ask(witnesses, self); !reached {
 		return false
 	}
-	if err := f.peers.CorrectURL(f.ctx, url); err != nil {
-		f.Logger.Warn("the URL of the leader could not be corrected and will be tried again", "error", err)
+	if err := f.peers.RecordURL(f.ctx, url); err != nil {
+		f.self.Logger.Warn("the URL of the leader could not be corrected and will be tried again", "error", err)
 		return false
 	}
 	return true

@@ -14,7 +14,7 @@ func (threePeers) Members() ([]cluster.Member, error) {
 }
 
 func TestAMajorityConfirmsTheClock(t *testing.T) {
-	f := NewNameNodeContacts(t.Context(), newFakeNet(t).prober(), threePeers{})
+	f := newNameNodeContacts(t.Context(), newFakeNet(t).prober(), threePeers{})
 	for seen, want := range map[fellow]bool{
 		{}:                                 false,
 		{reached: true, skew: time.Second}: true,

@@ -149,7 +149,7 @@ func (c *DataNodeContacts) Describe(node *health.DataNode) {
 	if k.heard.After(k.lost) { // else it may simply have ended
 		node.Unreachable = k.problem
 	}
-	node.Refused = (k.refusal != nil || k.outdated) && time.Since(k.heard) < c.SuspectAfter
+	node.Refused = (k.refusal != nil || k.outdated) && time.Since(k.heard) < c.suspectAfter
 	node.Outdated = node.Refused && k.outdated
 	if !node.Writable {
 		node.Reason = k.reason
@@ -180,7 +180,7 @@ func (c *DataNodeContacts) Show(info *protocol.NodeInfo) {
 	} else if len(k.hints) > 0 {
 		problems = append(problems, listed(slices.Sorted(maps.Keys(k.hints)))+" cannot reach it")
 	}
-	if problem := clockProblem(k.skew, c.ID); problem != "" {
+	if problem := clockProblem(k.skew, c.self.ID); problem != "" {
 		problems = append(problems, problem)
 	}
 	info.Problem = strings.Join(problems, "; ")

@@ -13,7 +13,7 @@ import (
 // TestReasonLastsAsLongAsTheStateSays: a heartbeat is heard before the log has its report,
 // and uploads are refused until it has.
 func TestReasonLastsAsLongAsTheStateSays(t *testing.T) {
-	c := NewDataNodeContacts(t.Context(), newFakeNet(t, "dn1").prober())
+	c := newDataNodeContacts(t.Context(), newFakeNet(t, "dn1").prober())
 	c.nodes["dn1"] = &contact{}
 	c.Heard(&protocol.HeartbeatRequest{ID: "dn1", Unwritable: true, Reason: "full"})
 	c.Heard(&protocol.HeartbeatRequest{ID: "dn1"})
@@ -26,7 +26,7 @@ func TestReasonLastsAsLongAsTheStateSays(t *testing.T) {
 }
 
 func TestWhatAServerSaysIsCleaned(t *testing.T) {
-	c := NewDataNodeContacts(t.Context(), newFakeNet(t, "dn1").prober())
+	c := newDataNodeContacts(t.Context(), newFakeNet(t, "dn1").prober())
 	c.nodes["dn1"] = &contact{}
 	soon := time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
 	c.Heard(&protocol.HeartbeatRequest{ID: "dn1", Vitals: &health.Vitals{Disks: make([]health.Disk, 1), Server: &health.Server{

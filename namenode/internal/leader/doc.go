@@ -1,35 +1,47 @@
-// Package leader is what the leader of a group of NameNodes does of its own
-// accord, and what it has to know for that beyond the replicated state. It sees
-// the group through small interfaces, Reader, Proposer and Members, and knows no
-// NameNode, so that one process may lead several groups.
+// Package leader is one term of a NameNode as the leader: what it knows beyond the replicated state,
+// and what it does of its own accord. A Leader ends with its term, and the next one starts afresh.
+// Handlers get it from Current, which lasts as long as the NameNode.
 //
-// Each duty is a type with a file of its own. What it remembers has one owner and
-// one lock. To add a duty: a type that embeds *group,
-// a method for one round, and a line in Duties.Run.
+// The steps of a term, as namenode/leadership.go takes them:
 //
-//   - duties.go: the interfaces, and all duties from election to loss
-//   - config.go: how often, how fast and how patiently: all rates and defaults
-//   - liveness.go: which DataNodes are silent
+//  1. New makes the Leader, with its clock and its contacts with the other daemons.
+//  2. Current.BeginTerm has that clock date all proposals. The NameNode proposes its first entries.
+//  3. PrepareTasks makes the background tasks, and Current.Publish hands the Leader to the handlers.
+//  4. The tasks run until the context ends. Current.EndTerm withdraws the Leader.
+//
+// Each task is a type with a file of its own. What it remembers has one owner and one lock. To add a
+// task: a type that embeds *group, a method for one round, and a line each in PrepareTasks and RunTasks.
+// Tasks leave decisions to package plan, and reach Raft and the network only through interfaces.
+//
+// Start with leader.go, current.go and group.go. config.go has the rates and defaults.
+//
+// The DataNode table:
+//
+//   - contacts.go: whose heartbeats count; histories.go: who has followed a later leader
 //   - reports.go: how the reports of a tick become one log entry; idlereports.go: those that can wait
-//   - repair.go: how chunks get the replicas they should have; what is decided is in
-//     package repair. datanodes.go: the record of each DataNode that planners get; watchednodes.go: who comes and goes;
-//     healed.go: who is missed by nobody
-//   - stripes.go: erasure coding; what is decided is in package striping
-//   - orders.go: what DataNodes are told with the answers to their heartbeats; the queue is in package commands
-//   - reclaim.go: how garbage is ordered to be deleted; what is decided is in
-//     package reclaim
-//   - service.go: DataNodes that are to be emptied; forget.go: those that never come back;
-//     maintenance.go: those that are expected back
-//   - reusedids.go: replicas with the content of a history that was rolled back
-//   - upgrade.go: when the level rises; progress.go: what each NameNode is known to hold
-//   - stock.go: chunks for small files; uploads.go: when uploads end; flights.go:
-//     where chunks go, and how much is on its way there
+//   - liveness.go: who is unresponsive; watchednodes.go: who comes and goes; healed.go: who is missed by nobody
+//   - service.go: who is drained; maintenance.go: who is expected back; forget.go: who never comes back
+//   - datanodes.go: the record of each DataNode that planners get
 //
-// Time is that of package time, timers included: tests of a duty run in a bubble of
+// Chunks:
+//
+//   - orders.go: the commands in a heartbeat's response, from the queue of package commands
+//   - repair.go, stripes.go, reclaim.go, compact.go: the tasks that run the planners
+//   - reusedids.go: replicas with the content of a history that was rolled back
+//   - stock.go: chunk IDs for small files; uploads.go: when uploads end; flights.go: writes in flight
+//   - dedup.go: the index of digests; downloads.go: the chunks that readers may still need
+//
+// NameNodes:
+//
+//   - clock.go: the cluster's time; clock_watch.go: how the members vote on it
+//   - votes.go: which servers are members of the Raft group
+//   - upgrade.go: when the level rises; progress.go: what each NameNode is known to hold
+//
+// Time is that of package time, timers included: tests of a task run in a bubble of
 // testing/synctest, with a clock of its own that costs no time.
 //
 // Lock order: Services.turn, Repair.mu or Stripes.mu, the queue or one of healed.mu and Flights.mu, the state,
-// Stock.mu. Liveness.mu comes before the state, uploads.mu before Stock.mu;
-// Upgrade.mu is a leaf. Only Services.turn is held during a proposal
-// or a leadership check.
+// Stock.mu. Liveness.mu, Histories.mu, Votes.mu and Clock.mu each come before the state, uploads.mu before
+// Stock.mu. Upgrade.mu and the mu of both contacts are leaf locks; no node is probed while one is held.
+// Only Services.turn is held during a proposal or a leadership check.
 package leader

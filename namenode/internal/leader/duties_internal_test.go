@@ -22,18 +22,18 @@ func TestSilentDataNode(t *testing.T) {
 		chunk := l.put("/f", nodes[0], nodes[1])
 		nodes[0].stop()
 		time.Sleep(l.config.SuspectAfter + time.Second)
-		if down, _ := l.all(); l.node("dn1").Liveness != fsm.Suspect || len(down) > 0 {
+		if down := l.lost(); l.node("dn1").Liveness != fsm.Suspect || len(down) > 0 {
 			t.Errorf("after %s: %+v; told of %v", l.config.SuspectAfter, l.node("dn1"), down)
 		}
 		time.Sleep(l.settings().Duration(clusterconfig.DownAfter) - l.config.SuspectAfter)
-		if down, _ := l.all(); l.node("dn1").Liveness != fsm.Down || !slices.Equal(down, []dfs.NodeID{"dn1"}) {
+		if down := l.lost(); l.node("dn1").Liveness != fsm.Down || !slices.Equal(down, []dfs.NodeID{"dn1"}) {
 			t.Errorf("after %s: %+v; told of %v", l.settings().Duration(clusterconfig.DownAfter), l.node("dn1"), down)
 		}
 		time.Sleep(5 * time.Second)
 		if !nodes[2].holds(chunk) {
 			t.Error("nobody was told to copy its chunk")
 		}
-		if !KnownNodes(l.fakeGroup, l.Duties)[0].Healed {
+		if !KnownNodes(l.fakeGroup, l.Leader)[0].Healed {
 			t.Error("it is still missed")
 		}
 		l.resume(nodes[0])
@@ -57,7 +57,7 @@ func TestNewLeaderIsPatient(t *testing.T) {
 		g.register("dn1")
 		g.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1}}})
 		time.Sleep(time.Hour)
-		l := newLiveness(g.group(), DefaultConfig(), func(dfs.NodeID) {})
+		l := newLiveness(g.group(), DefaultConfig(), new(DataNodeContacts))
 		l.judge()
 		time.Sleep(6 * time.Second)
 		if l.judge(); g.node("dn1").Liveness != fsm.Up {
@@ -80,7 +80,7 @@ func TestRefusedDutyIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newFakeGroup(t)
 		g.register("dn1")
-		l := newLiveness(g.group(), DefaultConfig(), func(dfs.NodeID) {})
+		l := newLiveness(g.group(), DefaultConfig(), new(DataNodeContacts))
 		l.judge()
 		time.Sleep(time.Minute)
 		g.refuse = errors.New("no majority")
@@ -112,7 +112,7 @@ func TestDeletedChunks(t *testing.T) {
 		}
 		l.depose(nil)
 		time.Sleep(10 * time.Second)
-		if _, deleting := l.all(); nodes[0].holds(chunk) || nodes[1].holds(chunk) || deleting != 2 {
+		if deleting := l.current.DeletedReplicas.Load(); nodes[0].holds(chunk) || nodes[1].holds(chunk) || deleting != 2 {
 			t.Errorf("it is still there; %d deletions were counted", deleting)
 		}
 	})
@@ -164,7 +164,7 @@ func TestLostDataNode(t *testing.T) {
 		}
 		time.Sleep(2 * l.settings().Duration(clusterconfig.ForgetAfter))
 		if l.node("dn1").ID != "" || l.node("dn3").ID == "" {
-			t.Errorf("left are %+v; want all but dn1: dn3 alone holds a chunk", KnownNodes(l.fakeGroup, l.Duties))
+			t.Errorf("left are %+v; want all but dn1: dn3 alone holds a chunk", KnownNodes(l.fakeGroup, l.Leader))
 		}
 	})
 }

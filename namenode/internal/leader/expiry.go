@@ -41,7 +41,7 @@ type trash struct {
 
 func (d *trash) round() {
 	now, known := d.timeOfExpiry()
-	if !known || !d.knowsSettings() {
+	if !known || !d.self.SettingsComplete() {
 		return
 	}
 	settings := d.settings()

@@ -15,9 +15,9 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-		duty, confirmed := &trash{group: g.group()}, false
-		duty.settings = always(testSettings().With(clusterconfig.TrashExpiry, keep.String()))
-		duty.timely = func() bool { return confirmed }
+		duty := &trash{group: g.group()}
+		duty.self.SetSettings(testSettings().With(clusterconfig.TrashExpiry, keep.String()))
+		duty.Clock = g.clockWith(ClockUnconfirmed)
 		remove := func() {
 			dir := pathOf("/d")
 			g.apply(&fsm.Mkdir{Path: dir})
@@ -36,7 +36,7 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 		}
 		remove()
 		expectAfter(2*keep, 1)
-		confirmed = true
+		duty.Clock = g.clockWith(ClockConfirmed)
 		expectAfter(0, 0)
 
 		// One item is dated too early, and one a year ahead.
@@ -66,7 +66,7 @@ func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
 		time.Sleep(time.Minute)
 		shortened := clusterconfig.Table(nil).Set(clusterconfig.TrashExpiry, "1s", false)
 		for _, table := range []clusterconfig.Table{shortened.Spare(clusterconfig.TrashExpiry, nil, time.Now()), shortened} {
-			duty.settings = always(clusterconfig.ValuesOn("nn1", new(health.LocalSettings), table.ResolveAll()))
+			duty.self.SetSettings(clusterconfig.ValuesOn("nn1", new(health.LocalSettings), table.ResolveAll()))
 			spared := sparedTrash(duty.settings())
 			time.Sleep(time.Minute)
 			g.apply(&fsm.Purge{}) // brings the time

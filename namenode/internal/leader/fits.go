@@ -13,7 +13,7 @@ import (
 
 // Fits returns how many bytes of files can still be written under a storage policy, and the
 // redundancy that they get on these DataNodes. Garbage and undo give way to an upload, and count as free.
-func (d *Duties) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, dfs.Redundancy) {
+func (d *Leader) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, dfs.Redundancy) {
 	nodes = slices.Clone(nodes)
 	garbage := d.Undo.freeable()
 	var inPairs bool

@@ -14,7 +14,7 @@ func TestUploadsWaitBrieflyForCoding(t *testing.T) {
 		l := lead(t, nil)
 		l.start("dn1", "dn2")
 		time.Sleep(5 * time.Second)
-		tooLarge := l.Duties.nodes()[0].Free + 1
+		tooLarge := l.Leader.nodes()[0].Free + 1
 		for _, step := range []struct {
 			what   string
 			after  time.Duration

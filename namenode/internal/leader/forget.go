@@ -41,7 +41,11 @@ func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, reque
 		return err
 	}
 	v.logger.Warn("a DataNode is forgotten", "id", id, "number", node.Num, "service", ServiceOf(node.Service), "last_heartbeat", node.LastHeartbeat.UTC(), "chunks_lost", lost)
-	v.forgotten(node.Num) // whoever gets the number begins anew
+	// Whoever gets the number begins anew.
+	v.liveness.forget(node.Num)
+	v.flights.forget(node.Num)
+	v.healed.forget(node.Num)
+	v.histories.forget(node.Num)
 	v.repair.Unsettle()
 	return nil
 }
@@ -118,5 +122,5 @@ func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
 	}
 	after, report := v.settings().Duration(clusterconfig.ForgetAfter), v.repair.Surveyed()
 	_, timely := v.timeOfExpiry()
-	return timely && v.knowsSettings() && after != 0 && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+	return timely && v.self.SettingsComplete() && after != 0 && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
 }

@@ -37,7 +37,7 @@ func TestMayForget(t *testing.T) {
 	} {
 		g := newFakeGroup(t)
 		v := &Services{group: g.group(), config: DefaultConfig(), repair: new(Repair)}
-		v.settings = always(testSettings().With(clusterconfig.ForgetAfter, test.after.String()))
+		v.self.SetSettings(testSettings().With(clusterconfig.ForgetAfter, test.after.String()))
 		v.repair.surveyed.Store(test.report)
 		if got := v.mayForget(&test.node, test.seen, test.silent); got != test.want {
 			t.Errorf("%s: %t", test.name, got)

@@ -25,9 +25,8 @@ const (
 // leadership, which is enough to carry it out.
 type HeldBack struct {
 	*group
-	stateLimit func() int64 // 0 for no limit
-	disks      *Disks
-	downloads  *Downloads
+	disks     *Disks
+	downloads *Downloads
 
 	mu       sync.Mutex
 	released uint64 // the log index up to which nothing is held back
@@ -45,11 +44,8 @@ type heldCount struct {
 	until    time.Time
 }
 
-func newHeldBack(g *group, o *Options) *HeldBack {
-	h := &HeldBack{group: g, stateLimit: o.StateLimit, disks: new(Disks)}
-	if h.stateLimit == nil {
-		h.stateLimit = func() int64 { return o.StateBytes }
-	}
+func newHeldBack(g *group) *HeldBack {
+	h := &HeldBack{group: g, disks: new(Disks)}
 	g.Read(func(s *fsm.State) { h.downloads = newDownloads(s.NextChunk()) })
 	return h
 }
@@ -61,7 +57,7 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 		return gc.Hold{}
 	}
 	hold := gc.Hold{Since: released + 1, Disks: h.disks}
-	if !h.knowsSettings() { // a NameNode that has not reported may have promised a longer grace period
+	if !h.self.SettingsComplete() { // a NameNode that has not reported may have promised a longer grace period
 		return hold
 	}
 	hold.ForNewestBackup = true
@@ -80,7 +76,7 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 
 // memoryShare returns the part of its memory that a namespace takes; 0 if there is no limit.
 func (h *HeldBack) memoryShare(weight int64) float64 {
-	if limit := h.stateLimit(); limit > 0 {
+	if limit := h.self.StateLimit(); limit > 0 {
 		return float64(weight) / float64(limit)
 	}
 	return 0

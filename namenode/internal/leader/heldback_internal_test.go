@@ -14,13 +14,13 @@ import (
 )
 
 func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
-	for name, end := range map[string]func(t *testing.T, d *Duties, held int64){
-		"the operator": func(t *testing.T, d *Duties, held int64) {
+	for name, end := range map[string]func(t *testing.T, d *Leader, held int64){
+		"the operator": func(t *testing.T, d *Leader, held int64) {
 			if released := d.HeldBack.Release(); released != held {
 				t.Errorf("%d of %d bytes are released", released, held)
 			}
 		},
-		"an upload that needs the space": func(t *testing.T, d *Duties, held int64) {
+		"an upload that needs the space": func(t *testing.T, d *Leader, held int64) {
 			free := d.nodes()[0].Free
 			if _, err := d.Flights.Place(plan.PlaceRequest{Chunks: 1, ChunkSize: free + held, Replication: 2}, false); dfs.CodeOf(err) != dfs.NoSpace || d.HeldBack.Bytes() != held {
 				t.Errorf("an upload that would not fit anyway: %v", err)
@@ -46,7 +46,7 @@ func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
 				if held == 0 || !nodes[0].holds(chunk) || !nodes[1].holds(chunk) {
 					t.Fatalf("it is not held back; %d bytes are", held)
 				}
-				end(t, l.Duties, held)
+				end(t, l.Leader, held)
 				time.Sleep(10 * time.Second)
 				if l.HeldBack.Bytes() != 0 || nodes[0].holds(chunk) || nodes[1].holds(chunk) {
 					t.Error("it is still there")
@@ -77,7 +77,8 @@ func TestNothingIsHeldBackWhenMemoryIsShort(t *testing.T) {
 	g.apply(&fsm.Mkdir{Path: pathOf("/d")})
 	state := g.Freeze()
 	for limit, holds := range map[int64]bool{0: true, 2 * state.Weight(): true, state.Weight(): false} {
-		held := newHeldBack(g.group(), &Options{Config: DefaultConfig(), StateBytes: limit})
+		g.self.StateBytes = limit
+		held := newHeldBack(g.group())
 		if got := held.hold(state, 0).Since > 0; got != holds {
 			t.Errorf("with %d of %d bytes, garbage is held back: %t", state.Weight(), limit, got)
 		}
@@ -88,8 +89,8 @@ func TestAllGarbageIsHeldBackUntilTheSettingsAreKnown(t *testing.T) {
 	g := newFakeGroup(t)
 	for _, known := range []bool{false, true} {
 		leader := g.group()
-		leader.complete = func() bool { return known }
-		if got := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForNewestBackup; got != known {
+		g.self.SetSettingsComplete(known)
+		if got := newHeldBack(leader).hold(g.Freeze(), 0).ForNewestBackup; got != known {
 			t.Errorf("the settings are known: %t; only the chunks of backups are held back: %t", known, got)
 		}
 	}
@@ -99,8 +100,10 @@ func TestNoBackupGetsOldWhileTheTimeIsInDoubt(t *testing.T) {
 	g := newFakeGroup(t)
 	for _, timely := range []bool{false, true} {
 		leader := g.group()
-		leader.timely = func() bool { return timely }
-		after := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForBackupsAfter
+		if !timely {
+			leader.Clock = g.clockWith(ClockUnconfirmed)
+		}
+		after := newHeldBack(leader).hold(g.Freeze(), 0).ForBackupsAfter
 		if after.IsZero() || (time.Since(after) < 25*time.Hour) != timely {
 			t.Errorf("the time is confirmed: %t; garbage is held back for the backups after %s", timely, after)
 		}
@@ -111,8 +114,8 @@ func TestAShorterGraceHoldsNothingBackForDownloads(t *testing.T) {
 	g := newFakeGroup(t)
 	for grace, holds := range map[time.Duration]bool{0: false, time.Second: false, defaultGrace: true, time.Hour: true} {
 		leader := g.group()
-		leader.settings = always(testSettings().With(clusterconfig.ReclaimGrace, grace.String()))
-		if got := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForDownloads != nil; got != holds {
+		leader.self.SetSettings(testSettings().With(clusterconfig.ReclaimGrace, grace.String()))
+		if got := newHeldBack(leader).hold(g.Freeze(), 0).ForDownloads != nil; got != holds {
 			t.Errorf("with a grace of %s, chunks are held back for downloads: %t", grace, got)
 		}
 	}

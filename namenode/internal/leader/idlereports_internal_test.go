@@ -31,7 +31,7 @@ func TestIdleDataNodesShareFewEntries(t *testing.T) {
 			if entries := l.entries() - before; entries < 2 || entries > 4 {
 				t.Errorf("%d DataNodes: %d entries in an idle minute; want 2 to 4", count, entries)
 			}
-			for _, node := range KnownNodes(l.fakeGroup, l.Duties) {
+			for _, node := range KnownNodes(l.fakeGroup, l.Leader) {
 				if age := time.Since(node.LastHeartbeat); node.Liveness != fsm.Up || age > 3*time.Second {
 					t.Errorf("%s is shown as %v, with a heartbeat %s ago", node.ID, node.Liveness, age)
 				}

@@ -3,6 +3,8 @@ package leader
 import (
 	"cmp"
 	"context"
+	"errors"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -15,7 +17,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
 func must[T any](value T, err error) T {
@@ -31,7 +35,8 @@ func pathOf(text string) dfs.Path { return must(dfs.ParsePath(text)) }
 // network.
 type fakeGroup struct {
 	*fsm.Machine
-	t *testing.T
+	t    *testing.T
+	self *member.Self
 
 	mu       sync.Mutex
 	index    uint64
@@ -41,16 +46,59 @@ type fakeGroup struct {
 }
 
 func newFakeGroup(t *testing.T) *fakeGroup {
-	return &fakeGroup{Machine: fsm.New(func(err error) { t.Error(err) }), t: t}
+	self := newSelf(fsm.New(func(err error) { t.Error(err) }))
+	return &fakeGroup{Machine: self.Machine, t: t, self: self}
+}
+
+// newSelf returns nn1, without a disk and without a limit on the state's memory.
+func newSelf(machine *fsm.Machine) *member.Self {
+	self := member.New("nn1", hclog.NewNullLogger())
+	self.Machine, self.Meta, self.Raft, self.Advertise = machine, new(metadir.Dir), noRaft{}, "http://nn1"
+	self.SetSettings(testSettings())
+	self.SetSettingsComplete(true)
+	return self
+}
+
+type noRaft struct{ member.Raft }
+
+func (noRaft) StateLimit() (int64, []string) { return math.MaxInt64, nil }
+
+// clockWith returns the cluster's time after a vote.
+func (f *fakeGroup) clockWith(vote ClockVote) *Clock {
+	clock := newClockOf(f.self)
+	clock.Compare(func() (ClockVote, []time.Duration) { return vote, nil })
+	return clock
+}
+
+// newLeader returns a Leader whose clock is confirmed, and whose tasks are prepared.
+func (f *fakeGroup) newLeader(ctx context.Context, config Config, log Proposer, dataNodes DataNodeClient) *Leader {
+	l := New(ctx, NewCurrent(f.self), 1, Options{Config: config, Reader: f, Proposer: log, DataNodes: dataNodes})
+	l.Clock = f.clockWith(ClockConfirmed)
+	l.PrepareTasks()
+	l.progress.members = new(fakeMembers)
+	return l
+}
+
+// noDataNodes fails all requests of the leader.
+type noDataNodes struct{}
+
+var errNoDataNode = errors.New("no DataNode responds")
+
+func (noDataNodes) Stat(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
+	return nil, errNoDataNode
+}
+
+func (noDataNodes) Examine(context.Context, protocol.Target, protocol.ContentRequest) (protocol.ContentReply, error) {
+	return protocol.ContentReply{}, errNoDataNode
+}
+
+func (noDataNodes) Assemble(context.Context, protocol.Target, protocol.AssembleRequest) (protocol.ChunkInfo, error) {
+	return protocol.ChunkInfo{}, errNoDataNode
 }
 
 // testSettings are the defaults, but without undo snapshots, which would keep what a test deletes.
 func testSettings() *clusterconfig.Values {
 	return clusterconfig.Defaults().With(clusterconfig.UndoInterval, "0")
-}
-
-func always(settings *clusterconfig.Values) func() *clusterconfig.Values {
-	return func() *clusterconfig.Values { return settings }
 }
 
 // setup is what a test may change of a leader.
@@ -63,7 +111,8 @@ func (s *setup) set(key *clusterconfig.Key, text string) { s.settings = s.settin
 
 // group is the group as a duty knows it.
 func (f *fakeGroup) group() *group {
-	return &group{Reader: f, Proposer: f, ctx: f.t.Context(), logger: hclog.NewNullLogger(), settings: always(testSettings()), now: time.Now, queue: commands.New(time.Now())}
+	o := &Options{Config: DefaultConfig(), Reader: f, Proposer: f, DataNodes: noDataNodes{}}
+	return newGroup(f.t.Context(), NewCurrent(f.self), f.clockWith(ClockConfirmed), o)
 }
 
 // ReadIndex is part of Reader.
@@ -119,40 +168,14 @@ func (f *fakeGroup) node(id dfs.NodeID) (node fsm.Node) {
 // told. All of it lives in a bubble of synctest: waiting costs no time.
 type leader struct {
 	*fakeGroup
-	*Duties
-	told
+	*Leader
 	refills bool // each heartbeat plans again, as the handler has it; set before DataNodes start
 }
 
-// told is what the duties tell others.
-type told struct {
-	mu       sync.Mutex
-	down     []dfs.NodeID // that fell silent
-	deleting int          // replicas
-}
+func lead(t *testing.T, change func(*setup)) *leader { return leadWith(t, change, noDataNodes{}) }
 
-func (o *told) noteDown(id dfs.NodeID) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.down = append(o.down, id)
-}
-
-func (o *told) noteDeleting(replicas int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.deleting += replicas
-}
-
-func (o *told) all() (down []dfs.NodeID, deleting int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Clone(o.down), o.deleting
-}
-
-func lead(t *testing.T, change func(*setup)) *leader { return leadWith(t, change, nil) }
-
-// leadWith also runs the duties that need an Assembler.
-func leadWith(t *testing.T, change func(*setup), assemble Assembler) *leader {
+// leadWith has the tasks send their requests to dataNodes.
+func leadWith(t *testing.T, change func(*setup), dataNodes DataNodeClient) *leader {
 	config := setup{DefaultConfig(), testSettings()}
 	if change != nil {
 		change(&config)
@@ -161,19 +184,26 @@ func leadWith(t *testing.T, change func(*setup), assemble Assembler) *leader {
 	l.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 	ctx, cancel := context.WithCancel(t.Context())
 	tasks, ctx := errgroup.WithContext(ctx)
-	l.Duties = New(ctx, Options{
-		Config: config.Config, Settings: always(config.settings), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: hclog.NewNullLogger(), Surveys: make(chan struct{}, 1),
-		Down:      l.noteDown,
-		Forgotten: func(fsm.NodeNum) {},
-		Deleting:  l.noteDeleting,
-		Assemble:  assemble,
-	})
-	l.Run(tasks)
+	l.self.SetSettings(config.settings)
+	l.Leader = l.newLeader(ctx, config.Config, l.fakeGroup, dataNodes)
+	l.RunTasks(tasks)
 	t.Cleanup(func() {
 		cancel()
 		_ = tasks.Wait() // the leadership has ended
 	})
 	return l
+}
+
+// lost returns the DataNodes that must be probed before their heartbeats count again.
+func (l *leader) lost() (ids []dfs.NodeID) {
+	l.Contacts.mu.Lock()
+	defer l.Contacts.mu.Unlock()
+	for id, contact := range l.Contacts.nodes {
+		if !contact.counts {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // dataNode is one that answers to the leader.
@@ -233,6 +263,7 @@ func (l *leader) start(ids ...dfs.NodeID) (nodes []*dataNode) {
 	l.register(ids...)
 	for _, id := range ids {
 		n := &dataNode{id: id, says: fsm.NodeReport{Incarnation: 1, Capacity: 1 << 40, Free: 1 << 39, Writable: true}}
+		l.Contacts.Moved(Claim{ID: id}, probe.Answer{})
 		l.resume(n)
 		nodes = append(nodes, n)
 	}
@@ -242,7 +273,7 @@ func (l *leader) start(ids ...dfs.NodeID) (nodes []*dataNode) {
 
 // resume has a DataNode report.
 func (l *leader) resume(n *dataNode) {
-	ctx, cancel := context.WithCancel(l.Duties.ctx)
+	ctx, cancel := context.WithCancel(l.Leader.ctx)
 	n.stop = cancel
 	go func() {
 		for ctx.Err() == nil {

@@ -110,7 +110,7 @@ func (d *leases) silentSessions() map[uint64]fsm.ExpireLease {
 }
 
 // SilentMounts returns the oldest of the silent sessions that keep deleted files.
-func (d *Duties) SilentMounts() (mounts []lease.Lease) {
+func (d *Leader) SilentMounts() (mounts []lease.Lease) {
 	const most = 5
 	silent := d.leases.silentSessions()
 	d.leases.Read(func(s *fsm.State) {
@@ -128,7 +128,7 @@ func (d *Duties) SilentMounts() (mounts []lease.Lease) {
 
 // EndIfSilent ends those of some sessions that are silent. A failure is only logged: the session is then
 // still in the caller's way.
-func (d *Duties) EndIfSilent(tokens []uint64) {
+func (d *Leader) EndIfSilent(tokens []uint64) {
 	for _, token := range tokens {
 		if command, silent := d.leases.silentSessions()[token]; silent {
 			d.Try("expiry of a silent session", &command)
@@ -137,7 +137,7 @@ func (d *Duties) EndIfSilent(tokens []uint64) {
 }
 
 // MakeWay ends the silent exclusive sessions whose leases would refuse a command.
-func (d *Duties) MakeWay(command fsm.Command, request fsm.Asked) {
+func (d *Leader) MakeWay(command fsm.Command, request fsm.Asked) {
 	if len(d.leases.silentSessions()) == 0 {
 		return
 	}
@@ -148,7 +148,7 @@ func (d *Duties) MakeWay(command fsm.Command, request fsm.Asked) {
 
 // RevokeIfSilent takes the locks on a file from a session, if that is silent. It tells whether it has
 // proposed that.
-func (d *Duties) RevokeIfSilent(session, inode uint64) bool {
+func (d *Leader) RevokeIfSilent(session, inode uint64) bool {
 	command, silent := d.leases.silentSessions()[session]
 	if !silent {
 		return false
@@ -159,7 +159,7 @@ func (d *Duties) RevokeIfSilent(session, inode uint64) bool {
 }
 
 // Expire ends a lease as if its time were up. It tells whether it has proposed that.
-func (d *Duties) Expire(token uint64) bool {
+func (d *Leader) Expire(token uint64) bool {
 	command := fsm.ExpireLease{Token: token}
 	d.leases.Read(func(s *fsm.State) {
 		for l := range s.Leases {

@@ -98,7 +98,7 @@ func TestSilentMountsAreThoseThatKeepDeletedFiles(t *testing.T) {
 	dead := open("/dead", 30)
 	f.apply(&fsm.RemoveName{At: fsm.RefOf(pathOf("/alive"))})
 	f.apply(&fsm.RemoveName{At: fsm.RefOf(pathOf("/dead"))})
-	d, began := &Duties{leases: &leases{group: f.group()}}, time.Now()
+	d, began := &Leader{leases: &leases{group: f.group()}}, time.Now()
 	d.leases.expire(func() time.Time { return began })
 	d.leases.expire(func() time.Time { return began.Add(time.Minute) })
 	if got := d.SilentMounts(); len(got) != 1 || got[0].Token != dead {

@@ -125,7 +125,6 @@ func TestLifecycleOfVersions(t *testing.T) {
 		const retained, rest = "lock/compliance- lock/compliance lock/governance- lock/governance ", "lock/hold- lock/hold many many many tagged- tagged"
 		after(2*day, "dated half "+retained+rest)
 		after(2*day, "dated- dated half "+retained+rest)
-		duty.timely = func() bool { return true }
 		after(0, "dated- dated half "+rest)
 	})
 }

@@ -6,23 +6,22 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Liveness finds the DataNodes that fell silent while this leader was able to hear them.
 type Liveness struct {
 	*group
 	suspectAfter time.Duration
-	down         func(dfs.NodeID) // is told who is
+	contacts     *DataNodeContacts // is told who is down
 
 	mu      sync.Mutex
 	seen    map[fsm.NodeNum]time.Time // last heartbeat, in running time; guarded by mu
 	waiting map[fsm.NodeNum]int       // heartbeats that wait for the log; guarded by mu
 }
 
-func newLiveness(g *group, config Config, down func(dfs.NodeID)) *Liveness {
+func newLiveness(g *group, config Config, contacts *DataNodeContacts) *Liveness {
 	return &Liveness{
-		group: g, suspectAfter: config.SuspectAfter, down: down,
+		group: g, suspectAfter: config.SuspectAfter, contacts: contacts,
 		seen: make(map[fsm.NodeNum]time.Time), waiting: make(map[fsm.NodeNum]int),
 	}
 }
@@ -65,7 +64,7 @@ func (l *Liveness) judge() {
 	for _, node := range l.silent() {
 		changes = append(changes, fsm.NodeLiveness{Node: node.Num, Liveness: node.judged})
 		if node.judged == fsm.Down {
-			l.down(node.ID)
+			l.contacts.Lost(node.ID)
 		}
 		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.judged == fsm.Down)
 	}

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -30,7 +31,7 @@ func (d *Repair) UnderWay() (copies, trims int) {
 
 // Beat returns how long a DataNode may wait before its next heartbeat. Orders
 // travel with the answers, so it is less while there are orders or may be some soon.
-func (d *Duties) Beat() time.Duration {
+func (d *Leader) Beat() time.Duration {
 	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
 	report := d.Repair.Surveyed()
 	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
@@ -41,12 +42,12 @@ func (d *Duties) Beat() time.Duration {
 }
 
 // NoteResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
-func (d *Duties) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
+func (d *Leader) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
 	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
 }
 
 // Orders returns what a DataNode is to do. It is told only when this NameNode is known to lead still.
-func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
+func (d *Leader) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	if !d.queue.Waiting(d.running.Now(), target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
 	}
@@ -54,7 +55,7 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 	rows := plan.NodeRows(view.Nodes)
 	most := maxOrderBytes / largestOrder(rows)
 	r := &response{
-		state: d.Freeze(), at: addresses(rows), keepersOf: repair.KeepersIn(view), deleting: d.reclaim.deleting,
+		state: d.Freeze(), at: addresses(rows), keepersOf: repair.KeepersIn(view), deleted: &d.current.DeletedReplicas,
 		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
 		copies: most, trims: most, stripes: maxStripeOrders,
 	}
@@ -66,7 +67,7 @@ type response struct {
 	state     *fsm.State
 	at        addressBook
 	keepersOf func(*repair.Trim) []fsm.NodeNum
-	deleting  func(replicas int)
+	deleted   *atomic.Int64 // counts replicas
 
 	// onlyAdds is set while the state may be rolled back: what differs from it may be the only replica of the lost history.
 	onlyAdds               bool
@@ -94,7 +95,7 @@ func (r *response) build(c *commands.Command) (order protocol.Order, ok bool) {
 		}
 	case *gc.Order:
 		order, ok = work.Build(r.state)
-		r.deleting(len(order.Chunks))
+		r.deleted.Add(int64(len(order.Chunks)))
 	case *salvage:
 		return work.build(), true
 	case *verification:

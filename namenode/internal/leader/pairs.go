@@ -53,14 +53,14 @@ func (d *Repair) pairNodes() map[fsm.NodeNum]plan.PairNode {
 }
 
 // Pairs returns what the leader knows about pairs in a state.
-func (d *Duties) Pairs(state *fsm.State) plan.PairView {
+func (d *Leader) Pairs(state *fsm.State) plan.PairView {
 	view := plan.PairViewOf(state)
 	view.Nodes = d.Repair.pairNodes()
 	return view
 }
 
 // MaySetPairs refuses shards-per-server 1 unless the result fits.
-func (d *Duties) MaySetPairs(allowed bool) error {
+func (d *Leader) MaySetPairs(allowed bool) error {
 	state := d.Freeze()
 	if allowed || !plan.PairViewOf(state).Allowed {
 		return nil

@@ -20,11 +20,8 @@ const (
 // reclaimer finds what no file and no upload uses, and orders it to be deleted.
 type reclaimer struct {
 	*group
-	deleting   func(replicas int)       // is told of what is handed out
-	backups    func() []fsm.NoteBackups // may be nil
-	rolledBack func() bool              // may be nil
-	held       *HeldBack
-	stock      *Stock
+	held  *HeldBack
+	stock *Stock
 
 	// Of the duty alone.
 	grace  *gc.Grace
@@ -34,10 +31,10 @@ type reclaimer struct {
 	next   time.Time
 }
 
-func newReclaimer(g *group, held *HeldBack, deleting func(int)) *reclaimer {
+func newReclaimer(g *group, held *HeldBack) *reclaimer {
 	period := g.settings().Duration(clusterconfig.ReclaimGrace)
 	return &reclaimer{
-		group: g, held: held, deleting: deleting,
+		group: g, held: held,
 		period: period,
 		grace:  gc.NewGrace(period),
 		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
@@ -79,15 +76,12 @@ func (d *reclaimer) round() {
 	d.next = now.Add(reclaimShare * time.Since(now))
 }
 
-func (d *reclaimer) paused() bool { return d.rolledBack != nil && d.rolledBack() }
+func (d *reclaimer) paused() bool { return d.self.RolledBack() }
 
 // noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
 // back. It is safe for concurrent use.
 func (d *reclaimer) noteBackups() bool {
-	if d.backups == nil {
-		return true
-	}
-	for _, note := range d.backups() {
+	for _, note := range d.self.MemberBackups() {
 		known := false
 		d.Read(func(s *fsm.State) {
 			impossible := max(note.Begun, note.Complete) > s.AppliedIndex() // which must not stop deletion for ever
@@ -106,7 +100,7 @@ func (d *reclaimer) noteBackups() bool {
 
 // NoteBackups has the state know of all namespace backups now, and not at the next round. A failure
 // is only logged, because that round tries again.
-func (d *Duties) NoteBackups() {
+func (d *Leader) NoteBackups() {
 	if !d.reclaim.paused() {
 		d.reclaim.noteBackups()
 	}

@@ -24,7 +24,6 @@ const (
 // the recovery such replicas would count as good. Their DataNodes are told to quarantine them.
 type comparer struct {
 	*group
-	stat  func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
 	clean map[fsm.NodeNum]bool // the DataNodes that had no such replica
 }
 
@@ -45,7 +44,7 @@ func (d *comparer) round() {
 	}
 	var generation uint64 // a time in Unix milliseconds
 	d.Read(func(s *fsm.State) { generation = s.Generation() })
-	if generation == 0 || d.stat == nil || d.clock().Sub(time.UnixMilli(int64(generation))) > comparePeriod {
+	if generation == 0 || d.clock().Sub(time.UnixMilli(int64(generation))) > comparePeriod {
 		return
 	}
 	for _, node := range d.nodes() {
@@ -72,7 +71,7 @@ func (d *comparer) compare(node fsm.Node) (orders []commands.Command, _ error) {
 	var ids []dfs.ChunkID
 	state.ReportedBetween(node.Num, 0, math.MaxInt64, func(id dfs.ChunkID) { ids = append(ids, id) })
 	for batch := range slices.Chunk(ids, compareBatch) {
-		held, err := d.stat(node, batch)
+		held, err := d.dataNodes.Stat(node, batch)
 		if err != nil {
 			return nil, err
 		}

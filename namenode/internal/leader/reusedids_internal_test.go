@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -21,14 +22,16 @@ func TestReusedChunkIDs(t *testing.T) {
 		n.stop()
 		synctest.Wait()
 		node := l.node(n.id)
-		d := &comparer{group: l.fakeGroup.group(), stat: func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
-			return map[dfs.ChunkID]protocol.ChunkInfo{same: {Size: 1}, longer: {Size: 2}, other: {Size: 1, CRC32C: 7}, other + 100: {Size: 5}}, nil
-		}}
+		d := &comparer{group: l.fakeGroup.group()}
+		d.dataNodes = holding{chunks: map[dfs.ChunkID]protocol.ChunkInfo{same: {Size: 1}, longer: {Size: 2}, other: {Size: 1, CRC32C: 7}, other + 100: {Size: 5}}}
 		found := must(d.compare(node))
 
 		for rolledBack, want := range map[bool][]dfs.ChunkID{false: {longer, other}, true: nil} {
-			idle := New(t.Context(), Options{Config: DefaultConfig(), Settings: always(testSettings()), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: d.logger})
-			idle.reclaim.rolledBack = func() bool { return rolledBack }
+			idle := l.newLeader(t.Context(), DefaultConfig(), l.fakeGroup, noDataNodes{})
+			idle.self.SetStatus(nil)
+			if rolledBack {
+				idle.self.SetStatus(&health.Status{Findings: []health.Finding{{Cause: health.RolledBack}}})
+			}
 			idle.queue.Add(time.Now(), found...)
 			var got []dfs.ChunkID
 			for _, order := range idle.Orders(t.Context(), node.Num, 1) {
@@ -41,4 +44,14 @@ func TestReusedChunkIDs(t *testing.T) {
 			}
 		}
 	})
+}
+
+// holding is DataNodes that all hold the same chunks.
+type holding struct {
+	noDataNodes
+	chunks map[dfs.ChunkID]protocol.ChunkInfo
+}
+
+func (h holding) Stat(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
+	return h.chunks, nil
 }

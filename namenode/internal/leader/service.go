@@ -27,7 +27,9 @@ type Services struct {
 	repair    *Repair
 	stripes   *Stripes
 	healed    *healed
-	forgotten func(fsm.NodeNum)
+	liveness  *Liveness
+	flights   *Flights
+	histories *Histories
 }
 
 // Change sets the service of a DataNode to what change makes of it, and returns

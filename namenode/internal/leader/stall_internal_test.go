@@ -18,24 +18,24 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 	// Each prepares something that expires after limit.
 	for name, c := range map[string]struct {
 		limit   time.Duration
-		prepare func(*testing.T, *fakeGroup, *Duties) (round func(), expired func() bool)
+		prepare func(*testing.T, *fakeGroup, *Leader) (round func(), expired func() bool)
 	}{
-		"a DataNode": {DefaultConfig().SuspectAfter, func(_ *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
+		"a DataNode": {DefaultConfig().SuspectAfter, func(_ *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.register("dn1")
 			f.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1}}})
 			return d.Liveness.judge, func() bool { return f.node("dn1").Liveness != fsm.Up }
 		}},
-		"a session": {10 * time.Second, func(_ *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
+		"a session": {10 * time.Second, func(_ *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.apply(&fsm.TakeLease{Seconds: 10})
 			return (&leases{group: d.group}).round, func() bool { return len(f.proposed) > 0 }
 		}},
-		"an upload": {firstByte, func(_ *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
+		"an upload": {firstByte, func(_ *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.register("dn1")
 			f.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1}}})
 			f.apply(&fsm.BeginUpload{Path: pathOf("/f"), ChunkSize: dfs.MinChunkSize, Replication: 1, Targets: [][]fsm.NodeNum{{1}}})
 			return func() { d.uploads.expire(time.Hour, d.Stock.has) }, func() bool { return len(f.proposed) > 0 }
 		}},
-		"a recalled delegation": {revokeAfter, func(t *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
+		"a recalled delegation": {revokeAfter, func(t *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.apply(&fsm.Mkdir{Path: pathOf("/a")})
 			holder := access.Caller{Session: dfs.Session{Token: f.apply(&fsm.TakeLease{Seconds: 1}).ID}}
 			if _, err := f.Propose(t.Context(), &fsm.Delegate{Dir: pathOf("/a")}, fsm.Asked{By: holder}); err != nil {
@@ -51,7 +51,7 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFakeGroup(t)
 				f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
-				d := New(t.Context(), Options{Config: DefaultConfig(), Settings: always(testSettings()), Reader: f, Proposer: f, Logger: f.group().logger})
+				d := f.newLeader(t.Context(), DefaultConfig(), f, noDataNodes{})
 				round, expired := c.prepare(t, f, d)
 				f.proposed = nil
 				run := func(length time.Duration) {
@@ -93,7 +93,7 @@ func TestWaitingHeartbeatIsNoSilence(t *testing.T) {
 		f.register("dn1")
 		f.proposed = nil
 		log := &slowLog{Proposer: f}
-		d := New(t.Context(), Options{Config: DefaultConfig(), Settings: always(testSettings()), Reader: f, Proposer: log, Logger: f.group().logger, Down: func(dfs.NodeID) {}})
+		d := f.newLeader(t.Context(), DefaultConfig(), log, noDataNodes{})
 		go d.Reports.collect()
 		go Every(t.Context(), time.Second, d.Liveness.judge)
 		log.delay.Store(int64(time.Minute))

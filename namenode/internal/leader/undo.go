@@ -26,9 +26,8 @@ var undoFreeing = defaultGrace + 30*time.Second
 // interval after the last, and they go by count, so a wrong clock deletes none early.
 type Undo struct {
 	*group
-	held   *HeldBack
-	sizes  *SnapshotSizes
-	backUp func() // may be nil
+	held  *HeldBack
+	sizes *SnapshotSizes
 
 	// Of the duty alone.
 	last, retry, shortSince time.Time
@@ -159,8 +158,8 @@ func (u *Undo) settle(looked time.Time, shortage string, sweeping, done bool) {
 	if release {
 		u.held.Release()
 	}
-	if swept && done && u.backUp != nil {
-		u.backUp()
+	if swept && done {
+		u.self.Backups.WriteSoon()
 	}
 }
 

@@ -30,12 +30,6 @@ type Upgrade struct {
 	since time.Time // all members have supported a higher level since then; zero when they do not
 }
 
-// NewUpgrade returns the duty alone: the level of a new group is raised before the
-// others begin.
-func NewUpgrade(ctx context.Context, o Options) *Upgrade {
-	return &Upgrade{group: newGroup(ctx, &o), members: o.Members}
-}
-
 // Run performs the duty until the leadership ends.
 func (u *Upgrade) Run() error { return Every(u.ctx, upgradeTick, u.round) }
 
@@ -64,7 +58,7 @@ func (u *Upgrade) round() {
 	}
 	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
 	waited := u.note(next > u.level() && obstacle == "")
-	if after == 0 || !u.knowsSettings() || waited < after {
+	if after == 0 || !u.self.SettingsComplete() || waited < after {
 		return
 	}
 	if err := u.Raise(u.ctx); err != nil && u.ctx.Err() == nil {

@@ -8,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -90,9 +88,10 @@ func TestLevelIsRaised(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, members := newFakeGroup(t), new(fakeMembers)
 		members.earlier.Store(true)
-		settings := testSettings().With(clusterconfig.FinalizeAfter, "1h")
+		g.self.SetSettings(testSettings().With(clusterconfig.FinalizeAfter, "1h"))
 		ctx, cancel := context.WithCancel(t.Context())
-		u := NewUpgrade(ctx, Options{Settings: always(settings), Reader: g, Proposer: g, Members: members, Logger: hclog.NewNullLogger()})
+		u := g.newLeader(ctx, DefaultConfig(), g, noDataNodes{}).Upgrade
+		u.members = members
 		ended := make(chan error)
 		go func() { ended <- u.Run() }()
 		time.Sleep(3 * time.Hour)

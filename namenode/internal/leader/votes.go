@@ -24,8 +24,8 @@ import (
 //
 // The plan is in the leader's memory only. A new leader derives it again from the status.
 //
-// plan.go has the rule, as a pure function. keeper.go feeds it with statuses and carries it out.
-// readmit.go has an operator's orders for servers that are kept out.
+// votes_plan.go has the rule, as a pure function. This file feeds it with statuses and carries it out.
+// votes_readmit.go has an operator's orders for servers that are kept out.
 // The states of a server's vote are listed in server/rejoin.go.
 
 const (
@@ -38,23 +38,21 @@ const (
 	tidyInterval = time.Minute
 )
 
-// VotesConfig is the leader, as far as its Keeper needs it.
-type VotesConfig struct {
-	Voters     func() *health.Setting // the setting of that name
-	RolledBack func() bool
+// VotingGroup is the Raft group, as far as Votes changes it: a *member.Self.
+type VotingGroup interface {
+	RolledBack() bool
 	// WasRemoved tells whether the state knows a NameNode as a former member.
-	WasRemoved func(id string) bool
+	WasRemoved(id string) bool
 	// Replace removes a member, unless the group is no longer that of the status.
-	Replace func(ctx context.Context, id string, raftGroup []health.NameNode) error
-	// Tidy finishes the removal of those of these NameNodes that the state lists and Raft does not.
-	Tidy   func(ctx context.Context, ids []string) error
-	Note   func(subject, sentence string) // makes an event
-	Logger hclog.Logger
+	Replace(ctx context.Context, id string, group []health.NameNode) error
+	// FinishRemovals finishes the removal of those of these NameNodes that the state lists and Raft does not.
+	FinishRemovals(ctx context.Context, ids []string) error
 }
 
 // Votes keeps the Raft group complete during one leadership. It is safe for concurrent use.
 type Votes struct {
-	config   VotesConfig
+	group    VotingGroup
+	logger   hclog.Logger
 	removals chan voterRemoval // has the newest one that is due
 
 	mu          sync.Mutex // guards what follows
@@ -93,14 +91,14 @@ type joinFailure struct {
 	incarnation uint64
 }
 
-// NewVotes returns a Keeper. It measures silences from its first status on, so the time for which the
+// newVotes returns the Votes of a term. It measures silences from its first status on, so the time for which the
 // cluster had no leader does not count.
-func NewVotes(config VotesConfig) *Votes {
-	return &Votes{config: config, removals: make(chan voterRemoval, 1), failures: make(map[string]joinFailure)}
+func newVotes(group VotingGroup, logger hclog.Logger) *Votes {
+	return &Votes{group: group, logger: logger, removals: make(chan voterRemoval, 1), failures: make(map[string]joinFailure)}
 }
 
-// Observe decides on the next step from a status of the leader, and adds Votes to that status.
-func (k *Votes) Observe(status *health.Status) {
+// Observe decides on the next step from a status of the leader and the setting voters, and adds Votes to that status.
+func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 	if !status.Servers && !slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server != nil }) {
 		return
 	}
@@ -109,7 +107,7 @@ func (k *Votes) Observe(status *health.Status) {
 	now, servers := time.Now(), status.ServerList()
 	k.noteFailures(status, servers, now)
 	k.noteKeptOut(servers)
-	g := k.describe(status, servers, now)
+	g := k.describe(status, setting, servers, now)
 	next := g.next()
 	if next.invite != k.invitation.server {
 		k.invitation = invitation{server: next.invite, at: now}
@@ -157,7 +155,7 @@ func (k *Votes) noteFailures(status *health.Status, servers []health.ServerStatu
 			f = joinFailure{problem: problem, count: k.failures[s.Name].count + 1, incarnation: s.DataNode.Incarnation}
 			f.retryAt = now.Add(min(firstRetry<<min(f.count-1, 10), longestRetry))
 			k.failures[s.Name] = f
-			k.config.Logger.Warn("a spare server cannot take a vote", "server", s.Name, "problem", problem)
+			k.logger.Warn("a spare server cannot take a vote", "server", s.Name, "problem", problem)
 		}
 	}
 }
@@ -184,7 +182,7 @@ func (k *Votes) joinProblem(status *health.Status, s *health.ServerStatus, now t
 }
 
 // describe turns a status into what the rule needs.
-func (k *Votes) describe(status *health.Status, servers []health.ServerStatus, now time.Time) *raftGroup {
+func (k *Votes) describe(status *health.Status, setting *health.Setting, servers []health.ServerStatus, now time.Time) *raftGroup {
 	silentBefore, unwellBefore, absentBefore := k.silentSince, k.unwellSince, k.absences
 	if now.Sub(k.observed) > maxStatusGap {
 		silentBefore, unwellBefore, absentBefore = nil, nil, nil
@@ -197,8 +195,7 @@ func (k *Votes) describe(status *health.Status, servers []health.ServerStatus, n
 	k.steps = make(map[string]uint64)
 	k.spares = nil
 
-	setting := k.config.Voters()
-	g := &raftGroup{wanted: wantedVoters(setting, status), mayReplace: !k.config.RolledBack()}
+	g := &raftGroup{wanted: wantedVoters(setting, status), mayReplace: !k.group.RolledBack()}
 	for _, s := range servers {
 		n := s.NameNode
 		if n == nil {
@@ -275,7 +272,7 @@ func (k *Votes) mayInvite(s *health.ServerStatus, setting *health.Setting, size 
 	if node.State != "up" || !node.MaintenanceUntil.IsZero() || report.NameNodeProblem != "" || now.Before(k.failures[s.Name].retryAt) {
 		return false
 	}
-	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && k.config.WasRemoved(report.NameNode)
+	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && k.group.WasRemoved(report.NameNode)
 	if stillLeaving || report.Voters == 0 {
 		return false
 	}
@@ -319,8 +316,8 @@ func (k *Votes) Refused(nameNode string, refusal error) {
 	}
 }
 
-// Run removes members until ctx ends.
-func (k *Votes) Run(ctx context.Context) error {
+// Run removes members until ctx ends. It has note record each removal as an event.
+func (k *Votes) Run(ctx context.Context, note func(subject, sentence string)) error {
 	tidy := time.NewTicker(tidyInterval)
 	defer tidy.Stop()
 	for {
@@ -328,24 +325,24 @@ func (k *Votes) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case r := <-k.removals:
-			k.remove(ctx, r)
+			k.remove(ctx, r, note)
 		case <-tidy.C:
 			k.mu.Lock()
 			spares := k.spares
 			k.mu.Unlock()
-			if err := k.config.Tidy(ctx, spares); err != nil {
-				k.config.Logger.Debug("a removal from the Raft group is finished later", "error", err)
+			if err := k.group.FinishRemovals(ctx, spares); err != nil {
+				k.logger.Debug("a removal from the Raft group is finished later", "error", err)
 			}
 		}
 	}
 }
 
-func (k *Votes) remove(ctx context.Context, r voterRemoval) {
+func (k *Votes) remove(ctx context.Context, r voterRemoval, note func(subject, sentence string)) {
 	name := r.remove.server
-	if err := k.config.Replace(ctx, r.remove.id, r.group); err != nil {
-		k.config.Logger.Debug("a server is removed from the Raft group later", "server", name, "error", err)
+	if err := k.group.Replace(ctx, r.remove.id, r.group); err != nil {
+		k.logger.Debug("a server is removed from the Raft group later", "server", name, "error", err)
 		return
 	}
-	k.config.Logger.Info("a server was removed from the Raft group, and is a spare now", "server", name, "reason", r.why)
-	k.config.Note(name, fmt.Sprintf("The cluster took server %s out of the Raft group, because %s.", name, r.why))
+	k.logger.Info("a server was removed from the Raft group, and is a spare now", "server", name, "reason", r.why)
+	note(name, fmt.Sprintf("The cluster took server %s out of the Raft group, because %s.", name, r.why))
 }

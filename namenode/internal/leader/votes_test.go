@@ -26,7 +26,7 @@ type votesMachine struct {
 	staysBehind           bool
 }
 
-// votesWorld is a model of servers and of Raft, with the real Keeper as its leader. It leaves out
+// votesWorld is a model of servers and of Raft, with the real Votes as its leader. It leaves out
 // Raft's own check of the quorum, to show that no step needs it.
 type votesWorld struct {
 	t        *testing.T
@@ -79,14 +79,15 @@ func (w *votesWorld) elect() {
 	}
 	for w.leader == nil || !w.leader.up || !w.leader.votes {
 		w.leader = w.any()
-		w.keeper = NewVotes(VotesConfig{
-			Voters: func() *health.Setting { return &w.setting }, RolledBack: func() bool { return w.rolledBack },
-			WasRemoved: func(string) bool { return false }, Replace: w.replace, Note: func(_, _ string) {}, Logger: hclog.NewNullLogger(),
-		})
+		w.keeper = newVotes(w, hclog.NewNullLogger())
 	}
 }
 
-func (w *votesWorld) replace(_ context.Context, id string, _ []health.NameNode) error {
+func (w *votesWorld) RolledBack() bool                               { return w.rolledBack }
+func (w *votesWorld) WasRemoved(string) bool                         { return false }
+func (w *votesWorld) FinishRemovals(context.Context, []string) error { return nil }
+
+func (w *votesWorld) Replace(_ context.Context, id string, _ []health.NameNode) error {
 	for _, m := range w.machines {
 		if m.name == id {
 			m.raftMember, m.votes = false, false
@@ -122,10 +123,10 @@ func (w *votesWorld) step() {
 	}
 	margin, voters := w.margin(), w.voters()
 	w.last = w.status()
-	w.keeper.Observe(w.last)
+	w.keeper.Observe(w.last, &w.setting)
 	select {
 	case r := <-w.keeper.removals:
-		w.keeper.remove(w.t.Context(), r)
+		w.keeper.remove(w.t.Context(), r, func(_, _ string) {})
 	default:
 	}
 	for _, m := range w.machines {

@@ -1,10 +1,18 @@
-// Package member is the way of a change into the log: every handler and every duty
-// goes it. A Proposer lets commands that come at the same time share an entry, knows the
-// answers to requests that come again, refuses what there is no room for, and makes sure
-// of a refusal before it is given.
+// Package member is this NameNode as a member of its Raft group, whether it leads or not. Self has its
+// identity, its replicated state, and what it knows of the other members. Raft is its one view of
+// package cluster.
 //
-//   - proposer.go: Propose, and what can be asked before
+// Every change enters the log through the Proposer, Self.State. The Proposer lets concurrent commands share
+// an entry, knows the results of requests that come again, and rejects what there is no space for.
+//
+// Start with self.go and proposer.go. Then:
+//
 //   - recollection.go: since when all requests are remembered
+//   - address.go: where this NameNode and the others are reached
+//   - members.go: who is a member; changes.go: how the leader records, replaces and transfers
+//   - rollback.go, doubts.go: how a member finds out that a majority was rolled back
+//   - backups.go: which namespace backups exist
 //
-// A Proposer has no lock of its own; recollection.mu is a leaf lock.
+// Lock order: Self.Resizing, which is held during proposals and changes of the Raft group, comes before
+// all locks of package leader, and the state. recollection.mu and Doubts.mu are leaf locks.
 package member

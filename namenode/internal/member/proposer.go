@@ -17,80 +17,64 @@ import (
 // each carries less, and the same changes cost more: see decision 0029.
 const maxEntriesInFlight = 1
 
-// Group is the Raft group, as far as a change needs it.
-type Group interface {
-	// Apply puts an entry into the log and returns what the state machine answered.
-	Apply(ctx context.Context, entry []byte) (any, error)
-	// ReadIndex returns nil when the state holds everything that any leader had
-	// acknowledged before the call.
-	ReadIndex(ctx context.Context) error
-	// Room returns nil while there is room for more log, else the refusal of a change
-	// that somebody asks for.
-	Room() error
-}
-
-// Config is what a Proposer works with.
-type Config struct {
-	Group      Group
-	Machine    *fsm.Machine     // under that group
-	StateBytes int64            // of memory that the state may take before it must not grow
-	Now        func() time.Time // that changes are stamped with
-	// Check may refuse a command before it enters the log. It may be nil.
-	Check func(fsm.Command) error
-	// MakeWay is told of each command before it enters the log, and may propose others first. It may be nil.
-	MakeWay func(fsm.Command, fsm.Asked)
-	// Recall returns when delegations have ended. With nil, a command that conflicts with one is refused.
-	Recall func(ctx context.Context, tokens []uint64) error
-	// HandsOver tells whether a NameNode that is fitter than this one is about to lead. It may be nil.
-	HandsOver func() bool
-	// StateLimit returns a limit that changes, and takes the place of StateBytes. It may be nil.
-	StateLimit func() int64
+// Leadership is the leader's part in a proposal. It is a *leader.Current, and an interface only because
+// package leader imports this one.
+type Leadership interface {
+	// ClusterTime is what commands are stamped with.
+	ClusterTime() time.Time
+	// MakeWay is told of each command before it enters the log, and may propose others first.
+	MakeWay(fsm.Command, fsm.Asked)
+	// CheckCommand may reject a command before it enters the log.
+	CheckCommand(fsm.Command) error
+	// Recall returns when delegations have ended.
+	Recall(ctx context.Context, tokens []uint64) error
 }
 
 // Proposer is the way of every change into the log, and what has to be known of
 // the state before one is refused.
 type Proposer struct {
-	config       Config
+	self         *Self
+	leadership   Leadership
 	commands     batch.Batcher[[]byte, fsm.Outcome]
 	workers      batch.Workers
 	recollection recollection
 }
 
-// New returns a Proposer. Entries are applied under ctx, which is one of the process: no
+// NewProposer returns a Proposer. Entries are applied under ctx, which is one of the process: no
 // caller's would do for the others.
-func New(ctx context.Context, config Config) *Proposer {
-	p := &Proposer{config: config}
+func NewProposer(ctx context.Context, self *Self, leadership Leadership) *Proposer {
+	p := &Proposer{self: self, leadership: leadership}
 	p.commands.Start, p.commands.Limit, p.commands.Fit = p.workers.Start, maxEntriesInFlight, fitting
 	p.commands.Carry = func(commands [][]byte) []fsm.Outcome { return p.apply(ctx, commands) }
 	return p
 }
 
-// Close waits for what is under way, which ends with the context of New. Nothing is
+// Close waits for what is under way, which ends with the context of NewProposer. Nothing is
 // proposed any more.
 func (p *Proposer) Close() { p.workers.Close() }
 
 // Read calls look with the state, which does not change until it returns.
-func (p *Proposer) Read(look func(*fsm.State)) { p.config.Machine.Read(look) }
+func (p *Proposer) Read(look func(*fsm.State)) { p.self.Machine.Read(look) }
 
 // Freeze returns a copy of the state that never changes.
-func (p *Proposer) Freeze() *fsm.State { return p.config.Machine.Freeze() }
+func (p *Proposer) Freeze() *fsm.State { return p.self.Machine.Freeze() }
 
-// ReadIndex makes sure that the state is not stale: see Group.
-func (p *Proposer) ReadIndex(ctx context.Context) error { return p.config.Group.ReadIndex(ctx) }
+// ReadIndex makes sure that the state is not stale: see Raft.
+func (p *Proposer) ReadIndex(ctx context.Context) error { return p.self.Raft.ReadIndex(ctx) }
 
 // News is that of the Machine.
-func (p *Proposer) News() <-chan struct{} { return p.config.Machine.News() }
+func (p *Proposer) News() <-chan struct{} { return p.self.Machine.News() }
 
 // Invalidations is that of the state machine.
 func (p *Proposer) Invalidations(since uint64) ([]fsm.Invalidation, uint64, <-chan struct{}, error) {
-	return p.config.Machine.Invalidations(since)
+	return p.self.Machine.Invalidations(since)
 }
 
 // Unlocks is that of the state machine.
-func (p *Proposer) Unlocks() <-chan struct{} { return p.config.Machine.Unlocks() }
+func (p *Proposer) Unlocks() <-chan struct{} { return p.self.Machine.Unlocks() }
 
-// Room returns nil while there is room for more log: see Group.
-func (p *Proposer) Room() error { return p.config.Group.Room() }
+// Room returns nil while there is room for more log: see Raft.
+func (p *Proposer) Room() error { return p.self.Raft.Room() }
 
 // fitting returns how many of the commands, from the first on, fit into a log
 // entry. A single one may still turn out to be too long.
@@ -108,12 +92,12 @@ func fitting(commands [][]byte) int {
 // apply puts commands into the log as one entry. When that fails, it fails
 // for all of them alike.
 func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
-	answer, err := p.config.Group.Apply(ctx, fsm.EncodeGroup(commands))
+	answer, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
 	outcomes, _ := answer.([]fsm.Outcome)
 	if err == nil && len(outcomes) == len(commands) {
 		return outcomes
 	}
-	switch halted := p.config.Machine.Halted(); {
+	switch halted := p.self.Machine.Halted(); {
 	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
 		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode is stopping: %w); retry with the same request ID", halted)
 	case err == nil:
@@ -155,14 +139,14 @@ func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
 func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Proposal) {
 	var tokens []uint64
 	for _, proposal := range all {
-		if conflict, ok := proposal.Err.(*fsm.Delegated); ok && p.config.Recall != nil {
+		if conflict, ok := proposal.Err.(*fsm.Delegated); ok {
 			again, tokens = append(again, proposal), append(tokens, conflict.Tokens...)
 		}
 	}
 	if again == nil {
 		return nil
 	}
-	if err := p.config.Recall(ctx, tokens); err != nil {
+	if err := p.leadership.Recall(ctx, tokens); err != nil {
 		for _, proposal := range again {
 			proposal.Err = err
 		}
@@ -174,9 +158,7 @@ func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Pro
 func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
 	for _, proposal := range all {
-		if p.config.MakeWay != nil {
-			p.config.MakeWay(proposal.Command, proposal.Request)
-		}
+		p.leadership.MakeWay(proposal.Command, proposal.Request)
 		var entry []byte
 		if entry, proposal.Result, proposal.Err = p.encode(proposal.Command, proposal.Request); entry != nil {
 			entries, admitted = append(entries, entry), append(admitted, proposal)
@@ -208,15 +190,13 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
 		return nil, fsm.Result{}, err
 	}
-	if p.config.Check != nil {
-		if refusal := p.config.Check(command); refusal != nil {
-			if result, err, known := p.Remembered(request, command); known {
-				return nil, result, err
-			}
-			return nil, fsm.Result{}, refusal
+	if refusal := p.leadership.CheckCommand(command); refusal != nil {
+		if result, err, known := p.Remembered(request, command); known {
+			return nil, result, err
 		}
+		return nil, fsm.Result{}, refusal
 	}
-	entry := fsm.EncodeAsked(command, request, p.config.Now())
+	entry := fsm.EncodeAsked(command, request, p.leadership.ClusterTime())
 	if err := fsm.Check(entry); err != nil {
 		return nil, fsm.Result{}, err
 	}
@@ -253,14 +233,11 @@ func (p *Proposer) measures() (level uint64, weight int64) {
 // makes it grow: long before a process dies for want of memory, since all NameNodes of
 // the group hold the same.
 func (p *Proposer) memory(weight int64) error {
-	limit := p.config.StateBytes
-	if p.config.StateLimit != nil {
-		limit = p.config.StateLimit()
-	}
+	limit := p.self.StateLimit()
 	if weight < limit {
 		return nil
 	}
-	if p.config.HandsOver != nil && p.config.HandsOver() {
+	if p.self.Raft.HandsOver() {
 		return dfs.Errorf(dfs.Unavailable, "the leader has too little memory for the namespace; another will lead in a moment")
 	}
 	code := dfs.NoSpace

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -47,7 +49,7 @@ func TestFittingCommands(t *testing.T) {
 
 // appliedAtOnce is a group whose log is the state machine.
 type appliedAtOnce struct {
-	Group
+	Raft
 	machine *fsm.Machine
 }
 
@@ -57,8 +59,9 @@ func (g appliedAtOnce) Apply(_ context.Context, entry []byte) (any, error) {
 
 // TestOutcomeOfWhatCannotBeRead: others may carry out what this NameNode halts at.
 func TestOutcomeOfWhatCannotBeRead(t *testing.T) {
-	machine := fsm.New(nil)
-	p := New(t.Context(), Config{Group: appliedAtOnce{machine: machine}, Machine: machine})
+	self := New("nn1", hclog.NewNullLogger())
+	self.Raft = appliedAtOnce{machine: self.Machine}
+	p := NewProposer(t.Context(), self, nil)
 	defer p.Close()
 	raise := fsm.Encode(&fsm.RaiseLevel{Level: fsm.MaxLevel + 1, Needs: "99.9"}, "", time.Now())
 	for _, outcome := range p.apply(t.Context(), [][]byte{raise, raise}) {

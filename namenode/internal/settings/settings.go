@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
@@ -28,26 +26,14 @@ const (
 	catchUpRounds = 3
 )
 
-// State is the replicated state, and the way to change it.
-type State interface {
-	leader.Reader
-	leader.Proposer
-}
-
 // Config is a NameNode, as far as its settings need it.
 type Config struct {
-	ID      string
-	State   State
-	Members func() ([]protocol.Target, error)
-	Local   func() *health.LocalSettings // of this NameNode; never nil
-	Leads   func() bool
-	Behind  func() bool      // the state may lack committed entries
-	Now     func() time.Time // of the cluster
+	api.Backend
+	Local func() *health.LocalSettings // of this NameNode; never nil
 	// Check refuses a canonical value that does not fit the settings of this machine, or the nodes of the cluster.
 	Check func(ctx context.Context, key *clusterconfig.Key, value string) error
 	// Apply puts values into force. It is called about once a second, never concurrently.
-	Apply  func(*Snapshot)
-	Logger hclog.Logger
+	Apply func(*Snapshot)
 }
 
 // Snapshot is the settings at one moment, with their sources. It does not change.
@@ -180,12 +166,12 @@ type view struct {
 
 // look returns the view. The caller holds mu.
 func (s *Settings) look() (v view) {
-	members, err := s.config.Members()
+	members, err := s.config.MemberTargets()
 	reports := map[clusterconfig.Node]*health.LocalSettings{}
 	if s.config.Leads() {
 		maps.Copy(reports, s.reports)
 	}
-	own := clusterconfig.Node{Role: clusterconfig.NameNode, ID: s.config.ID}
+	own := clusterconfig.Node{Role: clusterconfig.NameNode, ID: string(s.config.ID)}
 	reports[own] = s.config.Local()
 	s.config.State.Read(func(state *fsm.State) {
 		v.stored, v.revision = state.Config()
@@ -199,7 +185,7 @@ func (s *Settings) look() (v view) {
 			return node == own || unknown || slices.ContainsFunc(members, func(m protocol.Target) bool { return string(m.ID) == node.ID })
 		})
 	})
-	v.table = v.table.Inherit(v.stored).EndSparing(s.config.Now())
+	v.table = v.table.Inherit(v.stored).EndSparing(s.config.ClusterTime())
 	for _, m := range members {
 		if !v.table.Reported(string(m.ID)) {
 			v.unheard = append(v.unheard, string(m.ID))
@@ -218,10 +204,11 @@ func (s *Settings) refresh() *Snapshot {
 	}
 	// The setting does not count for separate daemons, nor before an upgrade is finalized.
 	values.Setting(clusterconfig.EncryptTraffic).Value = strconv.FormatBool(v.encrypts)
-	values.InForce = clusterconfig.ValuesOn(s.config.ID, s.config.Local(), values.Settings)
+	values.InForce = clusterconfig.ValuesOn(string(s.config.ID), s.config.Local(), values.Settings)
 	values.Complete = values.CaughtUp && s.reports != nil && len(v.unheard) == 0
 	s.config.Apply(values)
 	before := s.current.Swap(values)
+	s.config.SetSettingsComplete(values.Complete)
 	for i, now := range values.Settings {
 		if before != nil && before.Settings[i].Value != now.Value {
 			s.config.Logger.Info("a setting of the cluster has changed", "key", now.Key, "value", now.Value, "source", now.Source)
@@ -274,7 +261,7 @@ func (s *Settings) set(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	err = s.store(c.Context(), func(t clusterconfig.Table) clusterconfig.Table {
-		return t.Set(key, value, request.OverrideFiles).Spare(key, t, s.config.Now())
+		return t.Set(key, value, request.OverrideFiles).Spare(key, t, s.config.ClusterTime())
 	})
 	if err != nil {
 		return api.Reply{}, err

@@ -112,8 +112,8 @@ func ofAddresses() []Mutant {
 			Name: "unreachable-datanodes-count",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/contacts_datanodes.go",
-				Old:  "if begun.Sub(k.reached) > c.UnreachableAfter {",
-				New:  "if begun.Sub(k.reached) > 1000*c.UnreachableAfter {",
+				Old:  "if begun.Sub(k.reached) > c.unreachableAfter {",
+				New:  "if begun.Sub(k.reached) > 1000*c.unreachableAfter {",
 			}},
 			Scenario: "TestOneWay", Symptom: `waited in vain until dn. does not count`, Rounds: 2,
 		},
@@ -163,8 +163,8 @@ func ofRevival() []Mutant {
 			Name: "join-of-a-copy",
 			Edits: []Edit{{
 				File: "namenode/internal/api/nodes/members_change.go",
-				Old:  "\t\tif err := m.checkSeat(ctx, &command); err != nil {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
-				New:  "\t\tif err := m.checkSeat(ctx, &command); err != nil && joiner.ID == \"\" {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
+				Old:  "\t\tif err := m.checkSeat(ctx, &command); err != nil {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.RecordMember(",
+				New:  "\t\tif err := m.checkSeat(ctx, &command); err != nil && joiner.ID == \"\" {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.RecordMember(",
 			}},
 			Scenario: "TestCopyCannotBeLetIn", Package: "namenode", Symptom: `the group takes start`,
 		},
@@ -189,7 +189,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "one-datanode-ends-a-group",
 			Edits: []Edit{{
-				File: "namenode/internal/api/nodes/datanodes_history.go",
+				File: "namenode/internal/leader/histories.go",
 				Old:  "return 2*gone > present",
 				New:  "return 2*gone > 0*present",
 			}},

@@ -207,7 +207,7 @@ func ofNameNodes() []Mutant {
 					Old:  "return nil, err\n\t\t}\n\t\tif level := max(1, m.level()); !info.Levels.Contain(level) {",
 					New:  "m.logger.Debug(\"nobody is there\", \"error\", err)\n\t\t}\n\t\tif level := max(1, m.level()); err == nil && !info.Levels.Contain(level) {",
 				},
-				{File: "namenode/internal/api/nodes/members_change.go", Old: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\treturn notThere(&command, err)\n\t}", New: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
+				{File: "namenode/internal/api/nodes/members_change.go", Old: "joiner, err := m.Raft.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\treturn notThere(&command, err)\n\t}", New: "joiner, err := m.Raft.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
 			},
 			Scenario: "TestMembershipChurn", Symptom: `a join that makes no sense|bad joins made`, Rounds: 1,
 		},

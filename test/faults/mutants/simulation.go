@@ -10,7 +10,7 @@ func ofSimulation() []Mutant {
 		},
 		{
 			Name:     "one-clock-is-believed",
-			Edits:    []Edit{{File: "namenode/internal/leader/clock.go", Old: "confirmed := c.vote == Confirmed && !c.stepped(now)", New: "confirmed := true"}},
+			Edits:    []Edit{{File: "namenode/internal/leader/clock.go", Old: "confirmed := c.vote == ClockConfirmed && !c.stepped(now)", New: "confirmed := true"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the trash holds 0 items|the cluster's time is off`,
 		},
 		{
@@ -20,7 +20,7 @@ func ofSimulation() []Mutant {
 		},
 		{
 			Name:     "a-past-is-believed",
-			Edits:    []Edit{{File: "namenode/membership.go", Old: "return generation == n.meta.Current().Generation && n.group.Lacks(entry)", New: "return false"}},
+			Edits:    []Edit{{File: "namenode/internal/member/rollback.go", Old: "return generation == n.Meta.Current().Generation && n.Raft.Lacks(entry)", New: "return false"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the cluster serves its past|which was rolled back`,
 		},
 		{

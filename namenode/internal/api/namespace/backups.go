@@ -37,7 +37,7 @@ func (n *Namespace) getSettings(c *api.Call) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), shortPage); err != nil {
 		return api.Reply{}, err
 	}
-	reply := protocol.SettingsReply{Time: n.Now().UTC(), Quotas: []protocol.DirectoryQuota{}}
+	reply := protocol.SettingsReply{Time: n.ClusterTime().UTC(), Quotas: []protocol.DirectoryQuota{}}
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
 		reply.ClusterID, reply.Generation = s.ClusterID(), s.Generation()
 		if reply.Schedule, err = v.Schedule(path); err != nil {

@@ -143,7 +143,7 @@ func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command 
 		revoked = len(s.RevokedLocks(r.Token)) > 0 && v.Permit(renewal) == nil
 		return nil
 	})
-	if l := n.Duties(); revoked && (l == nil || !l.Expire(r.Token)) {
+	if l := n.Leading(); revoked && (l == nil || !l.Expire(r.Token)) {
 		p.err = dfs.Errorf(dfs.Unavailable, "session %d has lost locks, and could not be ended yet; try again", r.Token)
 	}
 	return renewal

@@ -153,7 +153,7 @@ func (n *Namespace) askContents(ctx context.Context, node fsm.Node, chunks []*pr
 		}
 		request.IDs = append(request.IDs, id)
 	}
-	reply, err := n.Contents(ctx, node, request)
+	reply, err := n.DataNodes.Contents(ctx, node, request)
 	if err == nil && len(reply.Chunks) != len(chunks) {
 		err = dfs.Errorf(dfs.Internal, "it describes %d chunks when asked for %d", len(reply.Chunks), len(chunks))
 	}
@@ -258,7 +258,7 @@ func (n *Namespace) claimChunk(c *api.Call) (api.Reply, error) {
 			return err
 		})
 	})
-	l, unknown := n.Duties(), api.OK(protocol.ClaimReply{})
+	l, unknown := n.Leading(), api.OK(protocol.ClaimReply{})
 	switch {
 	case err != nil:
 		return api.Reply{}, err
@@ -346,7 +346,7 @@ func inWholeStripe(s *fsm.State, id dfs.ChunkID, replication int) bool {
 // index lets later uploads find the chunks of a file that has just been written.
 func (n *Namespace) index(name string) {
 	if path, err := dfs.ParsePath(name); err == nil {
-		if l := n.Duties(); l != nil {
+		if l := n.Leading(); l != nil {
 			l.Digests.Note(path)
 		}
 	}

@@ -22,7 +22,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 	if err := cmp.Or(err, bad); err != nil {
 		return api.Reply{}, err
 	}
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}
@@ -60,7 +60,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 // yieldsToAudit tells whether the audit log is on, and the caller wants no delegation in that case.
 func (n *Namespace) yieldsToAudit(c *api.Call) (bool, error) {
 	yields, err := c.Flag(protocol.QueryUnlessAudited)
-	return yields && n.Audited != nil && n.Audited(), err
+	return yields && n.Guard.Audits(), err
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -94,7 +94,7 @@ func (n *Namespace) renewDelegation(c *api.Call) (api.Reply, error) {
 	if audited {
 		return api.OK(protocol.DelegationState{Recalled: true}), nil
 	}
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}
@@ -171,7 +171,7 @@ func (n *Namespace) applyOperations(c *api.Call) (api.Reply, error) {
 
 // noteProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
 func (n *Namespace) noteProgress(token uint64) {
-	if l := n.Duties(); l != nil && token != 0 {
+	if l := n.Leading(); l != nil && token != 0 {
 		l.Delegations.Progress(token)
 	}
 }

@@ -1,6 +1,6 @@
 // Package namespace answers the calls for files, directories, and the chunks in them. It
-// sees the replicated state through a small interface, State, and the leader's duties as
-// far as they place and repair chunks; it knows neither a NameNode nor Raft.
+// reads and changes the replicated state, and has the leader place and repair chunks. Its tests
+// need neither Raft nor a network.
 //
 //   - namespace.go: what the handlers need, and the table of their routes
 //   - files.go: directories, listings, and where a file lies
@@ -15,6 +15,6 @@
 //   - kept.go: chunks of histories that were given up
 //
 // Lock order: an upload's turn in commitLocks, which is held during queries to DataNodes and
-// proposals, then one of the leaf locks commitLocks.mu and questions.mu. The token Config.Surveys,
-// for one scan of all chunks, comes before the locks of package duties and the state.
+// proposals, then one of the leaf locks commitLocks.mu and questions.mu. The slot Current.Surveys,
+// for one scan of all chunks, comes before the locks of package leader and the state.
 package namespace

@@ -12,7 +12,7 @@ import (
 // are left out, or all that a database overwrites would be held back.
 func (n *Namespace) noteDownload(c *api.Call, file *fsm.File) {
 	isMount := c.Header.Get(protocol.HeaderPins) != "" || c.By.Session.Token != 0
-	if l := n.Duties(); l != nil && !isMount {
+	if l := n.Leading(); l != nil && !isMount {
 		l.Downloads.Note(c.By.Key, file)
 	}
 }
@@ -34,7 +34,7 @@ func (n *Namespace) relocate(c *api.Call) (api.Reply, error) {
 	if err := n.State.ReadIndex(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}

@@ -17,7 +17,7 @@ type asker func(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []pro
 
 // askerFor returns how the chunk of a pool that a call commits is verified.
 func (n *Namespace) askerFor(c *api.Call) asker {
-	if c.Header.Get(protocol.HeaderEarly) != "" && n.Awaits != nil {
+	if c.Header.Get(protocol.HeaderEarly) != "" {
 		return n.askEarly
 	}
 	return n.askNodes
@@ -39,7 +39,7 @@ func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 	answers := make([]Holding, len(ids))
 	for i, id := range ids {
 		group.Go(func() (err error) {
-			answers[i], err = n.Awaits(ctx, nodes[id], chunk.ID)
+			answers[i], err = n.DataNodes.Await(ctx, nodes[id], chunk.ID)
 			if err == nil && answers[i][chunk.ID] != (protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}) {
 				err = dfs.Errorf(dfs.NotFound, "DataNode %s does not hold the chunk as it was announced", id)
 			}

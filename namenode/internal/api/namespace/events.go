@@ -127,7 +127,7 @@ func (n *Namespace) events(c *api.Call) (api.Reply, error) {
 	begun := false
 	return api.OK(api.Feed(func(ctx context.Context) (protocol.EventPage, error) {
 		switch {
-		case n.Duties() == nil:
+		case n.Leading() == nil:
 			return protocol.EventPage{}, api.NotLeader()
 		case begun:
 			return w.next(ctx)

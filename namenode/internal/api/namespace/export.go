@@ -81,7 +81,7 @@ func (n *Namespace) restoreVersionCommand(p *parser, r *protocol.RestoreVersionR
 }
 
 func (n *Namespace) restoreSettingsCommand(p *parser, r *protocol.RestoreSettingsRequest) fsm.Command {
-	p.err = cmp.Or(r.Bucket.Config.Check(), n.checkRetention(r.Bucket.Config.Default.From(n.Now().UnixMilli())))
+	p.err = cmp.Or(r.Bucket.Config.Check(), n.checkRetention(r.Bucket.Config.Default.From(n.ClusterTime().UnixMilli())))
 	p.names("a name", []string{r.Bucket.Name, r.Bucket.Owner})
 	for _, setting := range r.Bucket.Settings {
 		p.text("the name of a setting", setting.Name, dfs.MaxNameLength)

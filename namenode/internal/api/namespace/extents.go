@@ -38,7 +38,7 @@ func knowsExtents(c *api.Call) bool { return c.Header.Get(protocol.HeaderExtents
 
 // withoutExtents reads a file as its plain copy, which the leader makes if there is none.
 func (n *Namespace) withoutExtents(c *api.Call, read func() (fsm.File, error)) (fsm.File, error) {
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return fsm.File{}, api.NotLeader()
 	}

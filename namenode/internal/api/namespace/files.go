@@ -98,7 +98,7 @@ func (n *Namespace) setReplication(c *api.Call) (api.Reply, error) {
 	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return api.Reply{}, err
 	}
-	if l := n.Duties(); l != nil {
+	if l := n.Leading(); l != nil {
 		l.Repair.ReplicationChanged()
 		l.Stripes.Changed()
 	}
@@ -109,7 +109,7 @@ func (n *Namespace) setReplication(c *api.Call) (api.Reply, error) {
 // set of the registered DataNodes can give, without those that are missed by nobody.
 func (n *Namespace) enoughNodes(replication int) error {
 	registered := 0
-	for _, node := range leader.KnownNodes(n.State, n.Duties()) {
+	for _, node := range leader.KnownNodes(n.State, n.Leading()) {
 		if !leader.MissedByNobody(&node) {
 			registered++
 		}

@@ -112,7 +112,7 @@ func (n *Namespace) describer(state *fsm.State, view *repair.View) *describer {
 		locate: newLocator(plan.NodeRows(view.Nodes)), random: rand.New(rand.NewPCG(1, 2)),
 		targets: make(map[dfs.ChunkID][]fsm.NodeNum),
 	}
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return d
 	}

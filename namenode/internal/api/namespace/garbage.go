@@ -15,7 +15,7 @@ func (n *Namespace) releaseGarbage(c *api.Call) (api.Reply, error) {
 	if err := n.State.ReadIndex(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}

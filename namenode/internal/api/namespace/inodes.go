@@ -308,7 +308,7 @@ func (n *Namespace) revokeIfSilent(c *api.Call, at dfs.Ref, session uint64) bool
 		file, err = v.Inode(at)
 		return err
 	})
-	l := n.Duties()
+	l := n.Leading()
 	return err == nil && l != nil && l.RevokeIfSilent(session, file.Inode) // the caller meets the error itself
 }
 

@@ -83,7 +83,7 @@ func (n *Namespace) roomToWrite(c *api.Call, dir dfs.Path) *dfs.Room {
 	if err != nil {
 		return nil
 	}
-	if l := n.Duties(); l != nil {
+	if l := n.Leading(); l != nil {
 		room.Full = l.Flights.Full(policy.Redundancy().Replication())
 	}
 	return &room

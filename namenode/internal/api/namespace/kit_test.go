@@ -4,12 +4,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/webhooks"
 )
 
 // served is a namespace that is called over HTTP, with three DataNodes.
@@ -32,7 +31,10 @@ func serve(t *testing.T) *served {
 // serveWith has change see all further requests first.
 func (s *served) serveWith(t *testing.T, change func(*api.Call)) {
 	t.Helper()
-	namespace := New(Config{State: s.State, Duties: s.Leads, Holds: s.holds, Settings: s.Settings, Surveys: s.Surveys, Logger: hclog.NewNullLogger()})
+	namespace := New(Config{
+		Backend: s.Backend, Guard: s.guard, Webhooks: webhooks.New(webhooks.Config{Backend: s.Backend, Guard: s.guard}),
+		DataNodes: statOnly{stat: s.holds},
+	})
 	t.Cleanup(namespace.Close)
 	endpoints := namespace.Endpoints()
 	for i, endpoint := range endpoints {
@@ -46,6 +48,14 @@ func (s *served) serveWith(t *testing.T, change func(*api.Call)) {
 	}
 	s.Serve(endpoints)
 }
+
+// statOnly is DataNodes that only say what they hold.
+type statOnly struct {
+	DataNodeClient
+	stat func(fsm.Node, []dfs.ChunkID) (Holding, error)
+}
+
+func (s statOnly) Stat(node fsm.Node, ids []dfs.ChunkID) (Holding, error) { return s.stat(node, ids) }
 
 // holds plays all DataNodes.
 func (s *served) holds(node fsm.Node, _ []dfs.ChunkID) (Holding, error) {

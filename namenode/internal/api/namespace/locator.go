@@ -36,7 +36,7 @@ func newLocator(nodes []fsm.Node) locator {
 // locatorForReaders returns a locator that can also tell them when to give up a chunk.
 func (n *Namespace) locatorForReaders(nodes []fsm.Node) locator {
 	l := newLocator(nodes)
-	if leading := n.Duties(); leading != nil {
+	if leading := n.Leading(); leading != nil {
 		l.disks = leading.Disks
 	}
 	return l

@@ -2,47 +2,32 @@ package namespace
 
 import (
 	"context"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/batch"
-	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
-	"github.com/dfs-go/dfs-go/namenode/internal/leader"
-	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/webhooks"
 )
+
+// DataNodeClient sends the requests to DataNodes that verify a commit.
+type DataNodeClient interface {
+	// Stat asks which of at most MaxChunksPerReport chunks the DataNode holds. It ends by itself, in bounded time.
+	Stat(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
+	// Await is Stat for one chunk that the DataNode is to wait for.
+	Await(ctx context.Context, node fsm.Node, id dfs.ChunkID) (Holding, error)
+	// Contents has the DataNode read chunks. It ends in bounded time.
+	Contents(ctx context.Context, node fsm.Node, request protocol.ContentRequest) (protocol.ContentReply, error)
+}
 
 // Config is what the handlers need.
 type Config struct {
-	State  *member.Proposer
-	Duties func() *leader.Duties      // of the leader; nil while another NameNode leads
-	Nodes  func() protocol.NodesReply // nil leaves the free space unknown
-
-	// Holds asks a DataNode which of at most MaxChunksPerReport chunks it holds. It ends
-	// by itself, in bounded time.
-	Holds func(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
-	// Awaits is Holds for one chunk that the DataNode is to wait for. Without it, an early commit
-	// is verified like any other.
-	Awaits func(ctx context.Context, node fsm.Node, id dfs.ChunkID) (Holding, error)
-	// Contents has a DataNode read chunks. It ends in bounded time.
-	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
-	// NoteRead is told of reads that a notification rule or a listener wants. It may be nil.
-	NoteRead func(context.Context, *fsm.ObjectRead)
-	// Listened tells whether an event at a path has a listener. It may be nil.
-	Listened func(event string, path dfs.Path) bool
-	// Audited tells whether this NameNode writes an audit log now. It may be nil.
-	Audited func() bool
-
-	Surveys chan struct{} // one place for whoever has all chunks looked at
-	Logger  hclog.Logger
-	Now     func() time.Time // the time of day; nil means time.Now
-	// Settings returns the settings of the cluster that are in force now.
-	Settings func() *clusterconfig.Values
+	api.Backend
+	Guard     *api.Guard
+	Webhooks  *webhooks.Webhooks // is told of reads that a notification rule or a listener wants
+	DataNodes DataNodeClient
 }
 
 // Namespace answers the calls for files, directories, and the chunks in them.
@@ -56,9 +41,6 @@ type Namespace struct {
 
 // New returns a Namespace; Close ends it.
 func New(config Config) *Namespace {
-	if config.Now == nil {
-		config.Now = time.Now
-	}
 	n := &Namespace{Config: config}
 	n.questions.start, n.questions.ask = n.workers.Start, n.timedHolds
 	return n
@@ -167,7 +149,7 @@ func (n *Namespace) Endpoints() []api.Endpoint {
 // unsettle has the next round of repair look at all chunks, if this NameNode
 // leads.
 func (n *Namespace) unsettle() {
-	if l := n.Duties(); l != nil {
+	if l := n.Leading(); l != nil {
 		l.Repair.Unsettle()
 	}
 }

@@ -39,7 +39,7 @@ func (n *Namespace) getBucket(c *api.Call) (api.Reply, error) {
 
 // checkRetention applies the operator's bound: nobody can free the space that a retention takes.
 func (n *Namespace) checkRetention(r dfs.Retention) error {
-	if longest := n.Settings().Duration(clusterconfig.MaxRetention); r.Until > n.Now().Add(longest).UnixMilli() {
+	if longest := n.Settings().Duration(clusterconfig.MaxRetention); r.Until > n.ClusterTime().Add(longest).UnixMilli() {
 		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; that is its setting max-retention", longest)
 	}
 	return nil
@@ -54,7 +54,7 @@ func (n *Namespace) checkLock(terms *dfs.Terms) error {
 }
 
 func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command {
-	p.err = cmp.Or(r.Check(), n.checkRetention(r.Default.From(n.Now().UnixMilli())))
+	p.err = cmp.Or(r.Check(), n.checkRetention(r.Default.From(n.ClusterTime().UnixMilli())))
 	return &fsm.SetBucket{Path: p.path(r.Path), BucketConfig: r.BucketConfig}
 }
 
@@ -65,7 +65,7 @@ func (p *parser) object(r protocol.ObjectRef) fsm.ObjectRef {
 }
 
 func (n *Namespace) release(bypass bool) fsm.Release {
-	l := n.Duties()
+	l := n.Leading()
 	return fsm.Release{Bypass: bypass, Timely: l != nil && l.Timely()}
 }
 
@@ -145,7 +145,7 @@ func (n *Namespace) object(c *api.Call, wanted *frame.WantedObject, chunks int, 
 		if found, err = v.Object(ref); err != nil {
 			return err
 		}
-		read = v.WithListeners(n.Listened).ReadOf(ref, &found, wanted.Content)
+		read = v.WithListeners(n.Webhooks.Listened).ReadOf(ref, &found, wanted.Content)
 		if wanted.Content && !found.Directory && !found.Marker && found.Chunks <= chunks {
 			file, err = s.Content(&found)
 			locate.add(s, &file)
@@ -156,8 +156,8 @@ func (n *Namespace) object(c *api.Call, wanted *frame.WantedObject, chunks int, 
 		return protocol.Object{}, err
 	}
 	c.NoteObject(ref.Key, found.VersionID)
-	if read != nil && n.NoteRead != nil {
-		n.NoteRead(c.Context(), read)
+	if read != nil {
+		n.Webhooks.NoteRead(c.Context(), read)
 	}
 	found.Path = c.Shown(found.Path)
 	object := objectOf(&found)

@@ -38,8 +38,8 @@ func (n *Namespace) defaultReplication(path dfs.Path, terms *dfs.Terms) (replica
 
 // enterPolicy returns a state that is not stale, for a caller who has a right at a path and whose turn
 // it is to have all files looked at.
-func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l *leader.Duties, state *fsm.State, leave func(), err error) {
-	if l = n.Duties(); l == nil {
+func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l *leader.Leader, state *fsm.State, leave func(), err error) {
+	if l = n.Leading(); l == nil {
 		return nil, nil, nil, api.NotLeader()
 	}
 	permitted := func(v fsm.View, s *fsm.State) error {
@@ -72,7 +72,7 @@ func (n *Namespace) getPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(policyReply(c, l, state, path)), nil
 }
 
-func policyReply(c *api.Call, l *leader.Duties, state *fsm.State, path dfs.Path) protocol.PolicyReply {
+func policyReply(c *api.Call, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
 	sources := make(map[string]string)
 	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
 		for name := range own {
@@ -162,7 +162,7 @@ func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-func applyPolicy(c *api.Call, l *leader.Duties, dir dfs.Path, lower bool) (more bool, err error) {
+func applyPolicy(c *api.Call, l *leader.Leader, dir dfs.Path, lower bool) (more bool, err error) {
 	mode := fsm.RaiseToDirectory
 	if lower {
 		mode = fsm.MatchDirectory

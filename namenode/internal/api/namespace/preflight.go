@@ -44,7 +44,7 @@ func (n *Namespace) checkPlanned(c *api.Call, change dfs.Planned, pending map[ui
 		return p.err
 	}
 	if change.Op == dfs.PlanS3 {
-		now, release := n.Now(), n.release(change.Bypass)
+		now, release := n.ClusterTime(), n.release(change.Bypass)
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.PreflightS3(change, now, release) })
 	}
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Preflight(change, pending) })
@@ -68,13 +68,13 @@ func (n *Namespace) addRoom(c *api.Call, dir string, reply *protocol.PreflightRe
 		return err
 	}
 	reply.Space = &space
-	if n.Nodes == nil || c.By.Key == dfs.Anonymous {
+	if c.By.Key == dfs.Anonymous {
 		return nil
 	}
-	described := n.Nodes()
+	described := n.DescribeNodes()
 	reply.Room.ClusterBytes = described.UsableRoom()
 	fits := reply.Room.ClusterBytes
-	if l := n.Duties(); l != nil {
+	if l := n.Leading(); l != nil {
 		nodes := make([]capacity.Node, len(described.Nodes))
 		for i, d := range described.Nodes {
 			nodes[i] = capacity.Node{ID: string(d.ID), Rack: d.Rack, State: d.State, Reason: d.Reason, Writable: d.Writable, Free: d.Free - d.SharedFree}

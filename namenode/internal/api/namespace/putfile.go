@@ -19,7 +19,7 @@ import (
 // handOut answers an upload of a single chunk with one in stock, without a log
 // entry, or refuses it as Apply would. It is not done when the stock is empty.
 func (n *Namespace) handOut(c *api.Call, command *fsm.BeginUpload) (answer api.Reply, done bool, err error) {
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, true, api.NotLeader()
 	}
@@ -52,7 +52,7 @@ func (n *Namespace) handOut(c *api.Call, command *fsm.BeginUpload) (answer api.R
 // handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a
 // file may be made is judged when it is put.
 func (n *Namespace) handOutAhead(c *api.Call, items []api.Item[int, frame.Reserved]) error {
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.NotLeader()
 	}
@@ -73,7 +73,7 @@ func (n *Namespace) handOutAhead(c *api.Call, items []api.Item[int, frame.Reserv
 	return nil
 }
 
-func (n *Namespace) reserve(c *api.Call, l *leader.Duties, locate locator, replication int) (r frame.Reserved, err error) {
+func (n *Namespace) reserve(c *api.Call, l *leader.Leader, locate locator, replication int) (r frame.Reserved, err error) {
 	plan, err := n.placeAroundSlow(l, plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
 	if err != nil {
 		return r, n.namingTrash(c, err)

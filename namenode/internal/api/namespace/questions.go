@@ -18,7 +18,7 @@ import (
 const maxQuestions = 1
 
 // Holding is what a DataNode says that it holds.
-type Holding map[dfs.ChunkID]protocol.ChunkInfo
+type Holding = map[dfs.ChunkID]protocol.ChunkInfo
 
 // questions lets commits that ask a DataNode at the same time share a question.
 // Each DataNode has a queue of its own, so that a slow one only keeps those

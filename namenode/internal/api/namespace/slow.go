@@ -85,10 +85,10 @@ func (s *slowNodes) mayLook() bool {
 	return true
 }
 
-// timedHolds is Config.Holds that notices when a slow DataNode has recovered.
+// timedHolds is DataNodeClient.Stat that notices when a slow DataNode has recovered.
 func (n *Namespace) timedHolds(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
 	began := time.Now()
-	held, err := n.Holds(node, ids)
+	held, err := n.DataNodes.Stat(node, ids)
 	switch {
 	case err != nil:
 	case time.Since(began) < slowAfter:
@@ -126,7 +126,7 @@ func (n *Namespace) lookForSlow(chunk protocol.CommittedChunk) {
 func oneHolder(int) int { return 1 }
 
 // placeAroundSlow places chunks without the slow DataNodes, if that is possible.
-func (n *Namespace) placeAroundSlow(l *leader.Duties, request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
+func (n *Namespace) placeAroundSlow(l *leader.Leader, request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
 	request.Replication = n.durable(request.Replication, nil)
 	if slow := n.slow.list(); len(slow) > 0 {
 		around := request

@@ -31,7 +31,7 @@ func TestVerificationGoesAroundSlowNodes(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var mu sync.Mutex
-			n := New(Config{Holds: func(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
+			n := New(Config{DataNodes: statOnly{stat: func(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
 				mu.Lock()
 				delay := c.delays[node.Num]
 				mu.Unlock()
@@ -39,7 +39,7 @@ func TestVerificationGoesAroundSlowNodes(t *testing.T) {
 					return nil, nil
 				}
 				return Holding{1: {ID: 1, Size: 1}}, nil
-			}})
+			}}})
 			defer n.Close()
 			chunks := []protocol.CommittedChunk{{ID: 1, Size: 1, Nodes: []dfs.NodeID{"a", "b", "c"}}}
 			nodes := make(map[dfs.NodeID]fsm.Node)

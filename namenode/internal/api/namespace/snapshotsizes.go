@@ -16,7 +16,7 @@ func (n *Namespace) snapshotSizes(c *api.Call) (api.Reply, error) {
 	if err := cmp.Or(err, badAll, badCursor); err != nil {
 		return api.Reply{}, err
 	}
-	l := n.Duties()
+	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}

@@ -4,15 +4,16 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
@@ -21,20 +22,15 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
-// This file has a leader for tests of handlers: a group of one, without Raft, without a
-// disk and without a network. It is to live in a bubble of testing/synctest, where
-// waiting costs no time.
-
-// solo leads a group of which it is the only NameNode.
+// solo leads a group of which it is the only NameNode, without Raft, disk or network. It is to live in
+// a bubble of testing/synctest, where waiting costs no time.
 type solo struct {
-	State   *member.Proposer
-	Duties  *leader.Duties // nil when another NameNode leads: see Depose
-	Config  leader.Config
-	Surveys chan struct{}
-	// Settings returns the defaults, but without undo snapshots, which would keep what a test deletes.
-	Settings func() *clusterconfig.Values
+	api.Backend
+	Config leader.Config
+	guard  *api.Guard
 
 	t       *testing.T
 	ctx     context.Context
@@ -45,34 +41,47 @@ type solo struct {
 func newSolo(t *testing.T) *solo {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	machine := fsm.New(func(err error) { t.Error(err) })
-	l := &solo{Config: leader.DefaultConfig(), Surveys: make(chan struct{}, 1), t: t, ctx: ctx}
-	settings := clusterconfig.Defaults().With(clusterconfig.UndoInterval, "0")
-	l.Settings = func() *clusterconfig.Values { return settings }
-	l.State = member.New(ctx, member.Config{Group: &soloRaft{machine: machine}, Machine: machine, StateBytes: 1 << 30, Now: time.Now})
-	l.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	self := member.New("nn1", hclog.NewNullLogger())
+	self.Meta, self.Raft, self.StateBytes = new(metadir.Dir), &soloRaft{machine: self.Machine}, 1<<30
+	self.InitialPeers = []cluster.Peer{{ID: "nn2", URL: "http://nn2"}}
+	self.SetSettings(clusterconfig.Defaults().With(clusterconfig.UndoInterval, "0")) // undo would keep what a test deletes
+	self.SetSettingsComplete(true)
+	current := leader.NewCurrent(self)
+	self.State = member.NewProposer(ctx, self, current)
+	l := &solo{Backend: api.Backend{Self: self, Current: current}, Config: leader.DefaultConfig(), t: t, ctx: ctx}
+	var err error
+	if l.guard, err = api.NewGuard(api.GuardConfig{Backend: l.Backend, Insecure: true}); err == nil {
+		err = l.guard.Open(nil, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	tasks, leading := errgroup.WithContext(ctx)
-	l.Duties = leader.New(leading, leader.Options{
-		Config: l.Config, Settings: l.Settings, Reader: l.State, Proposer: l.State, Members: alone{}, Logger: hclog.NewNullLogger(), Surveys: l.Surveys,
-		Down: func(dfs.NodeID) {}, Forgotten: func(fsm.NodeNum) {}, Deleting: func(int) {},
-	})
-	l.Duties.Run(tasks)
+	term := leader.New(leading, current, 1, leader.Options{Config: l.Config, Reader: l.State, Proposer: l.State})
+	current.BeginTerm(term)
+	l.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	term.PrepareTasks()
+	current.Publish(term)
+	term.RunTasks(tasks)
 	t.Cleanup(func() {
 		cancel()
 		_ = tasks.Wait() // the leadership has ended
 		l.State.Close()
+		if err := l.Failure(); err != nil {
+			t.Error(err)
+		}
 	})
 	return l
 }
 
 // soloRaft applies what is proposed at once.
 type soloRaft struct {
+	member.Raft
 	machine *fsm.Machine
 	mu      sync.Mutex
 	index   uint64 // guarded by mu
 }
 
-// Apply is part of member.Group.
 func (g *soloRaft) Apply(_ context.Context, entry []byte) (any, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -80,37 +89,22 @@ func (g *soloRaft) Apply(_ context.Context, entry []byte) (any, error) {
 	return g.machine.ApplyGroup(g.index, entry)
 }
 
-// ReadIndex is part of member.Group.
 func (g *soloRaft) ReadIndex(context.Context) error { return nil }
 
-// Room is part of member.Group.
-func (g *soloRaft) Room() error { return nil }
+func (g *soloRaft) Room() error                   { return nil }
+func (g *soloRaft) StateLimit() (int64, []string) { return math.MaxInt64, nil }
+func (g *soloRaft) RaftAddr() string              { return "nn1:7000" }
+func (g *soloRaft) Progress() []cluster.Progress  { return nil }
 
-// alone has the duties know no other NameNode.
-type alone struct{}
-
-// AskMembers is part of leader.Members.
-func (alone) AskMembers(context.Context) []protocol.UpgradeMember {
-	return []protocol.UpgradeMember{{ID: "nn1", MinLevel: fsm.MinLevel, MaxLevel: fsm.MaxLevel}}
+func (g *soloRaft) Members() ([]cluster.Member, error) {
+	return []cluster.Member{{ID: "nn1", Voter: true}}, nil
 }
 
-// Steady is part of leader.Members.
-func (alone) Steady(_ context.Context, do func() error) error { return do() }
-
-// Founding is part of leader.Members.
-func (alone) Founding() bool { return false }
-
-// Progress is part of leader.Members.
-func (alone) Progress() []fsm.MemberProgress { return nil }
-
-// TakeSeat is part of leader.Members.
-func (alone) TakeSeat(context.Context) error { return nil }
+// Leader is asked only after Depose.
+func (g *soloRaft) Leader() (dfs.NodeID, string, bool) { return "nn2", "nn2:7000", true }
 
 // Depose has another NameNode lead.
-func (l *solo) Depose() { l.Duties = nil }
-
-// Leads returns the duties, if any.
-func (l *solo) Leads() *leader.Duties { return l.Duties }
+func (l *solo) Depose() { l.EndTerm() }
 
 // Apply proposes a command that has to succeed.
 func (l *solo) Apply(command fsm.Command) fsm.Result {
@@ -127,9 +121,9 @@ func (l *solo) Register(ids ...dfs.NodeID) {
 	l.t.Helper()
 	for _, id := range ids {
 		node := l.Apply(&fsm.RegisterNode{ID: id, URL: "http://" + string(id), Instance: string(id), Incarnation: 1}).Node
-		l.Duties.Liveness.Saw(node)
+		l.Leading().Liveness.Saw(node)
 		report := fsm.NodeReport{Node: node, Incarnation: 1, Seq: 1, Capacity: 1 << 40, Free: 1 << 40, Writable: true}
-		if _, err := l.Duties.Reports.Take(l.t.Context(), leader.Report{NodeReport: report, Instance: string(id)}); err != nil {
+		if _, err := l.Leading().Reports.Take(l.t.Context(), leader.Report{NodeReport: report, Instance: string(id)}); err != nil {
 			l.t.Fatal(err)
 		}
 	}
@@ -137,28 +131,9 @@ func (l *solo) Register(ids ...dfs.NodeID) {
 
 // Serve has Call reach the endpoints.
 func (l *solo) Serve(endpoints []api.Endpoint) {
-	server := api.NewServer(api.Config{
-		ID: "nn1", ClusterID: func() dfs.ClusterID { return "" }, AppliedIndex: func() uint64 { return 0 }, Well: func() bool { return true },
-		Leads: func() bool { return l.Duties != nil }, Leader: func() (protocol.Target, bool) { return protocol.Target{ID: "nn2", URL: "http://nn2"}, true },
-		ReadIndex: l.State.ReadIndex, CheckAge: l.State.CheckAge, Memory: admission.MinMemory, Serving: l.ctx, Logger: hclog.NewNullLogger(),
-		Observe: func(*protocol.Route, int, time.Duration) {}, Guard: noGuard{},
-	})
+	server := api.NewServer(api.Config{Backend: l.Backend, Guard: l.guard, Memory: admission.MinMemory, Serving: l.ctx})
 	l.handler = server.Routes(endpoints, http.NotFoundHandler())
 }
-
-// noGuard lets everybody in.
-type noGuard struct{}
-
-// Admit is part of api.Authenticator.
-func (noGuard) Admit(*http.Request, *protocol.Route) (api.Caller, error) {
-	return api.Caller{}, nil
-}
-
-// Audit is part of api.Authenticator.
-func (noGuard) Audit(*api.Call, *protocol.Route, error) {}
-
-// Connected is part of api.Authenticator.
-func (noGuard) Connected(ctx context.Context) context.Context { return ctx }
 
 // Call makes a call and decodes the answer into out, or returns the refusal.
 func (l *solo) Call(route protocol.Route, target string, body, out any) protocol.ErrorBody {

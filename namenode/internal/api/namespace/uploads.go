@@ -151,7 +151,7 @@ func checkCount(count int64, exclude []dfs.NodeID) error {
 // do with fewer, and the missing replicas are made when there are more nodes.
 func (n *Namespace) place(c *api.Call, request plan.PlaceRequest, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
 	err = n.State.Confirmed(c.Context(), func() error {
-		l := n.Duties()
+		l := n.Leading()
 		if l == nil {
 			return api.NotLeader()
 		}

@@ -65,7 +65,7 @@ func (n *Namespace) write(c *api.Call) (api.Reply, error) {
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since
 		completeForMount(c, v, s, &request, command.Target, &reply)
-		reply.AwaitsFinish = request.Unfinished && v.WithListeners(n.Listened).AwaitsFinish(command.Target)
+		reply.AwaitsFinish = request.Unfinished && v.WithListeners(n.Webhooks.Listened).AwaitsFinish(command.Target)
 		entry, err := v.Entry(command.Target)
 		if entry.Path = c.Shown(entry.Path); err == nil {
 			reply.Entry = new(entryOf(entry))
@@ -85,7 +85,7 @@ func (n *Namespace) finishSave(c *api.Call, command *fsm.FinishSave) error {
 	}
 	var awaited bool
 	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
-		awaited = v.WithListeners(n.Listened).AwaitsFinish(command.Target)
+		awaited = v.WithListeners(n.Webhooks.Listened).AwaitsFinish(command.Target)
 		return v.Permit(command)
 	})
 	if err == nil && awaited {

@@ -46,7 +46,7 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 	}
 	if used := t.usedIncarnation(&request); used > 0 {
 		return api.OK(protocol.HeartbeatReply{
-			ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Nodes: []protocol.Target{}, UsedIncarnation: used,
+			ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Nodes: []protocol.Target{}, UsedIncarnation: used,
 		}), nil
 	}
 	num, err := t.registered(c.Context(), l, &request)
@@ -57,12 +57,12 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	answer := protocol.HeartbeatReply{
-		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
+		ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
 		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
 	t.State.Read(func(s *fsm.State) { answer.Pairs, answer.Level = plan.PairViewOf(s).Used, s.Level() })
 	if c.Peer.Role == dfs.RoleDataNode {
-		answer.Stamp = t.Stamp(request.ID, request.Stamp)
+		answer.Stamp = t.Security.Stamp(request.ID, request.Stamp)
 	}
 	if request.Starting {
 		l.Disks.NoteStart(num)
@@ -114,7 +114,7 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 
 // checkFloor refuses a DataNode that does not support the floor. A heartbeat in the short form names no
 // level, and is taken while the cluster has neither stripes nor pairs, of which its sender knows nothing.
-func (t *Table) checkFloor(l *TableLeadership, request *protocol.HeartbeatRequest) error {
+func (t *Table) checkFloor(l *leader.Leader, request *protocol.HeartbeatRequest) error {
 	if request.MaxLevel >= dfs.FloorLevel {
 		return nil
 	}
@@ -195,7 +195,7 @@ func checkPage(page *protocol.InventoryPage) error {
 // registered makes sure that the node answers where it says it is and that the
 // node table knows it as it presents itself, and returns its number. A second
 // node under the ID of one that lives is refused.
-func (t *Table) registered(ctx context.Context, l *TableLeadership, request *protocol.HeartbeatRequest) (fsm.NodeNum, error) {
+func (t *Table) registered(ctx context.Context, l *leader.Leader, request *protocol.HeartbeatRequest) (fsm.NodeNum, error) {
 	var known fsm.Node
 	var exists bool
 	look := func() error {
@@ -233,7 +233,7 @@ func (t *Table) registered(ctx context.Context, l *TableLeadership, request *pro
 
 // reachedAt refuses a DataNode that does not answer where it says it is. Known
 // and settled are as in DataNodes.Admit.
-func (t *Table) reachedAt(ctx context.Context, l *TableLeadership, who leader.Claim, known, settled bool) error {
+func (t *Table) reachedAt(ctx context.Context, l *leader.Leader, who leader.Claim, known, settled bool) error {
 	var err error
 	if !settled {
 		err = l.Contacts.CheckNotLoopback("", map[string]string{"-self": who.URL})

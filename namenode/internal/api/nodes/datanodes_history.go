@@ -3,46 +3,12 @@ package nodes
 import (
 	"context"
 	"fmt"
-	"sync"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
-
-// askHistoryAgain is how long a DataNode is not asked again whom it has believed.
-const askHistoryAgain = time.Second
-
-// Histories is what DataNodes have said in one leadership of whom they have believed.
-type Histories struct {
-	mu       sync.Mutex
-	asked    map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
-	deserted map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
-	ahead    map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
-}
-
-// NewHistories returns those of a leadership that begins.
-func NewHistories() *Histories {
-	return &Histories{asked: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
-}
-
-// Forget has whoever gets the number of a DataNode begin anew.
-func (h *Histories) Forget(num fsm.NodeNum) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	delete(h.asked, num)
-	delete(h.deserted, num)
-	delete(h.ahead, num)
-}
-
-// KnowsLaterTerm tells whether a DataNode has proved that a majority of the NameNodes was rolled back.
-func (h *Histories) KnowsLaterTerm(num fsm.NodeNum) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.ahead[num]
-}
 
 // checkHistory looks whether a DataNode has believed a leader that this one,
 // in its term, cannot be a successor of. Whoever leads in a generation that was
@@ -54,8 +20,8 @@ func (h *Histories) KnowsLaterTerm(num fsm.NodeNum) bool {
 // cluster that somebody restored to try it. A heartbeat is not believed in that,
 // for anybody can send one: the DataNode itself has to say so where it is
 // registered. Until it has, its heartbeats do not count.
-func (t *Table) checkHistory(ctx context.Context, l *TableLeadership, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
-	generation, alone := t.generation(), t.Alone()
+func (t *Table) checkHistory(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
+	generation, alone := t.Generation(), t.Alone()
 	later := func(ofGeneration, term uint64) bool {
 		return ofGeneration > generation || ofGeneration == generation && term > l.Term
 	}
@@ -79,7 +45,7 @@ func (t *Table) checkHistory(ctx context.Context, l *TableLeadership, num fsm.No
 	switch {
 	case alone:
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s%s' continues from this one, under a new generation", err, t.ID, t.MetaDir, afterFlag(answer.Generation, generation)))
-	case t.replaced(l.Histories, num):
+	case l.Histories.NoteDeserted(t.State, num):
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
 	return err
@@ -96,7 +62,7 @@ func afterFlag(later, own uint64) string {
 // checkLaterTerm is for a DataNode that names a later term of this generation. It may only have heard of
 // a new leader earlier than this NameNode. But if a quorum confirms this leader afterwards, that quorum has
 // forgotten an election.
-func (t *Table) checkLaterTerm(ctx context.Context, l *TableLeadership, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
+func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
 	h := l.Histories
 	if h.KnowsLaterTerm(num) {
 		return nil
@@ -112,36 +78,13 @@ func (t *Table) checkLaterTerm(ctx context.Context, l *TableLeadership, num fsm.
 		return nil
 	}
 	t.Logger.Error("a DataNode knows a later leader, so the NameNodes were rolled back; see 'dfs status'", "id", request.ID, "its_term", answer.Term, "term", l.Term)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.ahead[num] = true
+	h.NoteLaterTerm(num)
 	return nil
 }
 
-// replaced takes note that a DataNode has believed a later generation, and tells
-// whether most of those that are not gone for good have.
-func (t *Table) replaced(h *Histories, num fsm.NodeNum) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.deserted[num] = true
-	present, gone := 0, 0
-	t.State.Read(func(s *fsm.State) {
-		for _, node := range s.Nodes() {
-			switch {
-			case h.deserted[node.Num]:
-				present++
-				gone++
-			case node.Service == fsm.InService && !node.Healed:
-				present++
-			}
-		}
-	})
-	return 2*gone > present
-}
-
 // askHistory asks a DataNode where it is registered whom it has believed.
-func (t *Table) askHistory(ctx context.Context, l *TableLeadership, num fsm.NodeNum, request *protocol.HeartbeatRequest) (protocol.IdentityReply, error) {
-	if l.Histories.mayAsk(num) {
+func (t *Table) askHistory(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) (protocol.IdentityReply, error) {
+	if l.Histories.MayAsk(num) {
 		who := leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
 		answer, problem := l.Contacts.Dial(ctx, who.Subject(t.ClusterID()))
 		if problem == "" && answer.ClusterID == t.ClusterID() { // one of none yet has believed nobody
@@ -149,16 +92,4 @@ func (t *Table) askHistory(ctx context.Context, l *TableLeadership, num fsm.Node
 		}
 	}
 	return protocol.IdentityReply{}, dfs.Errorf(dfs.Unavailable, "DataNode %s has not confirmed yet which leader it has followed; try again", request.ID)
-}
-
-// mayAsk bounds how often a DataNode is dialled because of what is said
-// in its name.
-func (h *Histories) mayAsk(num fsm.NodeNum) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if now := time.Now(); now.Sub(h.asked[num]) >= askHistoryAgain {
-		h.asked[num] = now
-		return true
-	}
-	return false
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
@@ -52,7 +51,7 @@ func (t *Table) changeService(c *api.Call, change func(fsm.Service) fsm.Service)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	return api.OK(nodeInfo(&node)), nil
+	return api.OK(leader.NodeInfo(&node)), nil
 }
 
 // setMaintenance has repair wait for a DataNode, or no longer.
@@ -96,28 +95,7 @@ func (t *Table) forgetNode(c *api.Call) (api.Reply, error) {
 }
 
 // listNodes shows the node table.
-func (t *Table) listNodes(*api.Call) (api.Reply, error) { return api.OK(t.Describe()), nil }
-
-// Describe returns all DataNodes.
-func (t *Table) Describe() protocol.NodesReply {
-	answer := protocol.NodesReply{Nodes: []protocol.NodeInfo{}}
-	for _, node := range leader.KnownNodes(t.State, t.duties()) {
-		answer.Nodes = append(answer.Nodes, nodeInfo(&node))
-	}
-	if l := t.Leading(); l != nil {
-		described := make([]health.DataNode, len(answer.Nodes))
-		for i := range answer.Nodes {
-			n := &answer.Nodes[i]
-			l.Contacts.Show(n)
-			described[i] = health.DataNode{ID: string(n.ID), State: n.State, Writable: n.Writable, Free: n.Free}
-			l.Contacts.Describe(&described[i])
-		}
-		for i, share := range health.FreeShares(described) {
-			answer.Nodes[i].SharedFree = answer.Nodes[i].Free - share
-		}
-	}
-	return answer
-}
+func (t *Table) listNodes(*api.Call) (api.Reply, error) { return api.OK(t.DescribeNodes()), nil }
 
 // reportUnreachable takes a client's word that it cannot reach DataNodes, as a
 // reason to look.
@@ -137,9 +115,9 @@ func (t *Table) reportUnreachable(c *api.Call) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), nil
 }
 
-// Readdress moves a DataNode, although the one at its old address may still
+// readdress moves a DataNode, although the one at its old address may still
 // live: that one is refused from now on.
-func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressRequest) error {
+func (t *Table) readdress(ctx context.Context, request *protocol.ReaddressRequest) error {
 	l := t.Leading()
 	if l == nil {
 		return api.NotLeader()
@@ -173,12 +151,4 @@ func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressReques
 	l.Contacts.Moved(leader.Claim{ID: node.ID, URL: request.URL, Instance: node.Instance, Incarnation: incarnation}, answer)
 	t.Logger.Info("DataNode was readdressed", "id", node.ID, "from", node.URL, "to", request.URL, "incarnation", incarnation)
 	return nil
-}
-
-func nodeInfo(node *fsm.Node) protocol.NodeInfo {
-	return protocol.NodeInfo{
-		ID: node.ID, URL: node.URL, Rack: node.Rack, State: leader.StateOf(node), Service: leader.ServiceOf(node.Service), Writable: node.Writable,
-		Capacity: node.Capacity, Used: node.Used, Free: node.Free, Chunks: node.Chunks,
-		Incarnation: node.Incarnation, LastHeartbeat: node.LastHeartbeat.UTC(), Healed: node.Healed,
-	}
 }

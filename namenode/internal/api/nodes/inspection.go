@@ -1,18 +1,15 @@
 package nodes
 
 import (
-	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
 // Inspection answers the calls. The NameNode sets all fields.
 type Inspection struct {
+	api.Backend
 	Inspector *inspect.Inspector
-	Read      func(func(*fsm.State))
-	Peers     *peer.Client
 }
 
 // Endpoints says which calls are answered here.

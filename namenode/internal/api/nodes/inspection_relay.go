@@ -30,7 +30,7 @@ type relayed struct {
 func (i *Inspection) relay(route protocol.Route) api.Handler {
 	return func(c *api.Call) (api.Reply, error) {
 		var node fsm.Node
-		i.Read(func(state *fsm.State) { node, _ = state.Node(dfs.NodeID(c.PathValue("id"))) })
+		i.Machine.Read(func(state *fsm.State) { node, _ = state.Node(dfs.NodeID(c.PathValue("id"))) })
 		if node.URL == "" {
 			return api.Reply{}, dfs.Errorf(dfs.NotFound, "there is no DataNode %.80q; 'dfs nodes' lists them", c.PathValue("id"))
 		}

@@ -57,12 +57,12 @@ func (m *Members) announce(c *api.Call) (api.Reply, error) {
 	if command.URL, wrongURL = m.announcedURL(c.Context(), &request); wrongURL != nil && command.URL == "" {
 		return api.Reply{}, wrongURL
 	}
-	if err := m.Set(c.Context(), command); err != nil {
+	if err := m.RecordMember(c.Context(), command); err != nil {
 		return api.Reply{}, err
 	}
 	if known.RaftAddr != request.RaftAddr {
 		m.Logger.Info("NameNode has moved", "id", request.ID, "from", known.RaftAddr, "to", request.RaftAddr)
-		err := m.Group.UpdateAddress(c.Context(), request.ID, request.RaftAddr)
+		err := m.Raft.UpdateAddress(c.Context(), request.ID, request.RaftAddr)
 		if dfs.CodeOf(err) == dfs.Conflict { // with another change; the member asks again
 			return api.Reply{}, dfs.Errorf(dfs.Unavailable, "the address of %s could not be changed: %w", request.ID, err)
 		}
@@ -76,29 +76,13 @@ func (m *Members) announce(c *api.Call) (api.Reply, error) {
 	return api.OK(protocol.AnnounceReply{}), nil
 }
 
-// ConflictWith returns a sentence if this leader lacks an entry that the member has seen committed.
-// A leader whose quorum is confirmed after the request has them all, unless a majority was rolled back.
-func (m *Members) ConflictWith(ctx context.Context, member dfs.NodeID, its protocol.LastCommitted) (string, error) {
-	entry := cluster.EntryID{Index: its.CommittedIndex, Term: its.CommittedTerm, Checksum: its.CommittedCRC}
-	lacks := func() bool {
-		return m.Lacks != nil && entry.Index > 0 && m.Lacks(its.Generation, entry)
-	}
-	if !lacks() {
-		return "", nil
-	}
-	if err := m.State.ReadIndex(ctx); err != nil || !lacks() {
-		return "", err
-	}
-	return fmt.Sprintf("the leader %s lacks entry %d of term %d, which %s has seen committed", m.ID, entry.Index, entry.Term, member), nil
-}
-
 // announcedRaftAddr returns where peers are to dial a member that announces
 // itself: where it says, unless it only guesses and answers where it is known.
 func (m *Members) announcedRaftAddr(ctx context.Context, request *protocol.AnnounceRequest, known string) string {
 	if !request.GuessedRaftAddr || known == request.RaftAddr {
 		return request.RaftAddr
 	}
-	found, err := m.Group.Probe(ctx, known)
+	found, err := m.Raft.Probe(ctx, known)
 	if err == nil && found.ID == request.ID && found.Incarnation.Nonce == request.Nonce {
 		return known
 	}
@@ -119,7 +103,7 @@ func (m *Members) announcedURL(ctx context.Context, request *protocol.AnnounceRe
 		return request.URL, nil
 	}
 	if request.RaftAddr != record.RaftAddr {
-		err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-raft-advertise": request.RaftAddr})
+		err := l.NameNodes.CheckNotLoopback(request.ID, map[string]string{"-raft-advertise": request.RaftAddr})
 		if err != nil {
 			return "", err
 		}
@@ -131,7 +115,7 @@ func (m *Members) announcedURL(ctx context.Context, request *protocol.AnnounceRe
 // removed, makes its process end for good, so only a removal that is in the
 // state counts, not one that may still fail.
 func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Member, error) {
-	known, found, err := m.find(request.ID)
+	known, found, err := m.FindMember(request.ID)
 	if err != nil || found {
 		return known, err
 	}
@@ -167,23 +151,23 @@ func memberCommand(id dfs.NodeID, raftAddr, url string) (command fsm.SeatMember,
 // urlOfMember judges the URL that a member announces. What was recorded stays
 // when it is the same, or when the member only guesses and answers where it
 // is recorded. Any other must be reached by this leader and one more.
-func (m *Members) urlOfMember(ctx context.Context, l *MembersLeadership, request *protocol.AnnounceRequest, recorded string) (string, error) {
+func (m *Members) urlOfMember(ctx context.Context, l *leader.Leader, request *protocol.AnnounceRequest, recorded string) (string, error) {
 	if recorded == request.URL {
 		return recorded, nil
 	}
 	want := probe.Want{ID: request.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: request.Instance, Nonce: request.Nonce}
 	if request.GuessedURL && recorded != "" {
-		if _, problem := l.Contacts.Dial(ctx, leader.Subject{URL: recorded, Want: want}); problem == "" {
+		if _, problem := l.NameNodes.Dial(ctx, leader.Subject{URL: recorded, Want: want}); problem == "" {
 			return recorded, nil
 		}
 	}
-	if err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-advertise": request.URL}); err != nil {
+	if err := l.NameNodes.CheckNotLoopback(request.ID, map[string]string{"-advertise": request.URL}); err != nil {
 		return recorded, err
 	}
 	if recorded == "" && !request.GuessedURL {
 		return request.URL, nil // the first word of a member, as in -peers of all: the duties look after it
 	}
-	seen, _ := l.Contacts.See(ctx, leader.Subject{URL: request.URL, Want: want})
+	seen, _ := l.NameNodes.See(ctx, leader.Subject{URL: request.URL, Want: want})
 	if !seen.Admits() {
 		return recorded, dfs.Errorf(dfs.Unreachable, "NameNode %s advertises %s, but %s; set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", request.ID, request.URL, seen.Problem(request.URL))
 	}

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
@@ -29,7 +31,7 @@ func (m *Members) joinCluster(c *api.Call) (api.Reply, error) {
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}
-	if request.Limit == 0 && l.Votes != nil && l.Votes.Readmit(string(request.ID)) {
+	if request.Limit == 0 && l.Votes.Readmit(string(request.ID)) {
 		return api.OK(protocol.Empty{}), nil
 	}
 	if request.RaftAddr == "" && request.URL == "" {
@@ -39,8 +41,8 @@ func (m *Members) joinCluster(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	m.resizing.Lock()
-	defer m.resizing.Unlock()
+	m.Resizing.Lock()
+	defer m.Resizing.Unlock()
 	if request.Limit > 0 {
 		if err := cmp.Or(m.checkNotLeaving(command.ID), m.checkVacancy(command.ID, request.Limit)); err != nil {
 			return api.Reply{}, err
@@ -52,13 +54,13 @@ func (m *Members) joinCluster(c *api.Call) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), m.join(c.Context(), l, command)
 }
 
-// join is called with resizing held.
-func (m *Members) join(ctx context.Context, l *MembersLeadership, command fsm.SeatMember) error {
-	joiner, err := m.Group.Probe(ctx, command.RaftAddr)
+// join is called with Resizing held.
+func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMember) error {
+	joiner, err := m.Raft.Probe(ctx, command.RaftAddr)
 	if err != nil {
 		return notThere(&command, err)
 	}
-	if err := l.Contacts.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
+	if err := l.NameNodes.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
 		return err
 	}
 	// Join refuses a stranger itself. Before that, the right one is dialled at its
@@ -67,34 +69,58 @@ func (m *Members) join(ctx context.Context, l *MembersLeadership, command fsm.Se
 	var answer probe.Answer
 	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
 		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
-		answer, err = l.Contacts.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
+		answer, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
 			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
 		}})
 		if err != nil {
 			return err
 		}
-		if m.CheckJoiner != nil {
-			if err := m.CheckJoiner(ctx, protocol.Target{ID: command.ID, URL: command.URL}); err != nil {
-				return err
-			}
+		if err := m.checkJoiner(ctx, protocol.Target{ID: command.ID, URL: command.URL}); err != nil {
+			return err
 		}
 		if err := m.checkSeat(ctx, &command); err != nil {
 			return err
 		}
-		if err := m.Set(ctx, command); err != nil {
+		if err := m.RecordMember(ctx, command); err != nil {
 			return err
 		}
 	}
-	if err := m.Group.Join(ctx, command.ID, command.RaftAddr); err != nil {
+	if err := m.Raft.Join(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
-	l.Contacts.Joined(command.ID, answer)
+	l.NameNodes.Joined(command.ID, answer)
 	return nil
+}
+
+// joinerTimeout is how long a NameNode that wants to join has to describe itself.
+const joinerTimeout = 5 * time.Second
+
+// checkJoiner keeps the namespace away from a NameNode with a plain meta-dir.
+func (m *Members) checkJoiner(ctx context.Context, joiner protocol.Target) error {
+	if !m.Machine.Policy().EncryptedAtRest {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinerTimeout)
+	defer cancel()
+	var reply protocol.MemberStatusReply
+	if err := m.Peers.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: joiner}, nil, &reply); err != nil {
+		return dfs.Errorf(dfs.Conflict, "%s cannot be added: this cluster requires encryption, and it does not say whether its meta-dir is encrypted: %s", joiner.ID, dfs.MessageOf(err))
+	}
+	if !reply.NameNode.Encryption.Encrypted() {
+		return dfs.Errorf(dfs.Conflict, "%s cannot be added: this cluster requires encryption, and its meta-dir is not encrypted; start it with an empty one and -master-key", joiner.ID)
+	}
+	return nil
+}
+
+// lockedOut tells whether the key of a DataNode was revoked.
+func (m *Members) lockedOut(id dfs.NodeID) bool {
+	enrolment, known := m.Machine.Policy().Node(id)
+	return known && enrolment.Key == ""
 }
 
 // checkNotLeaving keeps a server that is being removed, or was, from taking a vacant vote.
 func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
-	if m.LockedOut(id) {
+	if m.lockedOut(id) {
 		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
 	}
 	m.State.Read(func(s *fsm.State) {
@@ -108,7 +134,7 @@ func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
 
 // checkVacancy refuses a new member of a group that has limit members already.
 func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
-	members, err := m.Group.Members()
+	members, err := m.Raft.Members()
 	if err == nil && len(members) >= limit && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id }) {
 		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", id, len(members))
 	}
@@ -120,7 +146,7 @@ func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) err
 	if err := m.State.ReadIndex(ctx); err != nil {
 		return err
 	}
-	members, err := m.Group.Members()
+	members, err := m.Raft.Members()
 	if err != nil {
 		return err
 	}
@@ -158,14 +184,14 @@ func (m *Members) removeMember(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = string(id)
-	m.resizing.Lock()
-	defer m.resizing.Unlock()
+	m.Resizing.Lock()
+	defer m.Resizing.Unlock()
 	if request.Keep > 0 {
 		if err := m.checkSurplus(c.Context(), id, request.Keep); err != nil {
 			return api.Reply{}, err
 		}
 	}
-	err = m.Group.Remove(c.Context(), id)
+	err = m.Raft.Remove(c.Context(), id)
 	// Not being a member is no error for one that was: a retry, or the rest of a
 	// removal or of a join that was not finished.
 	if err != nil && (dfs.CodeOf(err) != dfs.NotFound || !m.recorded(id)) {
@@ -194,7 +220,7 @@ func (m *Members) transferLead(c *api.Call) (api.Reply, error) {
 		}
 		c.Subject = string(request.ID)
 	}
-	if err := m.Group.Transfer(c.Context(), request.ID); err != nil {
+	if err := m.Raft.Transfer(c.Context(), request.ID); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil
@@ -220,7 +246,7 @@ func (m *Members) readdress(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	if request.RaftAddr == "" {
-		err = m.MoveDataNode(c.Context(), &request)
+		err = m.Table.readdress(c.Context(), &request)
 	} else {
 		err = m.readdressMember(c.Context(), l, &request)
 	}
@@ -231,13 +257,13 @@ func (m *Members) readdress(c *api.Call) (api.Reply, error) {
 }
 
 // readdressMember moves a NameNode.
-func (m *Members) readdressMember(ctx context.Context, l *MembersLeadership, request *protocol.ReaddressRequest) error {
+func (m *Members) readdressMember(ctx context.Context, l *leader.Leader, request *protocol.ReaddressRequest) error {
 	command, err := memberCommand(request.ID, request.RaftAddr, request.URL)
 	if err != nil {
 		return err
 	}
 	err = m.State.Confirmed(ctx, func() error {
-		_, found, err := m.find(command.ID)
+		_, found, err := m.FindMember(command.ID)
 		if err == nil && !found {
 			return dfs.Errorf(dfs.NotFound, "%s is not a NameNode of the Raft group; a DataNode is moved by its URL alone: dfs admin readdress %s URL", command.ID, command.ID)
 		}
@@ -246,7 +272,7 @@ func (m *Members) readdressMember(ctx context.Context, l *MembersLeadership, req
 	if err != nil {
 		return err
 	}
-	if err := l.Contacts.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
+	if err := l.NameNodes.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
 		return err
 	}
 	var record fsm.Member
@@ -254,23 +280,23 @@ func (m *Members) readdressMember(ctx context.Context, l *MembersLeadership, req
 	s := leader.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
 		ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: record.Instance,
 	}}
-	answer, err := l.Contacts.MustReach(ctx, s)
+	answer, err := l.NameNodes.MustReach(ctx, s)
 	if err != nil {
 		return err
 	}
 	seat := cluster.Incarnation{Count: answer.Incarnation, Nonce: answer.Nonce}
-	if err := m.Group.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
+	if err := m.Raft.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
 		return err
 	}
-	if err := m.Group.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
+	if err := m.Raft.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
 	// One that has not announced itself yet has no record.
 	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, answer.Instance), fsm.Incarnation(seat), true
-	if err := m.Set(ctx, command); err != nil {
+	if err := m.RecordMember(ctx, command); err != nil {
 		return err
 	}
-	l.Contacts.Joined(command.ID, answer)
+	l.NameNodes.Joined(command.ID, answer)
 	m.Logger.Info("NameNode was readdressed", "id", command.ID, "raft", command.RaftAddr, "url", command.URL)
 	return nil
 }

@@ -3,64 +3,20 @@ package nodes
 import (
 	"context"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-const (
-	identityTimeout = 2 * time.Second // for all to say what they support
-	identityAsks    = 32              // at a time
-)
-
-// Ask asks every member of the group, those without a vote included, what
-// it supports. Nothing of it is kept for later: who answers now may be another
-// process in a second.
-func (m *Members) Ask(ctx context.Context) []protocol.UpgradeMember {
-	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
-	defer cancel()
-	infos, err := m.Group.MemberInfos(ctx)
-	if err != nil {
-		return []protocol.UpgradeMember{{ID: m.ID, Problem: dfs.MessageOf(err)}}
-	}
-	answers := make([]protocol.UpgradeMember, len(infos))
-	for i, info := range infos {
-		answer := protocol.UpgradeMember{
-			ID: info.Member.ID, Version: dfs.SaidVersion(info.PeerInfo.Version),
-			MinLevel: info.PeerInfo.Levels.Min, MaxLevel: info.PeerInfo.Levels.Max,
-		}
-		switch {
-		case answer.ID == m.ID:
-			answer.Version, answer.MinLevel, answer.MaxLevel = dfs.Version, fsm.MinLevel, fsm.MaxLevel
-		case info.Err != nil:
-			m.Logger.Debug("a member does not say what it supports", "id", answer.ID, "error", dfs.DetailOf(info.Err))
-			answer = protocol.UpgradeMember{ID: answer.ID, Problem: silence(&info.Member, info.Err)}
-		}
-		answers[i] = answer
-	}
-	return answers
-}
-
-// silence says why a member could not be asked, and nothing of what it said.
-func silence(member *cluster.Member, err error) string {
-	switch dfs.CodeOf(err) {
-	case dfs.Conflict:
-		return "another process responds at " + member.RaftAddr
-	case dfs.WrongCluster:
-		return "the process at " + member.RaftAddr + " belongs to another cluster"
-	case dfs.Unavailable, dfs.Timeout:
-		return "nothing responds at " + member.RaftAddr
-	}
-	return "the process at " + member.RaftAddr + " does not identify itself"
-}
+// identityAsks is how many DataNodes are asked at a time.
+const identityAsks = 32
 
 // askDataNodes asks all DataNodes but those that are down.
 func (m *Members) askDataNodes(ctx context.Context) []protocol.UpgradeMember {
@@ -69,7 +25,7 @@ func (m *Members) askDataNodes(ctx context.Context) []protocol.UpgradeMember {
 	answers := make([]protocol.UpgradeMember, len(nodes))
 	var asking errgroup.Group
 	asking.SetLimit(identityAsks)
-	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
+	ctx, cancel := context.WithTimeout(ctx, member.IdentityTimeout)
 	defer cancel()
 	for i := range nodes {
 		asking.Go(func() error {
@@ -122,17 +78,12 @@ func (m *Members) upgradeReply(ctx context.Context) (api.Reply, error) {
 	answer := protocol.UpgradeReply{FinalizeIn: -1}
 	var asking sync.WaitGroup
 	asking.Go(func() { answer.DataNodes = m.askDataNodes(ctx) })
-	answer.Members = m.Ask(ctx)
+	answer.Members = m.AskMembers(ctx)
 	asking.Wait()
-	answer.Level = m.level()
+	answer.Level = m.Level()
 	answer.Next, answer.Obstacle = leader.Supported(answer.Level, answer.Members)
 	if after, automatic := l.Upgrade.Remaining(); automatic && answer.Obstacle == "" && answer.Next > answer.Level {
 		answer.FinalizeIn = after.Milliseconds()
 	}
 	return api.OK(answer), nil
-}
-
-func (m *Members) level() (level uint64) {
-	m.State.Read(func(s *fsm.State) { level = s.Level() })
-	return level
 }

@@ -6,12 +6,12 @@
 // theirs, and merges that in (docs/decisions/0033-status.md).
 //
 //   - overview.go: the handlers, and the round that each NameNode makes
-//   - gather.go: from the state, the duties and the other NameNodes to a health.Status
+//   - gather.go: from the state, the leader and the other NameNodes to a health.Status
 //   - findings.go, changes.go: findings and the calls of admins, as events
 //   - history.go: events and samples, merged and bounded, and their file
 //   - meters.go: rates of queues and of traffic
 //   - metrics.go: the same facts for Prometheus; bucketmetrics.go: the size and quota of each bucket
 //
 // Overview.gathering is held while the other NameNodes are queried, for two seconds at most. Under
-// it the state, the locks of packages duties and contacts, and history.mu (a leaf) are taken one at a time.
+// it the state, the locks of package leader, and history.mu (a leaf) are taken one at a time.
 package overview

@@ -43,7 +43,7 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 	var applied uint64
 	o.State.Read(func(s *fsm.State) { applied = s.AppliedIndex() })
 	if since := came.Sub(o.gathered); since < 0 || since < sharedFor && applied == o.applied {
-		return o.latest.Load(), nil
+		return o.LatestStatus(), nil
 	}
 	began := time.Now()
 	status, err := o.gather(ctx)
@@ -54,42 +54,43 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 		return nil, dfs.Errorf(dfs.Timeout, "the status was not gathered in time; try again: %w", ctx.Err())
 	}
 	o.gathered, o.applied = began, applied
-	o.latest.Store(status)
+	o.SetStatus(status)
 	return status, nil
 }
 
 func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
-	members, err := o.Group()
+	members, err := o.DescribeMembers()
 	if err != nil && dfs.CodeOf(err) != dfs.Unavailable { // which says that it belongs to no group yet
 		return nil, err
 	}
-	s := &health.Status{AnsweredBy: string(o.ID), Open: o.Open(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
+	guard := o.Server.Guard
+	s := &health.Status{AnsweredBy: string(o.ID), Open: guard.Party().Mode.IsOpen(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
 	s.Time = o.timeOfDay()
-	ownOffset := o.Now().Sub(s.Time)
-	s.Rotating = o.Rotating != nil && o.Rotating()
+	ownOffset := o.WallClock().Sub(s.Time)
+	s.Rotating = len(guard.Keyring().Issuer.Secrets) > 1
 	replication, policy := o.readState(s)
 	if s.ClusterID == "" { // after a start, no entry is applied until there is a leader
 		s.Servers = o.InServer
 	}
 	l := o.Leading()
-	s.DataNodes = o.dataNodes(l, s.Time.Add(timeAhead(l)))
+	var timeAhead time.Duration
+	if l != nil {
+		timeAhead = l.TimeAhead()
+	}
+	s.DataNodes = o.dataNodes(l, s.Time.Add(timeAhead))
 	if ownOffset.Abs() > leader.ClockTolerance {
 		addClockOffset(s, ownOffset.Seconds())
 	}
 	if l != nil {
 		s.Leader = string(o.ID)
-		o.readRepair(s, l.Duties)
-		s.TimeAhead = l.TimeAhead.Seconds()
-		s.ClockJumpedFrom = l.ClockJumpedFrom.UTC()
+		o.readRepair(s, l)
+		s.TimeAhead = timeAhead.Seconds()
+		s.ClockJumpedFrom = l.Clock.Read().JumpedFrom.UTC()
 	}
-	if o.Providers != nil {
-		s.Providers = o.Providers()
-	}
-	if o.Settings != nil {
-		o.Settings(s)
-	}
-	if l != nil && l.Votes != nil {
-		l.Votes.Observe(s)
+	s.Providers = o.Security.ProviderHealth()
+	o.Settings.Observe(s)
+	if l != nil {
+		l.Votes.Observe(s, o.Settings.Current().Setting(clusterconfig.Voters))
 	}
 	var usage []health.Usage
 	usage, s.Elections = o.history.trends(s.Time)
@@ -98,11 +99,11 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	s.Capacity.Fullness = forNewFiles.Fullness
 	s.Capacity.FullAt = forNewFiles.FullAt
 	if l != nil {
-		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes() + l.Duties.Undo.Bytes()
-		s.NoUndo = l.Duties.Undo.Shortage()
-		s.Capacity.SnapshotBytes = l.Duties.SnapshotSizes.Counted().Total
-		readFits(s, l.Duties, policy)
-		for _, session := range l.Duties.SilentMounts() {
+		s.Capacity.HeldBack = l.HeldBack.Bytes() + l.Undo.Bytes()
+		s.NoUndo = l.Undo.Shortage()
+		s.Capacity.SnapshotBytes = l.SnapshotSizes.Counted().Total
+		readFits(s, l, policy)
+		for _, session := range l.SilentMounts() {
 			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
 		}
 	}
@@ -126,10 +127,8 @@ func addClockOffset(s *health.Status, seconds float64) {
 
 // readState fills in the totals, and returns the replication in use and the storage policy of the root directory.
 func (o *Overview) readState(s *health.Status) (replication int, policy dfs.StoragePolicy) {
-	stateLimit := o.StateBytes
-	if o.StateLimit != nil {
-		stateLimit, s.MemoryLimitSetBy = o.StateLimit()
-	}
+	var stateLimit int64
+	stateLimit, s.MemoryLimitSetBy = o.Raft.StateLimit()
 	o.State.Read(func(state *fsm.State) {
 		names, chunks, uploads := state.Counts()
 		held := state.Held()
@@ -189,7 +188,7 @@ func averageReplication(state *fsm.State) int {
 	return max(1, int(math.Round(float64(live.Raw)/float64(stored))))
 }
 
-func readFits(s *health.Status, d *leader.Duties, policy dfs.StoragePolicy) {
+func readFits(s *health.Status, d *leader.Leader, policy dfs.StoragePolicy) {
 	nodes := make([]capacity.Node, len(s.DataNodes))
 	for i, free := range health.FreeShares(s.DataNodes) {
 		n := &s.DataNodes[i]
@@ -211,7 +210,7 @@ func backupLoss(state *fsm.State, now time.Time) (loss health.BackupLoss) {
 	return loss
 }
 
-func (o *Overview) readRepair(s *health.Status, d *leader.Duties) {
+func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 	outlook := d.Repair.Outlook()
 	r := outlook.Report
 	if r == nil {
@@ -249,7 +248,7 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Duties) {
 }
 
 // readPairs adds nothing in a cluster that never had pairs.
-func (o *Overview) readPairs(s *health.Status, d *leader.Duties, r *repair.Report) {
+func (o *Overview) readPairs(s *health.Status, d *leader.Leader, r *repair.Report) {
 	state := o.State.Freeze()
 	known := d.Pairs(state)
 	if !known.Used {
@@ -267,21 +266,10 @@ func (o *Overview) readPairs(s *health.Status, d *leader.Duties, r *repair.Repor
 	}
 }
 
-func timeAhead(l *Leadership) time.Duration {
-	if l == nil {
-		return 0
-	}
-	return l.TimeAhead
-}
-
 // dataNodes describes them at that time of the cluster.
-func (o *Overview) dataNodes(l *Leadership, now time.Time) []health.DataNode {
-	var leading *leader.Duties
-	if l != nil {
-		leading = l.Duties
-	}
+func (o *Overview) dataNodes(l *leader.Leader, now time.Time) []health.DataNode {
 	nodes := []health.DataNode{}
-	for _, n := range leader.KnownNodes(o.State, leading) {
+	for _, n := range leader.KnownNodes(o.State, l) {
 		node := health.DataNode{
 			ID: string(n.ID), URL: n.URL, Rack: n.Rack, State: leader.StateOf(&n), Service: leader.ServiceOf(n.Service), Healed: n.Healed, Writable: n.Writable,
 			Capacity: n.Capacity, Used: n.Used, Free: n.Free, Chunks: n.Chunks, Incarnation: n.Incarnation, LastHeartbeat: n.LastHeartbeat.UTC(),
@@ -291,8 +279,8 @@ func (o *Overview) dataNodes(l *Leadership, now time.Time) []health.DataNode {
 			node.MaintenanceUntil, node.Restarting = until.UTC(), !n.MaintenanceUntil.After(now)
 		}
 		if l != nil {
-			l.DataNodes.Describe(&node)
-			node.LaterTerm = l.Histories != nil && l.Histories.KnowsLaterTerm(n.Num)
+			l.Contacts.Describe(&node)
+			node.LaterTerm = l.Histories.KnowsLaterTerm(n.Num)
 		}
 		nodes = append(nodes, node)
 	}
@@ -302,7 +290,7 @@ func (o *Overview) dataNodes(l *Leadership, now time.Time) []health.DataNode {
 
 // nameNodes asks all members at once, and takes in what is new in their histories.
 func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []health.NameNode {
-	own := o.Self() // first, so that nobody seems to lag by what is applied while it is asked
+	own := o.Vitals() // first, so that nobody seems to lag by what is applied while it is asked
 	nodes := make([]health.NameNode, len(members))
 	cursors := make([]time.Time, len(members))
 	var asking sync.WaitGroup
@@ -354,24 +342,6 @@ func (o *Overview) noteWitnesses(nodes []health.NameNode) {
 	}
 }
 
-// Conflicts returns the members that had health.NameNode.Conflict when they were last heard.
-func (o *Overview) Conflicts() (ids []string) {
-	if status := o.latest.Load(); status != nil {
-		for _, n := range status.NameNodes {
-			if n.Conflict {
-				ids = append(ids, n.ID)
-			}
-		}
-	}
-	return ids
-}
-
-// RolledBack tells whether a member has proof that the cluster has lost acknowledged changes.
-func (o *Overview) RolledBack() bool {
-	status := o.latest.Load()
-	return status != nil && status.Has(health.RolledBack)
-}
-
 // askMember returns how a member is, and up to when its history is known now. All of the
 // history is fetched again from one that did not answer: it may have learnt of older events.
 func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.Time) (health.NameNode, time.Time) {
@@ -381,9 +351,9 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var reply protocol.MemberStatusReply
-	asked := o.Now()
-	err := o.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
-	answered := o.Now()
+	asked := o.WallClock()
+	err := o.Others.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
+	answered := o.WallClock()
 	switch {
 	case dfs.CodeOf(err) == dfs.NotFound:
 		return health.NameNode{Reachable: true, Outdated: true, Version: m.Version}, time.Time{}
@@ -396,7 +366,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}
 	}
-	if !reply.NameNode.Conflict && o.ConflictWith != nil && o.Leading() != nil { // the member itself needs a moment to find it
+	if !reply.NameNode.Conflict && o.Leading() != nil { // the member itself needs a moment to find it
 		conflict, err := o.ConflictWith(ctx, m.ID, reply.LastCommitted)
 		if err != nil { // no quorum confirms this leader, so the member may rightly be ahead
 			o.Logger.Debug("the log of a NameNode is compared later", "id", m.ID, "error", err)
@@ -415,22 +385,10 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 // withoutURL describes a member whose URL the state lacks. Among outdated members, a NameNode applies no
 // entry, and so may know no URL: only their Raft ports tell that they run.
 func (o *Overview) withoutURL(ctx context.Context, id dfs.NodeID) health.NameNode {
-	if o.AskMembers != nil {
-		for _, m := range o.AskMembers(ctx) {
-			if m.ID == id && m.Problem == "" && m.MaxLevel < dfs.FloorLevel {
-				return health.NameNode{Reachable: true, Outdated: true, Version: m.Version, Level: m.MaxLevel}
-			}
+	for _, m := range o.AskMembers(ctx) {
+		if m.ID == id && m.Problem == "" && m.MaxLevel < dfs.FloorLevel {
+			return health.NameNode{Reachable: true, Outdated: true, Version: m.Version, Level: m.MaxLevel}
 		}
 	}
 	return health.NameNode{Problem: "it has not announced its URL yet"}
-}
-
-// Backups returns what each NameNode has last said of its backups.
-func (o *Overview) Backups() (all []health.Backup) {
-	if status := o.latest.Load(); status != nil {
-		for _, n := range status.NameNodes {
-			all = append(all, n.Backup)
-		}
-	}
-	return all
 }

@@ -52,7 +52,7 @@ func (o *Overview) ownGauges() []gauge[*health.NameNode] {
 		{describe("dfs_namenode_snapshot_age_seconds", "Time since this NameNode wrote its newest snapshot; missing before the first."),
 			func(n *health.NameNode, show show) {
 				if !n.SnapshotAt.IsZero() {
-					show(o.Now().Sub(n.SnapshotAt).Seconds())
+					show(o.WallClock().Sub(n.SnapshotAt).Seconds())
 				}
 			}},
 	}
@@ -174,8 +174,8 @@ func (c *collector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
-	collect(out, c.own, new(c.Self()))
-	if status := c.latest.Load(); status != nil && status.Leader != "" && c.Leading() != nil {
+	collect(out, c.own, new(c.Vitals()))
+	if status := c.LatestStatus(); status != nil && status.Leader != "" && c.Leading() != nil {
 		collect(out, c.cluster, status)
 		collect(out, c.buckets, countBuckets(c.State.Freeze()))
 	}

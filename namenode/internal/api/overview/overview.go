@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
@@ -16,8 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
-	"github.com/dfs-go/dfs-go/namenode/internal/api/nodes"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/security"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
 
 const (
@@ -33,58 +31,20 @@ const (
 	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
 )
 
-// Config is a NameNode, as far as its overview needs it.
-type Config struct {
-	ID      dfs.NodeID
-	State   leader.Reader
-	Leading func() *Leadership // nil while another NameNode leads
-	// Group is the members with their roles; Self is what this one says of itself.
-	Group func() ([]protocol.Member, error)
-	Self  func() health.NameNode
-	Open  func() bool // everybody on the network may do everything
-
-	InServer  bool                     // this NameNode is part of a server
-	Rotating  func() bool              // more than one secret is accepted; nil for never
-	Providers func() []health.Provider // may be nil
-	// Settings reads the local settings of the nodes in a status, and adds those that differ. It may be nil.
-	Settings func(*health.Status)
-
-	// LastCommitted is that of this NameNode, and ConflictWith that of members.Members. Both may be nil.
-	LastCommitted func() protocol.LastCommitted
-	ConflictWith  func(context.Context, dfs.NodeID, protocol.LastCommitted) (string, error)
-
-	// RetryLinks is called before another NameNode is told how this one is. It may be nil.
-	RetryLinks func(context.Context)
-
-	Ask func(ctx context.Context, call peer.Call, question, answer any) error
-	// Load and Store keep the history over a restart. Load returns nil when there is none.
-	Load   func() ([]byte, error)
-	Store  func([]byte) error
-	Now    func() time.Time // the wall clock
-	Logger hclog.Logger
-
-	// TimeOfDay dates the status and events. It differs from Now if that is in doubt; nil means Now.
-	TimeOfDay func() time.Time
-
-	StateBytes int64 // of memory that the namespace may take
-	// StateLimit returns a limit that takes the place of StateBytes, and the voters that set it. It may be nil.
-	StateLimit func() (bytes int64, setBy []string)
-
-	// AskMembers asks the Raft ports of all members what they support. It may be nil.
-	AskMembers func(context.Context) []protocol.UpgradeMember
+// Asker sends a request to another NameNode: a *peer.Client.
+type Asker interface {
+	Ask(ctx context.Context, call peer.Call, request, response any) error
 }
 
-// Leadership is what only a leader knows.
-type Leadership struct {
-	Duties    *leader.Duties
-	DataNodes *leader.DataNodeContacts
-	Term      uint64
-	TimeAhead time.Duration                        // see health.Status.TimeAhead
-	Histories *nodes.Histories                     // may be nil
-	Votes     interface{ Observe(*health.Status) } // adds Votes to a status; may be nil
-
-	ClockJumpedFrom time.Time // see health.Status.ClockJumpedFrom
-	HandedOver      bool      // the last leader has transferred the leadership
+// Config is what an Overview gathers its facts from.
+type Config struct {
+	api.Backend
+	Server   *api.Server
+	Security *security.Security
+	Settings *settings.Settings
+	Others   Asker
+	// Vitals returns what this NameNode says of itself.
+	Vitals func() health.NameNode
 }
 
 // Overview answers how the cluster is. It is safe for concurrent use.
@@ -92,10 +52,9 @@ type Overview struct {
 	Config
 	history *history
 	traffic traffic
-	latest  atomic.Pointer[health.Status]
 
 	gathering chan struct{}            // held while a status is gathered; guards what follows
-	gathered  time.Time                // when that of latest began
+	gathered  time.Time                // when that of the latest status began
 	applied   uint64                   // the log index by then
 	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
 	queues    queues
@@ -120,9 +79,6 @@ func (o *Overview) Endpoints() []api.Endpoint {
 		{Route: protocol.MemberStatus, Serve: o.memberStatus},
 	}
 }
-
-// Called takes note of how long a call of a client took.
-func (o *Overview) Called(took time.Duration) { o.traffic.calls.Add(took) }
 
 func (o *Overview) getStatus(c *api.Call) (api.Reply, error) {
 	own, err := c.Flag(protocol.QueryOwn)
@@ -175,7 +131,7 @@ func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.S
 	defer cancel()
 	var status health.Status
 	call := peer.Call{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
-	if err := o.Ask(ctx, call, nil, &status); err != nil || status.Leader == "" {
+	if err := o.Others.Ask(ctx, call, nil, &status); err != nil || status.Leader == "" {
 		o.Logger.Debug("the leader gave no status", "leader", leader.ID, "error", err)
 		return nil
 	}
@@ -204,17 +160,15 @@ func (o *Overview) isAdmin(c *api.Call) (is bool) {
 }
 
 func (o *Overview) memberStatus(c *api.Call) (api.Reply, error) {
-	if o.RetryLinks != nil {
-		ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
-		defer cancel()
-		o.RetryLinks(ctx)
-	}
+	ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
+	defer cancel()
+	o.Raft.RetryLinks(ctx)
 	since, err := sinceOf(c)
-	reply := protocol.MemberStatusReply{History: o.history.after(since), NameNode: o.Self()}
-	if o.LastCommitted != nil && reply.NameNode.Problem == "" { // else the state may stand still
-		reply.LastCommitted = o.LastCommitted()
+	reply := protocol.MemberStatusReply{History: o.history.after(since), NameNode: o.Vitals()}
+	if reply.NameNode.Problem == "" { // else the state may stand still
+		reply.LastCommitted = o.DescribeCommitted(o.EntryToCompare())
 	}
-	reply.Time = o.Now().UTC()
+	reply.Time = o.WallClock().UTC()
 	return api.OK(reply), err
 }
 
@@ -254,11 +208,10 @@ func (o *Overview) NoteAutomatic(subject, sentence string) {
 	o.note(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
 }
 
+// timeOfDay dates the status and events. It differs from the wall clock if that is in doubt.
 func (o *Overview) timeOfDay() time.Time {
-	if o.TimeOfDay == nil {
-		return o.Now().UTC()
-	}
-	return o.TimeOfDay().UTC()
+	now, _ := o.TimeOfDay()
+	return now.UTC()
 }
 
 func (o *Overview) note(e health.Event) {
@@ -268,13 +221,14 @@ func (o *Overview) note(e health.Event) {
 
 // Run watches the cluster and keeps its history until ctx ends.
 func (o *Overview) Run(ctx context.Context) {
-	if err := o.history.load(o.Load, o.Now()); err != nil {
+	read := func() ([]byte, error) { return o.Meta.History(MaxHistoryBytes) }
+	if err := o.history.load(read, o.WallClock()); err != nil {
 		o.Logger.Warn("the history of the cluster cannot be read; it is fetched from the other NameNodes", "error", err)
 	}
 	saved := make(chan struct{})
 	go func() { // on a disk that hangs, it ends with the process
 		defer close(saved)
-		o.history.keep(ctx, o.Store, o.Logger)
+		o.history.keep(ctx, o.Meta.SetHistory, o.Logger)
 	}()
 	defer func() {
 		select {
@@ -284,7 +238,7 @@ func (o *Overview) Run(ctx context.Context) {
 	}()
 	rounds := 0
 	_ = leader.Every(ctx, roundInterval, func() { // ends with ctx alone
-		if rounds++; o.Leading() != nil || o.Self().Follows == "" || rounds%followerRounds == 1 {
+		if rounds++; o.Leading() != nil || o.Vitals().Follows == "" || rounds%followerRounds == 1 {
 			o.round(ctx)
 		}
 	})
@@ -307,12 +261,13 @@ func (o *Overview) round(ctx context.Context) {
 	if o.term != l.Term {
 		o.term, previous = l.Term, nil
 		message := fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)
-		if l.HandedOver {
+		handedOver := o.Raft.WasHandedOver(l.Term)
+		if handedOver {
 			message += " The leadership was handed over."
 		}
-		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !l.HandedOver})
+		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !handedOver})
 	}
-	if sample, servers, ok := o.traffic.sample(status); ok {
+	if sample, servers, ok := o.traffic.sample(status, &o.Server.ClientLatency); ok {
 		o.history.sample(sample, status.Capacity.RawUsed, servers...)
 	}
 	if previous != nil && previous.Chunks.Surveyed {

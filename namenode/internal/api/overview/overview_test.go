@@ -11,11 +11,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -70,7 +75,7 @@ func TestHistoryIsBounded(t *testing.T) {
 func TestFindingsBeginAndEndOnce(t *testing.T) {
 	now := noon
 	leader := func(id dfs.NodeID) *Overview {
-		return New(Config{ID: id, Now: func() time.Time { return now }})
+		return newOverview(id, func() time.Time { return now })
 	}
 	down := &health.Status{Findings: []health.Finding{{Cause: health.DataNodeDown, Subject: "dn1"}}}
 	well := new(health.Status)
@@ -116,16 +121,17 @@ func TestRateOfAQueue(t *testing.T) {
 
 func TestTraffic(t *testing.T) {
 	var meter traffic
+	var requests inspect.LatencyHistogram
 	at := func(seconds int, incarnation uint64, read int64) (health.Traffic, bool) {
 		node := health.DataNode{ID: "dn1", Incarnation: incarnation, Vitals: health.Vitals{Disks: make([]health.Disk, 1), ReadBytes: read, WrittenBytes: 2 * read}}
-		sample, _, ok := meter.sample(&health.Status{Time: noon.Add(time.Duration(seconds) * time.Second), DataNodes: []health.DataNode{node}})
+		sample, _, ok := meter.sample(&health.Status{Time: noon.Add(time.Duration(seconds) * time.Second), DataNodes: []health.DataNode{node}}, &requests)
 		return sample, ok
 	}
 	if _, ok := at(0, 1, 5000); ok {
 		t.Error("there is a sample before any time has passed")
 	}
 	for i := range 100 {
-		meter.calls.Add([]time.Duration{3 * time.Millisecond, 200 * time.Millisecond}[i/95])
+		requests.Add([]time.Duration{3 * time.Millisecond, 200 * time.Millisecond}[i/95])
 	}
 	if _, ok := at(2, 1, 5500); ok {
 		t.Error("there is a sample before its time")
@@ -148,7 +154,7 @@ func TestS3Traffic(t *testing.T) {
 			vitals := health.Vitals{Disks: make([]health.Disk, 1), Server: &health.Server{S3: &s3}}
 			status.DataNodes = append(status.DataNodes, health.DataNode{ID: []string{"fast", "idle", "slow"}[i], Vitals: vitals})
 		}
-		if sample, servers, ok := meter.sample(&status); ok {
+		if sample, servers, ok := meter.sample(&status, new(inspect.LatencyHistogram)); ok {
 			leader.sample(sample, 0, servers...)
 		}
 	}
@@ -186,10 +192,38 @@ func FuzzHistory(f *testing.F) {
 	})
 }
 
-// localState is a state without a Raft group.
-type localState struct{ *fsmtest.Machine }
+func newOverview(id dfs.NodeID, wallClock func() time.Time) *Overview {
+	self := member.New(id, hclog.NewNullLogger())
+	self.WallClock, self.Meta, self.Raft = wallClock, new(metadir.Dir), shortLog{}
+	current := leader.NewCurrent(self)
+	self.State = member.NewProposer(context.Background(), self, current)
+	return New(Config{Backend: api.Backend{Self: self, Current: current}})
+}
 
-func (localState) ReadIndex(context.Context) error { return nil }
+// shortLog is a Raft group whose log ends at entry 10.
+type shortLog struct {
+	member.Raft
+	quorum bool
+}
+
+func (shortLog) Leader() (dfs.NodeID, string, bool) { return "", "", false }
+func (shortLog) Lacks(entry cluster.EntryID) bool   { return entry.Index > 10 }
+
+func (l shortLog) ReadIndex(context.Context) error {
+	if !l.quorum {
+		return dfs.Errorf(dfs.Timeout, "no quorum")
+	}
+	return nil
+}
+
+// followerAt is a follower of nn1 that has seen an index committed.
+type followerAt uint64
+
+func (index followerAt) Ask(_ context.Context, _ peer.Call, _, response any) error {
+	reply := response.(*protocol.MemberStatusReply)
+	reply.NameNode.Follows, reply.CommittedIndex = "nn1", uint64(index)
+	return nil
+}
 
 // The member still follows the leader by name, and has not found the conflict itself.
 func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
@@ -203,24 +237,11 @@ func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
 		"the leader may be deposed": {committed: 11, leads: true},
 		"a follower is behind":      {committed: 11, quorum: true},
 	} {
-		o := New(Config{
-			ID: "nn1", Now: time.Now, Logger: hclog.NewNullLogger(), State: localState{fsmtest.New(t)},
-			Leading: func() *Leadership { return map[bool]*Leadership{true: {}}[test.leads] },
-			Ask: func(_ context.Context, _ peer.Call, _, answer any) error {
-				reply := answer.(*protocol.MemberStatusReply)
-				reply.NameNode.Follows, reply.CommittedIndex = "nn1", test.committed
-				return nil
-			},
-			ConflictWith: func(_ context.Context, _ dfs.NodeID, its protocol.LastCommitted) (string, error) {
-				switch {
-				case its.CommittedIndex <= 10:
-					return "", nil
-				case !test.quorum:
-					return "", dfs.Errorf(dfs.Timeout, "no quorum")
-				}
-				return "it lacks the entry", nil
-			},
-		})
+		o := newOverview("nn1", time.Now)
+		o.Raft, o.Others = shortLog{quorum: test.quorum}, followerAt(test.committed)
+		if test.leads {
+			o.Publish(new(leader.Leader))
+		}
 		member, _ := o.askMember(t.Context(), protocol.Member{ID: "nn2", URL: "http://nn2"}, time.Time{})
 		if member.Conflict != test.conflict || !member.Reachable {
 			t.Errorf("%s: %+v", name, member)
@@ -230,7 +251,7 @@ func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
 
 func TestADeadRackIsOneEvent(t *testing.T) {
 	now := noon
-	o := New(Config{ID: "a1", Now: func() time.Time { return now }})
+	o := newOverview("a1", func() time.Time { return now })
 	previous := new(health.Status)
 	for _, states := range []string{"up up up", "up suspect suspect", "suspect suspect suspect", "suspect suspect suspect", "suspect down down", "suspect down down", "down down down", "down down down", "up up up"} {
 		status := &health.Status{DataNodes: []health.DataNode{{ID: "a1", Rack: "a", State: "up"}}}

@@ -7,10 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 )
 
-// traffic turns the counters of DataNodes and the calls of clients into samples. All but
-// calls belongs to one goroutine.
+// traffic turns the counters of DataNodes and the calls of clients into samples. It
+// belongs to one goroutine.
 type traffic struct {
-	calls inspect.LatencyHistogram
 	last  time.Time
 	nodes map[string]counters
 }
@@ -56,7 +55,7 @@ func (t *traffic) reset() { t.last, t.nodes = time.Time{}, nil }
 
 // sample returns the traffic since the last sample, when it is time for one: that of the cluster,
 // and that of each server that had any.
-func (t *traffic) sample(s *health.Status) (sample health.Traffic, servers []health.ServerTraffic, ok bool) {
+func (t *traffic) sample(s *health.Status, requests *inspect.LatencyHistogram) (sample health.Traffic, servers []health.ServerTraffic, ok bool) {
 	span := s.Time.Sub(t.last)
 	if span >= 0 && span < health.TrafficInterval-roundInterval/2 {
 		return sample, nil, false
@@ -81,7 +80,7 @@ func (t *traffic) sample(s *health.Status) (sample health.Traffic, servers []hea
 			servers = append(servers, health.ServerTraffic{Server: n.ID, Traffic: own.rates(s.Time, span)})
 		}
 	}
-	calls := t.calls.Take()
+	calls := requests.Take()
 	sample = total.rates(s.Time, span)
 	sample.Calls, sample.P50, sample.P99 = float64(calls.Total())/span.Seconds(), calls.Quantile(0.5), calls.Quantile(0.99)
 	ok = !t.last.IsZero() && span > 0

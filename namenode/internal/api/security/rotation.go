@@ -135,7 +135,7 @@ func (r *rotation) waitingFor(done func(report) bool) (waiting []dfs.NodeID) {
 
 // checkCluster refuses what the state alone tells against.
 func (r *rotation) checkCluster(policy *access.Policy) error {
-	if !r.IsServer {
+	if !r.InServer {
 		return dfs.Errorf(dfs.Conflict, "this cluster runs separate daemons, which do not write their secret files; %s", byHand)
 	}
 	expires := r.request.Old == policy.InUse() && len(chainOf(policy)) == credential.MaxLineage-1

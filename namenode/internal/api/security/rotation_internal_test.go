@@ -10,6 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // The refusal comes exactly when the next chain would no longer reach the first CA.
@@ -38,7 +40,7 @@ func TestFirstCALastsUntilTheRotationThatIsRefused(t *testing.T) {
 	}
 	check := func(request protocol.RotateRequest) error {
 		request.Old = policy.InUse()
-		return (&rotation{Security: New(Config{IsServer: true}), request: request}).checkCluster(policy)
+		return (&rotation{Security: New(Config{Backend: api.Backend{Self: &member.Self{InServer: true}}}), request: request}).checkCluster(policy)
 	}
 	use(inUse, inUse)
 	first := x509.NewCertPool()

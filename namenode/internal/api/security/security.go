@@ -6,17 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/api/federation"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
-	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // DefaultEpoch is how long an epoch of tickets lasts. A ticket lives for one to two of them.
@@ -26,17 +22,9 @@ const roundInterval = 250 * time.Millisecond
 
 // Config is what the handlers need.
 type Config struct {
-	Guard       *api.Guard
-	State       *member.Proposer
-	Peers       *peer.Client
-	Members     func() ([]protocol.Target, error) // of the group, this NameNode included
-	Leads       func() bool
-	LeaderTerm  func() uint64 // 0 while this NameNode does not lead
-	Nodes       func() protocol.NodesReply
-	IsServer    bool // this NameNode is part of 'dfs server'
-	WaitApplied func(ctx context.Context, index uint64) error
-	Epoch       time.Duration
-	Logger      hclog.Logger
+	api.Backend
+	Guard *api.Guard
+	Epoch time.Duration
 
 	DashboardURL   string          // "" for none
 	AllowLinkLocal bool            // identity providers may have such addresses

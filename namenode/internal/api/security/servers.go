@@ -47,13 +47,13 @@ type offer struct {
 
 // serversOfTerm returns those of the present term, once the state has all that earlier leaders did.
 func (s *Security) serversOfTerm(ctx context.Context) (*servers, error) {
-	term := s.LeaderTerm()
+	term := s.Raft.LeaderTerm()
 	if err := s.State.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
 	s.changingTerm.Lock()
 	defer s.changingTerm.Unlock()
-	if term == 0 || term != s.LeaderTerm() {
+	if term == 0 || term != s.Raft.LeaderTerm() {
 		return nil, api.NotLeader()
 	}
 	if term != s.term {
@@ -142,7 +142,7 @@ func isEndorsed(used access.Secret) bool {
 
 // takingPart returns the DataNodes that a rotation must not leave behind: all that are not locked out.
 func (s *Security) takingPart(policy *access.Policy) []protocol.NodeInfo {
-	return slices.DeleteFunc(s.Nodes().Nodes, func(node protocol.NodeInfo) bool {
+	return slices.DeleteFunc(s.DescribeNodes().Nodes, func(node protocol.NodeInfo) bool {
 		enrolment, known := policy.Node(node.ID)
 		return known && enrolment.Key == ""
 	})

@@ -75,7 +75,7 @@ func (s *Security) changeEverywhere(c *api.Call, command fsm.Command) (api.Reply
 // askMembers asks all NameNodes how they guard themselves, once they have applied as much
 // as this one.
 func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, error) {
-	members, err := s.Members()
+	members, err := s.MemberTargets()
 	if err != nil {
 		return nil, err
 	}

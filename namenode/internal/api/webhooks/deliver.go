@@ -104,7 +104,7 @@ func firstAfter(events []fsm.Notification, sequence uint64) uint64 {
 
 // deliver sends events for batchTime, and returns the sequence number of the last that was accepted.
 func (w *Webhooks) deliver(ctx context.Context, hook *fsm.Webhook) (through uint64, _ error) {
-	token, err := w.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
+	token, err := w.Guard.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
 	if err != nil {
 		return 0, fmt.Errorf("its token was lost with the secret of the cluster; add the webhook again")
 	}

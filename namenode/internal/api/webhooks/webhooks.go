@@ -1,7 +1,6 @@
 package webhooks
 
 import (
-	"context"
 	"crypto/hmac"
 	"net"
 	"net/http"
@@ -10,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
@@ -28,22 +25,12 @@ const (
 	maxToken = 4 << 10
 )
 
-// State is the replicated state.
-type State interface {
-	ReadIndex(ctx context.Context) error
-	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
-	Remembered(asked fsm.Asked, command fsm.Command) (fsm.Result, error, bool)
-}
-
 // Config is a NameNode, as far as its webhooks need it.
 type Config struct {
-	State          State
-	Machine        *fsm.Machine // under the State
-	Keyring        func() *api.Keyring
-	Leads          func() bool
+	api.Backend
+	Guard          *api.Guard
 	AllowLinkLocal bool
 	Network        network.Network // nil is TCP
-	Logger         hclog.Logger
 }
 
 // Webhooks is safe for concurrent use.
@@ -128,7 +115,7 @@ func (w *Webhooks) set(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the token of a webhook is one line of ASCII, of at most %d bytes", maxToken)
 	}
 	command := &fsm.SetWebhook{Name: request.Name, URL: request.URL, Token: access.Sealed{Text: request.Token}}
-	if k := w.Keyring(); request.Token != "" && k.Policy.InUse() != "" {
+	if k := w.Guard.Keyring(); request.Token != "" && k.Policy.InUse() != "" {
 		if command.Token, err = k.SealText(api.WebhookLabel(request.Name), request.Token); err != nil {
 			return api.Reply{}, err
 		}
@@ -142,7 +129,7 @@ func (w *Webhooks) set(c *api.Call) (api.Reply, error) {
 func (w *Webhooks) has(request *protocol.WebhookRequest) bool {
 	for _, hook := range w.all() {
 		if hook.Name == request.Name && hook.URL == request.URL {
-			token, err := w.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
+			token, err := w.Guard.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
 			return err == nil && hmac.Equal([]byte(token), []byte(request.Token))
 		}
 	}

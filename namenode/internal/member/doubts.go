@@ -1,4 +1,4 @@
-package namenode
+package member
 
 import (
 	"slices"
@@ -10,17 +10,17 @@ import (
 // maxDoubts bounds the entries that wait for a leader. Beyond it, the newest takes the last place.
 const maxDoubts = 8
 
-// doubts are committed entries from before a start, a refusal or a change of the leader. The leader
+// Doubts are committed entries from before a start, a refusal or a change of the leader. The leader
 // is asked for each: Raft does not notice a rolled-back one whose term is that of the entry.
 // It is safe for concurrent use.
-type doubts struct {
+type Doubts struct {
 	mu      sync.Mutex
 	begun   bool              // the entry from before the start has been added
 	entries []cluster.EntryID // the oldest first
 }
 
-// add ignores the zero entry of an empty log.
-func (d *doubts) add(entry cluster.EntryID) {
+// Add ignores the zero entry of an empty log.
+func (d *Doubts) Add(entry cluster.EntryID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.begun = true
@@ -30,20 +30,22 @@ func (d *doubts) add(entry cluster.EntryID) {
 	d.entries = append(d.entries[:min(len(d.entries), maxDoubts-1)], entry)
 }
 
-func (d *doubts) any() bool {
+// Any tells whether the leader has yet to confirm an entry.
+func (d *Doubts) Any() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !d.begun || len(d.entries) > 0
 }
 
-func (d *doubts) all() []cluster.EntryID {
+// All returns the entries, the oldest first.
+func (d *Doubts) All() []cluster.EntryID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.entries)
 }
 
-// settle forgets entries that the leader has.
-func (d *doubts) settle(entries ...cluster.EntryID) {
+// Settle forgets entries that the leader has.
+func (d *Doubts) Settle(entries ...cluster.EntryID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.entries = slices.DeleteFunc(d.entries, func(entry cluster.EntryID) bool { return slices.Contains(entries, entry) })

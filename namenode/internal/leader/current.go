@@ -1,0 +1,127 @@
+package leader
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+// maxStateLag is far more than the time of a follower's state lags while the cluster is idle.
+const maxStateLag = time.Hour
+
+// Current knows whether this NameNode leads, and holds its Leader while it does. It lasts as long as the
+// NameNode, and is safe for concurrent use.
+type Current struct {
+	// Surveys has one slot, for whoever scans all chunks on request.
+	Surveys chan struct{}
+	// DeletedReplicas and CompactedBytes are totals of all terms, for the metrics.
+	DeletedReplicas, CompactedBytes atomic.Int64
+
+	self   *member.Self
+	leader atomic.Pointer[Leader]
+	clock  atomic.Pointer[Clock] // that of leader, and set before it
+}
+
+// NewCurrent returns that of a NameNode that does not lead yet.
+func NewCurrent(self *member.Self) *Current {
+	return &Current{self: self, Surveys: make(chan struct{}, 1)}
+}
+
+// Leading returns the Leader, or nil while another NameNode leads.
+func (c *Current) Leading() *Leader { return c.leader.Load() }
+
+// Leads tells whether this NameNode serves as the leader.
+func (c *Current) Leads() bool { return c.Leading() != nil }
+
+// BeginTerm has the clock of a new Leader date all proposals. It compares that clock with the others
+// first: the cluster may have been off for days.
+func (c *Current) BeginTerm(l *Leader) {
+	l.compareClocks(l.NameNodes.DialForClock)
+	c.clock.Store(l.Clock)
+}
+
+// Publish hands the Leader to the handlers. Its tasks must be prepared.
+func (c *Current) Publish(l *Leader) { c.leader.Store(l) }
+
+// EndTerm undoes Publish and BeginTerm.
+func (c *Current) EndTerm() {
+	c.leader.Store(nil)
+	c.clock.Store(nil)
+}
+
+// HoldsBack tells whether the NameNode of a server has to wait for its vote.
+func (c *Current) HoldsBack(id dfs.NodeID) bool {
+	l := c.Leading()
+	return l == nil || l.Votes.HoldsBack(string(id))
+}
+
+// ClusterTime is what changes are stamped with. Only a leader moves it.
+func (c *Current) ClusterTime() time.Time {
+	if clock := c.clock.Load(); clock != nil {
+		return clock.Read().Time
+	}
+	return c.self.StateTime()
+}
+
+// TimeOfDay is the best guess at the true time, for credentials and the status. It is the wall clock,
+// unless the others do not confirm that of a leader, or that of a follower is far ahead of its state.
+func (c *Current) TimeOfDay() (now time.Time, leads bool) {
+	clock := c.clock.Load()
+	if clock == nil {
+		wall, state := c.self.WallClock(), c.self.StateTime()
+		if wall.Sub(state) > maxStateLag && !c.self.Behind() {
+			return state, false
+		}
+		return wall, false
+	}
+	reading := clock.Read()
+	if reading.Uncontested {
+		return reading.Time.Add(-reading.Ahead), true
+	}
+	return reading.Time, true
+}
+
+// MakeWay is that of the Leader, if there is one.
+func (c *Current) MakeWay(command fsm.Command, request fsm.Asked) {
+	if l := c.Leading(); l != nil {
+		l.MakeWay(command, request)
+	}
+}
+
+// CheckCommand refuses what must not enter the log now. The recovery from a rollback continues from the NameNode
+// that proves it, and so would lose each change that this one acknowledges.
+func (c *Current) CheckCommand(command fsm.Command) error {
+	conflicts, changes := c.self.Conflicts(), false
+	if len(conflicts) > 0 {
+		c.self.Machine.Read(func(s *fsm.State) { changes = s.ChangesUserData(command) })
+	}
+	if changes {
+		return member.Final{Err: dfs.Errorf(dfs.Unavailable,
+			"the cluster is read-only: most NameNodes were rolled back, as the log of %s proves, and the recovery would lose this change; follow 'dfs status'", conflicts[0])}
+	}
+	return c.checkTime(command)
+}
+
+// checkTime refuses a command that deletes by age while the cluster's time is in doubt.
+func (c *Current) checkTime(command fsm.Command) error {
+	if _, byAge := command.(*fsm.ExpireTemporary); !byAge {
+		return nil
+	}
+	if clock := c.clock.Load(); clock != nil && !clock.Read().Trusted() {
+		return dfs.Errorf(dfs.Unavailable, "nothing expires while the cluster's time is not confirmed")
+	}
+	return nil
+}
+
+// Recall returns when delegations have ended.
+func (c *Current) Recall(ctx context.Context, tokens []uint64) error {
+	l := c.Leading()
+	if l == nil {
+		return notLeader()
+	}
+	return l.Delegations.Recall(ctx, tokens)
+}

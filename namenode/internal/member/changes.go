@@ -1,0 +1,116 @@
+package member
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// RecordMember takes note of a member, unless the state says the same already. A command without
+// an incarnation leaves that as it is.
+func (n *Self) RecordMember(ctx context.Context, command fsm.SeatMember) error {
+	known, seated := false, command.Incarnation.Nonce != 0
+	n.State.Read(func(s *fsm.State) {
+		m, ok := s.Member(command.ID)
+		known = ok && !m.Removed && m.Instance == command.Instance && m.URL == command.URL && m.RaftAddr == command.RaftAddr &&
+			(!seated || m.Incarnation == command.Incarnation)
+	})
+	if known {
+		return nil
+	}
+	var err error
+	if seated {
+		_, err = n.State.Propose(ctx, &command, fsm.Asked{})
+	} else {
+		_, err = n.State.Propose(ctx, &fsm.SetMember{ID: command.ID, Instance: command.Instance, URL: command.URL, RaftAddr: command.RaftAddr}, fsm.Asked{})
+	}
+	return err
+}
+
+// Replace removes a member whose vote the leader has moved. It refuses if the group is no longer
+// the one from which that was decided.
+func (n *Self) Replace(ctx context.Context, id string, decidedFrom []health.NameNode) error {
+	n.Resizing.Lock()
+	defer n.Resizing.Unlock()
+	members, err := n.ListMembers()
+	if err != nil {
+		return err
+	}
+	same := func(now protocol.Member, then health.NameNode) bool {
+		return string(now.ID) == then.ID && now.Role == then.Role
+	}
+	if !slices.EqualFunc(members, decidedFrom, same) {
+		return dfs.Errorf(dfs.Conflict, "the Raft group has changed meanwhile")
+	}
+	if err := n.Raft.Remove(ctx, dfs.NodeID(id)); err != nil {
+		return err
+	}
+	return n.recordReplaced(ctx, dfs.NodeID(id))
+}
+
+// FinishRemovals records the removal of those of these NameNodes that the state lists and Raft does
+// not. A leader that fails in the middle of a join or a removal leaves such a record.
+func (n *Self) FinishRemovals(ctx context.Context, ids []string) error {
+	n.Resizing.Lock()
+	defer n.Resizing.Unlock()
+	for _, id := range ids {
+		var record fsm.Member
+		var recorded bool
+		n.State.Read(func(s *fsm.State) { record, recorded = s.Member(dfs.NodeID(id)) })
+		if !recorded || record.Removed {
+			continue
+		}
+		if err := n.State.ReadIndex(ctx); err != nil {
+			return err
+		}
+		_, listed, err := n.FindMember(record.ID)
+		if err == nil && !listed {
+			err = n.recordReplaced(ctx, record.ID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *Self) recordReplaced(ctx context.Context, id dfs.NodeID) error {
+	_, err := n.State.Propose(ctx, &fsm.RemoveMember{ID: id, Replaced: new(struct{})}, fsm.Asked{})
+	return err
+}
+
+// WasRemoved tells whether the state knows a NameNode as a former member.
+func (n *Self) WasRemoved(id string) (removed bool) {
+	n.Machine.Read(func(s *fsm.State) {
+		record, _ := s.Member(dfs.NodeID(id))
+		removed = record.Removed
+	})
+	return removed
+}
+
+// Steady calls do while nobody can join.
+func (n *Self) Steady(ctx context.Context, do func() error) error { return n.Raft.Steady(ctx, do) }
+
+// HandOver transfers the leadership to a voter that is eligible. With an empty ID it tries every
+// voter, also those that are not.
+func (n *Self) HandOver(ctx context.Context, to dfs.NodeID) error {
+	now := time.Now()
+	n.handedOver.Store(&now)
+	if to == "" {
+		return n.Raft.Yield(ctx)
+	}
+	return n.Raft.Transfer(ctx, to)
+}
+
+// HandedOver returns when HandOver was last tried, in any term.
+func (n *Self) HandedOver() time.Time {
+	if last := n.handedOver.Load(); last != nil {
+		return *last
+	}
+	return time.Time{}
+}

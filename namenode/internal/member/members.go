@@ -1,0 +1,144 @@
+package member
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// IdentityTimeout is how long all daemons have to say what they support.
+const IdentityTimeout = 2 * time.Second
+
+// Members returns the members of the Raft group.
+func (n *Self) Members() ([]cluster.Member, error) { return n.Raft.Members() }
+
+// ListMembers returns the members by ID, with their URLs and roles.
+func (n *Self) ListMembers() ([]protocol.Member, error) {
+	members, err := n.Raft.Members()
+	list := []protocol.Member{}
+	for _, known := range members {
+		list = append(list, protocol.Member{ID: known.ID, URL: n.URLOf(known.ID), RaftAddr: known.RaftAddr, Role: roleOf(known)})
+	}
+	slices.SortFunc(list, func(a, b protocol.Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	return list, err
+}
+
+func roleOf(m cluster.Member) string {
+	switch {
+	case m.Leader:
+		return protocol.RoleLeader
+	case m.Voter:
+		return protocol.RoleVoter
+	}
+	return protocol.RoleNonvoter
+}
+
+// FindMember returns a member of the group, and whether there is one with that ID.
+func (n *Self) FindMember(id dfs.NodeID) (cluster.Member, bool, error) {
+	members, err := n.Raft.Members()
+	if err != nil {
+		return cluster.Member{}, false, err
+	}
+	i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.ID == id })
+	if i < 0 {
+		return cluster.Member{}, false, nil
+	}
+	return members[i], true, nil
+}
+
+// MemberTargets returns the members of the group with their URLs.
+func (n *Self) MemberTargets() (targets []protocol.Target, err error) {
+	members, err := n.Raft.Members()
+	for _, m := range members {
+		targets = append(targets, protocol.Target{ID: m.ID, URL: n.URLOf(m.ID)})
+	}
+	return targets, err
+}
+
+// Alone tells whether this NameNode is the only one with a vote.
+func (n *Self) Alone() bool {
+	members, err := n.Raft.Members()
+	if err != nil {
+		return false
+	}
+	voters, own := 0, false
+	for _, m := range members {
+		if m.Voter {
+			voters++
+			own = own || m.ID == n.ID
+		}
+	}
+	return voters == 1 && own
+}
+
+// KnownLeader returns who leads, as far as this NameNode knows.
+func (n *Self) KnownLeader() (protocol.Target, bool) {
+	id, _, ok := n.Raft.Leader()
+	if !ok {
+		return protocol.Target{}, false
+	}
+	return protocol.Target{ID: id, URL: n.URLOf(id)}, true
+}
+
+// Founding tells whether the group is so new that there is no way back from it:
+// nobody has to wait before it is at the highest level.
+func (n *Self) Founding() bool {
+	return n.Raft.Founded() && time.Since(n.began) < n.FoundingTime && n.Level() < fsm.MaxLevel
+}
+
+// AskMembers asks every member of the group, those without a vote included, what
+// it supports. Nothing of it is kept for later: who answers now may be another
+// process in a second.
+func (n *Self) AskMembers(ctx context.Context) []protocol.UpgradeMember {
+	ctx, cancel := context.WithTimeout(ctx, IdentityTimeout)
+	defer cancel()
+	infos, err := n.Raft.MemberInfos(ctx)
+	if err != nil {
+		return []protocol.UpgradeMember{{ID: n.ID, Problem: dfs.MessageOf(err)}}
+	}
+	answers := make([]protocol.UpgradeMember, len(infos))
+	for i, info := range infos {
+		answer := protocol.UpgradeMember{
+			ID: info.Member.ID, Version: dfs.SaidVersion(info.PeerInfo.Version),
+			MinLevel: info.PeerInfo.Levels.Min, MaxLevel: info.PeerInfo.Levels.Max,
+		}
+		switch {
+		case answer.ID == n.ID:
+			answer.Version, answer.MinLevel, answer.MaxLevel = dfs.Version, fsm.MinLevel, fsm.MaxLevel
+		case info.Err != nil:
+			n.Logger.Debug("a member does not say what it supports", "id", answer.ID, "error", dfs.DetailOf(info.Err))
+			answer = protocol.UpgradeMember{ID: answer.ID, Problem: silence(&info.Member, info.Err)}
+		}
+		answers[i] = answer
+	}
+	return answers
+}
+
+// silence says why a member could not be asked, and nothing of what it said.
+func silence(member *cluster.Member, err error) string {
+	switch dfs.CodeOf(err) {
+	case dfs.Conflict:
+		return "another process responds at " + member.RaftAddr
+	case dfs.WrongCluster:
+		return "the process at " + member.RaftAddr + " belongs to another cluster"
+	case dfs.Unavailable, dfs.Timeout:
+		return "nothing responds at " + member.RaftAddr
+	}
+	return "the process at " + member.RaftAddr + " does not identify itself"
+}
+
+// Progress returns how far each member has made the log durable, as far as the leader knows.
+func (n *Self) Progress() []fsm.MemberProgress {
+	progress := n.Raft.Progress()
+	members := make([]fsm.MemberProgress, len(progress))
+	for i, p := range progress {
+		members[i] = fsm.MemberProgress{ID: p.ID, Nonce: p.Incarnation.Nonce, Term: p.Term, Index: p.Index}
+	}
+	return members
+}

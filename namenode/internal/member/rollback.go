@@ -1,0 +1,68 @@
+package member
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// LatestStatus returns the status of the cluster that this NameNode has gathered last; nil before the first.
+func (n *Self) LatestStatus() *health.Status { return n.status.Load() }
+
+// SetStatus replaces the latest status.
+func (n *Self) SetStatus(status *health.Status) { n.status.Store(status) }
+
+// Conflicts returns the members that had health.NameNode.Conflict when they were last heard.
+func (n *Self) Conflicts() (ids []string) {
+	if status := n.status.Load(); status != nil {
+		for _, other := range status.NameNodes {
+			if other.Conflict {
+				ids = append(ids, other.ID)
+			}
+		}
+	}
+	return ids
+}
+
+// RolledBack tells whether a member has proof that the cluster has lost acknowledged changes.
+func (n *Self) RolledBack() bool {
+	status := n.status.Load()
+	return status != nil && status.Has(health.RolledBack)
+}
+
+// EntryToCompare returns the committed entry by which a leader's status tells whether it was rolled back.
+// The last one does not show that once such a leader, in a term that is used twice, has appended to this log.
+func (n *Self) EntryToCompare() cluster.EntryID {
+	last := n.Raft.LastCommitted() // first: a doubt is noted before the entries of a new leader are
+	if doubted := n.Doubts.All(); len(doubted) > 0 {
+		return doubted[0]
+	}
+	return last
+}
+
+// DescribeCommitted returns a committed entry as other NameNodes are told of it.
+func (n *Self) DescribeCommitted(entry cluster.EntryID) protocol.LastCommitted {
+	return protocol.LastCommitted{Generation: n.Meta.Current().Generation, CommittedIndex: entry.Index, CommittedTerm: entry.Term, CommittedCRC: entry.Checksum}
+}
+
+// ConflictWith returns a sentence if this leader lacks an entry that the member has seen committed.
+// A leader whose quorum is confirmed after the request has them all, unless a majority was rolled back.
+func (n *Self) ConflictWith(ctx context.Context, member dfs.NodeID, its protocol.LastCommitted) (string, error) {
+	entry := cluster.EntryID{Index: its.CommittedIndex, Term: its.CommittedTerm, Checksum: its.CommittedCRC}
+	if entry.Index == 0 || !n.lacks(its.Generation, entry) {
+		return "", nil
+	}
+	if err := n.Raft.ReadIndex(ctx); err != nil || !n.lacks(its.Generation, entry) {
+		return "", err
+	}
+	return fmt.Sprintf("the leader %s lacks entry %d of term %d, which %s has seen committed", n.ID, entry.Index, entry.Term, member), nil
+}
+
+// lacks tells whether the log is of a generation and does not have an entry.
+func (n *Self) lacks(generation uint64, entry cluster.EntryID) bool {
+	return generation == n.Meta.Current().Generation && n.Raft.Lacks(entry)
+}
