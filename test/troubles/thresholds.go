@@ -28,7 +28,7 @@ var lowThresholds = []struct{ file, pattern, value string }{
 	{"fsm/internal/outbox/outbox.go", `(MaxEvents += ).*`, "4"},
 	{"cluster/snapshot.go", `(overdueAfter += ).*`, "time.Second"},
 	{"cluster/internal/raftdir/stats.go", `(syncWindow += ).*`, "45 * time.Second"},
-	{"namenode/internal/leader/dedup.go", `(MaxEntries = ).*`, "4"},
+	{"namenode/internal/leader/dedup.go", `(MaxDedupEntries = ).*`, "4"},
 	{"namenode/internal/api/overview/history.go", `(usageInterval += ).*`, "time.Second"},
 	{"namenode/internal/api/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
 	{"namenode/config.go", `(return int64\(memory\) / )2`, "2048"},
