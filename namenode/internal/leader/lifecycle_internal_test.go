@@ -105,14 +105,15 @@ func TestLifecycleOfVersions(t *testing.T) {
 			put(key, tags, dfs.ObjectLock{})
 		}
 		duty := &lifecycle{group: g.group(), day: day}
+		duty.Clock = g.clockWith(ClockUnconfirmed) // as if the confirmation was lost during each round
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			// At this level an entry moves the clock of the state, which judges retention, by an hour at most.
 			for time.Sleep(d); g.Freeze().Clock().Before(time.Now()); {
 				g.apply(&fsm.Purge{})
 			}
-			duty.round()
-			duty.round() // for the markers that the first has left alone
+			duty.expire(duty.clock())
+			duty.expire(duty.clock()) // for the markers that the first has left alone
 			var got []string
 			must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
 				got = append(got, o.Name+map[bool]string{true: "-"}[o.Marker])
@@ -125,6 +126,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 		const retained, rest = "lock/compliance- lock/compliance lock/governance- lock/governance ", "lock/hold- lock/hold many many many tagged- tagged"
 		after(2*day, "dated half "+retained+rest)
 		after(2*day, "dated- dated half "+retained+rest)
+		duty.Clock = g.clockWith(ClockConfirmed)
 		after(0, "dated- dated half "+rest)
 	})
 }
