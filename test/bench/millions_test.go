@@ -59,6 +59,7 @@ func (t *turn) compare(row, what, smaller string, bound aim) {
 	now, measured := t.results.cell(row, t.column)
 	before, measuredBefore := t.results.cell(row, smaller)
 	if measured && measuredBefore {
+		bound.Check = true
 		t.record(what+", over that of the smaller namespace", now.Value/before.Value, bound)
 	}
 }

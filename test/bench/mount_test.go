@@ -167,7 +167,6 @@ func useFiles(t *turn, f sharedFiles, aims mountAims) {
 	t.record("synced 4 KiB overwrites per second", syncing("large", 0, overwrite))
 	t.record("synced appends per second", syncing("log", os.O_APPEND, extend))
 	t.record(unpackTree, rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), times(aims.unpack, "CephFS"))
-	t.record("`ls -lR`, names per second", rate(names, "ls -lR tree"))
 	t.record("`grep -r`, names per second", rate(names, "grep -rc . tree"), times(aims.search, "CephFS"))
 	t.record("`rm -r` and `sync`, names per second", rate(names, "rm -r tree; sync ."))
 	develop(t, f, aims)

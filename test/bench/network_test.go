@@ -62,7 +62,7 @@ func useLinks(t *turn, bed *faults.Bed, callers []*gateways.S3) {
 			busiest = max(busiest, after-before[i])
 		}
 		t.record(row+": share of the link", rate*float64(size)*8/float64(bits), share)
-		t.record(row+": bytes on the busiest link per byte", float64(busiest)/float64(count*size), lessIsBetter)
+		t.record(row+": bytes on the busiest link per byte", float64(busiest)/float64(count*size), checkAtMost(0))
 	}
 	data := noise(size)
 	measure("PUT through one server", 4, atLeast(0.9), put(callers[0], data))
