@@ -14,7 +14,8 @@ var secretName = regexp.MustCompile(`(?i)(secret|proof|claim|claimOf|bearer|auth
 
 // comparisonBreaches finds secrets that are compared in a time that depends on them.
 func comparisonBreaches(file *source) (breaches []string) {
-	if file.test || !within(file.dir, "internal/auth/credential", "internal/auth/ticket", "namenode/internal/api", "datanode/enrolment") {
+	hasSecrets := file.dir == "namenode/internal/api" || within(file.dir, "internal/auth/credential", "internal/auth/ticket", "namenode/internal/api/security", "datanode/enrolment")
+	if file.test || !hasSecrets {
 		return nil
 	}
 	ast.Inspect(file.tree, func(n ast.Node) bool {
