@@ -260,7 +260,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 			return err
 		}
 	}
-	if len(set) == 0 && resized || f.WasJustMadeWith(set) {
+	if len(set) == 0 && resized {
 		return nil
 	}
 	if deferred, err := f.DeferAttributes(set); deferred || err != nil {

@@ -127,7 +127,6 @@ func TestRequests(t *testing.T) {
 	t.Parallel()
 	b := newSerialBed(t, inproc.Config{NameNodes: 1, DataNodes: 2, Open: true})
 	b.run("open-to-write", oneRequestOpensToWrite)
-	b.run("same-mode", theModeOfANewFileIsNotSetAgain)
 	b.run("polls", ownChangesCostFewPolls)
 	b.run("paced-stat", statIsCurrentWhileOthersWrite)
 	b.run("stat-after-fsync", statAfterFsyncIsFree)
@@ -157,37 +156,6 @@ func oneRequestOpensToWrite(b bed, root string) {
 		must(b.t, f.Close())
 		b.stored(root+name, "longer than before")
 	}
-}
-
-func theModeOfANewFileIsNotSetAgain(b bed, root string) {
-	dir, tap := b.tapped(root)
-	made := 0
-	// chmod makes a file with the mode 0600, and returns the requests that it takes to give it a mode.
-	chmod := func(mode os.FileMode, between func(path string)) int {
-		made++
-		name, before := fmt.Sprint("/", made), tap.count(protocol.ChangeNode.Pattern)
-		fd, err := unix.Open(dir+name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
-		must(b.t, err)
-		between(root + name)
-		must(b.t, unix.Fchmod(fd, uint32(mode)))
-		requests := tap.count(protocol.ChangeNode.Pattern) - before
-		must(b.t, unix.Close(fd))
-		stored, err := b.Operator.Stat(b.t.Context(), root+name)
-		if must(b.t, err); stored.Mode().Perm() != mode {
-			b.t.Fatalf("the file has the mode %v, want %v", stored.Mode(), mode)
-		}
-		return requests
-	}
-	virtual.Eventually(b.t, "the same mode takes no request", func() bool { return chmod(0o600, func(string) {}) == 0 })
-	if requests := chmod(0o640, func(string) {}); requests != 1 {
-		b.t.Errorf("another mode takes %d requests", requests)
-	}
-	open, err := client.NewAttributes(map[string]string{"mode": "644"})
-	must(b.t, err)
-	chmod(0o600, func(path string) {
-		must(b.t, b.Operator.SetAttributes(b.t.Context(), path, client.AttributeChange{Set: open}))
-		time.Sleep(time.Millisecond) // a cluster in this process can be faster than any on a network
-	})
 }
 
 func openTakesTheStartOfALongLayout(b bed, root string) {

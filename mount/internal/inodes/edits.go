@@ -150,14 +150,12 @@ func (e *edits) dropOvertaken(stored client.Attributes) {
 	})
 }
 
-// FastestCommit is the least time that another machine needs to change a file.
-const FastestCommit = time.Millisecond
-
 // MayBeOvertaken tells whether attributes have been deferred for longer than another machine needs to set them.
 func (t *Table[F]) MayBeOvertaken(n *Node[F]) bool {
+	const fastestCommit = time.Millisecond
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return n.edits != nil && len(n.edits.deferred) > 0 && time.Since(n.edits.deferredAt) > FastestCommit
+	return n.edits != nil && len(n.edits.deferred) > 0 && time.Since(n.edits.deferredAt) > fastestCommit
 }
 
 // AttributesSet notes a change that the cluster has made.

@@ -159,21 +159,6 @@ func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error
 	return true, nil
 }
 
-// WasJustMadeWith tells whether a file has these attributes from its creation, which is too recent for anybody
-// else to have changed them. rsync gives each temporary file the mode that it has.
-func (f *File[F]) WasJustMadeWith(set map[string]string) bool {
-	if !f.made || f.State() != Clean || time.Since(f.madeAt) > inodes.FastestCommit {
-		return false
-	}
-	stored := f.m.Nodes.Info(f.Node).Attributes
-	for name, value := range set {
-		if has, _ := stored.Get(name); has != value {
-			return false
-		}
-	}
-	return true
-}
-
 // finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
 func (f *File[F]) finishSave() error {
 	stillSaving := f.AnyHandle(func(h *Handle) bool { return h.saving.Load() })

@@ -44,7 +44,6 @@ type use struct {
 	users     int          // between Enter and Leave
 	commits   uint64       // that have stored changes
 	described inodes.Inode // by the response to the last commit; may be zero
-	madeAt    time.Time
 	heldSince time.Time
 	saved     string // the local file with its lost bytes; "" for none
 

@@ -85,7 +85,7 @@ func (f *File[F]) Add(h *Handle) {
 
 // Made notes that the open of a handle has made the file, and whether that is still empty.
 func (f *File[F]) Made(h *Handle, empty bool) {
-	f.made, f.madeAt = empty, time.Now()
+	f.made = empty
 	f.noteSave(h)
 	if f.m.Writeback { // its name may be queued
 		f.noteWrite(h)
