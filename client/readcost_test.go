@@ -106,7 +106,7 @@ func withFlippedBit(t *testing.T, at int64) *client.Client {
 	succeeds(t, err)
 	chunk, err := admin.New(c).LocateChunk(t.Context(), layout.Chunks[0].ID, admin.Current)
 	succeeds(t, err)
-	inproc.Flip(t, chunk.Replicas[0].File, at)
+	inproc.Flip(t, chunk.Replicas[0].File, chunk.Replicas[0].Offset+at)
 	return c
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -65,9 +64,11 @@ type fuzzedNode struct {
 
 func newFuzzedNode(f testing.TB) *fuzzedNode {
 	f.Helper()
-	n, err := New(Config{ID: "nn1", Insecure: true, Addr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", MetaDir: f.TempDir(), Network: memnet.New().Host("nn1")})
+	n, err := New(Config{
+		ID: "nn1", Insecure: true, Addr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", MetaDir: f.TempDir(), Network: memnet.New().Host("nn1"),
+		carry: func(http.RoundTripper) http.RoundTripper { return transportFunc(everyChunk) },
+	})
 	if err == nil {
-		n.member.Peers = peer.New(peer.Config{ClusterID: n.member.ClusterID, Wrap: func(http.RoundTripper) http.RoundTripper { return transportFunc(everyChunk) }})
 		err = n.Open(f.Context())
 	}
 	if err != nil {
