@@ -49,7 +49,7 @@ func TestBreaksAreFound(t *testing.T) {
 	write := func(t *testing.T, dir string, edit *strings.Replacer) string {
 		root := t.TempDir()
 		for name, text := range map[string]string{
-			"go.mod": "module " + strings.TrimSuffix(module, "/") + "\ngo 1.26\n", "client/x.go": public, dir + "/x.go": internal,
+			"go.mod": "module " + strings.TrimSuffix(module, "/") + "\ngo 1.27\n", "client/x.go": public, dir + "/x.go": internal,
 		} {
 			path := filepath.Join(root, name)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

@@ -2,9 +2,9 @@
 // DFS-Go does not depend on golang.org/x/exp.
 module github.com/dfs-go/dfs-go/test/apidiff
 
-go 1.26.0
+go 1.27.0
 
-toolchain go1.26.12
+toolchain go1.27.5
 
 require golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
 

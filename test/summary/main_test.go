@@ -22,7 +22,7 @@ func TestSummaryOfRealRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			for file, text := range map[string]string{
-				"go.mod":      "module sample\ngo 1.26\n",
+				"go.mod":      "module sample\ngo 1.27\n",
 				"one_test.go": "package sample\nimport \"testing\"\nfunc TestOne(t *testing.T) { " + test.body + " }\n",
 			} {
 				if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
