@@ -93,7 +93,7 @@ type Placing struct {
 }
 
 func (p Placing) request(from, to string) protocol.RenameRequest {
-	return protocol.RenameRequest{From: from, To: to, Placing: dfs.Placing{If: dfs.Condition(p.If), Replace: p.Replace, ReplaceAll: p.ReplaceAll}}
+	return protocol.RenameRequest{From: from, To: to, If: dfs.Condition(p.If), Replace: p.Replace, ReplaceAll: p.ReplaceAll}
 }
 
 // Rename moves a file or directory. The new path must not exist.

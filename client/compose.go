@@ -70,7 +70,7 @@ func (c *Client) Grow(ctx context.Context, name string, size int64) error {
 func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length int64) error {
 	if edit.Offset >= 0 {
 		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
-			request := protocol.WriteRequest{FileRef: protocol.FileRef{Path: path.String(), Inode: file.Inode}, Edits: []dfs.Edit{edit}}
+			request := protocol.WriteRequest{Path: path.String(), Inode: file.Inode, Edits: []dfs.Edit{edit}}
 			return outcome(c.names.Call(ctx, protocol.WriteFile, leader.Call{Body: request}))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -214,9 +215,7 @@ func TestWaitsForAReplica(t *testing.T) {
 		stored(t, f, data)
 		moved := f.nodes[3] // holds nothing so far
 		for _, n := range f.nodes[:3] {
-			for id, chunk := range n.chunks {
-				moved.chunks[id] = chunk
-			}
+			maps.Copy(moved.chunks, n.chunks)
 			n.Close()
 		}
 		reads := 0

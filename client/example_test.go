@@ -298,7 +298,7 @@ func ExampleBucket() {
 		log.Fatal(err)
 	}
 
-	replace := client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}}
+	replace := client.PutObjectOptions{Overwrite: true}
 	for _, text := range []string{"old", "newer"} {
 		if _, err := bucket.Put(ctx, "todo.txt", strings.NewReader(text), replace); err != nil {
 			log.Fatal(err)

@@ -286,7 +286,7 @@ func (f *fakeCluster) put(w http.ResponseWriter, r *http.Request) {
 	f.nextID++
 	file.Inode = f.nextID
 	f.files[request.Path] = file
-	protocol.WriteJSON(w, http.StatusOK, protocol.PutReply{CommitReply: protocol.CommitReply{Path: file.Path, Size: file.Size}, Replication: 3})
+	protocol.WriteJSON(w, http.StatusOK, protocol.PutReply{Path: file.Path, Size: file.Size, Replication: 3})
 }
 
 // judge makes a file of chunks that enough nodes hold, or answers that it

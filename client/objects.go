@@ -169,7 +169,7 @@ func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult,
 	if err != nil {
 		return UploadResult{}, err
 	}
-	options := PutObjectOptions{UploadOptions: UploadOptions{Overwrite: true, Attributes: o.Attributes}}
+	options := PutObjectOptions{Overwrite: true, Attributes: o.Attributes}
 	var parts []Part
 	if file != nil {
 		defer file.Close() // only read from

@@ -259,10 +259,10 @@ func TestFollowersReplaceALeaderThatIsCutOff(t *testing.T) {
 				makeLeader(t, nodes, nodes[0])
 				time.Sleep(5 * time.Second)
 				term := nodes[0].Term()
-				for _, host := range strings.Fields(c.incoming) {
+				for host := range strings.FieldsSeq(c.incoming) {
 					defer memnet.For(t).Firewall(host)()
 				}
-				for _, host := range strings.Fields(c.outgoing) {
+				for host := range strings.FieldsSeq(c.outgoing) {
 					defer memnet.For(t).FirewallOutgoing(host)()
 				}
 				time.Sleep(15 * time.Second)

@@ -114,14 +114,14 @@ func (n *identity) checkGeneration(ctx context.Context) error {
 // cannot be found out now. A process that may has the seat from then on. Only
 // what the leader says is final.
 func (n *identity) CheckSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
-	return n.seatOf(ctx, seat.Claim{Info: member.Info{ID: id, Instance: instance, Standing: member.Standing{Incarnation: inc}}}, raftAddr)
+	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc}, raftAddr)
 }
 
 // TakeSeat is CheckSeat by an operator's order: the process may take the seat
 // although another one acts as id and lives. That one keeps it when the process
 // lacks what id has acknowledged, or is not there. Only this node is told.
 func (n *identity) TakeSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
-	return n.seatOf(ctx, seat.Claim{Info: member.Info{ID: id, Instance: instance, Standing: member.Standing{Incarnation: inc}}, Ordered: true}, raftAddr)
+	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc, Ordered: true}, raftAddr)
 }
 
 // seatOf looks for a process at raftAddr, and decides on its claim.

@@ -226,8 +226,7 @@ func changeError(err error) error {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout):
 		return leaderError(err)
 	}
-	var known *dfs.Error
-	if errors.As(err, &known) {
+	if _, ok := errors.AsType[*dfs.Error](err); ok {
 		return err
 	}
 	return dfs.Errorf(dfs.Conflict, "the Raft group was not changed (%w); list its members and try again", err)

@@ -53,10 +53,8 @@ func (g *Group) introduction() member.Info {
 	me := member.Info{
 		ID: g.cfg.ID, Instance: g.cfg.Instance, ClusterID: g.cfg.ClusterID(),
 		HasState: g.dir.HadState, Full: g.dir.Full(), PeersDigest: member.Digest(g.cfg.Peers),
-		Standing: member.Standing{
-			Incarnation: g.cfg.Incarnation, Version: g.cfg.Version, Levels: g.cfg.Levels,
-			Generation: g.cfg.Generation(), Level: max(1, g.cfg.Level()),
-		},
+		Incarnation: g.cfg.Incarnation, Version: g.cfg.Version, Levels: g.cfg.Levels,
+		Generation: g.cfg.Generation(), Level: max(1, g.cfg.Level()),
 	}
 	if id := g.formation.cluster.Load(); id != nil && me.ClusterID == "" {
 		// Or another empty peer could take this one for part of a new group.

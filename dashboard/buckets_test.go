@@ -51,7 +51,7 @@ func TestBuckets(t *testing.T) {
 		const key = "a b/ü+&?%~*.txt"
 		bucket, ofKey := s.operator.Bucket("/s3/photos"), at+"&key="+url.QueryEscape(key)
 		for i, name := range append(strings.Split(strings.Repeat(key+"|", 102), "|")[:102], key+"2") {
-			_, err := bucket.Put(t.Context(), name, strings.NewReader(fmt.Sprint("content ", i, ".")), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+			_, err := bucket.Put(t.Context(), name, strings.NewReader(fmt.Sprint("content ", i, ".")), client.PutObjectOptions{Overwrite: true})
 			must(t, err)
 		}
 		type page struct {

@@ -145,7 +145,7 @@ func TestOnlyWhatIsAllowedIsOffered(t *testing.T) {
 		must(t, bucket.SetVersioning(ctx, true))
 		must(t, bucket.SetObjectLock(ctx, client.DefaultRetention{}))
 		put := func(key string, lock client.ObjectLock) string {
-			made, err := bucket.Put(ctx, key, strings.NewReader("12345"), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}, Lock: lock})
+			made, err := bucket.Put(ctx, key, strings.NewReader("12345"), client.PutObjectOptions{Overwrite: true, Lock: lock})
 			must(t, err)
 			return made.VersionID
 		}

@@ -27,7 +27,7 @@ type corkedListener struct{ net.Listener }
 func (l corkedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok && err == nil {
-		return &corked{CorkedConn: edge.CorkedConn{TCPConn: tcp}}, nil
+		return &corked{TCPConn: tcp}, nil
 	}
 	return conn, err
 }

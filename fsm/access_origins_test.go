@@ -54,14 +54,14 @@ func TestADenyCoversParts(t *testing.T) {
 	upload := r.as(bob, "", &BeginUpload{p("/out"), 1, testChunkSize, true, nil, new(dfs.Terms)}).Upload
 	for _, c := range []Command{
 		r.move(part, "/out"), r.move(dir, "/out"), r.move("/s3/b/.multipart", "/out"), &Link{Target{Path: p(part)}, p("/out")}, &Adopt{Upload: upload, Source: Target{Path: p(part)}},
-		&SetAttributes{Target: Target{Path: r.path(dir)}, Set: attributes(t, dfs.AttrUploadKey, "open/big")}, r.putWith("/s3", "b/.multipart/secret/", dfs.AttrInitiator, "bob"),
+		&SetAttributes{Path: r.path(dir), Set: attributes(t, dfs.AttrUploadKey, "open/big")}, r.putWith("/s3", "b/.multipart/secret/", dfs.AttrInitiator, "bob"),
 	} {
 		r.as(bob, dfs.Forbidden, c)
 	}
 	r.as(bob, "", &Delete{Path: p(dir), Terms: &DeleteTerms{Prune: true}}) // it loses its attributes
 	r.opens(bob, dfs.Forbidden, part)
 	r.as(bob, "", r.toTrash(part))
-	r.must(&SetAttributes{Target: Target{Path: r.path(dir)}, Set: attributes(t, dfs.AttrUploadKey, "open/big")})
+	r.must(&SetAttributes{Path: r.path(dir), Set: attributes(t, dfs.AttrUploadKey, "open/big")})
 	r.as(bob, dfs.Forbidden, &Restore{r.lastTrashed(), p(part)})
 }
 
@@ -85,9 +85,9 @@ func TestADenyOutlivesThePathOfItsBucket(t *testing.T) {
 		})
 		t.Run("snapshot/"+name, func(t *testing.T) {
 			r, bob := originsRig(t)
-			r.must(&SetAttributes{Target: Target{Path: r.path("/s3/b")}, Set: attributes(t, dfs.AttrCORS, "removed later")})
+			r.must(&SetAttributes{Path: r.path("/s3/b"), Set: attributes(t, dfs.AttrCORS, "removed later")})
 			r.must(&TakeSnapshot{r.path("/s3"), "s"})
-			r.must(&SetAttributes{Target: Target{Path: r.path("/s3/b")}, Remove: []string{dfs.AttrCORS}})
+			r.must(&SetAttributes{Path: r.path("/s3/b"), Remove: []string{dfs.AttrCORS}})
 			r.must(&SetBucket{r.path("/s3/b"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
 			r.must(leave(r))
 			r.purgeAndRestart()

@@ -283,7 +283,7 @@ func TestAnUploadSetsNoACLThatIsDenied(t *testing.T) {
 	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
 	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:PutObjectAcl b/secret/*")))
 	r.as(writer, dfs.Forbidden, r.putWith("/s3/b", "secret/g", dfs.AttrACL, ":public-read"))
-	r.as(writer, dfs.Forbidden, &Write{Target: Target{Path: r.path("/s3/b/secret/f")}, Attributes: public})
+	r.as(writer, dfs.Forbidden, &Write{Path: r.path("/s3/b/secret/f"), Attributes: public})
 	r.as(writer, "", r.putWith("/s3/b", "secret/g"))
 	r.as(writer, "", r.putWith("/s3/b", "open/g", dfs.AttrACL, ":public-read"))
 }
@@ -299,7 +299,7 @@ func TestABucketInsideReleasesNoLock(t *testing.T) {
 	r.as(ann, "", &UpdateObject{ObjectRef: ref, Hold: new(true)})
 	r.as(writer, "", &Delete{Path: r.path("/s3/locked/f")})
 	r.as(writer, "", &CreateBucket{Path: r.path("/s3/locked/f")})
-	for _, c := range []Command{&UpdateObject{ObjectRef: ref, Hold: new(false)}, &DeleteObject{ObjectRef: ref, Release: Release{Bypass: true}}} {
+	for _, c := range []Command{&UpdateObject{ObjectRef: ref, Hold: new(false)}, &DeleteObject{ObjectRef: ref, Bypass: true}} {
 		r.as(writer, dfs.Forbidden, c)
 		r.as(ann, "", c)
 	}
@@ -322,7 +322,7 @@ func TestAWriteSetsNoAttributeThatIsDenied(t *testing.T) {
 	r := policyRig(t)
 	writer := r.key("writer", "write:/s3")
 	write := func(pairs ...string) Command {
-		return &Write{Target: Target{Path: r.path("/s3/b/open/f")}, Attributes: attributes(t, pairs...)}
+		return &Write{Path: r.path("/s3/b/open/f"), Attributes: attributes(t, pairs...)}
 	}
 	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
 	r.as(writer, "", write(dfs.AttrTags, "a=b", dfs.AttrACL, ":private"))
@@ -398,7 +398,7 @@ func TestTreesNotifyOfTheirFiles(t *testing.T) {
 	r.must(r.setting(iam.SettingNotifications, someRule))
 	for _, c := range []Command{
 		&Rename{r.path("/s3/b/open"), r.path("/s3/b/secret"), &dfs.Placing{ReplaceAll: true}}, r.toTrash("/s3/b/secret/d"),
-		&Copy{From: r.path("/t1/f"), To: r.path("/s3/b/secret"), Placing: dfs.Placing{ReplaceAll: true}},
+		&Copy{From: r.path("/t1/f"), To: r.path("/s3/b/secret"), ReplaceAll: true},
 		&Delete{Path: r.path("/s3/b/large"), Recursive: true}, r.move("/s3/b", "/s3/c"),
 	} {
 		r.must(c)

@@ -26,7 +26,7 @@ func (v View) PreflightS3(c dfs.Planned, now time.Time, release Release) error {
 	case dfs.PlanSetObjectLock:
 		return v.Permit(&SetBucket{c.Path, dfs.BucketConfig{ObjectLock: true}})
 	case dfs.PlanSetLifecycle:
-		return v.Permit(&SetAttributes{Target: Target{Path: c.Path}, Remove: []string{dfs.AttrLifecycle}})
+		return v.Permit(&SetAttributes{Path: c.Path, Remove: []string{dfs.AttrLifecycle}})
 	case dfs.PlanSetPolicy:
 		return v.Permit(&SetBucketAccess{Path: c.Path, Setting: iam.SettingPolicy, Value: "{}"}) // any but the empty one
 	}

@@ -50,7 +50,7 @@ func (r *rig) dirAs(name, pairs string) *Mkdir {
 }
 
 func (r *rig) setAs(name, pairs string) *SetAttributes {
-	return &SetAttributes{Target: Target{Path: r.path(name)}, Set: r.pairs(pairs)}
+	return &SetAttributes{Path: r.path(name), Set: r.pairs(pairs)}
 }
 
 func (r *rig) hasPairs(name, pairs string) {
@@ -127,7 +127,7 @@ func TestWhoChangesPermissions(t *testing.T) {
 		}
 		for name, c := range map[string]Command{
 			"set": r.setAs("/t1/set", test.set), "node": &ChangeNode{At: r.ref("/t1/node"), Set: set}, "append": appending,
-			"write": &Write{Target: Target{Path: r.path("/t1/write")}, Attributes: set}, "object": &UpdateObject{ObjectRef: ObjectRef{Bucket: r.path("/t1"), Key: "object"}, Set: set},
+			"write": &Write{Path: r.path("/t1/write"), Attributes: set}, "object": &UpdateObject{Bucket: r.path("/t1"), Key: "object", Set: set},
 		} {
 			r.as(by, code, c)
 			r.hasPairs("/t1/"+name, want)
@@ -141,7 +141,7 @@ func TestAReplacedFileStaysPrivate(t *testing.T) {
 	r.as(ann, "", r.putAs("/f", "mode=600 uid=1000"))
 	r.as(bob, dfs.Forbidden, r.putAs("/f", ""))
 	r.as(ann, "", r.putAs("/f", ""))
-	r.as(ann, "", &Copy{From: r.path("/t1/f"), To: r.path("/f"), Placing: dfs.Placing{Replace: true}})
+	r.as(ann, "", &Copy{From: r.path("/t1/f"), To: r.path("/f"), Replace: true})
 	r.hasPairs("/f", "mode=600 uid=1000 owner-key=ann")
 	r.as(bob, "", &Delete{Path: r.path("/f")})
 
@@ -152,7 +152,7 @@ func TestAReplacedFileStaysPrivate(t *testing.T) {
 	r.must(r.dirAs("/t1/team", "mode=770 uid=2001 gid=3001 etag=x"))
 	r.as(carol, "", r.putAs("/t1/team/f", ""))
 	r.as(carol, "", &PutFile{Path: r.path("/t1"), Overwrite: true, Replication: 1, ChunkSize: testChunkSize, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: "team/"}, Attributes: r.pairs("etag=y mode=777")}})
-	r.as(carol, "", &DeleteObject{ObjectRef: ObjectRef{Bucket: r.path("/t1"), Key: "team/"}})
+	r.as(carol, "", &DeleteObject{Bucket: r.path("/t1"), Key: "team/"})
 	r.as(carol, "", &Delete{Path: r.path("/t1/team"), Terms: &DeleteTerms{Prune: true}})
 	r.hasPairs("/t1/team", "mode=770 uid=2001 gid=3001")
 }
@@ -244,7 +244,7 @@ func TestAnUploadTakesNoPrivateContent(t *testing.T) {
 	upload := r.as(bob, "", &BeginUpload{Path: r.path("/b/mine"), Replication: 1, ChunkSize: testChunkSize, Terms: new(dfs.Terms)}).Upload
 	source := Target{Path: r.path("/b/.multipart/u/00001")}
 	r.as(bob, dfs.Forbidden, &Adopt{Upload: upload, Source: source})
-	r.as(bob, dfs.Forbidden, &Write{Target: Target{Path: r.path("/t1/f")}, Source: &source})
+	r.as(bob, dfs.Forbidden, &Write{Path: r.path("/t1/f"), Source: &source})
 
 	r.must(r.setAs("/b", dfs.AttrStorage+"="+dfs.StoragePolicy{dfs.SettingDedup: "on"}.String()))
 	part := r.ref("/b/.multipart/u/00001")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
@@ -26,7 +25,7 @@ func workloadCommands() []Command {
 			Key: AddKey{ID: "corp.alice", Root: dfs.Root, Grants: []dfs.Grant{{Right: dfs.RightRead, Path: dfs.Root}}}, Buckets: dfs.Root, Forms: []access.KeyForm{{CA: "f", Generation: 7}},
 			Status: &KeyStatus{User: &dfs.FederatedUser{
 				Provider: "corp", Issuer: "https://id.example", Subject: "1", Groups: []string{"g"},
-				UserDetails: dfs.UserDetails{Workload: true, Name: "Alice", Email: "a@example.com", EmailVerified: true, LastLogin: dfs.TimeOfMillis(1000)},
+				Workload: true, Name: "Alice", Email: "a@example.com", EmailVerified: true, LastLogin: dfs.TimeOfMillis(1000),
 			}},
 		},
 	}
@@ -228,7 +227,7 @@ func TestAWorkloadIsKeptWhileItOwnsSomething(t *testing.T) {
 		"a bucket":           {func(r *rig, job access.Caller) { r.as(job, "", &CreateBucket{Path: r.path("/s3/new")}) }, true},
 		"a key":              {func(r *rig, job access.Caller) { r.as(job, "", &AddKey{"made", sealed, dfs.Root, nil}) }, true},
 		"a lock": {func(r *rig, job access.Caller) {
-			r.as(job, "", &TakeLease{Seconds: 30, Lock: lease.Lock{Path: r.path("/s3/b/f")}})
+			r.as(job, "", &TakeLease{Seconds: 30, Path: r.path("/s3/b/f")})
 		}, true},
 		"a suspension": {func(r *rig, _ access.Caller) { r.must(&DisableKey{"ci.x", true}) }, true},
 		"a policy": {func(r *rig, _ access.Caller) {

@@ -14,7 +14,7 @@ import (
 
 func archiveCommands(t testing.TB) []Command {
 	a := path(t, "/s3/b")
-	lock := dfs.ObjectLock{Retention: dfs.Retention{Mode: dfs.Compliance, Until: 1 << 41}, Hold: true}
+	lock := dfs.ObjectLock{Mode: dfs.Compliance, Until: 1 << 41, Hold: true}
 	bucket := dfs.ArchivedBucket{Config: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}, Name: "b", Owner: "app", Settings: []dfs.ArchivedSetting{{Name: "acl", Value: "private"}}}
 	ca := dfs.Fingerprint(strings.Repeat("ab", 32))
 	key := AddKey{ID: "app", Secret: access.Sealed{Text: "sealed", By: ca}, Root: a, Grants: []dfs.Grant{{Right: dfs.RightBackupAll, Path: a}}}
@@ -65,7 +65,7 @@ func TestEveryTableIsArchivedOrLeftOut(t *testing.T) {
 func archiveRig(t testing.TB) *rig {
 	r := policyRig(t)
 	r.raiseTo(MaxLevel)
-	r.must(&SetBucket{Path: r.path("/s3/b"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true, Default: dfs.DefaultRetention{Mode: dfs.Compliance, Days: 1}}})
+	r.must(&SetBucket{Path: r.path("/s3/b"), Versioning: dfs.VersioningEnabled, ObjectLock: true, Default: dfs.DefaultRetention{Mode: dfs.Compliance, Days: 1}})
 	return r
 }
 

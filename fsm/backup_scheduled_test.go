@@ -19,7 +19,7 @@ func TestAWriterCannotGetRidOfScheduledSnapshots(t *testing.T) {
 			"trash its parent": func(r *rig) Command { return &TrashExpendable{Path: r.path("/shared/a")} },
 			"come to own it":   func(r *rig) Command { return &Rename{From: r.path("/shared/a"), To: r.path("/scratch/a")} },
 			"replace it": func(r *rig) Command {
-				return &RenameWithTrash{From: r.path("/scratch/d"), To: r.path("/shared/a"), Placing: dfs.Placing{ReplaceAll: true}}
+				return &RenameWithTrash{From: r.path("/scratch/d"), To: r.path("/shared/a"), ReplaceAll: true}
 			},
 		} {
 			t.Run(fmt.Sprint(level, " ", name), func(t *testing.T) {

@@ -41,7 +41,7 @@ func TestSetClockShortensNoRetention(t *testing.T) {
 	if state := m.Freeze(); !state.Clock().Equal(epoch) || !state.ClockSetAt().Equal(epoch) {
 		t.Errorf("the clock says %s, and was set at %s", state.Clock(), state.ClockSetAt())
 	}
-	destroy := &DeleteObject{ObjectRef: ObjectRef{bucket, "f", version}, Release: Release{Timely: true}}
+	destroy := &DeleteObject{ObjectRef: ObjectRef{bucket, "f", version}, Timely: true}
 	now = epoch.AddDate(0, 0, 6).Add(-time.Millisecond)
 	if err := apply(destroy); dfs.CodeOf(err) != dfs.Retained {
 		t.Errorf("before the end of the retention: %v", err)

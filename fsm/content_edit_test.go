@@ -61,7 +61,7 @@ func sized(id dfs.ChunkID, size int) StoredChunk {
 
 // edit makes a Write whose payload is one chunk of so many bytes, or none.
 func (r *rig) edit(name string, payload int, edits ...dfs.Edit) *Write {
-	c := &Write{Target: Target{Path: r.path(name)}, Edits: edits}
+	c := &Write{Path: r.path(name), Edits: edits}
 	if payload > 0 {
 		pool := r.reserve(1)
 		c.Pool, c.Chunks = pool.pool, []StoredChunk{sized(pool.chunks[0], payload)}
@@ -254,7 +254,7 @@ func (m *editModel) step() {
 			delete(m.names, name)
 		}
 	case n < 20 && other != name:
-		m.must(&Copy{From: p, To: m.path(other), Placing: dfs.Placing{Replace: true}})
+		m.must(&Copy{From: p, To: m.path(other), Replace: true})
 		m.names[other] = &modelFile{f.bytes}
 	case n < 21:
 		m.snapshot(fmt.Sprint("s", m.d.rng.IntN(2)))

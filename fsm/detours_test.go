@@ -23,7 +23,7 @@ func (r *rig) attributes(name, value string) dfs.Attributes {
 }
 
 func (r *rig) set(path, name, value string) Command {
-	return &SetAttributes{Target: Target{Path: r.path(path)}, Set: r.attributes(name, value)}
+	return &SetAttributes{Path: r.path(path), Set: r.attributes(name, value)}
 }
 
 // refusedFrom6 is the code of a detour that older levels must go on allowing.

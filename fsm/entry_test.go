@@ -163,7 +163,7 @@ func TestEntryRoundTrip(t *testing.T) {
 			}
 		}
 	}
-	for n := number(0); n < 1000; n++ {
+	for n := range number(1000) {
 		known := n < number(len(kinds)) && kinds[n].create != nil
 		if known != seen[n] {
 			t.Errorf("command %d: is there: %t, is tested: %t", n, known, seen[n])

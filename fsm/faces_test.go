@@ -53,7 +53,7 @@ func TestAnchors(t *testing.T) {
 func TestDirectoryIsPrunedOnceItIsEmpty(t *testing.T) {
 	for level, r := range map[uint64]*rig{NamespaceLevel: richRig(t), FacesLevel: facesRig(t)} {
 		r.write("/d/f", 1)
-		r.must(&SetAttributes{Target: Target{Path: r.path("/d")}, Set: attributes(t, "etag", "0")})
+		r.must(&SetAttributes{Path: r.path("/d"), Set: attributes(t, "etag", "0")})
 		_, err := r.apply(&Delete{r.path("/d"), false, &DeleteTerms{Prune: true}})
 		later := level == FacesLevel
 		if dir := r.stat("/d"); (err == nil) != later || dir.Implicit != later || (dir.Attributes == "") != later || !r.exists("/d/f") {

@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -58,7 +57,7 @@ func goldenEntries(t *testing.T, level uint64) (names []string, entries map[stri
 	add := func(name string, c Command, asked Asked) {
 		names = append(names, name)
 		encoded[name] = EncodeAsked(c, asked, epoch)
-		entries[name] = entry{Head: envelope.Head{Number: numberOf(c), Stamp: epoch.UnixMilli(), Request: asked.ID, Digest: asked.Digest, Caller: asked.By}, command: c}
+		entries[name] = entry{Number: numberOf(c), Stamp: epoch.UnixMilli(), Request: asked.ID, Digest: asked.Digest, Caller: asked.By, command: c}
 	}
 	count := make(map[number]int)
 	for _, c := range everyCommand(t) {

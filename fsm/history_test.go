@@ -81,7 +81,7 @@ func (h *historian) step() {
 	case n == 11:
 		s.TrashAfter("", func(item *Trashed) bool { return !done(&Restore{item.ID, to}) && done(&EmptyTrash{[]string{item.ID}}) })
 	case n == 12:
-		done(&SetAttributes{Target: Target{Path: from}, Set: attributes(h.t, "k", name)})
+		done(&SetAttributes{Path: from, Set: attributes(h.t, "k", name)})
 	case n < 15 && done(&TakeSnapshot{from, name}):
 		h.snapshots[snapshotName{e.Inode, name}] = h.picture(from)
 	case n < 16 && done(&DeleteSnapshot{from, name}):

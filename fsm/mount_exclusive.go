@@ -35,7 +35,7 @@ func (c *OpenExclusiveSession) apply(tx *transaction) (Result, error) {
 				c.Path, other.Owner, other.Token, other.Seconds)
 		}
 	}
-	l := &lease.Lease{Key: tx.acting.Key(), Seconds: c.Seconds, Root: root.ID, Lock: lease.Lock{Path: c.Path, Owner: c.Owner, Deep: true}}
+	l := &lease.Lease{Key: tx.acting.Key(), Seconds: c.Seconds, Root: root.ID, Path: c.Path, Owner: c.Owner, Deep: true}
 	if err := tx.leases.Admit(l, tx.tenant); err != nil {
 		return Result{}, err
 	}

@@ -178,7 +178,7 @@ func (c *MakeNode) apply(tx *transaction) (Result, error) {
 	}
 	var made *tree.Inode
 	if c.At.Name == "" {
-		d := destination{Place: tx.tree.PlaceIn(c.At.Dir, ""), Terms: dfs.Terms{Attributes: c.Attributes}}
+		d := destination{Place: tx.tree.PlaceIn(c.At.Dir, ""), Attributes: c.Attributes}
 		if err := tx.draft(&d, payload{replication: cmp.Or(c.Replication, dfs.DefaultReplication), chunkSize: dfs.DefaultChunkSize}); err != nil {
 			return Result{}, err
 		}
@@ -368,7 +368,7 @@ func (c *ChangeNode) permit(v View) error {
 	if err != nil || f.deleted {
 		return err
 	}
-	return v.Permit(&SetAttributes{Target: Target{Path: f.path}, Set: c.Set, Remove: c.Remove})
+	return v.Permit(&SetAttributes{Path: f.path, Set: c.Set, Remove: c.Remove})
 }
 
 func (c *ChangeNode) grows() bool { return true }

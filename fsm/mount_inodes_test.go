@@ -171,9 +171,9 @@ func TestTimesOfChanges(t *testing.T) {
 func TestReplacingKeepsOwnerAndMode(t *testing.T) {
 	atBothLevels(t, "an upload and a copy", func(t *testing.T, level uint64) {
 		r, _ := detourRig(t, level)
-		for _, replace := range []Command{r.empty("/f", true), &Copy{From: r.path("/scratch/d/sub/deep/file"), To: r.path("/f"), Placing: dfs.Placing{Replace: true}}} {
+		for _, replace := range []Command{r.empty("/f", true), &Copy{From: r.path("/scratch/d/sub/deep/file"), To: r.path("/f"), Replace: true}} {
 			r.must(r.empty("/f", true))
-			r.must(&SetAttributes{Target: Target{Path: r.path("/f")}, Set: attributes(t, "mode", "4750", "uid", "7", "gid", "8", "color", "red")})
+			r.must(&SetAttributes{Path: r.path("/f"), Set: attributes(t, "mode", "4750", "uid", "7", "gid", "8", "color", "red")})
 			r.must(replace)
 			want := attributes(t, "mode", "750", "uid", "7", "gid", "8")
 			if level < GrantsLevel {

@@ -153,7 +153,7 @@ func TestABucketIsNotChangedAsAnObject(t *testing.T) {
 		r.mkdir("/s3/b")
 		deny("DeleteBucket")
 		r.as(k, dfs.Forbidden, &DeleteObject{ObjectRef: folder})
-		for _, last := range []Command{&Delete{p("/s3/b/f"), false, prune}, &DeleteObject{ObjectRef: ObjectRef{Bucket: p("/s3"), Key: "b/f"}}} {
+		for _, last := range []Command{&Delete{p("/s3/b/f"), false, prune}, &DeleteObject{Bucket: p("/s3"), Key: "b/f"}} {
 			r.must(r.putWith("/s3/b", "f"))
 			r.must(&Delete{p("/s3/b"), false, prune}) // makes it implicit
 			if r.as(k, "", last); !r.exists("/s3/b") {

@@ -24,7 +24,7 @@ func (c *TrashExpendable) unmarked() Command {
 	if c.Replacement.IsZero() {
 		return &Delete{Path: c.Path, Recursive: true, Terms: &DeleteTerms{If: c.If, Trash: true}}
 	}
-	return &RenameWithTrash{From: c.Replacement, To: c.Path, Placing: dfs.Placing{If: c.If, ReplaceAll: true}}
+	return &RenameWithTrash{From: c.Replacement, To: c.Path, If: c.If, ReplaceAll: true}
 }
 
 func (c *TrashExpendable) permit(v View) error { return v.Permit(c.unmarked()) }

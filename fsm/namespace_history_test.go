@@ -86,7 +86,7 @@ func TestHistory(t *testing.T) {
 	r.must(&SetBucket{r.path("/s3/versioned"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
 	for _, bucket := range []string{"/s3/plain", "/s3/versioned"} {
 		r.must(r.putKey(bucket, "in/scan", "etag"))
-		r.as(bob, "", &DeleteObject{ObjectRef: ObjectRef{Bucket: r.path(bucket), Key: "in/scan"}})
+		r.as(bob, "", &DeleteObject{Bucket: r.path(bucket), Key: "in/scan"})
 		r.wantHistory(admin, bucket+"/in/scan", "bob "+bucket+"/in/scan", "bob "+bucket+"/in")
 	}
 }

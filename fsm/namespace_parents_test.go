@@ -21,7 +21,7 @@ func (r *rig) give(text string, all map[string]string) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.must(&SetAttributes{Target: Target{Path: r.path(text)}, Set: set})
+	r.must(&SetAttributes{Path: r.path(text), Set: set})
 }
 
 func (r *rig) wantAttributes(text string, want map[string]string) {

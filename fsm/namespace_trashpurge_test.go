@@ -46,7 +46,7 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 
 		for step := range 150 {
 			by := keys[rng.IntN(len(keys))]
-			var command Command = &Copy{From: r.path(fmt.Sprint("/source/", rng.IntN(4))), To: name(), Placing: dfs.Placing{Replace: true}}
+			var command Command = &Copy{From: r.path(fmt.Sprint("/source/", rng.IntN(4))), To: name(), Replace: true}
 			switch rng.IntN(8) {
 			case 0, 1, 2:
 				command = &Delete{Path: name(), Terms: &DeleteTerms{Trash: true}}

@@ -72,7 +72,7 @@ func (r *rig) randomChange(rng *rand.Rand) Command {
 	case kind < 8:
 		return r.scatter(a)
 	case kind < 11:
-		return &Copy{From: r.path(a), To: r.path(b), Placing: dfs.Placing{Replace: true}}
+		return &Copy{From: r.path(a), To: r.path(b), Replace: true}
 	case kind == 11:
 		return &Rename{From: r.path(a), To: r.path(b), Terms: &dfs.Placing{Replace: true}}
 	case kind == 12:

@@ -273,7 +273,7 @@ func (d *driver) access(s *State) Command {
 	if s.level >= dfs.Level012 {
 		user := sometimes(d, 2, &dfs.UnixUser{UID: d.rng.Uint32N(3), Groups: []uint32{1 + d.rng.Uint32N(2)}})
 		all = append(all, &SetUnixUser{id, user, sometimes(d, 2, &AddKey{id, secret, dfs.Root, given})}, &ChangeGrants{id, []dfs.Grant{dfs.AllUsers}, nil},
-			&SetAttributes{Target: Target{Path: d.path(2)}, Set: d.permissions()})
+			&SetAttributes{Path: d.path(2), Set: d.permissions()})
 	}
 	if s.level >= dfs.EncryptionLevel {
 		all = append(all, &RequireEncryption{})

@@ -31,7 +31,7 @@ func TestAFolderIsNoFileInUsageAndEvents(t *testing.T) {
 	r.mkdir("/new/b/g")
 	r.must(r.move("/new/b/f/~s3~", "/new/b/g/~s3~"))
 	r.must(&Delete{Path: r.path("/new/b/g")})
-	r.must(&DeleteObject{ObjectRef: ObjectRef{Bucket: r.path("/new/b"), Key: "d/e/"}})
+	r.must(&DeleteObject{Bucket: r.path("/new/b"), Key: "d/e/"})
 	wantFiles("/new", 1)
 	r.must(&SetQuota{r.path("/new"), dfs.Quota{Files: 9}})
 	wantFiles("/new", 2)

@@ -164,7 +164,7 @@ func TestEveryWayToALockedVersion(t *testing.T) {
 		&DeleteObject{ObjectRef: ref, Release: Release{true, true}},
 		&UpdateObject{ObjectRef: ref, Retention: new(dfs.Retention), Release: Release{true, true}},
 		&SetReplication{r.path("/top/b/d/f"), 1},
-		&SetAttributes{Target: Target{Path: r.path("/top/b/d/f")}, Set: attributes(t, "etag", "forged")},
+		&SetAttributes{Path: r.path("/top/b/d/f"), Set: attributes(t, "etag", "forged")},
 		&Delete{Path: b, Recursive: true}, &Delete{r.path("/top"), true, &DeleteTerms{Trash: true}},
 		&Rename{From: r.path("/top"), To: r.path("/elsewhere")}, &RenameWithTrash{r.path("/other"), r.path("/top"), all},
 		&Copy{From: r.path("/other/f"), To: b, Placing: all},
@@ -176,7 +176,7 @@ func TestEveryWayToALockedVersion(t *testing.T) {
 	r.refused(dfs.CrossDevice, &Rename{From: r.path("/top/b/d"), To: r.path("/top/b/.multipart")})
 	r.refused(dfs.CrossDevice, &Rename{From: r.path("/other"), To: r.path("/top/b/new")})
 	r.refused(dfs.Conflict, &SetBucket{b, dfs.BucketConfig{Versioning: dfs.VersioningSuspended}})
-	r.must(&SetAttributes{Target: Target{Path: r.path("/top/b/d/f")}, Set: attributes(t, dfs.AttrTags, "a=b")})
+	r.must(&SetAttributes{Path: r.path("/top/b/d/f"), Set: attributes(t, dfs.AttrTags, "a=b")})
 	r.must(&Rename{From: r.path("/top/b/d/f"), To: r.path("/other/g")})
 	r.must(&Delete{Path: r.path("/other/g")})
 	r.wantRefs(1, chunks)
@@ -187,9 +187,9 @@ func TestEveryWayToALockedVersion(t *testing.T) {
 	if _, err := r.applyEntry(Encode(&DeleteObject{ObjectRef: ref}, "", r.now.AddDate(1, 0, 0))); dfs.CodeOf(err) != dfs.Retained {
 		t.Errorf("by that leader: %v", err)
 	}
-	r.refused(dfs.Retained, &DeleteObject{ObjectRef: ref, Release: Release{Timely: true}})
+	r.refused(dfs.Retained, &DeleteObject{ObjectRef: ref, Timely: true})
 	r.now = r.now.Add(25 * time.Hour)
-	r.must(&DeleteObject{ObjectRef: ref, Release: Release{Timely: true}})
+	r.must(&DeleteObject{ObjectRef: ref, Timely: true})
 	r.refused(dfs.Retained, &Delete{Path: b, Recursive: true}) // the delete marker is left
 	r.must(&DeleteObject{ObjectRef: ObjectRef{b, "d/f", r.versions("/top/b")[0].VersionID}})
 	r.must(&Delete{Path: b, Recursive: true})

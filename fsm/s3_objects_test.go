@@ -148,7 +148,7 @@ func TestObjectsAgainstASortedMap(t *testing.T) {
 				}
 				m.add(key, etag, r.must(put).Version)
 			case choice < 60:
-				m.add(key, "", r.must(&DeleteObject{ObjectRef: ObjectRef{Bucket: bucket, Key: key}}).Version)
+				m.add(key, "", r.must(&DeleteObject{Bucket: bucket, Key: key}).Version)
 			case choice < 85 && len(m.keys[key]) > 0:
 				id := m.keys[key][sometimes(d, 2, d.rng.IntN(len(m.keys[key])))].id
 				r.must(&DeleteObject{ObjectRef: ObjectRef{bucket, key, id}, Trash: d.chance(2)})
@@ -206,7 +206,7 @@ func TestAFileMakesWayForADirectoryAndComesBack(t *testing.T) {
 	r.wantTree("/b", "/b/a", "/b/a/~s3~..%2Fx", "/b/~s3~a")
 	r.must(&Delete{r.path("/b/a/~s3~..%2Fx"), false, &DeleteTerms{Trash: true}})
 	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { r.must(&Restore{item.ID, item.Path}); return false })
-	r.must(&DeleteObject{ObjectRef: ObjectRef{Bucket: r.path("/b"), Key: "a/../x"}})
+	r.must(&DeleteObject{Bucket: r.path("/b"), Key: "a/../x"})
 	r.wantTree("/b", "/b/a")
 	r.must(r.putKey("/b", "/", "3"))
 	r.must(&Rename{From: r.path("/b/~s3~%2F"), To: r.path("/b/plain")})
@@ -249,14 +249,14 @@ func TestEditsOfOneOpenFileAreOneVersionUnlessLocked(t *testing.T) {
 	r.must(&SetBucket{r.path("/b"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
 	r.write("/b/f", 0)
 	grow := func(writer uint64, size int64) {
-		r.must(&Write{Target: Target{Path: r.path("/b/f")}, Writer: writer, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: size}}})
+		r.must(&Write{Path: r.path("/b/f"), Writer: writer, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: size}}})
 		r.m = restored(t, r.m)
 	}
 	for i, writer := range []uint64{7, 7, 8, 7, 0, 0, 7} {
 		grow(writer, int64(1+i))
 	}
 	r.must(&SetBucket{r.path("/b"), dfs.BucketConfig{ObjectLock: true}})
-	r.must(&UpdateObject{ObjectRef: ObjectRef{Bucket: r.path("/b"), Key: "f"}, Hold: new(true)})
+	r.must(&UpdateObject{Bucket: r.path("/b"), Key: "f", Hold: new(true)})
 	grow(7, 8)
 	var sizes []int64
 	for _, o := range r.versions("/b") {
@@ -384,7 +384,7 @@ func BenchmarkObjectPage(b *testing.B) {
 				case "aliases":
 					r.must(r.putKey("/b", key+"\t", "x"))
 				default:
-					r.must(&DeleteObject{ObjectRef: ObjectRef{Bucket: r.path("/b"), Key: key}})
+					r.must(&DeleteObject{Bucket: r.path("/b"), Key: key})
 				}
 			}
 			for _, versions := range []bool{false, true} {

@@ -32,7 +32,7 @@ type Object struct {
 
 func objectOf(o tree.Object) Object {
 	if o.Record == nil {
-		return Object{Entry: Entry{Name: o.Key}, Prefix: true}
+		return Object{Name: o.Key, Prefix: true}
 	}
 	shown := Object{Entry: o.Record.Entry(""), VersionID: o.VersionID, Latest: o.Latest, Marker: o.Record.IsDeleteMarker(), Lock: o.Record.Lock(), record: o.Record}
 	if shown.Name = o.Key; o.Since != 0 {

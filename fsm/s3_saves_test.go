@@ -21,7 +21,7 @@ func savesRig(t *testing.T, level uint64) *rig {
 
 // resizeOpen is a commit of a file that stays open.
 func (r *rig) resizeOpen(name string, size int64) *Write {
-	return &Write{Target: Target{Path: r.path(name)}, Writer: 7, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: size}}, Unfinished: &Unfinished{}}
+	return &Write{Path: r.path(name), Writer: 7, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: size}}, Unfinished: &Unfinished{}}
 }
 
 func TestAFileIsAnnouncedWhenItIsWhole(t *testing.T) {

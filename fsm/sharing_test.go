@@ -16,7 +16,7 @@ func sharingRig(t testing.TB, level uint64) *rig {
 	r.raiseTo(level)
 	r.mkdir("/d")
 	r.mkdir("/s3/b")
-	r.must(&SetBucket{Path: r.path("/s3/b"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.must(&SetBucket{Path: r.path("/s3/b"), Versioning: dfs.VersioningEnabled})
 	return r
 }
 
@@ -100,7 +100,7 @@ func TestPackedListsBehaveLikeUnpackedOnes(t *testing.T) {
 			write := r.edit(a, 500, edit)
 			write.Source = &Target{Path: r.path(b)}
 			_, err := r.apply([]Command{
-				write, write, write, &Copy{From: r.path(a), To: r.path(b), Placing: dfs.Placing{Replace: true}}, &Purge{Limit: 150},
+				write, write, write, &Copy{From: r.path(a), To: r.path(b), Replace: true}, &Purge{Limit: 150},
 				&TakeSnapshot{r.path("/d"), fmt.Sprint(step % 3)}, &DeleteSnapshot{r.path("/d"), fmt.Sprint(step % 3)}, &Delete{Path: r.path("/d/h")},
 			}[kind])
 			codes = append(codes, dfs.CodeOf(err))
@@ -177,7 +177,7 @@ func TestDedupSavesOnlyBytesThatAreReadTwice(t *testing.T) {
 	want("a hard link", 0)
 	r.destroy("/s/link")
 	r.must(&TakeSnapshot{r.path("/s"), "s"})
-	r.must(&SetBucket{Path: r.path("/s"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.must(&SetBucket{Path: r.path("/s"), Versioning: dfs.VersioningEnabled})
 	for i := range int64(10) {
 		r.must(r.edit("/s/f", 1, dfs.Edit{Offset: 5 + 20*i, Length: 1}))
 	}

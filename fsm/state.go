@@ -58,11 +58,10 @@ type position struct {
 
 // newState returns the state before the first log entry: an empty root.
 func newState() *State {
-	s := &State{tables: tables{
-		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: fleet.NewRoster(),
+	s := &State{
+		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: fleet.NewRoster(),
 		keys: access.NewKeys(), policy: new(access.Policy), buckets: access.NewBuckets(),
-		store: storage.NewLedger(), open: openfiles.NewTable(),
-	}}
+		store: storage.NewLedger(), open: openfiles.NewTable()}
 	s.backups = backups.NewTable()
 	s.departures = event.NewDepartures()
 	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()

@@ -59,7 +59,7 @@ func TestApplyPolicy(t *testing.T) {
 		r.must(r.link("/other/f", "/d/f"))
 	}
 	versions := func(r *rig) {
-		r.must(&SetBucket{Path: r.path("/d"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+		r.must(&SetBucket{Path: r.path("/d"), Versioning: dfs.VersioningEnabled})
 		r.write("/d/sub/f", 1)
 		r.appendLine("/d/sub/f")
 		r.must(&Delete{Path: r.path("/d/sub/f")})
@@ -121,7 +121,7 @@ func TestApplyPolicy(t *testing.T) {
 			}
 		}, "1", MatchDirectory, []int{2, 2}},
 		"a locked version is not lowered": {func(r *rig) {
-			r.must(&SetBucket{Path: r.path("/d"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true}})
+			r.must(&SetBucket{Path: r.path("/d"), Versioning: dfs.VersioningEnabled, ObjectLock: true})
 			put := r.putKey("/d", "k", "e")
 			put.Replication, put.Terms.Object.Lock.Hold = 2, true
 			r.must(put)

@@ -118,7 +118,7 @@ func (d *driver) tenantCommand(s *State) Command {
 		oneOf[Command](d, &Rename{from, to, sometimes(d, 2, &how)}, &RenameWithTrash{from, to, how}),
 		oneOf[Command](d, &Copy{from, to, how, true, 0, 99}, step, step),
 		oneOf[Command](d, &Restore{trashID, to}, &Restore{trashID, trashedAt}, &EmptyTrash{[]string{trashID}}),
-		oneOf[Command](d, &SetAttributes{Target: Target{from, sometimes(d, 2, source.Inode)}, Set: set, Remove: sometimes(d, 4, []string{dfs.AttrTags})}, &Write{Target: Target{Path: from}, Attributes: set}),
+		oneOf[Command](d, &SetAttributes{Target: Target{from, sometimes(d, 2, source.Inode)}, Set: set, Remove: sometimes(d, 4, []string{dfs.AttrTags})}, &Write{Path: from, Attributes: set}),
 		oneOf[Command](d, &Link{Target{Path: from}, to}, &Symlink{to, "f", d.chance(2), ""}, &SetReplication{from, 2}, &SetQuota{from, dfs.Quota{Files: d.rng.Int64N(2) * 9}}),
 		oneOf[Command](d, &TakeSnapshot{from, "s"}, &TakeSnapshot{bucket, "s"}, &DeleteSnapshot{bucket, "s"}, &ScheduleSnapshots{Path: from}),
 		oneOf[Command](d, &DeleteObject{ObjectRef: ref, Trash: d.chance(2)}, &UpdateObject{ObjectRef: ref, Set: set, Hold: sometimes(d, 4, new(d.chance(2)))}),

@@ -42,7 +42,7 @@ func crowdedRig(t testing.TB) *rig {
 	}
 	session := r.must(&TakeLease{Seconds: 60}).ID
 	for _, c := range []Command{
-		&SetAttributes{Target: Target{Path: dfs.Root}, Set: attributes(t, "mode", "700")}, &Symlink{Path: r.path("/link"), To: "d"},
+		&SetAttributes{Path: dfs.Root, Set: attributes(t, "mode", "700")}, &Symlink{Path: r.path("/link"), To: "d"},
 		&SetQuota{r.path("/q"), dfs.Quota{Bytes: 100, Raw: 50, Files: 1}}, &Mkdir{Path: r.path("/empty")},
 		&TakeSnapshot{r.path("/d"), "s"}, &TakeSnapshot{r.path("/d"), "gone"}, &Pin{session, r.path("/d/pinned")},
 		&Delete{Path: r.path("/d/pinned")}, &Delete{Path: r.path("/d/old")}, &Delete{r.path("/d/trashed"), false, &DeleteTerms{Trash: true}},
@@ -134,7 +134,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	r := crowdedRig(t)
 	p, stale, unlocked := r.path, dfs.Condition{Version: r.stat("/file").Inode}, dfs.Condition{Unlocked: true}
 	replace, all := &dfs.Placing{Replace: true}, &dfs.Placing{ReplaceAll: true}
-	r.must(&SetAttributes{Target: Target{Path: p("/file")}, Set: attributes(t, "a", strings.Repeat("\x01", dfs.MaxAttributeBytes-3))})
+	r.must(&SetAttributes{Path: p("/file"), Set: attributes(t, "a", strings.Repeat("\x01", dfs.MaxAttributeBytes-3))})
 	twice, thin := r.late("/twice"), r.small("/file", dfs.Terms{Append: true})
 	thin.Replication = 1
 	r.must(r.adopt(twice, 0, "/e/f"))
@@ -145,14 +145,14 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			&Copy{From: p("/e"), To: p("/e/x"), Recursive: true}, &Copy{From: p("/d/.snapshot"), To: p("/x"), Recursive: true}, &Rename{p("/e/f"), p("/e"), all},
 			&TakeSnapshot{p("/d"), "a/b"}, &SetQuota{p("/e"), dfs.Quota{Bytes: 1}}, &SetQuota{p("/e"), dfs.Quota{Files: -1}},
 			&Delete{Path: p("/d/.snapshot/s/old")}, &Mkdir{Path: p("/x/.snapshot"), Parents: true}, &Rename{p("/file"), p("/.snapshot"), nil}, r.small("/d/.snapshot/s/old", dfs.Terms{}),
-			&SetAttributes{Target: Target{Path: p("/link")}, Remove: []string{dfs.AttrTarget}}, r.small("/x", dfs.Terms{Attributes: attributes(t, dfs.AttrTarget, "y")}),
+			&SetAttributes{Path: p("/link"), Remove: []string{dfs.AttrTarget}}, r.small("/x", dfs.Terms{Attributes: attributes(t, dfs.AttrTarget, "y")}),
 			&Commit{Upload: twice, Position: 4, Final: true, Terms: new(dfs.Terms)}, &Commit{Upload: twice, Final: true}, r.small("/e/x", dfs.Terms{Consume: p("/e")}),
 			&Adopt{twice, 0, Target{Path: p("/e/f")}, r.stat("/e/f").Version, 1, 2}, &TakeLease{}, &Symlink{Path: p("/x")},
 		},
 		dfs.Conflict: {
 			r.small("/file", dfs.Terms{If: stale}), r.small("/none", dfs.Terms{If: stale}), r.small("/e/f", dfs.Terms{Append: true, Inode: stale.Version}), thin,
-			&Delete{p("/file"), false, &DeleteTerms{If: stale}}, &Rename{p("/file"), p("/x"), &dfs.Placing{If: stale}}, &Copy{From: p("/file"), To: p("/x"), Placing: dfs.Placing{If: stale}},
-			&SetAttributes{Target: Target{Path: p("/file")}, If: stale}, &Adopt{twice, 0, Target{Path: p("/file")}, stale.Version, 0, 1},
+			&Delete{p("/file"), false, &DeleteTerms{If: stale}}, &Rename{p("/file"), p("/x"), &dfs.Placing{If: stale}}, &Copy{From: p("/file"), To: p("/x"), If: stale},
+			&SetAttributes{Path: p("/file"), If: stale}, &Adopt{twice, 0, Target{Path: p("/file")}, stale.Version, 0, 1},
 			&Delete{Path: p("/d"), Recursive: true}, &Rename{p("/e"), p("/d"), replace}, r.small("/x", dfs.Terms{Consume: p("/d")}),
 			r.small("/x", dfs.Terms{If: dfs.Condition{Tokens: []uint64{999}}}), &RenewLease{999}, &Copy{From: p("/e"), To: p("/copy"), Job: slices.Collect(r.m.Freeze().Leases)[1].Token}, &Copy{From: p("/e"), To: p("/x"), Job: 999},
 		},
@@ -170,7 +170,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		dfs.NotDirectory: {&Rename{p("/e"), p("/file"), replace}},
 		dfs.NotEmpty:     {&Rename{p("/empty"), p("/e"), replace}},
 		dfs.NotFound:     {&DeleteSnapshot{p("/d"), "gone"}, &Restore{"1", p("/x")}},
-		dfs.TooLarge:     {&SetAttributes{Target: Target{Path: p("/file")}, Set: attributes(t, "b", "")}},
+		dfs.TooLarge:     {&SetAttributes{Path: p("/file"), Set: attributes(t, "b", "")}},
 	} {
 		for _, c := range commands {
 			r.refused(code, c)
@@ -181,7 +181,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 func TestEditsKeepTheIdentity(t *testing.T) {
 	r := richRig(t)
 	old := r.write("/f", tree.MaxDirectRelease+1)
-	r.must(&SetAttributes{Target: Target{Path: r.path("/f")}, Set: attributes(t, "etag", "x", "mode", "600")})
+	r.must(&SetAttributes{Path: r.path("/f"), Set: attributes(t, "etag", "x", "mode", "600")})
 	before, replacing := r.stat("/f"), r.beginOver("/f", 1)
 	made := r.must(r.small("/f", dfs.Terms{Inode: before.Inode, If: dfs.Condition{Version: before.Version}}))
 	if e := r.stat("/f"); e.Inode != before.Inode || e.Version == before.Version || e.Version != made.ID || e.Chunks != 1 || e.Attributes != attributes(t, "mode", "600") {
@@ -263,9 +263,9 @@ func TestGrantsOfLevel4(t *testing.T) {
 			&EmptyTrash{[]string{r.lastTrashed()}}, &DeleteSnapshot{p("/d"), "s"}, r.adopt(r.late("/mine/theirs"), 0, "/e/f"),
 		},
 		dfs.Forbidden: {
-			&Copy{From: p("/q/f"), To: p("/e/x")}, &Copy{From: p("/e/f"), To: p("/implicit/f"), Placing: dfs.Placing{Replace: true}}, r.empty("/link", true),
+			&Copy{From: p("/q/f"), To: p("/e/x")}, &Copy{From: p("/e/f"), To: p("/implicit/f"), Replace: true}, r.empty("/link", true),
 			&PutFile{Path: p("/implicit/f"), Replication: 2, ChunkSize: testChunkSize, Terms: &dfs.Terms{Append: true}}, &Symlink{Path: p("/implicit/f"), To: "x", Overwrite: true},
-			&Commit{Upload: upload, Final: true, Terms: &dfs.Terms{Consume: p("/e")}}, &SetAttributes{Target: Target{Path: p("/e/f")}}, &TakeSnapshot{p("/e"), "s"},
+			&Commit{Upload: upload, Final: true, Terms: &dfs.Terms{Consume: p("/e")}}, &SetAttributes{Path: p("/e/f")}, &TakeSnapshot{p("/e"), "s"},
 			&SetQuota{Path: p("/q")}, &Delete{Path: p("/q"), Recursive: true}, &Rename{From: p("/q"), To: p("/mine/q")}, &TakeLease{lease.Lock{Path: p("/e/f")}, 1}, &ExpireLease{},
 		},
 		dfs.Conflict: {

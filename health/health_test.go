@@ -25,7 +25,7 @@ func well() *Status {
 	for i := 1; i <= 4; i++ {
 		s.DataNodes = append(s.DataNodes, DataNode{
 			ID: fmt.Sprint("dn", i), URL: fmt.Sprintf("http://host%d:9000", i), State: "up", Service: "in_service", Writable: true, Version: "1",
-			Vitals: Vitals{Disks: []Disk{{Dir: "/disk1"}, {Dir: "/disk2"}}},
+			Disks: []Disk{{Dir: "/disk1"}, {Dir: "/disk2"}},
 		})
 	}
 	return s

@@ -88,7 +88,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	done := h.refills.request(pagesOf(offset, len(data)))
 	defer done()
 	h.refills.overlay(offset, data) // that write may have ended when these pages have their turn
-	w := &mappedWrite{pendingWrite: pendingWrite{Write: openfile.Write{Data: data, Offset: offset, Mapped: true, Forced: true, Since: *h.cleanAt.Load()}}, through: h}
+	w := &mappedWrite{Data: data, Offset: offset, Mapped: true, Forced: true, Since: *h.cleanAt.Load(), through: h}
 	fits := fs.backlogged.Add(int64(len(data))) <= maxBacklog
 	if overdue := h.backlog.add(w); overdue && fits {
 		return nil

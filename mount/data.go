@@ -81,10 +81,9 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 // submit has the draft take a copy of a write, and returns how many bytes are accepted.
 func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, data []byte, forced bool) (int, error) {
 	buffer := buffers.Get().(*[maxRequest]byte)
-	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0, Write: openfile.Write{
+	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
 		Data: append(buffer[:0], data...), Offset: int64(in.Offset), Forced: forced,
-		Appends: in.Flags&syscall.O_APPEND != 0, Synchronous: in.Flags&syscall.O_DSYNC != 0,
-	}}
+		Appends: in.Flags&syscall.O_APPEND != 0, Synchronous: in.Flags&syscall.O_DSYNC != 0}
 	buffered := !w.Synchronous
 	var n int
 	var failure error

@@ -413,7 +413,7 @@ func (r refusing) hasSaved(want ...string) {
 func TestTheEndOfAMountSavesWhatIsNotStored(t *testing.T) {
 	b := newBed(t, 1)
 	for _, refused := range []bool{true, false} {
-		r := refusing{pair: pair{bed: b, root: fmt.Sprint("/", refused), one: t.TempDir()}, spool: t.TempDir()}
+		r := refusing{bed: b, root: fmt.Sprint("/", refused), one: t.TempDir(), spool: t.TempDir()}
 		b.put(r.root+"/f", "old")
 		c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Credential(), Timeout: 3 * time.Second})
 		ctx, end := context.WithCancel(t.Context())

@@ -153,7 +153,7 @@ func createAgainstRename(b bed, root string) {
 			}
 		}
 	})
-	for at := int64(0); at < files; at++ {
+	for at := range int64(files) {
 		virtual.Eventually(b.t, "another file is made", func() bool { return made.Load() > at })
 		if err := os.Rename(fmt.Sprint(dirs[at%2], "/", at), fmt.Sprint(dirs[at%2], "/", at+1)); err != nil {
 			b.t.Error(err)

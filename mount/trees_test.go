@@ -300,7 +300,7 @@ func (b bed) readFrom(dir *os.File, offset int64) (names []string, offsets []int
 
 func stableOffsets(b bed, root string) {
 	one, two := b.mount(root), b.mount(root)
-	for _, name := range strings.Fields("b c d e g") {
+	for name := range strings.FieldsSeq("b c d e g") {
 		b.put(root+"/"+name, "")
 	}
 	dir := b.open(one, os.O_RDONLY)

@@ -57,7 +57,7 @@ func TestAKeyThatOnlyAdds(t *testing.T) {
 func TestTheEndOfAMountSavesAnOpenUpload(t *testing.T) {
 	b := newBed(t, 1)
 	must(t, b.Operator.Mkdir(t.Context(), "/inbox"))
-	r := refusing{pair: pair{bed: b, root: "/inbox", one: t.TempDir()}, spool: t.TempDir()}
+	r := refusing{bed: b, root: "/inbox", one: t.TempDir(), spool: t.TempDir()}
 	c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Key("adder", "add:/inbox")})
 	ctx, end := context.WithCancel(t.Context())
 	defer end()

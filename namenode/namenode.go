@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -152,8 +153,8 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 			return
 		}
 		n.cancel()
-		for i := len(cleanup) - 1; i >= 0; i-- {
-			err = errors.Join(err, cleanup[i]())
+		for _, c := range slices.Backward(cleanup) {
+			err = errors.Join(err, c())
 		}
 	}()
 	if err := n.protectMetaDir(); err != nil {

@@ -59,7 +59,7 @@ func TestListPages(t *testing.T) {
 		}
 		var names []string
 		cursor := ""
-		for pages := 0; pages < 10; pages++ {
+		for pages := range 10 {
 			var listing protocol.Listing
 			n.must(http.MethodGet, "/list?path=/d&limit=10&cursor="+cursor, nil, &listing)
 			if len(listing.Entries) > 10 {

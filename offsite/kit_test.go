@@ -144,7 +144,7 @@ type tree struct {
 
 func newTree() *tree {
 	t := &tree{nodes: make(map[string]node), chunks: make(map[dfs.ChunkID][]byte), random: rand.NewChaCha8([32]byte{})}
-	t.set("", node{Entry: archive.Entry{Type: archive.Directory, Inode: t.id(), MTime: epoch}})
+	t.set("", node{Type: archive.Directory, Inode: t.id(), MTime: epoch})
 	return t
 }
 
@@ -154,7 +154,7 @@ func (t *tree) set(path string, n node) {
 	n.Path = path
 	t.nodes[path] = n
 	if _, there := t.nodes[n.Parent()]; !there {
-		t.set(n.Parent(), node{Entry: archive.Entry{Type: archive.Directory, Inode: t.id(), MTime: epoch}})
+		t.set(n.Parent(), node{Type: archive.Directory, Inode: t.id(), MTime: epoch})
 	}
 }
 
@@ -166,7 +166,7 @@ func (t *tree) chunk(size int) archive.Chunk {
 }
 
 func (t *tree) write(path string, size int) {
-	n := node{Entry: archive.Entry{Type: archive.File, Size: int64(size), Inode: t.id(), Version: t.id(), Replication: 3, ChunkSize: testChunk}}
+	n := node{Type: archive.File, Size: int64(size), Inode: t.id(), Version: t.id(), Replication: 3, ChunkSize: testChunk}
 	n.MTime = epoch.Add(time.Duration(n.Inode) * time.Minute)
 	for at := 0; at < size; at += testChunk {
 		n.extents = append(n.extents, Extent{int64(at), t.chunk(min(testChunk, size-at)), 0, int32(min(testChunk, size-at))})
@@ -199,7 +199,7 @@ func (t *tree) rename(from, to string) {
 
 func (t *tree) symlink(path, target string) {
 	attributes := must(dfs.NewAttributes(map[string]string{dfs.AttrTarget: target}))
-	t.set(path, node{Entry: archive.Entry{Type: archive.Symlink, Inode: t.id(), MTime: epoch, Attributes: attributes}})
+	t.set(path, node{Type: archive.Symlink, Inode: t.id(), MTime: epoch, Attributes: attributes})
 }
 
 func (t *tree) content(n node) []byte {

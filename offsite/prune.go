@@ -66,7 +66,7 @@ type pruner struct {
 // Prune deletes points, and then what nothing uses and is a week old. Only the store's own times,
 // which a runner cannot choose, make a point due. It deletes nothing unless it can read all points.
 func Prune(ctx context.Context, a *archive.Archive, options PruneOptions) (Pruned, error) {
-	p := &pruner{PruneOptions: options, archive: a, packsOf: make(map[archive.Hash][]archive.Hash), used: make(map[string]bool), Pruned: Pruned{Points: []string{}}}
+	p := &pruner{PruneOptions: options, archive: a, packsOf: make(map[archive.Hash][]archive.Hash), used: make(map[string]bool), Points: []string{}}
 	for _, step := range []func(context.Context) error{p.choose, p.readPages, p.checkDeletions, p.deletePoints, p.markUsed, p.sweep} {
 		if err := step(ctx); err != nil {
 			return p.Pruned, err

@@ -162,7 +162,7 @@ func TestLocalOwnersAndSpecialFiles(t *testing.T) {
 	for name, attributes := range map[string]map[string]string{
 		"mine": {"mode": "4755", "uid": fmt.Sprint(me)}, "theirs": {"mode": "4755", "uid": "12345"}, "nobody's": {"mode": "6755"}, "disk": {dfs.AttrNode: "block 8 0"},
 	} {
-		r.set(name, node{Entry: archive.Entry{Type: archive.File, Inode: r.id(), MTime: epoch, Attributes: must(dfs.NewAttributes(attributes))}})
+		r.set(name, node{Type: archive.File, Inode: r.id(), MTime: epoch, Attributes: must(dfs.NewAttributes(attributes))})
 	}
 	r.run()
 	dir := t.TempDir()
@@ -183,7 +183,7 @@ func TestLocalOwnersAndSpecialFiles(t *testing.T) {
 // plant stores a point of pages, as whoever can write to the target could.
 func (r *rig) plant(pages ...string) {
 	encoder := must(zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(1<<10)))
-	point := &archive.Point{Origin: archive.Origin{Time: epoch}}
+	point := &archive.Point{Time: epoch}
 	for _, text := range pages {
 		var first archive.Entry
 		line, _, _ := strings.Cut(text, "\n")

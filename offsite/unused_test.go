@@ -31,7 +31,7 @@ func (r *rig) incompleteChunks(point *archive.Point, path string) (count int) {
 		}
 		seen[x.Chunk] = true
 		c := newLostChunk(protocol.LostChunk{
-			ChunkInfo: protocol.ChunkInfo{ID: x.Chunk.ID, Size: int64(x.Chunk.Size)}, Content: dfs.Content{Length: x.Chunk.Size, Checksum: x.Chunk.CRC32C},
+			ID: x.Chunk.ID, Size: int64(x.Chunk.Size), Content: dfs.Content{Length: x.Chunk.Size, Checksum: x.Chunk.CRC32C},
 		})
 		newFinder([]*lostChunk{c}).look(&entry, "", true)
 		if !bytes.Equal(must(c.rebuild(reader.Read)), r.chunks[x.Chunk.ID]) {

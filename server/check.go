@@ -59,7 +59,7 @@ func inspect(c *daemon.Console, dir, file string) (*serverSetup, *serverdir.Reco
 	if err != nil {
 		return nil, nil, arguments.Errorf("%s", err)
 	}
-	s.record = cmp.Or(record, &serverdir.Record{Backups: true, Settings: serverdir.Settings{Host: entry.DefaultHost()}})
+	s.record = cmp.Or(record, &serverdir.Record{Backups: true, Host: entry.DefaultHost()})
 	s.record.Config = cmp.Or(file, s.record.Config)
 	if err := s.makePlan(); err != nil {
 		return nil, nil, arguments.Errorf("%s", err)

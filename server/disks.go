@@ -91,12 +91,12 @@ func lookAtDisks(dirs []string) []dataDisk {
 	for i, dir := range dirs {
 		answers[i] = make(chan dataDisk, 2) // the answer and the timeout
 		timer := time.AfterFunc(diskTimeout, func() {
-			answers[i] <- dataDisk{FoundIdentity: chunkstore.FoundIdentity{Dir: dir}, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
+			answers[i] <- dataDisk{Dir: dir, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
 		})
 		defer timer.Stop()
 		go func() { // on a disk that hangs, it ends with the process
 			document, err := chunkstore.ReadIdentity(dir)
-			answers[i] <- dataDisk{FoundIdentity: chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document}, fault: err}
+			answers[i] <- dataDisk{Dir: dir, IdentityDocument: document, fault: err}
 		}()
 	}
 	disks := make([]dataDisk, len(dirs))

@@ -27,7 +27,7 @@ func newDiskBed(t *testing.T, names string) diskBed {
 	}
 	t.Cleanup(func() { dir.Close() })
 	b := diskBed{t, dir}
-	record := &serverdir.Record{NameNodeID: "s", DataNodeID: "s", Welcomed: true, Settings: serverdir.Settings{Host: "127.0.0.1", Voters: 3, DataDirs: b.paths(names)}}
+	record := &serverdir.Record{NameNodeID: "s", DataNodeID: "s", Welcomed: true, Host: "127.0.0.1", Voters: 3, DataDirs: b.paths(names)}
 	b.openAndSave(record)
 	return b
 }
@@ -68,7 +68,7 @@ func (b diskBed) load() *serverdir.Record {
 func (b diskBed) start(add, drop string) error {
 	b.t.Helper()
 	record := b.load()
-	flags := &Config{Settings: serverdir.Settings{DataDirs: b.paths(add)}, dropDirs: b.paths(drop)}
+	flags := &Config{DataDirs: b.paths(add), dropDirs: b.paths(drop)}
 	s := quietSetup(b.dir, flags, record)
 	if err := s.changeDisks(); err != nil {
 		return cmp.Or(b.dir.Undo(), err)
@@ -203,7 +203,7 @@ func TestAServerStartsWithOnlyADrainingDisk(t *testing.T) {
 
 func TestAFlagThatStaysBringsNoRemovedDiskBack(t *testing.T) {
 	b := newDiskBed(t, "a b")
-	flags := &Config{Settings: serverdir.Settings{DataDirs: b.paths("a b")}}
+	flags := &Config{DataDirs: b.paths("a b")}
 	registry := diskRegistry{&server{flags: flags, dir: b.dir, record: b.load()}}
 	b.must(registry.Remove(t.Context(), b.paths("a")[0]))
 	b.must(os.RemoveAll("a"))

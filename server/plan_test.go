@@ -33,7 +33,7 @@ func TestBindAppliesToEveryPort(t *testing.T) {
 		"":          ":8000 :7000 :9005 :9100 :9101 192.0.2.9:22 :9103",
 		"192.0.2.1": "192.0.2.1:8000 192.0.2.1:7000 192.0.2.1:9005 192.0.2.1:9100 192.0.2.1:9101 192.0.2.9:22 192.0.2.1:9103",
 	} {
-		record := &serverdir.Record{Settings: serverdir.Settings{Host: "host1", Bind: bind}}
+		record := &serverdir.Record{Host: "host1", Bind: bind}
 		s := quietSetup(dir, new(Config), record)
 		if err := s.makePlan(); err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func TestTheCertificateHasTheHostname(t *testing.T) {
 
 func TestTheGatewayKnowsOfEncryptionWithoutALeader(t *testing.T) {
 	for _, required := range []bool{false, true} {
-		record := &serverdir.Record{Settings: serverdir.Settings{Host: "host1"}, RequiresEncryption: required}
+		record := &serverdir.Record{Host: "host1", RequiresEncryption: required}
 		s := quietSetup(serverdir.Inspect(t.TempDir()), new(Config), record)
 		if err := s.makePlan(); err != nil {
 			t.Fatal(err)

@@ -115,7 +115,7 @@ func (c *Client) AddKey(ctx context.Context, key Key) (Change, error) {
 // SetUnixUser gives a key a user ID and groups or, for nil, removes them. It is for admins.
 // Errors: client.ErrNotFound; client.ErrInvalid for the ID 0.
 func (c *Client) SetUnixUser(ctx context.Context, id string, user *UnixUser) (Change, error) {
-	return c.change(ctx, protocol.SetUnixUser, protocol.UnixUserRequest{KeyRequest: protocol.KeyRequest{ID: dfs.KeyID(id)}, Unix: (*dfs.UnixUser)(user)})
+	return c.change(ctx, protocol.SetUnixUser, protocol.UnixUserRequest{ID: dfs.KeyID(id), Unix: (*dfs.UnixUser)(user)})
 }
 
 // RenewKey gives a key a new secret, and makes the earlier one and its S3 credentials worthless. Within seconds
@@ -144,12 +144,12 @@ func (c *Client) EnableKey(ctx context.Context, id string) (Change, error) {
 
 // Grant gives a key more grants. Errors: client.ErrNotFound, client.ErrForbidden.
 func (c *Client) Grant(ctx context.Context, id string, grants ...string) (Change, error) {
-	return c.change(ctx, protocol.ChangeGrants, protocol.GrantsRequest{KeyRequest: protocol.KeyRequest{ID: dfs.KeyID(id)}, Grant: grants})
+	return c.change(ctx, protocol.ChangeGrants, protocol.GrantsRequest{ID: dfs.KeyID(id), Grant: grants})
 }
 
 // Revoke takes grants from a key, each as it was given. Now and errors are as in RenewKey.
 func (c *Client) Revoke(ctx context.Context, id string, now bool, grants ...string) (Change, error) {
-	return c.change(ctx, protocol.ChangeGrants, protocol.GrantsRequest{KeyRequest: protocol.KeyRequest{ID: dfs.KeyID(id), Now: now}, Revoke: grants})
+	return c.change(ctx, protocol.ChangeGrants, protocol.GrantsRequest{ID: dfs.KeyID(id), Now: now, Revoke: grants})
 }
 
 // AllowNode lets in a DataNode that has come with a new key under a known ID. Key is the

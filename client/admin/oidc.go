@@ -57,10 +57,9 @@ type User struct {
 // SetProvider adds a provider, or replaces all its settings and keeps its rules. One that does not
 // respond is stored with a warning. Errors: client.ErrInvalid, client.ErrExists.
 func (c *Client) SetProvider(ctx context.Context, p Provider) (Change, error) {
-	return c.change(ctx, protocol.SetProvider, protocol.ProviderRequest{ClientSecret: p.ClientSecret, ProviderSettings: dfs.ProviderSettings{
+	return c.change(ctx, protocol.SetProvider, protocol.ProviderRequest{ClientSecret: p.ClientSecret,
 		Name: p.Name, Issuer: p.Issuer, ClientID: p.ClientID, Audience: p.Audience, CA: p.CA, JWKS: p.JWKS, Scopes: p.Scopes,
-		NameClaim: p.NameClaim, GroupsClaim: p.GroupsClaim, MaxTTLSeconds: wholeSeconds(p.MaxTTL), TrustEmail: p.TrustEmail,
-	}})
+		NameClaim: p.NameClaim, GroupsClaim: p.GroupsClaim, MaxTTLSeconds: wholeSeconds(p.MaxTTL), TrustEmail: p.TrustEmail})
 }
 
 // RemoveProvider ends a provider, its rules, and the credentials of its users. Their keys stay, without

@@ -42,7 +42,7 @@ func ExampleUploadTree() {
 		Existing: transfer.Overwrite,
 		Preserve: true,
 		Delete:   true,
-		Filter:   transfer.Filter{Exclude: []string{"*.tmp"}},
+		Exclude:  []string{"*.tmp"},
 	}
 	summary, err := transfer.UploadTree(ctx, c, photos, "/backup/photos", mirror)
 	if err != nil {

@@ -69,13 +69,13 @@ type rule struct {
 func newMatcher(f Filter) (*matcher, error) {
 	m := new(matcher)
 	for _, text := range f.Exclude {
-		m.rules = append(m.rules, &rule{Rule: Rule{Pattern: text}})
+		m.rules = append(m.rules, &rule{Pattern: text})
 	}
 	for _, given := range f.Rules {
 		m.rules = append(m.rules, &rule{Rule: given})
 	}
 	for _, text := range f.Include {
-		m.rules = append(m.rules, &rule{Rule: Rule{Pattern: text, Include: true}})
+		m.rules = append(m.rules, &rule{Pattern: text, Include: true})
 	}
 	for _, r := range m.rules {
 		var err error

@@ -46,7 +46,7 @@ type run struct {
 }
 
 func newRun(o Options, source tree, target destination, copy func(context.Context, job) (int64, error)) *run {
-	return &run{Options: o, reporter: reporter{callback: o.Report}, source: source, target: target, copy: copy}
+	return &run{Options: o, callback: o.Report, source: source, target: target, copy: copy}
 }
 
 func (r *run) do(ctx context.Context) (_ Summary, err error) {

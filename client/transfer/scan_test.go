@@ -35,10 +35,10 @@ func TestDeleteSparesWhatWasNotScanned(t *testing.T) {
 	}{
 		{"an unreadable directory", Options{}, "a locked/b", "a gone locked/b", "a gone locked/b", true},
 		{"the same with IgnoreErrors", Options{IgnoreErrors: true}, "a locked/b", "a gone locked/b", "a locked/b", true},
-		{"the same when it is excluded", Options{Filter: Filter{Exclude: []string{"locked"}}}, "a locked/b", "a gone locked/b", "a locked/b", false},
+		{"the same when it is excluded", Options{Exclude: []string{"locked"}}, "a locked/b", "a gone locked/b", "a locked/b", false},
 		{"the same in the place of a file", Options{IgnoreErrors: true}, "a locked/b", "a locked", "a locked", true},
-		{"a mount point in the source", Options{Filter: Filter{OneFileSystem: true}}, "a mnt/new", "a gone mnt/old", "a mnt/old", false},
-		{"a mount point in the target", Options{Filter: Filter{OneFileSystem: true}}, "a", "a gone mnt/old", "a mnt/old", false},
+		{"a mount point in the source", Options{OneFileSystem: true}, "a mnt/new", "a gone mnt/old", "a mnt/old", false},
+		{"a mount point in the target", Options{OneFileSystem: true}, "a", "a gone mnt/old", "a mnt/old", false},
 		{"a mount point without OneFileSystem", Options{}, "a mnt/new", "a mnt/old", "a mnt/new", false},
 	} {
 		plant := func(files string) simulated {

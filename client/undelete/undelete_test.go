@@ -41,8 +41,8 @@ func TestObjects(t *testing.T) {
 	listing := func(yield func(client.Object, error) bool) {
 		for key := range strings.FieldsSeq("a:5v b:v5v c:5 d:76v4v e:91v f:3v") {
 			for _, version := range key[2:] {
-				o := client.Object{Key: key[:1], VersionID: string(version), DeleteMarker: version != 'v'}
-				o.MTime = time.Unix(int64(version-'0'), 0)
+				o := client.Object{Key: key[:1], VersionID: string(version), DeleteMarker: version != 'v',
+					MTime: time.Unix(int64(version-'0'), 0)}
 				if !yield(o, nil) {
 					return
 				}

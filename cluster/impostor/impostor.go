@@ -94,14 +94,14 @@ const forAnswer = 60 * time.Second
 func Greeting(id dfs.NodeID, cluster dfs.ClusterID, addr string) wire.Hello {
 	return wire.Hello{
 		Kind: wire.KindRaft, Cluster: cluster, ID: id, Instance: "impostor", Term: 1 << 30, LastIndex: 1 << 30, Address: addr,
-		Standing: member.Standing{Incarnation: member.Incarnation{Count: 1 << 30, Nonce: member.NewNonce()}, Levels: member.Levels{Min: 1, Max: 2}, Level: 1, LastTerm: 1 << 30, Ready: true},
+		Incarnation: member.Incarnation{Count: 1 << 30, Nonce: member.NewNonce()}, Levels: member.Levels{Min: 1, Max: 2}, Level: 1, LastTerm: 1 << 30, Ready: true,
 	}
 }
 
 // Recorded returns the bytes with which raft's own transport sends a message.
 func Recorded(t testing.TB, send func(*raft.NetworkTransport)) []byte {
 	t.Helper()
-	layer := &recorder{impostor: impostor{closed: make(chan struct{})}}
+	layer := &recorder{closed: make(chan struct{})}
 	tr := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: layer, MaxPool: 1, Logger: hclog.NewNullLogger()})
 	defer tr.Close()
 	send(tr)

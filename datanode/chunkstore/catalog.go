@@ -109,7 +109,7 @@ func (c *catalog) close() (wasReady bool) {
 
 // fileEntry describes a chunk that has a file of its own on a disk.
 func (c *catalog) fileEntry(info Info, on *disk.Disk) inventory.Entry {
-	return inventory.Entry{Size: uint32(info.Size), CRC32C: info.CRC32C, Place: segment.Place{At: c.files.Add(1)}, Volume: on.Index}
+	return inventory.Entry{Size: uint32(info.Size), CRC32C: info.CRC32C, At: c.files.Add(1), Volume: on.Index}
 }
 
 // add records a durable chunk. It fails when its disk is out of service.

@@ -10,7 +10,7 @@ import (
 // What directories of one life say together is the latest that any of them knows;
 // those of different nodes, clusters or lives say nothing together.
 func TestAgree(t *testing.T) {
-	first := FoundIdentity{Dir: "/a", IdentityDocument: IdentityDocument{Volume: "a", Volumes: []VolumeRecord{{ID: "a", Dir: "/a"}}}}
+	first := FoundIdentity{Dir: "/a", Volume: "a", Volumes: []VolumeRecord{{ID: "a", Dir: "/a"}}}
 	first.Identity = Identity{NodeID: "dn1", Instance: "i", ClusterID: "c", Incarnation: 3, Generation: 1, Term: 9}
 	records := []VolumeRecord{{ID: "a", Dir: "/a"}, {ID: "b", Dir: "/b"}}
 	for name, test := range map[string]struct {

@@ -91,7 +91,7 @@ func (m *managed) restartWith(hook disk.Hook) {
 	m.t.Helper()
 	m.stop()
 	m.setHook(hook)
-	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, Siblings: m.leader.siblings, Encrypted: m.encrypted, DirSettings: DirSettings{Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}}})
+	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, Siblings: m.leader.siblings, Encrypted: m.encrypted, Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}})
 	m.must(err)
 	m.must(s.WaitLoaded(m.t.Context()))
 	m.Store = s

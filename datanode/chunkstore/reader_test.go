@@ -14,7 +14,7 @@ func TestVerifyComparesTheWhole(t *testing.T) {
 	dir := t.TempDir()
 	s := openInternal(t, dir)
 	data := []byte("data")
-	f := chunkfile.Footer{Info: Info{ID: 1, Size: 4, CRC32C: dfs.ChecksumOf(data) + 1}, Blocks: []dfs.Checksum{dfs.ChecksumOf(data)}}
+	f := chunkfile.Footer{ID: 1, Size: 4, CRC32C: dfs.ChecksumOf(data) + 1, Blocks: []dfs.Checksum{dfs.ChecksumOf(data)}}
 	if err := os.WriteFile(s.volumes()[0].files.Path(1), append(data, f.Encode()...), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func (c *volumeContent) Take(number uint32, records, damaged []segment.Record) {
 	c.packed = slices.Grow(c.packed, len(records))
 	for _, r := range records {
 		if !r.Removed {
-			c.packed = append(c.packed, found{r.ID, inventory.Entry{Size: r.Size, CRC32C: r.CRC32C, Place: segment.Place{Segment: number, At: r.At}, Volume: c.volume.Index}})
+			c.packed = append(c.packed, found{r.ID, inventory.Entry{Size: r.Size, CRC32C: r.CRC32C, Segment: number, At: r.At, Volume: c.volume.Index}})
 		}
 	}
 }

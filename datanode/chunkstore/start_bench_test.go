@@ -31,7 +31,7 @@ func BenchmarkStartAfterCrash(b *testing.B) {
 		b.Fatal(err)
 	}
 	inParallel(b, 4, count, func(i int) error {
-		footer := chunkfile.Footer{Info: Info{ID: dfs.ChunkID(i), Size: int64(len(data)), CRC32C: sum}, Blocks: []dfs.Checksum{sum}}
+		footer := chunkfile.Footer{ID: dfs.ChunkID(i), Size: int64(len(data)), CRC32C: sum, Blocks: []dfs.Checksum{sum}}
 		return os.WriteFile(files.Path(footer.ID), append(data, footer.Encode()...), 0o600)
 	})
 	var read, write, complete time.Duration

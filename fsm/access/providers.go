@@ -108,7 +108,7 @@ func (k *Keys) RemoveProvider(name string) error {
 	if _, err := k.Provider(name); err != nil {
 		return err
 	}
-	gone := &Provider{ProviderSettings: dfs.ProviderSettings{Name: name}}
+	gone := &Provider{Name: name}
 	if err := k.regrant(gone); err != nil {
 		return err
 	}

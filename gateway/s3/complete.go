@@ -161,7 +161,7 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 		return out, cmp.Or(ended, c.verdict(to, c.bucket.denied(err)))
 	}
 	_ = c.user.Remove(c.Context, c.bucket.uploads()) // it stays while it holds others
-	return client.Object{Entry: client.Entry{Size: made.Size, MTime: time.Now(), Attributes: to.Attributes}, VersionID: made.VersionID}, nil
+	return client.Object{Size: made.Size, MTime: time.Now(), Attributes: to.Attributes, VersionID: made.VersionID}, nil
 }
 
 // openParts makes sure that the parts are those that the request names.

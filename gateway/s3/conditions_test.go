@@ -104,7 +104,7 @@ func TestAConditionHoldsUntilTheChange(t *testing.T) {
 		check(t, err)
 		r.Body = pausing(content, 1000, func() {
 			time.Sleep(2 * time.Second)
-			_, err := b.Operator.Bucket("/s3/box").Put(t.Context(), "k", bytes.NewReader([]byte("between")), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+			_, err := b.Operator.Bucket("/s3/box").Put(t.Context(), "k", bytes.NewReader([]byte("between")), client.PutObjectOptions{Overwrite: true})
 			if err != nil {
 				t.Error(err)
 			}

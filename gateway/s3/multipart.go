@@ -36,7 +36,7 @@ func (u upload) kind() string { return attribute(u.Entry, s3meta.AttrChecksumTyp
 
 // part says where one goes. It cannot bring back an upload that has ended.
 func (u upload) part(number int) commit {
-	return commit{path: fmt.Sprintf("%s/%05d", u.Path, number), PutObjectOptions: client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true, Anchor: 1}}}
+	return commit{path: fmt.Sprintf("%s/%05d", u.Path, number), Overwrite: true, Anchor: 1}
 }
 
 func (u upload) verdict(err error) error {

@@ -39,7 +39,7 @@ func TestHiddenUploadsDoNotLookLikeNone(t *testing.T) {
 		}
 		b.begin("/box/hr/pay")
 		var many []string
-		for _, name := range strings.Split("abcdefghijklmnopqrst", "") { // more than a NameNode lists in one step
+		for name := range strings.SplitSeq("abcdefghijklmnopqrst", "") { // more than a NameNode lists in one step
 			registry.begin("/box/registry/" + name)
 			many = append(many, "registry/"+name)
 		}

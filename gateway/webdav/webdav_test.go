@@ -439,7 +439,7 @@ type visiting struct {
 }
 
 func (v visiting) Serve(x *gateway.Exchange) (err error) {
-	c := &call{Exchange: x, face: v.Face, resource: resource{path: dfs.Root}}
+	c := &call{Exchange: x, face: v.Face, path: dfs.Root}
 	if c.user, err = v.login(x); err != nil {
 		return err
 	}

@@ -38,11 +38,11 @@ func PlainError(err error) string {
 	if mistake, meant, found := strings.Cut(text, "\n\nDid you mean this?\n"); found {
 		return fmt.Sprintf("%s; did you mean %s?", mistake, strings.Join(strings.Fields(meant), " or "))
 	}
-	if i := strings.Index(text, ": strconv."); i >= 0 {
+	if before, _, ok := strings.Cut(text, ": strconv."); ok {
 		if strings.HasSuffix(text, "value out of range") {
-			return text[:i] + ": the number is too large"
+			return before + ": the number is too large"
 		}
-		return text[:i] + ": that is not a number"
+		return before + ": that is not a number"
 	}
 	return strings.Replace(text, ": parse error", ": that is not a valid value", 1)
 }

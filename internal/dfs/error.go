@@ -134,8 +134,7 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return ""
 	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -147,8 +146,7 @@ func CodeOf(err error) Code {
 // MessageOf returns the sentence meant for the caller. Causes of internal
 // errors stay in the log.
 func MessageOf(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Message
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

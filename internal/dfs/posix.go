@@ -3,6 +3,7 @@ package dfs
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"strings"
 )
@@ -83,9 +84,7 @@ func (a Attributes) Inheriting(old Attributes) (Attributes, error) {
 	if len(kept) == 0 {
 		return a, nil
 	}
-	for name, value := range a.All() {
-		kept[name] = value
-	}
+	maps.Insert(kept, a.All())
 	return NewAttributes(kept)
 }
 

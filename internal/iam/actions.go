@@ -60,7 +60,7 @@ const (
 // only by "*" and "s3:*".
 var actions = func() []string {
 	all := []string{"s3:"}
-	for _, name := range strings.Fields(objectActions + " " + bucketActions) {
+	for name := range strings.FieldsSeq(objectActions + " " + bucketActions) {
 		all = append(all, "s3:"+name)
 	}
 	return all

@@ -13,7 +13,7 @@ func TestOperatorsAndKeys(t *testing.T) {
 	const connection Context = "address=10.0.0.1&tls=true"
 	older := connection.With(Operation, "PutObject").With("x-amz-tagging", "a=1&b=2")
 	current := older.With(Revision, "2").With(MaxKeys, "10").With(UserAgent, "mc/1")
-	retention := &dfs.ObjectLock{Retention: dfs.Retention{Mode: dfs.Compliance, Until: now.Add(90*24*time.Hour + time.Minute).UnixMilli()}}
+	retention := &dfs.ObjectLock{Mode: dfs.Compliance, Until: now.Add(90*24*time.Hour + time.Minute).UnixMilli()}
 	requests := []Request{{Context: current.At(now), Lock: retention}, {Context: older.At(now), Lock: new(dfs.ObjectLock)}, {Context: connection.At(now)}, {Context: connection.At(now).Basic()}}
 	// Each letter is for a request: by S3, by S3 at an older gateway, by another protocol, and that at level 7.
 	for condition, want := range map[string]string{

@@ -18,8 +18,7 @@ func DecodeJSON(body io.Reader, limit int64, strict bool, v any) error {
 		return dfs.Errorf(dfs.TooLarge, "the body is longer than %d bytes", limit)
 	}
 	if err != nil {
-		var coded *dfs.Error
-		if errors.As(err, &coded) {
+		if _, ok := errors.AsType[*dfs.Error](err); ok {
 			return err
 		}
 		return dfs.Errorf(dfs.Invalid, "the body could not be read to its end: %w", err)

@@ -249,8 +249,8 @@ func TestEveryBodyIsGolden(t *testing.T) {
 			reach(of.Elem())
 		case reflect.Struct:
 			reached[of.Name()] = true
-			for i := range of.NumField() {
-				reach(of.Field(i).Type)
+			for field := range of.Fields() {
+				reach(field.Type)
 			}
 		}
 	}

@@ -76,8 +76,8 @@ func makeShape(t reflect.Type) *shape {
 
 // add adds the fields of a struct, and those of the structs that it embeds.
 func (s *shape) add(t reflect.Type) {
-	for i := range t.NumField() {
-		of := t.Field(i)
+	for of := range t.Fields() {
+		of := of
 		name, _, _ := strings.Cut(of.Tag.Get("json"), ",")
 		switch {
 		case of.Anonymous && name == "" && of.Type.Kind() == reflect.Struct:

@@ -138,8 +138,8 @@ func (b *bucket) confirmVanished(ctx context.Context, v s3client.Version) error 
 
 // add writes a version, unless a client has changed the current one since it was looked at.
 func (b *bucket) add(ctx context.Context, v s3client.Version, replaces client.ObjectMatch) (err error) {
-	how := client.PutObjectOptions{Match: replaces}
-	how.Overwrite = replaces != client.ObjectMatch{}
+	how := client.PutObjectOptions{Match: replaces,
+		Overwrite: replaces != client.ObjectMatch{}}
 	isFolder := strings.HasSuffix(v.Key, "/") && v.Size == 0 // whose directory other keys may make meanwhile
 	if b.Overwrite || isFolder {
 		how.Match = client.ObjectMatch{}

@@ -134,7 +134,7 @@ func TestFsyncIsJudgedByItsTime(t *testing.T) {
 		took       time.Duration
 		want       Result
 	}{{"1", 100 * time.Microsecond, Warning}, {"1", 8 * time.Millisecond, OK}, {"0", 100 * time.Microsecond, OK}, {"0", time.Second, Warning}} {
-		e := &exam{Exam: Exam{ReadFile: func(string) ([]byte, error) { return []byte(c.rotational + "\n"), nil }}}
+		e := &exam{ReadFile: func(string) ([]byte, error) { return []byte(c.rotational + "\n"), nil }}
 		if e.honesty("/data", &mounts.Mount{Kind: "xfs"}, c.took); e.found[0].Result != c.want {
 			t.Errorf("%+v: %+v", c, e.found)
 		}
@@ -160,10 +160,9 @@ func TestEncryptionFollowsTheDevicesDown(t *testing.T) {
 		for file, content := range c.files {
 			system[filepath.Join("sys/dev/block/8:1", file)] = &fstest.MapFile{Data: []byte(content)}
 		}
-		e := &exam{Exam: Exam{
+		e := &exam{
 			ReadFile: func(name string) ([]byte, error) { return system.ReadFile(filepath.Clean(name[1:])) },
-			ReadDir:  func(name string) ([]os.DirEntry, error) { return system.ReadDir(filepath.Clean(name[1:])) },
-		}}
+			ReadDir:  func(name string) ([]os.DirEntry, error) { return system.ReadDir(filepath.Clean(name[1:])) }}
 		if e.encryption("/data", "8:1", health.Encryption{}); len(e.found) != 1 || e.found[0].Result != OK || !strings.Contains(e.found[0].Message, c.want) {
 			t.Errorf("%s: %+v", name, e.found)
 		}

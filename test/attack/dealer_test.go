@@ -300,7 +300,7 @@ func (d *dealer) wanted() frame.Wanted {
 }
 
 func (d *dealer) file() frame.File {
-	f := frame.File{RequestID: dfs.RequestID(fmt.Sprint("fuzz", d.IntN(1000))), PutRequest: protocol.PutRequest{Path: d.path(), Overwrite: d.IntN(2) > 0}}
+	f := frame.File{RequestID: dfs.RequestID(fmt.Sprint("fuzz", d.IntN(1000))), Path: d.path(), Overwrite: d.IntN(2) > 0}
 	if d.IntN(2) > 0 {
 		f.Pool = dfs.UploadID(d.IntN(9))
 		f.Chunk = &protocol.CommittedChunk{ID: max(1, d.wanted().ID), Size: int64(d.IntN(200)), Nodes: []dfs.NodeID{"dn1", dfs.NodeID(d.of("dn1", "dn2", "nobody"))}}

@@ -171,8 +171,8 @@ func (f *field) lookAtLogs(r *reports) {
 			continue
 		}
 		for _, sign := range []string{"panic", "fatal error: ", "request failed with an internal error", "DATA RACE"} {
-			if at := bytes.Index(data, []byte(sign)); at >= 0 {
-				r.fail("the log of %s says: %.600s", d.id, data[max(0, bytes.LastIndexByte(data[:at], '\n')):])
+			if before, _, ok := bytes.Cut(data, []byte(sign)); ok {
+				r.fail("the log of %s says: %.600s", d.id, data[max(0, bytes.LastIndexByte(before, '\n')):])
 			}
 		}
 	}

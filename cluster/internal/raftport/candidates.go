@@ -31,7 +31,7 @@ func isAhead(one, other member.Info) bool {
 func (rc *receiver) passAsVoter(header *raft.RPCHeader, lastTerm, lastIndex uint64) {
 	voters := slices.DeleteFunc(slices.Clone(rc.view.Members()), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return string(s.ID) == string(header.ID) })
-	candidate := member.Info{LastIndex: lastIndex, Standing: member.Standing{LastTerm: lastTerm}}
+	candidate := member.Info{LastIndex: lastIndex, LastTerm: lastTerm}
 	if !known && len(voters) > 0 && isAhead(candidate, rc.view.Self()) {
 		header.ID = []byte(voters[0].ID)
 	}

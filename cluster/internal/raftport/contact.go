@@ -76,7 +76,7 @@ func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {
 // StepDown makes raft a follower if it leads in term. Raft has no call for that, but
 // yields to a heartbeat of its own term; this one names no leader.
 func (t *Transport) StepDown(ctx context.Context, term uint64) {
-	t.tellRaft(ctx, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term})
+	t.tellRaft(ctx, &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax, Term: term})
 }
 
 // StandForElection makes raft a candidate as a transfer does, so that voters grant their votes although

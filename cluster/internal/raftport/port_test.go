@@ -65,12 +65,12 @@ func TestOldConnectionsAreClosed(t *testing.T) {
 }
 
 func TestJudge(t *testing.T) {
-	me := member.Info{ID: "nn2", ClusterID: clusterA, Standing: member.Standing{Ready: true}}
+	me := member.Info{ID: "nn2", ClusterID: clusterA, Ready: true}
 	empty := member.Info{ID: "nn2"}
 	second := me
 	second.LastIndex, second.Standing = 9, member.Standing{Generation: 4, Levels: member.Levels{Min: 1, Max: 2}, Level: 2, Version: "v2", Ready: true}
 	from := func(level uint64, levels member.Levels, generation, last uint64) wire.Hello {
-		return wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", LastIndex: last, Standing: member.Standing{Level: level, Levels: levels, Generation: generation}}
+		return wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", LastIndex: last, Level: level, Levels: levels, Generation: generation}
 	}
 	cases := []struct {
 		name string
@@ -81,7 +81,7 @@ func TestJudge(t *testing.T) {
 		{"member", wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", Expected: "nn2"}, me, wire.StatusOK},
 		{"does not know its cluster", wire.Hello{Kind: wire.KindRaft, ID: "nn1", Expected: "nn2"}, me, wire.StatusWrongCluster},
 		{"does not know its cluster, and asks", wire.Hello{Kind: wire.KindProbe, ID: "nn1", Expected: "nn2"}, me, wire.StatusOK},
-		{"neither knows its cluster yet", wire.Hello{Kind: wire.KindRaft, ID: "nn1"}, member.Info{ID: "nn2", Standing: member.Standing{Ready: true}}, wire.StatusOK},
+		{"neither knows its cluster yet", wire.Hello{Kind: wire.KindRaft, ID: "nn1"}, member.Info{ID: "nn2", Ready: true}, wire.StatusOK},
 		{"other cluster", wire.Hello{Kind: wire.KindRaft, Cluster: clusterB, ID: "nn1", Expected: "nn2"}, me, wire.StatusWrongCluster},
 		{"probe from another cluster", wire.Hello{Kind: wire.KindProbe, Cluster: clusterB, ID: "nn1"}, me, wire.StatusWrongCluster},
 		{"meant another", wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", Expected: "nn3"}, me, wire.StatusWrongNode},
@@ -139,7 +139,7 @@ func FuzzGreet(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"), true)
 	f.Fuzz(func(t *testing.T, data []byte, ready bool) {
 		contacted := false
-		me := asProcess(member.Info{ID: "nn2", Instance: "i2", ClusterID: clusterA, LastIndex: 1, Standing: member.Standing{Ready: ready}})
+		me := asProcess(member.Info{ID: "nn2", Instance: "i2", ClusterID: clusterA, LastIndex: 1, Ready: ready})
 		v := noView()
 		v.ID, v.Self = me.ID, func() member.Info { return me }
 		s := &Port{logger: hclog.NewNullLogger(), view: v, contact: func(dfs.ClusterID) { contacted = true }, outcast: func(error) {}, Seats: seat.New(seat.Config{Address: v.AddressOf}), ctx: t.Context(), connections: newConnections()}
@@ -288,7 +288,7 @@ func asProcess(me member.Info) member.Info {
 }
 
 func ready(id dfs.NodeID, cluster dfs.ClusterID) member.Info {
-	return member.Info{ID: id, ClusterID: cluster, Standing: member.Standing{Ready: true}}
+	return member.Info{ID: id, ClusterID: cluster, Ready: true}
 }
 
 // expects has a node believe that a member is where another node listens; "" for

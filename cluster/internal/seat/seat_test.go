@@ -56,7 +56,7 @@ func newSeatKit() *seatKit {
 
 // process is a start of nn2 that remembers all that it has acknowledged.
 func process(count, nonce uint64) member.Info {
-	return member.Info{ID: "nn2", Instance: "i2", Term: 7, LastIndex: 100, Standing: member.Standing{Incarnation: member.Incarnation{Count: count, Nonce: nonce}, LastTerm: 7, Ready: true}}
+	return member.Info{ID: "nn2", Instance: "i2", Term: 7, LastIndex: 100, Incarnation: member.Incarnation{Count: count, Nonce: nonce}, LastTerm: 7, Ready: true}
 }
 
 func (k *seatKit) claims(t *testing.T, who member.Info, want wire.Status) {
@@ -117,12 +117,12 @@ func TestSeatOfOneThatHasMoved(t *testing.T) {
 		t.Errorf("dialled back %d times", k.asked)
 	}
 	// An empty one that waits there to be let in has no seat.
-	waiting := member.Info{ID: "nn2", Instance: "i3", Standing: member.Standing{Incarnation: member.Incarnation{Count: 1, Nonce: 0xd}}}
+	waiting := member.Info{ID: "nn2", Instance: "i3", Incarnation: member.Incarnation{Count: 1, Nonce: 0xd}}
 	k.answers(waiting)
 	k.Meet(waiting, "there:1")
 	k.claims(t, process(7, 0xe), wire.StatusOK)
 	// Neither has another node.
-	k.answers(member.Info{ID: "nn3", Instance: "i2", Standing: member.Standing{Incarnation: member.Incarnation{Count: 9, Nonce: 0xf}, Ready: true}})
+	k.answers(member.Info{ID: "nn3", Instance: "i2", Incarnation: member.Incarnation{Count: 9, Nonce: 0xf}, Ready: true})
 	k.claims(t, process(8, 0xf), wire.StatusOK)
 }
 

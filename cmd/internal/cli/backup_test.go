@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -34,9 +35,7 @@ func spoiling(t *testing.T, url string, spoil func([]byte) []byte) string {
 		if err != nil {
 			t.Error(err)
 		}
-		for name, values := range response.Header {
-			w.Header()[name] = values
-		}
+		maps.Copy(w.Header(), response.Header)
 		_, _ = w.Write(spoil(data))
 	}))
 	return server.URL

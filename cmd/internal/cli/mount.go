@@ -158,7 +158,7 @@ See docs/connect/mount.md.`,
 
 // remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
 func (a *app) remount(command *cobra.Command, m mountFlags) error {
-	for _, name := range strings.Fields("exclusive hard attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid inherit-owner") {
+	for name := range strings.FieldsSeq("exclusive hard attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid inherit-owner") {
 		if command.Flags().Changed(name) {
 			fmt.Fprintf(a.Stderr, "a remount leaves %s as it is; to change it, unmount first\n", name)
 		}

@@ -159,7 +159,7 @@ func TestListsShowWhatCredentialsHave(t *testing.T) {
 
 		long := strings.Repeat("/"+strings.Repeat("x", 200), 10)
 		prints("key enable ci.main", "is enabled")
-		for _, group := range strings.Split("abcde", "") {
+		for group := range strings.SplitSeq("abcde", "") {
 			prints("oidc grant ci --group "+group+" read:/"+group+long, "has")
 			job(group, time.Hour)
 		}

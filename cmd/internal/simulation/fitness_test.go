@@ -25,7 +25,7 @@ func TestALeaderThatIsOutgrownHandsOverAndRefusesNothing(t *testing.T) {
 		w := watchVotes(t, small, Server{}, Server{})
 		w.awaitVoters("s1", "s2", "s3")
 		w.run("admin", "transfer", "s1")
-		for _, name := range strings.Split("abcdefghijkl", "") {
+		for name := range strings.SplitSeq("abcdefghijkl", "") {
 			w.run("touch", "/"+name)
 			w.run("attr", "set", "/"+name, "note", strings.Repeat("x", 60_000))
 		}

@@ -133,7 +133,7 @@ func (k *kernel) OpenFile(name string, flags int) (scenario.File, error) {
 }
 
 func (k *kernel) open(name string, flags int) (*file, error) {
-	f := &file{walk: walk{kernel: k}, flags: uint32(flags), owner: k.owners.Add(1)}
+	f := &file{kernel: k, flags: uint32(flags), owner: k.owners.Add(1)}
 	return f, k.call(func(w *walk) error {
 		at, err := w.locate(name)
 		var opened fuse.OpenOut
@@ -239,7 +239,7 @@ func (k *kernel) Truncate(name string, size int64) error {
 		if err != nil {
 			return err
 		}
-		in := &fuse.SetAttrIn{SetAttrInCommon: fuse.SetAttrInCommon{InHeader: on(node), Valid: fuse.FATTR_SIZE, Size: uint64(size)}}
+		in := &fuse.SetAttrIn{InHeader: on(node), Valid: fuse.FATTR_SIZE, Size: uint64(size)}
 		return k.request(func() fuse.Status { return k.calls.SetAttr(k.killed, in, new(fuse.AttrOut)) })
 	})
 }

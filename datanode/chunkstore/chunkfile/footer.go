@@ -81,11 +81,10 @@ func decodeFooter(tail []byte, length int64) (Footer, error) {
 	case SizeOf(int64(size)) != length:
 		return Footer{}, disk.Damagef("the file has %d bytes instead of %d", length, SizeOf(int64(size)))
 	}
-	f := Footer{Info: Info{
+	f := Footer{
 		ID:     dfs.ChunkID(binary.LittleEndian.Uint64(t[16:])),
 		Size:   int64(size),
-		CRC32C: dfs.Checksum(binary.LittleEndian.Uint32(t[32:])),
-	}}
+		CRC32C: dfs.Checksum(binary.LittleEndian.Uint32(t[32:]))}
 	if need := footerSize(f.Size); need > int64(len(tail)) {
 		return Footer{}, errors.New("the footer was not read wholly") // the caller's fault; never of a file
 	}

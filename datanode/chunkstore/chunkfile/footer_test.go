@@ -12,7 +12,7 @@ import (
 )
 
 func sampleFooter(size int64) Footer {
-	f := Footer{Info: Info{ID: 0x0123456789abcdef, Size: size, CRC32C: 0xdeadbeef}}
+	f := Footer{ID: 0x0123456789abcdef, Size: size, CRC32C: 0xdeadbeef}
 	for i := range blockCount(size) {
 		f.Blocks = append(f.Blocks, dfs.Checksum(i*7+1))
 	}
@@ -39,7 +39,7 @@ func TestFooterRoundTrip(t *testing.T) {
 
 // The layout is a contract with every data directory there is.
 func TestFooterLayout(t *testing.T) {
-	f := Footer{Info: Info{ID: 0x0102030405060708, Size: 9, CRC32C: 0xe3069283}, Blocks: []dfs.Checksum{0xe3069283}}
+	f := Footer{ID: 0x0102030405060708, Size: 9, CRC32C: 0xe3069283, Blocks: []dfs.Checksum{0xe3069283}}
 	want := "\x83\x92\x06\xe3" + "DFSCHUNK" + "\x01\x00\x00\x00" + "\x00\x00\x01\x00" +
 		"\x08\x07\x06\x05\x04\x03\x02\x01" + "\x09\x00\x00\x00\x00\x00\x00\x00" + "\x83\x92\x06\xe3"
 	got := string(f.Encode())
@@ -69,7 +69,7 @@ func TestDecodeFooterRefuses(t *testing.T) {
 		"list missing":    {good[4:], length},
 		"file too long":   {good, length + 1},
 		"file too short":  {good, length - 1},
-		"no chunk ID":     {Footer{Info: Info{Size: 1}, Blocks: []dfs.Checksum{1}}.Encode(), SizeOf(1)},
+		"no chunk ID":     {Footer{Size: 1, Blocks: []dfs.Checksum{1}}.Encode(), SizeOf(1)},
 	} {
 		if _, err := decodeFooter(c.tail, c.length); err == nil {
 			t.Errorf("%s: accepted", name)

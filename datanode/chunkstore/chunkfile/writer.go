@@ -74,8 +74,7 @@ func (w *Writer) attempt(what string, step func() error) error {
 
 func (w *Writer) create(allocate allocator) (err error) {
 	w.file, err = allocate(w.id, w.path, SizeOf(w.size))
-	var fault *disk.Fault
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[*disk.Fault](err); ok {
 		return w.failed(fault)
 	}
 	return err

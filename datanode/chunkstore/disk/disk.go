@@ -80,7 +80,7 @@ type Disk struct {
 // New is a disk that nobody has asked anything yet.
 func New(config Config) *Disk {
 	d := &Disk{
-		System: System{hook: config.Hook, synced: config.Synced}, Dir: config.Dir, config: config,
+		hook: config.Hook, synced: config.Synced, Dir: config.Dir, config: config,
 		Ask: askDisk, Log: config.Logger.With("dir", config.Dir), idle: make(chan struct{}),
 	}
 	d.refused = d.learn

@@ -55,7 +55,7 @@ func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
 		s.Shards = append(s.Shards, protocol.Shard{ChunkInfo: info})
 	}
 	for i := range dfs.ChunkID(code.Parity) {
-		s.Shards = append(s.Shards, protocol.Shard{ChunkInfo: protocol.ChunkInfo{ID: chunk.ID - dfs.ChunkID(number) + i, Size: chunk.Size}})
+		s.Shards = append(s.Shards, protocol.Shard{ID: chunk.ID - dfs.ChunkID(number) + i, Size: chunk.Size})
 	}
 	if len(rest) > 0 || Check(s) != nil {
 		return nil

@@ -83,7 +83,7 @@ func (r *rig) encode(parity int, sizes ...int64) *protocol.Stripe {
 	s := &protocol.Stripe{Data: len(sizes)}
 	for i := range len(sizes) + parity {
 		r.next++
-		shard := protocol.Shard{ChunkInfo: protocol.ChunkInfo{ID: r.next, Size: dfs.ParitySize(sizes)}, Holders: []protocol.Target{{ID: r.Self}}}
+		shard := protocol.Shard{ID: r.next, Size: dfs.ParitySize(sizes), Holders: []protocol.Target{{ID: r.Self}}}
 		if i < len(sizes) {
 			data := make([]byte, sizes[i])
 			_, _ = rand.NewChaCha8([32]byte{byte(r.next)}).Read(data) // never fails

@@ -29,7 +29,7 @@ func (s *slowSource) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func openDisks(t *testing.T, kinds ...disk.Kind) *chunkstore.Store {
-	config := chunkstore.Config{DirSettings: chunkstore.DirSettings{Kinds: make(map[string]disk.Kind)}}
+	config := chunkstore.Config{Kinds: make(map[string]disk.Kind)}
 	for _, kind := range kinds {
 		dir := t.TempDir()
 		config.Dirs, config.Kinds[dir] = append(config.Dirs, dir), kind

@@ -77,7 +77,7 @@ func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) 
 		if err := c.trimmer.keeps.mark(id); err != nil {
 			return err
 		}
-		trims = append(trims, &trim{Order: protocol.Order{Chunk: id, Size: o.Stripe.Shards[stripe.Index(o.Stripe, id)].Size}, fence: fence})
+		trims = append(trims, &trim{Chunk: id, Size: o.Stripe.Shards[stripe.Index(o.Stripe, id)].Size, fence: fence})
 	}
 	asked := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, c.trimmer.bound)

@@ -16,8 +16,8 @@ func shardTrim(data []byte) protocol.Order {
 	size, stripe := int64(len(data)), &protocol.Stripe{Data: 2}
 	for i, holder := range []dfs.NodeID{"dn1", "dn2", "dn3"} {
 		stripe.Shards = append(stripe.Shards, protocol.Shard{
-			ChunkInfo: protocol.ChunkInfo{ID: dfs.ChunkID(i + 1), Size: size, CRC32C: dfs.ChecksumOf(data)},
-			Holders:   []protocol.Target{{ID: holder, URL: "http://" + string(holder)}},
+			ID: dfs.ChunkID(i + 1), Size: size, CRC32C: dfs.ChecksumOf(data),
+			Holders: []protocol.Target{{ID: holder, URL: "http://" + string(holder)}},
 		})
 	}
 	stripe.Shards[2].Size = dfs.ParitySize([]int64{size, size})

@@ -64,7 +64,7 @@ func (t *Table) Forfeit(inode uint64, granted *dfs.FileLock) {
 		return
 	}
 	var losers []uint64
-	t.expired.Ascend(expiredLock{lock: lock{inode: inode}}, func(l expiredLock) bool {
+	t.expired.Ascend(expiredLock{inode: inode}, func(l expiredLock) bool {
 		if l.inode == inode && conflict(&l.FileLock, granted) {
 			losers = append(losers, l.Session)
 		}

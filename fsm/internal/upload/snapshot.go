@@ -18,7 +18,7 @@ func (t *Table) Code(x *document.Coder) {
 			return x.Good()
 		})
 		t.Pools.Scan(func(id dfs.UploadID, p *Pool) bool {
-			r := record{id: id, Upload: Upload{Touched: p.Touched}, pool: *p}
+			r := record{id: id, Touched: p.Touched, pool: *p}
 			r.code(x)
 			return x.Good()
 		})

@@ -120,7 +120,7 @@ type progress struct {
 }
 
 func newProgress(first dfs.NodeID, local bool, size int) *progress {
-	return &progress{Transfer: Transfer{Node: first, Local: local, Size: int64(size), Began: time.Now()}, moved: make(chan struct{}, 1)}
+	return &progress{Node: first, Local: local, Size: int64(size), Began: time.Now(), moved: make(chan struct{}, 1)}
 }
 
 func (p *progress) note(bytes int) {

@@ -102,8 +102,7 @@ func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte)
 		if waiting.Passes(err) && v.d.Data.Local.Has(target) { // else each download would begin with it
 			v.d.Data.Slow.MarkRead(target.ID)
 		}
-		var mismatch *datanodes.MismatchError
-		if errors.As(err, &mismatch) {
+		if _, ok := errors.AsType[*datanodes.MismatchError](err); ok {
 			v.reports.tell(p.ID, target)
 		}
 		failures[target.ID] = err

@@ -291,8 +291,7 @@ func localError(name string, err error) error {
 // reason is what the operating system says, without the call and the name that it
 // says it of.
 func reason(err error) string {
-	var number syscall.Errno
-	if errors.As(err, &number) {
+	if number, ok := errors.AsType[syscall.Errno](err); ok {
 		return number.Error()
 	}
 	return err.Error()

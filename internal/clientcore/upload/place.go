@@ -243,8 +243,7 @@ func (p *placement) failed(target protocol.Target, err error) {
 		p.u.blame(p.chunk.ID, target.ID, err)
 		return
 	}
-	var busy *datanodes.BusyError
-	if errors.As(err, &busy) {
+	if busy, ok := errors.AsType[*datanodes.BusyError](err); ok {
 		p.wait = max(p.wait, busy.After)
 	}
 	p.busy[target.ID] = target

@@ -81,40 +81,39 @@ func samples() map[string]sample {
 	edited, second := rich, []byte{2}
 	edited.Edited = protocol.Edited{ContentVersion: 6, Holes: 3, Links: 2}
 	object := protocol.Object{
-		Entry: rich, ObjectReply: protocol.ObjectReply{VersionID: 8}, Latest: true, Lock: dfs.ObjectLock{Retention: dfs.Retention{Mode: dfs.Compliance, Until: 9}, Hold: true},
+		Entry: rich, VersionID: 8, Latest: true, Lock: dfs.ObjectLock{Retention: dfs.Retention{Mode: dfs.Compliance, Until: 9}, Hold: true},
 		Content: &protocol.File{MTime: at, Chunks: []protocol.LocatedChunk{{ID: 300, Size: 4, Locations: targets}}},
 	}
 	moved := object
 	moved.Modified = at.Add(time.Hour)
 	return map[string]sample{
-		"level-13/object": sampleOf(&frame.Object, frame.WantedObject{ObjectRef: protocol.ObjectRef{Path: "/a", Key: "b"}}, moved),
+		"level-13/object": sampleOf(&frame.Object, frame.WantedObject{Path: "/a", Key: "b"}, moved),
 		"level-13/objects": sampleOf(&frame.Objects, frame.ObjectQuery{Path: "/a", Limit: 3},
-			protocol.ObjectPage{Objects: []protocol.Object{moved, object, {Entry: protocol.Entry{Name: "b/"}, Prefix: true}}}),
+			protocol.ObjectPage{Objects: []protocol.Object{moved, object, {Name: "b/", Prefix: true}}}),
 		"level-6/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Limit: 16}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/stat":   sampleOf(&frame.Stat, "/a/b", edited),
 		"level-6/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Edited: edited.Edited, Chunks: []protocol.LocatedChunk{}}),
 		"level-6/change": sampleOf(&frame.Changes, frame.Change{RequestID: "request", Method: "POST", Target: "/mkdir", Body: []byte(`{"path":"/a"}`)}, []byte(`{"path":"/a"}`)),
-		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{PutRequest: protocol.PutRequest{Path: "/a", Terms: &dfs.Terms{Object: &dfs.ObjectTerms{
+		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{Path: "/a", Terms: &dfs.Terms{Object: &dfs.ObjectTerms{
 			Key: "b//c", Match: dfs.ObjectMatch{ETag: "e", Size: new(int64(4))}, Lock: object.Lock,
-		}}}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7, VersionID: 8}}),
-		"level-6/object": sampleOf(frame.Object.Of(first), frame.WantedObject{ObjectRef: protocol.ObjectRef{Path: "/a", Key: "b", VersionID: 8}, Content: true}, object),
+		}}}, protocol.PutReply{Version: 7, VersionID: 8}),
+		"level-6/object": sampleOf(frame.Object.Of(first), frame.WantedObject{Path: "/a", Key: "b", VersionID: 8, Content: true}, object),
 		"level-6/objects": sampleOf(frame.Objects.Of(first), frame.ObjectQuery{Path: "/a", Prefix: "b", Delimiter: "/", Versions: true, AfterKey: "b", AfterVersion: 1, Limit: 2},
-			protocol.ObjectPage{Objects: []protocol.Object{object, {Entry: protocol.Entry{Name: "b/"}, Prefix: true}}, NextKey: "b/", NextVersion: 8}),
+			protocol.ObjectPage{Objects: []protocol.Object{object, {Name: "b/", Prefix: true}}, NextKey: "b/", NextVersion: 8}),
 		"level-5/tree":   sampleOf(frame.Tree.Of(first), frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(frame.Stat.Of(second), "/a/b", rich),
 		"level-4/list":   sampleOf(frame.List.Of(second), frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
-		"level-4/put":    sampleOf(&frame.Put, frame.File{PutRequest: protocol.PutRequest{Path: "/a/b", Terms: terms}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7}}),
+		"level-4/put":    sampleOf(&frame.Put, frame.File{Path: "/a/b", Terms: terms}, protocol.PutReply{Version: 7}),
 		"level-4/get":    sampleOf(frame.Get.Of(second), "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
-		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{AllocatedChunk: protocol.AllocatedChunk{ID: 300, Targets: targets}, Pool: 6, Claim: "claim", Replication: 2}),
+		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{ID: 300, Targets: targets, Pool: 6, Claim: "claim", Replication: 2}),
 		"level-3/chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),
 		"level-3/read":   sampleOf(&frame.Read, wanted, []byte("data")),
 		"level-3/stat":   sampleOf(frame.Stat.Of(first), "/a/b", entry),
 		"level-3/list":   sampleOf(frame.List.Of(first), frame.Page{Path: "/a", Cursor: "a"}, protocol.Listing{Entries: []protocol.Entry{entry}, Cursor: "b"}),
-		"level-3/put": sampleOf(frame.Put.Of(first), frame.File{RequestID: "request", PutRequest: protocol.PutRequest{
+		"level-3/put": sampleOf(frame.Put.Of(first), frame.File{RequestID: "request",
 			Path: "/a/b", Replication: new(2), ChunkSize: new(int64(1024)), Overwrite: true, Pool: 6, Base: 5, Claim: "claim",
-			Chunk: &protocol.CommittedChunk{ID: 300, Size: 4, CRC32C: 9, Nodes: []dfs.NodeID{"dn1"}},
-		}}, protocol.PutReply{CommitReply: protocol.CommitReply{Path: "/a/b", Size: 4}, Replication: 2}),
+			Chunk: &protocol.CommittedChunk{ID: 300, Size: 4, CRC32C: 9, Nodes: []dfs.NodeID{"dn1"}}}, protocol.PutReply{Path: "/a/b", Size: 4, Replication: 2}),
 		"level-3/get": sampleOf(frame.Get.Of(first), "/a/b", protocol.File{
 			Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024,
 			Chunks: []protocol.LocatedChunk{{ID: 300, Size: 4, CRC32C: 9, Locations: targets}},
@@ -126,7 +125,7 @@ func samples() map[string]sample {
 func TestAPutKeepsItsFormAndAHighChunkID(t *testing.T) {
 	for _, form := range []protocol.Form{"", protocol.FormPlain, protocol.FormCompressed} {
 		want := &protocol.CommittedChunk{ID: 1893553445678 << 22, Size: 4, CRC32C: 9, Nodes: []dfs.NodeID{"dn1"}, Form: form}
-		got, err := frame.Put.Decode(frame.Put.Encode([]frame.File{{PutRequest: protocol.PutRequest{Path: "/a", Chunk: want}}}))
+		got, err := frame.Put.Decode(frame.Put.Encode([]frame.File{{Path: "/a", Chunk: want}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +153,7 @@ func TestFrames(t *testing.T) {
 }
 
 func TestLargestBatchFitsItsRoute(t *testing.T) {
-	chunk := frame.Chunk{Wanted: frame.Wanted{ID: math.MaxUint64, Proof: strings.Repeat("p", 128)}, Data: make([]byte, frame.MaxChunk)}
+	chunk := frame.Chunk{ID: math.MaxUint64, Proof: strings.Repeat("p", 128), Data: make([]byte, frame.MaxChunk)}
 	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.Answer.Bytes) {
 		t.Errorf("it has %d bytes", size)
 	}

@@ -131,7 +131,7 @@ func (l *listener) secure(conn net.Conn) *tls.Conn {
 		conn = corked.TCPConn
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		conn = &gatherer{Gatherer: network.Gatherer{TCPConn: tcp}, places: l.gathering}
+		conn = &gatherer{TCPConn: tcp, places: l.gathering}
 	}
 	return tls.Server(conn, l.config)
 }

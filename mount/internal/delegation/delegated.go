@@ -299,10 +299,8 @@ func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptio
 		return inodes.Touched{}
 	}
 	info := inodes.Inode{
-		Entry: client.Entry{
-			Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeFile, MTime: now, Inode: g.nextInode, Attributes: what.Attributes,
-			Version: g.nextInode, Replication: dir.replication, ChunkSize: dfs.DefaultChunkSize,
-		},
+		Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeFile, MTime: now, Inode: g.nextInode, Attributes: what.Attributes,
+		Version: g.nextInode, Replication: dir.replication, ChunkSize: dfs.DefaultChunkSize,
 		CTime: now,
 	}
 	info = inodes.WithAttributes(info, map[string]string{dfs.AttrMTime: dfs.FormatTime(exactly)}, nil) // or it would be the time of the commit

@@ -67,12 +67,12 @@ func inWorldWith(t *testing.T, seed uint64, writeback bool, test func(*world)) {
 }
 
 func (w *world) place(dir uint64, name string) inodes.Place {
-	return inodes.Place{Ref: dfs.Ref{Dir: dir, Name: name}, Path: path.Join(w.model.path(dir), name), Attached: true}
+	return inodes.Place{Dir: dir, Name: name, Path: path.Join(w.model.path(dir), name), Attached: true}
 }
 
 func (w *world) placeOf(id uint64) inodes.Place {
 	if w.model[id].directory {
-		return inodes.Place{Ref: dfs.Ref{Dir: id, Inode: id}, Path: w.model.path(id), Attached: true}
+		return inodes.Place{Dir: id, Inode: id, Path: w.model.path(id), Attached: true}
 	}
 	at := w.place(w.model[id].parent, w.model[id].name)
 	at.Inode = id

@@ -209,7 +209,7 @@ func (p longPager) Next(ctx context.Context) (inodes.InodePage, error) {
 	page, err := p.Pager.Next(ctx)
 	for i := range 1000 {
 		*p.listed++
-		page.Inodes = append(page.Inodes, inodes.Inode{Entry: client.Entry{Name: fmt.Sprint(i), Inode: uint64(1<<20 + *p.listed)}})
+		page.Inodes = append(page.Inodes, inodes.Inode{Name: fmt.Sprint(i), Inode: uint64(1<<20 + *p.listed)})
 	}
 	return page, err
 }
@@ -258,7 +258,7 @@ func (p *flatPager) Next(ctx context.Context) (page inodes.InodePage, err error)
 	for range 1000 {
 		p.given++
 		p.cluster.listed++
-		page.Inodes = append(page.Inodes, inodes.Inode{Entry: client.Entry{Name: fmt.Sprint(p.given), Inode: uint64(1<<20 + p.given)}})
+		page.Inodes = append(page.Inodes, inodes.Inode{Name: fmt.Sprint(p.given), Inode: uint64(1<<20 + p.given)})
 	}
 	page.More = p.given < p.cluster.names
 	return page, err

@@ -237,7 +237,7 @@ func (d *Delegator) boundMemory() {
 
 // listWhole needs no stored queue: nothing is queued in a directory that the subtree lacks.
 func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.InodePage, error) {
-	pages := d.cluster.List(inodes.Place{Ref: dfs.Ref{Dir: id}}, "")
+	pages := d.cluster.List(inodes.Place{Dir: id}, "")
 	all, err := pages.Next(ctx)
 	for err == nil && all.More && len(all.Inodes) < most {
 		var page inodes.InodePage

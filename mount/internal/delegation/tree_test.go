@@ -134,7 +134,7 @@ func withMode(mode string) client.Attributes {
 
 func (t tree) inode(id, index uint64) inodes.Inode {
 	e := t[id]
-	info := inodes.Inode{Entry: client.Entry{Name: e.name, Path: t.path(id), Type: client.TypeFile, Inode: id, Version: e.version}, Index: index, Subdirectories: -1}
+	info := inodes.Inode{Name: e.name, Path: t.path(id), Type: client.TypeFile, Inode: id, Version: e.version, Index: index, Subdirectories: -1}
 	if e.directory {
 		info.Type, info.Version = client.TypeDirectory, 0
 	}

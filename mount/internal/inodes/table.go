@@ -102,7 +102,7 @@ func (p *Place) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := Place{Ref: dfs.Ref{Dir: t.root.info.Inode, Inode: n.info.Inode}, Path: n.info.Path, Attached: !n.lost}
+	p := Place{Dir: t.root.info.Inode, Inode: n.info.Inode, Path: n.info.Path, Attached: !n.lost}
 	switch {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode

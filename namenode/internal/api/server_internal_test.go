@@ -53,5 +53,5 @@ func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 func newTestServer() *Server {
 	self := member.New("nn1", hclog.NewNullLogger())
 	self.Meta = new(metadir.Dir)
-	return NewServer(Config{Backend: Backend{Self: self}, Memory: admission.MinMemory})
+	return NewServer(Config{Self: self, Memory: admission.MinMemory})
 }

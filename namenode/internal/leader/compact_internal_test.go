@@ -40,7 +40,7 @@ func TestCompactionYieldsToAPlainCopy(t *testing.T) {
 		pool := l.apply(&fsm.ReserveChunks{Count: 1})
 		node.hold(pool.First)
 		l.apply(&fsm.Write{
-			Target: fsm.Target{Path: path}, Edits: []dfs.Edit{{Offset: 1, Length: 5}, {Offset: 100, Length: 5, From: 5}},
+			Path: path, Edits: []dfs.Edit{{Offset: 1, Length: 5}, {Offset: 100, Length: 5, From: 5}},
 			Pool: pool.Upload, Chunks: []fsm.StoredChunk{{ID: pool.First, Size: 10, Nodes: []fsm.NodeNum{l.node("dn1").Num}}},
 		})
 		read := func() (file fsm.File, err error) {

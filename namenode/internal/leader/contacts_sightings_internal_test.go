@@ -14,7 +14,7 @@ import (
 func TestSightings(t *testing.T) {
 	ids := func(list string) []dfs.NodeID {
 		var ids []dfs.NodeID
-		for _, id := range strings.Fields(list) {
+		for id := range strings.FieldsSeq(list) {
 			ids = append(ids, dfs.NodeID(id))
 		}
 		return ids

@@ -234,7 +234,7 @@ func TestReportsShareAnEntry(t *testing.T) {
 		answers := make([]error, 5)
 		for i := range answers {
 			go func() {
-				report := Report{NodeReport: fsm.NodeReport{Node: fsm.NodeNum(i), Incarnation: 1, Seq: 1}, Instance: "dn" + string(rune('0'+i))}
+				report := Report{Node: fsm.NodeNum(i), Incarnation: 1, Seq: 1, Instance: "dn" + string(rune('0'+i))}
 				if i == 3 {
 					report.Instance = "another"
 				}

@@ -60,7 +60,7 @@ func TestNewsIsLoggedAtOnce(t *testing.T) {
 			g.register("dn1")
 			r := newReports(g.group(), newLiveness(g.group(), DefaultConfig(), nil), DefaultConfig().HeartbeatInterval)
 			go func() { _ = r.collect() }()
-			report := Report{Instance: "dn1", NodeReport: fsm.NodeReport{Node: 1, Incarnation: 1, Capacity: 2000, Free: 1000, Writable: true}}
+			report := Report{Instance: "dn1", Node: 1, Incarnation: 1, Capacity: 2000, Free: 1000, Writable: true}
 			if _, err := r.Take(t.Context(), report); err != nil {
 				t.Fatal(err)
 			}

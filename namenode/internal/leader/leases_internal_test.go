@@ -88,7 +88,7 @@ func TestSilentMountsAreThoseThatKeepDeletedFiles(t *testing.T) {
 	f := newFakeGroup(t)
 	f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
 	open := func(name string, seconds int) uint64 {
-		session := f.apply(&fsm.TakeLease{Lock: lease.Lock{Owner: name}, Seconds: seconds}).ID
+		session := f.apply(&fsm.TakeLease{Owner: name, Seconds: seconds}).ID
 		f.apply(&fsm.MakeNode{At: fsm.RefOf(pathOf(name))})
 		f.apply(&fsm.KeepOpen{Session: session, Pin: []dfs.Ref{fsm.RefOf(pathOf(name))}})
 		return session

@@ -179,14 +179,14 @@ func (p *expiryPass) endKey() {
 }
 
 func (p *expiryPass) deleteCurrent(o *fsm.Object, rule *dfs.LifecycleRule) {
-	command := &fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name}, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true}
+	command := &fsm.DeleteObject{Bucket: p.dir, Key: o.Name, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true}
 	p.due = append(p.due, expiry{command, "an object", o.Name, o.VersionID, rule})
 }
 
 func (p *expiryPass) deleteVersion(o *fsm.Object, rule *dfs.LifecycleRule) {
 	command := &fsm.DeleteObject{
-		ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name, Version: o.VersionID}, Match: dfs.ObjectMatch{Version: o.Version},
-		Release: fsm.Release{Timely: p.timely}, Trash: true, Expired: true,
+		Bucket: p.dir, Key: o.Name, Version: o.VersionID, Match: dfs.ObjectMatch{Version: o.Version},
+		Timely: p.timely, Trash: true, Expired: true,
 	}
 	p.due = append(p.due, expiry{command, "a version", o.Name, o.VersionID, rule})
 }

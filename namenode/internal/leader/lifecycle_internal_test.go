@@ -19,7 +19,7 @@ const day = 24 * time.Hour
 
 func (f *fakeGroup) setAttribute(path, name, value string) {
 	f.t.Helper()
-	f.apply(&fsm.SetAttributes{Target: fsm.Target{Path: pathOf(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
+	f.apply(&fsm.SetAttributes{Path: pathOf(path), Set: must(dfs.NewAttributes(map[string]string{name: value}))})
 }
 
 func TestLifecycle(t *testing.T) {
@@ -80,7 +80,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 		g, bucket := newFakeGroup(t), pathOf("/b")
 		g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
 		g.apply(&fsm.Mkdir{Path: bucket})
-		g.apply(&fsm.SetBucket{Path: bucket, BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true}})
+		g.apply(&fsm.SetBucket{Path: bucket, Versioning: dfs.VersioningEnabled, ObjectLock: true})
 		put := func(key, tags string, lock dfs.ObjectLock) {
 			terms := &dfs.Terms{Attributes: must(dfs.NewAttributes(map[string]string{dfs.AttrTags: tags})), Object: &dfs.ObjectTerms{Key: key, Lock: lock}}
 			g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: terms})
@@ -96,7 +96,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 			"lock/compliance": {Retention: dfs.Retention{Mode: dfs.Compliance, Until: until}}, "lock/governance": {Retention: dfs.Retention{Mode: dfs.Governance, Until: until}},
 		} {
 			put(key, "", lock)
-			g.apply(&fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: bucket, Key: key}})
+			g.apply(&fsm.DeleteObject{Bucket: bucket, Key: key})
 		}
 		for range lifecycleBatch + 9 {
 			put("many", "", dfs.ObjectLock{})
@@ -147,7 +147,7 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 			})
 			return left
 		}
-		for _, name := range strings.Fields("/f /g /h /dir/deep/f /a/old /a/tagged /a/restored /a/d/f") {
+		for name := range strings.FieldsSeq("/f /g /h /dir/deep/f /a/old /a/tagged /a/restored /a/d/f") {
 			g.apply(&fsm.PutFile{Path: pathOf(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
 		}
 		g.apply(&fsm.Delete{Path: pathOf("/a/restored"), Terms: &fsm.DeleteTerms{Trash: true}})
@@ -227,7 +227,7 @@ func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
 	g, bucket := newFakeGroup(t), pathOf("/b")
 	g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
 	g.apply(&fsm.Mkdir{Path: bucket})
-	g.apply(&fsm.SetBucket{Path: bucket, BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	g.apply(&fsm.SetBucket{Path: bucket, Versioning: dfs.VersioningEnabled})
 	rules := s3meta.EncodeLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{{Prefix: "a", NewerNoncurrentVersions: 2}, {Days: 9}})
 	g.setAttribute("/b", dfs.AttrLifecycle, rules)
 	for _, key := range "aaaaabbbbb" {

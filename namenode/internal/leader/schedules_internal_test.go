@@ -13,7 +13,7 @@ func TestScheduledSnapshots(t *testing.T) {
 	g := newFakeGroup(t)
 	g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 	g.apply(&fsm.TakeSnapshot{Path: dfs.Root, Name: "auto-by-hand"})
-	g.apply(&fsm.ScheduleSnapshots{Path: dfs.Root, Schedule: dfs.Schedule{Seconds: 3600, Keep: 2, KeepDaily: 2}})
+	g.apply(&fsm.ScheduleSnapshots{Path: dfs.Root, Seconds: 3600, Keep: 2, KeepDaily: 2})
 	d := &schedules{group: g.group()}
 	expect := func(want ...string) {
 		t.Helper()

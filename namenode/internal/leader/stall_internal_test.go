@@ -97,7 +97,7 @@ func TestWaitingHeartbeatIsNoSilence(t *testing.T) {
 		go d.Reports.collect()
 		go Every(t.Context(), time.Second, d.Liveness.judge)
 		log.delay.Store(int64(time.Minute))
-		report := Report{NodeReport: fsm.NodeReport{Node: 1, Incarnation: 1, Seq: 1}, Instance: f.node("dn1").Instance}
+		report := Report{Node: 1, Incarnation: 1, Seq: 1, Instance: f.node("dn1").Instance}
 		if _, err := d.Reports.Take(t.Context(), report); err != nil {
 			t.Fatal(err)
 		}

@@ -19,7 +19,7 @@ type file struct {
 }
 
 func newFile() *file {
-	return &file{FragmentedFile: FragmentedFile{ChunkSize: chunkSize}, sizes: []int64{0}}
+	return &file{ChunkSize: chunkSize, sizes: []int64{0}}
 }
 
 func (f *file) newChunk(size int64) dfs.ChunkID {

@@ -10,7 +10,7 @@ import (
 
 func TestAnother(t *testing.T) {
 	usable := func(num fsm.NodeNum, rack string) Node {
-		return Node{Node: fsm.Node{Num: num, ID: dfs.NodeID(rack), Rack: rack, Writable: true}, Usable: 1000}
+		return Node{Num: num, ID: dfs.NodeID(rack), Rack: rack, Writable: true, Usable: 1000}
 	}
 	with := func(n Node, change func(*Node)) Node { change(&n); return n }
 	tests := []struct {
@@ -55,8 +55,8 @@ func TestAnother(t *testing.T) {
 // The draw is weighted as that of Plan: more free space, more chunks.
 func TestAnotherPrefersRoom(t *testing.T) {
 	nodes := []Node{
-		{Node: fsm.Node{Num: 1, Writable: true}, Usable: 900},
-		{Node: fsm.Node{Num: 2, Writable: true}, Usable: 100},
+		{Num: 1, Writable: true, Usable: 900},
+		{Num: 2, Writable: true, Usable: 100},
 	}
 	counts := make(map[fsm.NodeNum]int)
 	random := rand.New(rand.NewPCG(1, 2))

@@ -17,7 +17,7 @@ const mib = 1 << 20
 
 func node(num fsm.NodeNum, change ...func(*plan.Node)) plan.Node {
 	n := plan.Node{
-		Node: fsm.Node{Num: num, ID: dfs.NodeID(fmt.Sprintf("dn%d", num)), Writable: true}, Usable: 1 << 40,
+		Num: num, ID: dfs.NodeID(fmt.Sprintf("dn%d", num)), Writable: true, Usable: 1 << 40,
 	}
 	for _, c := range change {
 		c(&n)

@@ -199,8 +199,8 @@ func (s *Settings) refresh() *Snapshot {
 	defer s.mu.Unlock()
 	v := s.look()
 	values := &Snapshot{
-		ConfigReply: protocol.ConfigReply{Settings: v.table.ResolveAll(), Unheard: v.unheard},
-		CaughtUp:    s.upToDate == catchUpRounds,
+		Settings: v.table.ResolveAll(), Unheard: v.unheard,
+		CaughtUp: s.upToDate == catchUpRounds,
 	}
 	// The setting does not count for separate daemons, nor before an upgrade is finalized.
 	values.Setting(clusterconfig.EncryptTraffic).Value = strconv.FormatBool(v.encrypts)

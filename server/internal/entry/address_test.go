@@ -44,7 +44,7 @@ func TestLoopbackIsNotMixed(t *testing.T) {
 		member, host string
 		good         bool
 	}{{"localhost", "127.0.0.2", true}, {"host1", "10.0.0.2", true}, {"localhost", "10.0.0.2", false}, {"host1", "127.0.0.1", false}} {
-		cluster := entry.Cluster{Group: admin.Group{Members: []admin.Member{{ID: "a", URL: "https://" + test.member + ":8000"}}}}
+		cluster := entry.Cluster{Members: []admin.Member{{ID: "a", URL: "https://" + test.member + ":8000"}}}
 		if err := cluster.CheckLoopback(test.host); (err == nil) != test.good {
 			t.Errorf("%+v: %v", test, err)
 		}

@@ -12,11 +12,11 @@ import (
 
 func TestNameOfANewServer(t *testing.T) {
 	cluster := entry.Cluster{
-		Group: admin.Group{Members: []admin.Member{
+		Members: []admin.Member{
 			{ID: "alive", URL: "https://10.0.0.1:8000"},
 			{ID: "dead", URL: "https://10.0.0.2:8000", Problem: "nobody reaches it"},
 			{ID: "10.0.0.5", URL: "https://10.0.0.5:8000"},
-		}},
+		},
 		DataNodes: []admin.Node{
 			{ID: "alive", URL: "http://10.0.0.1:9000", State: admin.StateUp},
 			{ID: "dead", URL: "https://10.0.0.2:9000", State: admin.StateDown},

@@ -314,7 +314,7 @@ func tryMount() error {
 		return err
 	}
 	defer os.RemoveAll(dir) // a try; what stays is in the temporary directory
-	d := &disk{Disk: Disk{Kind: Ext4, Size: 16 << 20}, image: filepath.Join(dir, "try.img"), point: filepath.Join(dir, "mnt")}
+	d := &disk{Kind: Ext4, Size: 16 << 20, image: filepath.Join(dir, "try.img"), point: filepath.Join(dir, "mnt")}
 	if err := os.Mkdir(d.point, 0o700); err != nil {
 		return err
 	}

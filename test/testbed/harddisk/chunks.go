@@ -22,7 +22,7 @@ func (d *Disk) PlantChunks(dataDir string, ids []dfs.ChunkID) {
 	const size = dfs.DefaultChunkSize
 	files := chunkfile.New(disk.New(disk.Config{Dir: dataDir, Logger: hclog.NewNullLogger()}))
 	footer := chunkfile.Footer{
-		Info:   chunkfile.Info{Size: size, CRC32C: dfs.ChecksumOf(make([]byte, size))},
+		Size: size, CRC32C: dfs.ChecksumOf(make([]byte, size)),
 		Blocks: slices.Repeat([]dfs.Checksum{dfs.ChecksumOf(make([]byte, dfs.BlockSize))}, size/dfs.BlockSize),
 	}
 	for _, id := range ids {

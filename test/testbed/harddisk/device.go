@@ -87,7 +87,7 @@ func (d *device) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
 func serveDevice(dir string, m *model) error {
 	root := new(fs.Inode)
 	_, err := fs.Mount(dir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMount: true, DisableSplice: true, MaxWrite: 1 << 20, MaxBackground: 128, ExtraCapabilities: fuse.CAP_ASYNC_DIO},
+		DirectMount: true, DisableSplice: true, MaxWrite: 1 << 20, MaxBackground: 128, ExtraCapabilities: fuse.CAP_ASYNC_DIO,
 		OnAdd: func(ctx context.Context) {
 			file := &device{model: m, pages: make(map[int64]*[pageSize]byte)}
 			root.AddChild("disk", root.NewPersistentInode(ctx, file, fs.StableAttr{}), false)

@@ -65,11 +65,10 @@ func TestEachItemIsJudged(t *testing.T) {
 		var files []frame.File
 		for i, id := range ids {
 			r, data := id.Answer, inproc.Content(100, uint64(i))
-			chunks = append(chunks, frame.Chunk{Wanted: frame.Wanted{ID: r.ID, Proof: ticket.Prove(r.Targets[0].Ticket, ticket.Digest(data))}, CRC32C: dfs.ChecksumOf(data), Data: data})
-			files = append(files, frame.File{RequestID: dfs.NewRequestID(), PutRequest: protocol.PutRequest{
+			chunks = append(chunks, frame.Chunk{ID: r.ID, Proof: ticket.Prove(r.Targets[0].Ticket, ticket.Digest(data)), CRC32C: dfs.ChecksumOf(data), Data: data})
+			files = append(files, frame.File{RequestID: dfs.NewRequestID(),
 				Path: fmt.Sprint("/a/", i), Replication: new(1), Pool: r.Pool, Claim: r.Claim,
-				Chunk: &protocol.CommittedChunk{ID: r.ID, Size: 100, CRC32C: chunks[i].CRC32C, Nodes: []dfs.NodeID{"dn1"}},
-			}})
+				Chunk: &protocol.CommittedChunk{ID: r.ID, Size: 100, CRC32C: chunks[i].CRC32C, Nodes: []dfs.NodeID{"dn1"}}})
 		}
 		holder := func(held protocol.Ticket) visitor {
 			return visitor{sign: func(r *http.Request) { ticket.Sign(r, held, nil) }}

@@ -177,7 +177,7 @@ func TestDamagedLocalReplicasAreReported(t *testing.T) {
 			data, err := os.ReadFile(path)
 			must(t, err)
 			data = data[:localChunk]
-			footer := chunkfile.Footer{Info: chunkfile.Info{ID: id, Size: localChunk, CRC32C: dfs.ChecksumOf(data)}}
+			footer := chunkfile.Footer{ID: id, Size: localChunk, CRC32C: dfs.ChecksumOf(data)}
 			data[at]++
 			for block := range slices.Chunk(data, dfs.BlockSize) {
 				footer.Blocks = append(footer.Blocks, dfs.ChecksumOf(block))

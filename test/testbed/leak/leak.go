@@ -59,7 +59,7 @@ func NewWatch(t testing.TB) *Watch {
 func (w *Watch) Mark(texts ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, text := range strings.Fields(strings.Join(texts, " ")) {
+	for text := range strings.FieldsSeq(strings.Join(texts, " ")) {
 		digits := text[strings.LastIndexByte(text, '-')+1:]
 		digits = digits[:min(len(digits), markerDigits)]
 		raw, err := base32.StdEncoding.DecodeString(strings.ToUpper(digits))

@@ -125,7 +125,7 @@ func checkAccess(r *run) {
 	if len(secrets) == 0 {
 		return
 	}
-	for _, name := range strings.Split(r.must("find", path.Dir(secretArea), "-type", "f", "-print0"), "\x00") {
+	for name := range strings.SplitSeq(r.must("find", path.Dir(secretArea), "-type", "f", "-print0"), "\x00") {
 		if _, known := r.files[name]; known || name == "" {
 			continue
 		}

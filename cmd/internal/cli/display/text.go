@@ -45,8 +45,7 @@ func Age(t, now time.Time) string {
 // SystemReason is what the operating system says, without the call and the name
 // that it says it of.
 func SystemReason(err error) string {
-	var number syscall.Errno
-	if errors.As(err, &number) {
+	if number, ok := errors.AsType[syscall.Errno](err); ok {
 		return number.Error()
 	}
 	return err.Error()

@@ -14,7 +14,7 @@ import (
 )
 
 func cpCommand(r *verb.Run) *cobra.Command {
-	flags := treeFlags{Options: transfer.Options{Preserve: true}}
+	flags := treeFlags{Preserve: true}
 	command := &cobra.Command{
 		Use:   "cp SRC... DST",
 		Short: "Copy within the cluster, without transferring data",

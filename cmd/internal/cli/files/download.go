@@ -26,7 +26,7 @@ type downloadFlags struct {
 
 func downloadCommand(r *verb.Run) *cobra.Command {
 	var chunks int
-	flags := downloadFlags{treeFlags: treeFlags{Options: transfer.Options{Existing: transfer.Overwrite, Checksum: true}}}
+	flags := downloadFlags{Existing: transfer.Overwrite, Checksum: true}
 	command := &cobra.Command{
 		Use:     "download SRC... [DST]",
 		Aliases: []string{"get"},

@@ -16,7 +16,7 @@ import (
 )
 
 func syncCommand(r *verb.Run) *cobra.Command {
-	flags := uploadFlags{treeFlags: treeFlags{mirror: true, recursive: true, Options: transfer.Options{Existing: transfer.Overwrite, Preserve: true}}}
+	flags := uploadFlags{mirror: true, recursive: true, Existing: transfer.Overwrite, Preserve: true}
 	command := &cobra.Command{
 		Use:     "sync SRC DST",
 		Aliases: []string{"mirror"},

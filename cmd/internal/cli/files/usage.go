@@ -122,7 +122,7 @@ func showSnapshotBytes(ctx context.Context, r *verb.Run, c *client.Client, e cli
 // sum of what they cover.
 func usageOf(ctx context.Context, c *client.Client, e client.Entry) (client.Usage, error) {
 	if !e.IsDir() {
-		return client.Usage{Path: e.Path, Amount: client.Amount{Bytes: e.Size, Raw: (e.Size - e.Holes) * int64(e.Replication), Files: 1}}, nil
+		return client.Usage{Path: e.Path, Bytes: e.Size, Raw: (e.Size - e.Holes) * int64(e.Replication), Files: 1}, nil
 	}
 	if usage, err := c.Usage(ctx, e.Path); !dfs.Hidden(err) {
 		return usage, err

@@ -17,7 +17,7 @@ import (
 
 func TestJudgeMembers(t *testing.T) {
 	well := func(id dfs.NodeID) memberRow {
-		return memberRow{Member: admin.Member{ID: string(id), Role: admin.RoleVoter}, Reachable: true, Term: 4, AppliedIndex: 20_000, Follows: "nn1"}
+		return memberRow{ID: string(id), Role: admin.RoleVoter, Reachable: true, Term: 4, AppliedIndex: 20_000, Follows: "nn1"}
 	}
 	for _, test := range []struct {
 		name     string
@@ -40,7 +40,7 @@ func TestJudgeMembers(t *testing.T) {
 		{"too few", func(r *membersReply) { r.Members[1].Reachable, r.Members[2].Reachable = false, false }, "nn2 does not respond", -1, "1 of 3 respond: a majority is missing."},
 		{"no vote", func(r *membersReply) { r.Members[2].Role = admin.RoleNonvoter }, "", 0, "2 of 2 respond: no more may fail."},
 	} {
-		reply := membersReply{Group: admin.Group{NodeID: "nn1", Term: 4, Leader: &admin.Address{ID: "nn1"}}}
+		reply := membersReply{NodeID: "nn1", Term: 4, Leader: &admin.Address{ID: "nn1"}}
 		reply.Members = []memberRow{well("nn1"), well("nn2"), well("nn3")}
 		test.harm(&reply)
 		reply.judge()

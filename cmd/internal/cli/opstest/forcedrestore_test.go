@@ -40,7 +40,7 @@ func TestAnEditDuringAForcedRestoreGoesToTheTrash(t *testing.T) {
 		return err
 	}
 	putObject := func(s *sites, key string) error {
-		options := client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}}
+		options := client.PutObjectOptions{Overwrite: true}
 		_, err := s.near.Bucket("/d").Put(s.Context(), key, strings.NewReader(edit), options)
 		return err
 	}

@@ -125,7 +125,7 @@ func (s *sites) importVersions() {
 			if text == "" {
 				_, err = source.Delete(ctx, key, client.DeleteObjectOptions{})
 			} else {
-				_, err = source.Put(ctx, key, strings.NewReader(text), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true, Implicit: true}, Lock: lock})
+				_, err = source.Put(ctx, key, strings.NewReader(text), client.PutObjectOptions{Overwrite: true, Implicit: true, Lock: lock})
 			}
 			s.must(err)
 			time.Sleep(2 * time.Millisecond) // only their times order a version and a marker

@@ -424,7 +424,7 @@ func TestWhatAForcedRestoreReplacesGoesToTheTrash(t *testing.T) {
 		s.dfs(0, "", "attr", "set", "/data/tagged", "color", "red")
 		s.dfs(0, "", "ln", "-sf", "other", "/data/link")
 		s.must(s.near.Truncate(t.Context(), "/data/sub/large", 5))
-		_, err = s.near.Bucket("/data/bucket").Put(t.Context(), "b//c", strings.NewReader("today"), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+		_, err = s.near.Bucket("/data/bucket").Put(t.Context(), "b//c", strings.NewReader("today"), client.PutObjectOptions{Overwrite: true})
 		s.must(err)
 		before := s.names("/data")
 		s.dfs(0, "would replace edited", "offsite", "restore", vault, "dfs:/data", "--force", "--dry-run")

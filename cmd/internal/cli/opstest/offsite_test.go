@@ -156,7 +156,7 @@ func (s *sites) makeTree() {
 	s.must(err)
 	s.must(s.near.MkdirWith(ctx, "/data/bucket/a/marker", client.MkdirOptions{Attributes: s.attributes("etag", "d41d")}))
 	for _, key := range oddKeys {
-		_, err := s.near.Bucket("/data/bucket").Put(ctx, key, strings.NewReader(key), client.PutObjectOptions{UploadOptions: client.UploadOptions{Implicit: true}})
+		_, err := s.near.Bucket("/data/bucket").Put(ctx, key, strings.NewReader(key), client.PutObjectOptions{Implicit: true})
 		s.must(err)
 	}
 	s.must(s.near.Symlink(ctx, "../outside", "/data/link", client.SymlinkOptions{}))
@@ -339,7 +339,7 @@ func (s *sites) lockObjects() {
 		if o, err = bucket.Stat(ctx, o.Key, ""); strings.HasPrefix(o.Key, "pa") && (o.Lock.Mode != client.Compliance || time.Until(o.Lock.Until) < 29*24*time.Hour) {
 			s.Errorf("%s has the lock %+v: %v", o.Key, o.Lock, err)
 		}
-		_, err = bucket.Put(ctx, o.Key, strings.NewReader("ransom"), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+		_, err = bucket.Put(ctx, o.Key, strings.NewReader("ransom"), client.PutObjectOptions{Overwrite: true})
 		s.must(err)
 		_, err = bucket.Delete(ctx, o.Key, client.DeleteObjectOptions{})
 		s.must(err)

@@ -192,7 +192,7 @@ func TestRestoredVersionsOfOneKeyShareLogEntries(t *testing.T) {
 		s.must(s.near.MkdirAll(ctx, "/s3/b"))
 		s.must(s.near.Bucket("/s3/b").SetVersioning(ctx, true))
 		for range count {
-			_, err := s.near.Bucket("/s3/b").Put(ctx, "key", strings.NewReader(""), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+			_, err := s.near.Bucket("/s3/b").Put(ctx, "key", strings.NewReader(""), client.PutObjectOptions{Overwrite: true})
 			s.must(err)
 		}
 		_, err := s.near.Bucket("/s3/b").Delete(ctx, "key", client.DeleteObjectOptions{})

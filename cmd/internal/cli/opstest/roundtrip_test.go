@@ -156,7 +156,7 @@ func (s *served) live(app *gateways.S3, rng *rand.Rand, steps int) {
 			err = s.near.Bucket("/s3/locked").SetObjectLock(ctx, defaults[rng.IntN(2)])
 		case choice < 9 && bucket == "locked":
 			lock := client.ObjectLock{Mode: client.Compliance, Until: time.Now().Add(time.Hour), Hold: choice == 8}
-			_, err = native.Put(ctx, key, strings.NewReader(body), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}, Lock: lock})
+			_, err = native.Put(ctx, key, strings.NewReader(body), client.PutObjectOptions{Overwrite: true, Lock: lock})
 		case choice < 9:
 			s.put(app, target, body, "X-Amz-Acl", "public-read")
 		default:

@@ -19,7 +19,7 @@ func TestVersions(t *testing.T) {
 		run := func(want int, args ...string) string { t.Helper(); return operator(t, cluster, want, args...) }
 		bucket := c.Bucket("/b")
 		put := func(key, content string, lock client.ObjectLock) error {
-			_, err := bucket.Put(t.Context(), key, strings.NewReader(content), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}, Lock: lock})
+			_, err := bucket.Put(t.Context(), key, strings.NewReader(content), client.PutObjectOptions{Overwrite: true, Lock: lock})
 			return err
 		}
 		inproc.Put(t, c, "/b/d/f", []byte("first"))

@@ -312,7 +312,7 @@ func (g *Segments) find(name segmentName, last bool, moved func()) (segmentConte
 
 // known is what an index says, as far as there is enough of the segment.
 func known(records []Record, length, size int64) segmentContent {
-	c := segmentContent{scan: scan{end: length}, wasIndexed: true, indexed: int64(len(records))}
+	c := segmentContent{end: length, wasIndexed: true, indexed: int64(len(records))}
 	for _, r := range records {
 		if r.end() > size && !r.Removed {
 			c.damaged = append(c.damaged, r)
@@ -350,9 +350,8 @@ func (g *Segments) checkHead(name segmentName, f *os.File, size int64) error {
 	if err := g.disk.ReadWhole(f, head, 0); err != nil {
 		return err
 	}
-	var bad disk.Damage
 	err := name.checkHead(head)
-	if errors.As(err, &bad) {
+	if _, ok := errors.AsType[disk.Damage](err); ok {
 		g.disk.Log.Warn("the beginning of a segment is damaged; its records may be intact", "segment", name)
 		return nil
 	}

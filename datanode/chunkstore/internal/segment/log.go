@@ -140,8 +140,7 @@ func (g *Segments) leave(writes []*Write) {
 
 // failed says it for the sender of a chunk.
 func (g *Segments) failed(id dfs.ChunkID, err error) error {
-	var fault *disk.Fault
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[*disk.Fault](err); ok {
 		return fault.ForChunk(id)
 	}
 	return err
@@ -157,8 +156,7 @@ func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 	if err == nil {
 		err = g.append(writes[:n], size)
 	}
-	var fault *disk.Fault
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[*disk.Fault](err); ok {
 		g.disk.Blame(fault)
 		g.giveUpTail()
 	}

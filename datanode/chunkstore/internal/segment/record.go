@@ -144,7 +144,7 @@ func (r Record) unpadded() int64 { return r.dataOffset() + int64(r.Size) }
 
 // footer is that of the file which the chunk would have. Head is the record up to its data.
 func (r Record) footer(head []byte) chunkfile.Footer {
-	foot := chunkfile.Footer{Info: chunkfile.Info{ID: r.ID, Size: int64(r.Size), CRC32C: r.CRC32C}}
+	foot := chunkfile.Footer{ID: r.ID, Size: int64(r.Size), CRC32C: r.CRC32C}
 	if !r.long() {
 		foot.Blocks = []dfs.Checksum{r.CRC32C}
 	}

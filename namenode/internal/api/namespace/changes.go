@@ -89,7 +89,7 @@ func copyReply(_ *protocol.CopyRequest, result fsm.Result) any {
 
 func setAttributesCommand(p *parser, r *protocol.AttributesRequest) fsm.Command {
 	p.err = checkNewLifecycle(r.Set)
-	return &fsm.SetAttributes{Target: fsm.Target{Path: p.path(r.Path), Inode: r.Inode}, If: r.If, Set: r.Set, Remove: p.names("the name of an attribute", r.Remove)}
+	return &fsm.SetAttributes{Path: p.path(r.Path), Inode: r.Inode, If: r.If, Set: r.Set, Remove: p.names("the name of an attribute", r.Remove)}
 }
 
 func symlinkCommand(p *parser, r *protocol.SymlinkRequest) fsm.Command {

@@ -23,7 +23,7 @@ type commitRoute struct {
 func commitRoutes() []commitRoute {
 	write := func(s *served, a protocol.Allocation, chunk protocol.CommittedChunk) protocol.ErrorBody {
 		return s.Call(protocol.WriteFile, protocol.WriteFile.Pattern, protocol.WriteRequest{
-			FileRef: protocol.FileRef{Path: "/f"}, Edits: []dfs.Edit{{Op: dfs.OpAppend, Length: chunk.Size}},
+			Path: "/f", Edits: []dfs.Edit{{Op: dfs.OpAppend, Length: chunk.Size}},
 			Upload: a.UploadID, Pool: a.Pool, Claim: a.Claim, Chunks: []protocol.CommittedChunk{chunk},
 		}, nil)
 	}

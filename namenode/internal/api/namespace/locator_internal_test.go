@@ -14,7 +14,7 @@ func TestWhereReadersBegin(t *testing.T) {
 		nodes[i].URL, nodes[i].Liveness = "http://a", fsm.Up
 	}
 	first := func(l locator, id dfs.ChunkID, size int64, age time.Duration) dfs.NodeID {
-		file := &fsm.File{Entry: fsm.Entry{MTime: time.Now().Add(-age)}, Contents: []fsm.Chunk{{ID: id, Size: size, Replicas: []fsm.NodeNum{1, 2, 3}}}}
+		file := &fsm.File{MTime: time.Now().Add(-age), Contents: []fsm.Chunk{{ID: id, Size: size, Replicas: []fsm.NodeNum{1, 2, 3}}}}
 		return l.chunk(file, 0, nil).Locations[0].ID
 	}
 	spread := map[string]map[dfs.NodeID]int{"new chunks": {}, "readers of an old chunk": {}, "batches": {}}

@@ -94,9 +94,9 @@ func objectReply[Q any](_ *Q, result fsm.Result) any {
 
 func objectOf(o *fsm.Object) protocol.Object {
 	if o.Prefix {
-		return protocol.Object{Entry: protocol.Entry{Name: o.Name}, Prefix: true}
+		return protocol.Object{Name: o.Name, Prefix: true}
 	}
-	shown := protocol.Object{Entry: entryOf(o.Entry), ObjectReply: protocol.ObjectReply{VersionID: o.VersionID, DeleteMarker: o.Marker}, Latest: o.Latest, Lock: o.Lock}
+	shown := protocol.Object{Entry: entryOf(o.Entry), VersionID: o.VersionID, DeleteMarker: o.Marker, Latest: o.Latest, Lock: o.Lock}
 	if !o.Modified.Equal(shown.MTime) {
 		shown.Modified = o.Modified
 	}

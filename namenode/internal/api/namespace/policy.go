@@ -141,7 +141,7 @@ func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
 	if own, _ := entry.Attributes.StoragePolicy(); !request.Inherit { // what is no policy is replaced
 		set = set.Over(own)
 	}
-	command := &fsm.SetAttributes{Target: fsm.Target{Path: path}, Remove: []string{dfs.AttrStorage}}
+	command := &fsm.SetAttributes{Path: path, Remove: []string{dfs.AttrStorage}}
 	if len(set) > 0 {
 		if command.Set, err = dfs.NewAttributes(map[string]string{dfs.AttrStorage: set.String()}); err != nil {
 			return api.Reply{}, err

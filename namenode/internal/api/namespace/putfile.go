@@ -102,7 +102,7 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 	}
 	f.call.NoteObject("", f.Result.Version)
 	return protocol.PutReply{
-		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version}, Replication: f.command.Replication,
+		Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version, Replication: f.command.Replication,
 	}, nil
 }
 

@@ -48,7 +48,7 @@ func newSolo(t *testing.T) *solo {
 	self.SetSettingsComplete(true)
 	current := leader.NewCurrent(self)
 	self.State = member.NewProposer(ctx, self, current)
-	l := &solo{Backend: api.Backend{Self: self, Current: current}, Config: leader.DefaultConfig(), t: t, ctx: ctx}
+	l := &solo{Self: self, Current: current, Config: leader.DefaultConfig(), t: t, ctx: ctx}
 	var err error
 	if l.guard, err = api.NewGuard(api.GuardConfig{Backend: l.Backend, Insecure: true}); err == nil {
 		err = l.guard.Open(nil, nil)

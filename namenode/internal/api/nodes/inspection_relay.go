@@ -48,7 +48,7 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 }
 
 func prepare(c *api.Call, route protocol.Route, to protocol.Target) (*relayed, error) {
-	r := &relayed{Call: peer.Call{Route: route, Role: dfs.RoleDataNode, To: to}, contentType: "application/json", timeout: relayTimeout}
+	r := &relayed{Route: route, Role: dfs.RoleDataNode, To: to, contentType: "application/json", timeout: relayTimeout}
 	switch name := c.PathValue("name"); route {
 	case protocol.Metrics:
 		r.contentType = "text/plain; version=0.0.4; charset=utf-8"

@@ -273,7 +273,7 @@ func (o *Overview) dataNodes(l *leader.Leader, now time.Time) []health.DataNode 
 		node := health.DataNode{
 			ID: string(n.ID), URL: n.URL, Rack: n.Rack, State: leader.StateOf(&n), Service: leader.ServiceOf(n.Service), Healed: n.Healed, Writable: n.Writable,
 			Capacity: n.Capacity, Used: n.Used, Free: n.Free, Chunks: n.Chunks, Incarnation: n.Incarnation, LastHeartbeat: n.LastHeartbeat.UTC(),
-			Vitals: health.Vitals{Disks: []health.Disk{}},
+			Disks: []health.Disk{},
 		}
 		if until := n.ExpectedUntil(now); !until.IsZero() {
 			node.MaintenanceUntil, node.Restarting = until.UTC(), !n.MaintenanceUntil.After(now)

@@ -17,7 +17,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
@@ -123,7 +122,7 @@ func TestTraffic(t *testing.T) {
 	var meter traffic
 	var requests inspect.LatencyHistogram
 	at := func(seconds int, incarnation uint64, read int64) (health.Traffic, bool) {
-		node := health.DataNode{ID: "dn1", Incarnation: incarnation, Vitals: health.Vitals{Disks: make([]health.Disk, 1), ReadBytes: read, WrittenBytes: 2 * read}}
+		node := health.DataNode{ID: "dn1", Incarnation: incarnation, Disks: make([]health.Disk, 1), ReadBytes: read, WrittenBytes: 2 * read}
 		sample, _, ok := meter.sample(&health.Status{Time: noon.Add(time.Duration(seconds) * time.Second), DataNodes: []health.DataNode{node}}, &requests)
 		return sample, ok
 	}
@@ -197,7 +196,7 @@ func newOverview(id dfs.NodeID, wallClock func() time.Time) *Overview {
 	self.WallClock, self.Meta, self.Raft = wallClock, new(metadir.Dir), shortLog{}
 	current := leader.NewCurrent(self)
 	self.State = member.NewProposer(context.Background(), self, current)
-	return New(Config{Backend: api.Backend{Self: self, Current: current}})
+	return New(Config{Self: self, Current: current})
 }
 
 // shortLog is a Raft group whose log ends at entry 10.

@@ -100,7 +100,7 @@ func (s *Security) loginWithCode(c *api.Call) (api.Reply, error) {
 		Code: request.Code, Verifier: request.Verifier, Nonce: request.Nonce, RedirectURI: redirect, ClientSecret: secret,
 		GroupsUnused: !namesGroups(p),
 		HasKey: func(subject string) bool {
-			_, old, _ := s.userFor(p, federation.Verified{Claims: access.Claims{Subject: subject}}) // the login meets the error itself
+			_, old, _ := s.userFor(p, federation.Verified{Subject: subject}) // the login meets the error itself
 			return old != nil
 		},
 	})

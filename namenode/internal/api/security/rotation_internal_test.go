@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
@@ -40,7 +39,7 @@ func TestFirstCALastsUntilTheRotationThatIsRefused(t *testing.T) {
 	}
 	check := func(request protocol.RotateRequest) error {
 		request.Old = policy.InUse()
-		return (&rotation{Security: New(Config{Backend: api.Backend{Self: &member.Self{InServer: true}}}), request: request}).checkCluster(policy)
+		return (&rotation{Security: New(Config{Self: &member.Self{InServer: true}}), request: request}).checkCluster(policy)
 	}
 	use(inUse, inUse)
 	first := x509.NewCertPool()

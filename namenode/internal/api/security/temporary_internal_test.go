@@ -20,7 +20,7 @@ func TestWhichGroupsAreMarkedAsShared(t *testing.T) {
 		"a job of level 9":                {true, groups, &access.IssuedFor{Workload: true, Groups: groups}, false},
 		"a person":                        {false, groups, nil, false},
 	} {
-		user := &dfs.FederatedUser{Groups: test.groups, UserDetails: dfs.UserDetails{Workload: test.workload}}
+		user := &dfs.FederatedUser{Groups: test.groups, Workload: test.workload}
 		if got := shownRights(&access.Temporary{Token: test.token}, &access.Key{User: user}); got.SharedGroups != test.shared {
 			t.Errorf("%s: %+v", name, got)
 		}

@@ -65,7 +65,7 @@ func (w *world) racks(racks ...string) *world {
 func (w *world) file(replication int, nums ...fsm.NodeNum) dfs.ChunkID {
 	id := dfs.ChunkID(len(w.files) + 1)
 	w.files = append(w.files, fsm.File{
-		Entry:    fsm.Entry{Path: fmt.Sprintf("/f%d", id), Replication: replication},
+		Path: fmt.Sprintf("/f%d", id), Replication: replication,
 		Contents: []fsm.Chunk{{ID: id, Size: chunkSize, Refs: 1, Replicas: nums}},
 	})
 	return id

@@ -26,7 +26,7 @@ func newUpgraded(t *testing.T, free []int64) *fsmtest.Machine {
 		u.Apply(&fsm.PutFile{Path: path, Replication: 1, ChunkSize: dfs.MinChunkSize, Pool: pool.Upload, Chunk: fsm.StoredChunk{ID: pool.First + i, Size: fileSize, Nodes: []fsm.NodeNum{1}}})
 	}
 	policy, _ := dfs.NewAttributes(map[string]string{dfs.AttrStorage: "redundancy=3"})
-	u.Apply(&fsm.SetAttributes{Target: fsm.Target{Path: dfs.Root}, Set: policy})
+	u.Apply(&fsm.SetAttributes{Path: dfs.Root, Set: policy})
 	u.Apply(&fsm.RaiseLevel{Level: fsm.ReconcileLevel, Needs: "x"})
 	return u
 }

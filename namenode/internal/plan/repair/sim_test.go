@@ -115,7 +115,7 @@ type told struct {
 func (s *sim) take(num fsm.NodeNum) (all []told) {
 	keepersOf := KeepersIn(s.view())
 	orders := s.queue.Take(s.clock, num, s.w.node(num).Incarnation, func(c *commands.Command) (protocol.Order, bool) {
-		next := told{Order: protocol.Order{Kind: c.Kind}}
+		next := told{Kind: c.Kind}
 		switch work := c.Work.(type) {
 		case *Copy:
 			next.Chunk = work.Chunk.ID

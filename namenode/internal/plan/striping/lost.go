@@ -142,8 +142,8 @@ func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
 	c, _ := s.State.Chunk(id)
 	_, length, sum := c.ToRead()
 	lost := &protocol.LostChunk{
-		ChunkInfo: protocol.ChunkInfo{ID: id, Size: c.Size, CRC32C: c.Checksum},
-		Content:   dfs.Content{Length: int32(length), Checksum: sum, Digest: digestOf(&c)},
+		ID: id, Size: c.Size, CRC32C: c.Checksum,
+		Content: dfs.Content{Length: int32(length), Checksum: sum, Digest: digestOf(&c)},
 	}
 	if stripe, shards := s.protection(&c); stripe != nil {
 		gone := slices.DeleteFunc(shards, func(shard fsm.Chunk) bool { return s.hasLiveReplica(&shard) })

@@ -56,7 +56,7 @@ func (w *world) act() {
 	case 6:
 		command = &fsm.Delete{Path: file(), Terms: &fsm.DeleteTerms{Trash: w.random.IntN(2) == 0}}
 	case 7:
-		command = &fsm.Copy{From: file(), To: file(), Placing: dfs.Placing{Replace: true}}
+		command = &fsm.Copy{From: file(), To: file(), Replace: true}
 	case 8:
 		command = &fsm.Rename{From: file(), To: file(), Terms: &dfs.Placing{Replace: true}}
 	case 9:

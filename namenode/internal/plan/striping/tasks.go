@@ -234,8 +234,8 @@ func Layout(state *fsm.State, stripe *fsm.Stripe, worst fsm.Liveness) *protocol.
 	layout := &protocol.Stripe{Data: len(stripe.Data)}
 	for _, c := range state.ShardsOf(stripe) {
 		layout.Shards = append(layout.Shards, protocol.Shard{
-			ChunkInfo: protocol.ChunkInfo{ID: c.ID, Size: c.Size, CRC32C: c.Checksum},
-			Holders:   targets(state, plan.ByLot(c.Replicas, uint64(c.ID)), worst, protocol.MaxShardHolders),
+			ID: c.ID, Size: c.Size, CRC32C: c.Checksum,
+			Holders: targets(state, plan.ByLot(c.Replicas, uint64(c.ID)), worst, protocol.MaxShardHolders),
 		})
 	}
 	return layout

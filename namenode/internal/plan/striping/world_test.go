@@ -192,7 +192,7 @@ func (w *world) setPolicy(dir, policy string) {
 		w.t.Fatal(err)
 	}
 	w.must(&fsm.Mkdir{Path: w.path(dir), Parents: true})
-	w.must(&fsm.SetAttributes{Target: fsm.Target{Path: w.path(dir)}, Set: attributes})
+	w.must(&fsm.SetAttributes{Path: w.path(dir), Set: attributes})
 }
 
 // write stores a file with the replication of its policy, unless too few nodes are there.
