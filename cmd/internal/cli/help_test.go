@@ -81,3 +81,11 @@ func TestExamplesUseListedNames(t *testing.T) {
 		t.Errorf("only %d examples were found", count)
 	}
 }
+
+func TestHelpShowsASwitchByItsNameAlone(t *testing.T) {
+	for _, help := range []string{helpOf(t, "sync"), fullHelpOf(t, "sync")} {
+		if !regexp.MustCompile(`(?m)^  -f, --force +the same`).MatchString(help) || strings.Contains(help, "[=true") {
+			t.Errorf("the help of sync is:\n%s", help)
+		}
+	}
+}

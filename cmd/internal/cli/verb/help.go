@@ -51,7 +51,7 @@ func AddUnlisted(parent *cobra.Command, title string, commands ...*cobra.Command
 // SetHelp gives a program its command help, and makes every help leave out what is Unlisted.
 func SetHelp(root *cobra.Command) {
 	var all bool
-	plain := root.HelpFunc()
+	plain := withPlainSwitches(root.HelpFunc())
 	root.SetHelpFunc(func(command *cobra.Command, args []string) {
 		if all {
 			groupUnlisted(command)
@@ -83,6 +83,19 @@ func SetHelp(root *cobra.Command) {
 	}
 	help.Flags().BoolVar(&all, "all", false, "also list the commands for separate daemons, and alternatives to other commands")
 	root.SetHelpCommand(help)
+}
+
+// withPlainSwitches blanks the values that pflag prints behind every boolean flag, which bury the flags' names.
+func withPlainSwitches(help func(*cobra.Command, []string)) func(*cobra.Command, []string) {
+	const values = "[=true|false]"
+	return func(command *cobra.Command, args []string) {
+		var text strings.Builder
+		out := command.OutOrStdout()
+		command.SetOut(&text)
+		help(command, args)
+		command.SetOut(out)
+		command.Print(strings.ReplaceAll(text.String(), values, strings.Repeat(" ", len(values))))
+	}
 }
 
 // exampleCommand matches the program dfs in an example, and the word behind it.
