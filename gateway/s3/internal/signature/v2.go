@@ -25,8 +25,8 @@ var SignedByV2 = []string{
 }
 
 func (r *Request) verifyHeaderV2(authorization string) error {
-	at := strings.LastIndexByte(authorization, ':')
-	if at < 0 {
+	credential, signature, found := strings.CutLast(authorization, ":")
+	if !found {
 		return s3err.InvalidRequest("The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 	}
 	if _, err := r.requestTime(); err != nil {
@@ -36,7 +36,7 @@ func (r *Request) verifyHeaderV2(authorization string) error {
 	if r.Header.Get("X-Amz-Date") != "" {
 		date = ""
 	}
-	return r.verifyV2(authorization[len("AWS "):at], authorization[at+1:], r.stringsToSignV2(date)...)
+	return r.verifyV2(credential[len("AWS "):], signature, r.stringsToSignV2(date)...)
 }
 
 func isPresignedV2(query url.Values) bool {

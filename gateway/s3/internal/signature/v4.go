@@ -41,11 +41,11 @@ func (s *signatureV4) parseCredential(text, service string) (mistake string) {
 	var parts [4]string
 	s.accessKey = text
 	for i := len(parts) - 1; i >= 0; i-- {
-		at := strings.LastIndexByte(s.accessKey, '/')
-		if at <= 0 {
+		rest, part, found := strings.CutLast(s.accessKey, "/")
+		if !found || rest == "" {
 			return malformedCredential
 		}
-		s.accessKey, parts[i] = s.accessKey[:at], s.accessKey[at+1:]
+		s.accessKey, parts[i] = rest, part
 	}
 	s.day, s.region, s.scope = parts[0], parts[1], text[len(s.accessKey)+1:]
 	_, badDay := time.Parse(dayLayout, s.day)
