@@ -364,7 +364,7 @@ func (d *Repair) Outlook() Outlook {
 	for i := range problems[:min(len(problems), outlookLimit)] {
 		p := &problems[i]
 		worst := p.Kind == problems[0].Kind && p.Kind > repair.Over
-		if worst && !coming[p.Chunk.ID] && repair.OutlookOf(p, nodes, d.dice) != repair.Possible {
+		if worst && !coming[p.Chunk.ID] && repair.IsStuck(p, nodes, d.dice) {
 			outlook.Stuck = true
 			break
 		}

@@ -200,6 +200,15 @@ const (
 	NoRack           // those that can take it are on no other rack
 )
 
+// IsStuck tells whether a chunk waits for another DataNode, or for free space on one. A coded chunk
+// that only has to leave a node does not: its stripe is re-encoded for the nodes that stay.
+func IsStuck(p *Problem, nodes []plan.Node, random *rand.Rand) bool {
+	if p.Kind == Draining && p.Coded() {
+		return false
+	}
+	return OutlookOf(p, nodes, random) != Possible
+}
+
 // OutlookOf tells whether there is a node for another replica.
 func OutlookOf(p *Problem, nodes []plan.Node, random *rand.Rand) Outlook {
 	if len(p.OnOneDisk)+len(p.Overloaded) > 0 { // that takes no further node: shards move within one, or are re-encoded

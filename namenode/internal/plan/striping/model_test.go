@@ -268,6 +268,23 @@ func TestABrokenStripeHoldsUpNoDrain(t *testing.T) {
 	w.wantWaiting("/d", "unreadable")
 }
 
+func TestADrainThatNarrowsTheCodeIsNotStuck(t *testing.T) {
+	w := codedWorld(t, make([]string, 6)...)
+	w.must(&fsm.SetService{Node: 1, Service: fsm.Draining})
+	problems := w.survey().Problems
+	if len(problems) == 0 {
+		t.Fatal("the drain has nothing to move")
+	}
+	for _, problem := range problems {
+		if problem.Kind != repair.Draining || repair.IsStuck(&problem, w.view().Nodes, w.random) {
+			t.Fatalf("a problem of kind %d, want a drain that is not stuck", problem.Kind)
+		}
+	}
+	if w.settle(); w.disks[0].used() != 0 {
+		t.Fatal("the drain does not end")
+	}
+}
+
 func TestFullDisksConvert(t *testing.T) {
 	w := plainWorld(t, 6)
 	w.write("/d/f", 48*chunkSize)
