@@ -230,10 +230,14 @@ func lacksMarginInRebuild(status *health.Status) bool {
 func age(t, now time.Time) string { return health.Span(max(0, now.Sub(t).Seconds())) }
 
 func queue(q health.Queue) string {
-	if q.PerSecond == 0 {
-		return fmt.Sprintf("%d chunks", q.Chunks)
+	chunks := fmt.Sprintf("%d chunks", q.Chunks)
+	if q.Chunks == 1 {
+		chunks = "1 chunk"
 	}
-	return fmt.Sprintf("%d chunks, at %.1f a second: %s left", q.Chunks, q.PerSecond, health.Span(float64(q.SecondsLeft)))
+	if q.PerSecond == 0 {
+		return chunks
+	}
+	return fmt.Sprintf("%s, at %.1f a second: %s left", chunks, q.PerSecond, health.Span(float64(q.SecondsLeft)))
 }
 
 // Top writes the verdict, the traffic, every daemon, and the latest events.

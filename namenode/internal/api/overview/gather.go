@@ -245,6 +245,11 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 		{Name: health.DrainQueue, Chunks: r.Draining},
 		{Name: health.BalanceQueue, Chunks: cmp.Or(d.Stripes.ToSplit(), toBalance)},
 	})
+	if r.MassLoss() { // most of the work waits, so its rate predicts nothing
+		for i, queue := range s.Queues {
+			s.Queues[i] = health.Queue{Name: queue.Name, Chunks: queue.Chunks}
+		}
+	}
 }
 
 // readPairs adds nothing in a cluster that never had pairs.
