@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -76,7 +77,11 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, f
 				return err
 			}
 		}
-		return f(r, from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
+		err = f(r, from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
+		if len(sources) > 1 && dfs.CodeOf(err) == dfs.OverQuota { // its message names only the quota's directory
+			return fmt.Errorf("%s: %w", from, err)
+		}
+		return err
 	})
 }
 
