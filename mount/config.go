@@ -47,6 +47,9 @@ type Config struct {
 	// Stop, unless nil, is closed after the context of Serve has ended, to end a mount that is still in use. The mount
 	// then refuses writes, commits those that it has accepted, and Serve returns. The process must exit after that.
 	Stop <-chan struct{}
+	// Hurry, unless nil, is closed after Stop. The mount then waits only seconds for a cluster that does not respond,
+	// and saves the writes that are left in local files.
+	Hurry <-chan struct{}
 	// Busy, unless nil, is told after the context of Serve has ended, whenever the mount becomes busy or idle. It is
 	// busy while a file is open for writing, and for five seconds after any use of a file. Stop would then cut a copy.
 	Busy interface{ SetBusy(busy bool) }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -41,6 +42,33 @@ func TestHardMountWaitsThroughAnOutage(t *testing.T) {
 	site.Continue("nn1")
 	check(t, patient.Wait())
 	hard.shows("/a/dir/copy", "old")
+}
+
+// The signals of an impatient operator, or of a shutdown, must not end the process before it has saved the writes.
+func TestRepeatedSignalsInAnOutageSaveTheWrites(t *testing.T) {
+	site, spool := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}), t.TempDir()
+	m := site.mount("--hard", "--commit-interval", "0s", "--spool-dir", spool)
+	f, err := os.Create(m.dir + "/out")
+	check(t, err)
+	defer f.Close() // its mount has ended
+	check(t, f.Sync())
+	_, err = f.WriteString("accepted")
+	check(t, err)
+	site.Pause("nn1")
+	ended := make(chan error, 1)
+	go func() { ended <- m.cmd.Wait() }()
+	for len(ended) == 0 {
+		_ = m.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		time.Sleep(100 * time.Millisecond)
+	}
+	if err := <-ended; err == nil {
+		t.Error("the mount has ended with success")
+	}
+	if saved, _ := filepath.Glob(spool + "/dfs-saved-out-*"); len(saved) != 1 || readFile(t, saved[0]) != "accepted" {
+		t.Errorf("the saved files are %q", saved)
+	}
+	site.Continue("nn1")
+	m.start() // which the end of the test unmounts
 }
 
 // TestOnlyASignalThatKillsEndsAWait has programs sync while the cluster pauses.

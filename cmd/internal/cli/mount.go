@@ -240,9 +240,9 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	stopWarning := warnOfExpiry(ctx, c, expires, m.Logger)
 	defer stopWarning()
 	m.Standalone = true
-	stop, stopWatching := secondSignal(ctx)
+	second, third, stopWatching := laterSignals(ctx)
 	defer stopWatching()
-	m.Stop = stop
+	m.Stop, m.Hurry = second, third
 	m.Busy = unitStatus{m.Logger}
 	err = mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.

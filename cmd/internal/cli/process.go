@@ -44,29 +44,30 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGHUP)
 }
 
-// secondSignal returns a channel that is closed by the second SIGINT or SIGTERM, which then does not end the process.
-// The third does. The caller calls stop when it no longer watches the channel.
-func secondSignal(ctx context.Context) (_ <-chan struct{}, stop func()) {
+// laterSignals returns channels that are closed by the second and the third SIGINT or SIGTERM. None of these signals
+// ends the process until the caller calls stop.
+func laterSignals(ctx context.Context) (_, _ <-chan struct{}, stop func()) {
 	signals := slices.DeleteFunc([]os.Signal{os.Interrupt, syscall.SIGTERM}, signal.Ignored)
 	if ctx.Value(ownsProcess{}) == nil || len(signals) == 0 {
-		return nil, func() {}
+		return nil, nil, func() {}
 	}
-	received, second, stopped := make(chan os.Signal, 2), make(chan struct{}), make(chan struct{})
+	first, second, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	received, stopped := make(chan os.Signal, 3), make(chan struct{})
 	signal.Notify(received, signals...)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		defer signal.Stop(received)
-		for range 2 {
+		for _, next := range []chan struct{}{first, second, third} {
 			select {
 			case <-received:
+				close(next)
 			case <-stopped:
 				return
 			}
 		}
-		close(second)
 	})
-	return second, func() {
+	return second, third, func() {
 		close(stopped)
 		watching.Wait()
+		signal.Stop(received)
 	}
 }

@@ -11,6 +11,8 @@ import (
 const (
 	firstPause   = 50 * time.Millisecond
 	longestPause = time.Second
+
+	hurriedTimeout = 5 * time.Second // it outlasts an election
 )
 
 // OutageMonitor counts the persistent operations that have outlasted their timeout. The zero value is ready,
@@ -18,20 +20,38 @@ const (
 type OutageMonitor struct {
 	stalled atomic.Int64
 	timeout atomic.Int64 // a time.Duration
+
+	slow    atomic.Int64 // operations that have outlasted hurriedTimeout
+	hurried atomic.Bool
 }
+
+// Hurry shortens the timeout to a few seconds, also for the operations that have begun.
+func (m *OutageMonitor) Hurry() { m.hurried.Store(true) }
 
 // TimedOut tells whether an operation is stalled, and a caller that has waited since a time has used up the timeout too.
 func (m *OutageMonitor) TimedOut(since time.Time) bool {
+	if m.hurried.Load() && m.slow.Load() > 0 {
+		return true
+	}
 	return m.stalled.Load() > 0 && time.Since(since) >= time.Duration(m.timeout.Load())
 }
 
 // track counts an operation as stalled from its timeout on, until done is called once.
 func (m *OutageMonitor) track(began time.Time, timeout time.Duration) (done func()) {
 	m.timeout.Store(int64(timeout))
-	timer := time.AfterFunc(timeout-time.Since(began), func() { m.stalled.Add(1) })
+	endStall, endSlow := countAfter(&m.stalled, timeout-time.Since(began)), countAfter(&m.slow, hurriedTimeout-time.Since(began))
+	return func() {
+		endStall()
+		endSlow()
+	}
+}
+
+// countAfter adds one to a count from the end of a delay until the result is called.
+func countAfter(count *atomic.Int64, delay time.Duration) (end func()) {
+	timer := time.AfterFunc(delay, func() { count.Add(1) })
 	return func() {
 		if !timer.Stop() {
-			m.stalled.Add(-1)
+			count.Add(-1)
 		}
 	}
 }

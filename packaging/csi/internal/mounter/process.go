@@ -161,10 +161,10 @@ func (p *process) await(limit time.Duration) error {
 	return nil
 }
 
-// terminate has a mount that is in use commit and end, which takes two signals. A third would cut the commit short,
-// and systemd may have sent the first, so each is given time.
+// terminate has a mount that is in use commit and end, which takes two signals. After a third it saves what the
+// cluster does not take. Systemd may have sent the first, so each is given time.
 func (p *process) terminate() error {
-	for _, limit := range []time.Duration{exitGrace / 2, exitGrace} {
+	for _, limit := range []time.Duration{exitGrace / 2, exitGrace, exitGrace / 2} {
 		_ = p.command.Process.Signal(syscall.SIGTERM) // it may have ended
 		select {
 		case <-p.ended:
