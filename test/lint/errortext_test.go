@@ -15,13 +15,13 @@ import (
 
 // mayReadErrorText names the functions that may match or edit the text of an error, each with the reason.
 var mayReadErrorText = map[string]string{
-	"internal/arguments.PlainError":       "the errors of flag, pflag and cobra have no type",
-	"cmd/internal/cli/verb.plainTime":     "it replaces the words of package context, wherever they were formatted into a message",
-	"internal/dfs.Errorf":                 "it cuts off the words of package context",
-	"server/roles/settings.parse":         "the errors of the YAML library have their line only in the text",
-	"server/roles/settings.Locate":        "it looks for the names of flags, whatever the words",
-	"cmd/internal/cli/files.tellTroubles": "it looks for the name of the file, whatever the words",
-	"internal/protocol.Err":               "it bounds the length, whatever the words",
+	"internal/arguments.PlainError":         "the errors of flag, pflag and cobra have no type",
+	"cmd/internal/cli/subcommand.plainTime": "it replaces the words of package context, wherever they were formatted into a message",
+	"internal/dfs.Errorf":                   "it cuts off the words of package context",
+	"server/roles/settings.parse":           "the errors of the YAML library have their line only in the text",
+	"server/roles/settings.Locate":          "it looks for the names of flags, whatever the words",
+	"cmd/internal/cli/files.tellTroubles":   "it looks for the name of the file, whatever the words",
+	"internal/protocol.Err":                 "it bounds the length, whatever the words",
 }
 
 // matchers are the functions and methods of strings, bytes and regexp that look for something in a text.

@@ -196,7 +196,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"clients/x.go", module + "datanode", true},
 		{"gateway/s3/x.go", module + "fsm", false},
 		{"offsite/x.go", module + "namenode", false},
-		{"server/x.go", module + "cmd/internal/cli/verb", false},
+		{"server/x.go", module + "cmd/internal/cli/subcommand", false},
 		{"server/x.go", module + "test/testbed/inproc", false},
 		{"server/x.go", "github.com/spf13/cobra", false},
 		{"cmd/internal/cli/x.go", module + "client/admin", true},

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -34,12 +34,12 @@ type benchFlags struct {
 	node              string
 }
 
-// verbs makes the commands of one run.
-type verbs struct{ *verb.Run }
+// subcommands makes the commands of one run.
+type subcommands struct{ *subcommand.Run }
 
 // Command returns dfs bench, with all that is below it.
-func Command(r *verb.Run) *cobra.Command {
-	v := &verbs{r}
+func Command(r *subcommand.Run) *cobra.Command {
+	v := &subcommands{r}
 	command := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure how fast the cluster is",
@@ -81,7 +81,7 @@ func (f *benchFlags) plan() (Plan, error) {
 
 // measurement is one run of dfs bench.
 type measurement struct {
-	*verb.Run
+	*subcommand.Run
 	c       *client.Client
 	field   *Field
 	plan    Plan
@@ -108,7 +108,7 @@ func (m *measurement) put() Work {
 }
 
 // measure prepares a place, lets steps measure there, cleans up, and prints.
-func (v *verbs) measure(flags *benchFlags, steps func(context.Context, *measurement) error) func(*cobra.Command, []string) error {
+func (v *subcommands) measure(flags *benchFlags, steps func(context.Context, *measurement) error) func(*cobra.Command, []string) error {
 	run := v.With(func(ctx context.Context, c *client.Client, _ []string) (err error) {
 		plan, err := flags.plan()
 		if err != nil {
@@ -139,7 +139,7 @@ func (v *verbs) measure(flags *benchFlags, steps func(context.Context, *measurem
 	}
 }
 
-func (v *verbs) benchPut() *cobra.Command {
+func (v *subcommands) benchPut() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:     "put",
@@ -156,7 +156,7 @@ func (v *verbs) benchPut() *cobra.Command {
 	return command
 }
 
-func (v *verbs) benchGet() *cobra.Command {
+func (v *subcommands) benchGet() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "get",
@@ -179,7 +179,7 @@ func (v *verbs) benchGet() *cobra.Command {
 	return command
 }
 
-func (v *verbs) benchSmall() *cobra.Command {
+func (v *subcommands) benchSmall() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:     "small",
@@ -201,7 +201,7 @@ func (v *verbs) benchSmall() *cobra.Command {
 	return command
 }
 
-func (v *verbs) benchMeta() *cobra.Command {
+func (v *subcommands) benchMeta() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "meta",

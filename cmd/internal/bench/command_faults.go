@@ -24,7 +24,7 @@ const (
 // idMark stands for the node in a command of the user.
 const idMark = "{id}"
 
-func (v *verbs) benchFailover() *cobra.Command {
+func (v *subcommands) benchFailover() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "failover",
@@ -79,7 +79,7 @@ func (m *measurement) failoverLoad() (write, read Work, err error) {
 	return write, read, nil
 }
 
-func (v *verbs) benchRecover() *cobra.Command {
+func (v *subcommands) benchRecover() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "recover",
@@ -139,12 +139,12 @@ func (m *measurement) faulted(ctx context.Context, measure func() ([]Result, err
 	return nil
 }
 
-func (v *verbs) faults(flags *benchFlags) Faults {
+func (v *subcommands) faults(flags *benchFlags) Faults {
 	return Faults{Kill: v.shell(flags.kill), Wipe: v.shell(flags.wipe), Start: v.shell(flags.start)}
 }
 
 // shell returns nil for no command.
-func (v *verbs) shell(command string) func(context.Context, string) error {
+func (v *subcommands) shell(command string) func(context.Context, string) error {
 	if command == "" {
 		return nil
 	}

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // TestShell also makes sure that nothing a server says can run there.
 func TestShell(t *testing.T) {
 	var errors strings.Builder
-	v := &verbs{&verb.Run{Stderr: &errors}}
+	v := &subcommands{&subcommand.Run{Stderr: &errors}}
 	if v.shell("") != nil {
 		t.Error("no command is one")
 	}

@@ -200,11 +200,11 @@ func TestRenewalOfAServer(t *testing.T) {
 }
 
 func TestRenewalHelp(t *testing.T) {
-	for _, verb := range []string{"restore", "recover"} {
+	for _, subcommand := range []string{"restore", "recover"} {
 		for _, help := range []string{"-help", "--help", "-h"} {
-			got := run(t, cli.NameNodeMain, "", verb, help)
-			if got.code != 0 || got.errors != "" || !strings.Contains(got.out, "dfs namenode "+verb+" -id ID -meta-dir DIR") {
-				t.Errorf("%s %s: %+v", verb, help, got)
+			got := run(t, cli.NameNodeMain, "", subcommand, help)
+			if got.code != 0 || got.errors != "" || !strings.Contains(got.out, "dfs namenode "+subcommand+" -id ID -meta-dir DIR") {
+				t.Errorf("%s %s: %+v", subcommand, help, got)
 			}
 		}
 	}

@@ -257,20 +257,20 @@ func TestClassicCommands(t *testing.T) {
 	}
 }
 
-// Every verb explains itself, with an example.
+// Every subcommand explains itself, with an example.
 func TestHelp(t *testing.T) {
-	verbs := []string{
+	subcommands := []string{
 		"upload", "put", "download", "get", "cat", "ls", "stat", "mkdir", "rm", "mv", "nodes", "fsck", "setrep", "version", "namenode", "datanode",
 		"admin members", "admin leader", "admin join", "admin remove", "admin readdress", "admin transfer", "admin snapshot", "admin backup", "admin kept",
 		"admin drain", "admin undrain", "admin forget", "admin upgrade status", "admin upgrade finalize", "bench put", "bench get", "bench small", "bench meta",
 	}
-	for _, verb := range verbs {
-		got := run(t, cli.Main, "", append(strings.Fields(verb), "--help")...)
+	for _, subcommand := range subcommands {
+		got := run(t, cli.Main, "", append(strings.Fields(subcommand), "--help")...)
 		if got.code != 0 || got.errors != "" {
-			t.Errorf("%s --help: exit %d, %q", verb, got.code, got.errors)
+			t.Errorf("%s --help: exit %d, %q", subcommand, got.code, got.errors)
 		}
-		if want := "Examples:"; !strings.Contains(got.out, want) && !strings.HasSuffix(verb, "node") {
-			t.Errorf("%s --help has no example:\n%s", verb, got.out)
+		if want := "Examples:"; !strings.Contains(got.out, want) && !strings.HasSuffix(subcommand, "node") {
+			t.Errorf("%s --help has no example:\n%s", subcommand, got.out)
 		}
 	}
 	for _, args := range [][]string{{"--help"}, {}, {"admin"}} {

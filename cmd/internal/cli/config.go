@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/server"
 	"github.com/dfs-go/dfs-go/server/roles"
@@ -55,7 +55,7 @@ The exit code is 2 if a daemon would not start.`,
 		},
 	}
 	check.Flags().StringVar(&dir, "server", "", "judge the file as that of the server in `DIRECTORY`, which need not exist yet")
-	return verb.Family("config", "Work with config files", check)
+	return subcommand.Family("config", "Work with config files", check)
 }
 
 // describe returns the roles of a server with a config file, or else the separate daemons of that file.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server"
 	"github.com/dfs-go/dfs-go/server/doctor"
@@ -52,7 +52,7 @@ there is no daemon, directory or cluster to check.`,
 		note := a.examineCluster(ctx, &exam)
 		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
 			if dfs.Unanswered(exam.NoStatus) {
-				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
+				return subcommand.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
 			return exam.NoStatus
 		}
@@ -63,7 +63,7 @@ there is no daemon, directory or cluster to check.`,
 		if err := a.printFindings(findings, note); err != nil || doctor.Passed(findings) {
 			return err
 		}
-		return verb.ErrReported
+		return subcommand.ErrReported
 	}
 	return command
 }
@@ -87,9 +87,9 @@ func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
 	return daemons
 }
 
-// examineCluster returns the verb.AdminNote for the advice of the cluster.
+// examineCluster returns the subcommand.AdminNote for the advice of the cluster.
 func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []string) {
-	c, err := a.Client(verb.Unannounced)
+	c, err := a.Client(subcommand.Unannounced)
 	if err != nil {
 		exam.NoStatus = err
 		return nil
@@ -97,7 +97,7 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 	defer c.Close()
 	// A status is shared for a moment, so it may be a little older than the question.
 	exam.Asked = time.Now().Add(-time.Second)
-	status, err := verb.SettledStatus(ctx, admin.New(c))
+	status, err := subcommand.SettledStatus(ctx, admin.New(c))
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
 		exam.Status = &status
 	}
@@ -105,7 +105,7 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 		security, _ := admin.New(c).Security(ctx) // without the admin grant, the issuer of certificates is not checked
 		exam.CA = security.CA
 	}
-	return verb.AdminNote(ctx, admin.New(c), status.Advice)
+	return subcommand.AdminNote(ctx, admin.New(c), status.Advice)
 }
 
 func (a *app) printFindings(findings []doctor.Finding, note []string) error {

@@ -1,4 +1,4 @@
 package cli
 
-// UntilHangup is the context of client verbs, which the end of the terminal ends.
+// UntilHangup is the context of client subcommands, which the end of the terminal ends.
 var UntilHangup = untilHangup

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/server"
 	"github.com/dfs-go/dfs-go/server/roles"
@@ -14,12 +14,12 @@ import (
 
 // gatewayClientFlags is daemon.Console.ClientFlags. The flags are not those of this run.
 func gatewayClientFlags(set *pflag.FlagSet) roles.Connect {
-	a := &app{Run: &verb.Run{Name: "dfs", Stdout: io.Discard, Stderr: io.Discard}}
+	a := &app{Run: &subcommand.Run{Name: "dfs", Stdout: io.Discard, Stderr: io.Discard}}
 	a.AddFlags(set)
 	return a.connectGateway
 }
 
-// connectGateway has a gateway find its cluster and its credential as every verb does.
+// connectGateway has a gateway find its cluster and its credential as every subcommand does.
 func (a *app) connectGateway(set *pflag.FlagSet, config *gateway.Config) error {
 	if !set.Changed("timeout") {
 		a.Timeout = server.GatewayTimeout

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/files"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/sites"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
@@ -36,7 +36,7 @@ func Execute(program Program) int {
 		stop() // first: whoever sees the program stopping can count on the second signal
 		end(context.Cause(signalled))
 	})
-	return verb.CloseOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], verb.StandardInput(os.Stdin), os.Stdout, os.Stderr))
+	return subcommand.CloseOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], subcommand.StandardInput(os.Stdin), os.Stdout, os.Stderr))
 }
 
 // endingContext returns a context that ends with the first of these signals that
@@ -56,11 +56,11 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 
 Run 'dfs server' on each machine. Its DataNode stores the chunks of files. Three
 servers also run a NameNode, which holds the metadata and replicates it with Raft.`)
-	verb.AddGroup(root, "Serve", a.server())
-	a.addClientVerbs(root)
-	args = a.addMountVerbs(root, args)
-	verb.AddUnlisted(root, verb.SeparateDaemons, a.nameNode(), a.dataNode(), verb.OwnChecks(a.gateway())[0])
-	root.AddCommand(a.config(), a.doctor(), verb.Unlisted(verb.SeparateDaemons, a.dev()))
+	subcommand.AddGroup(root, "Serve", a.server())
+	a.addClientSubcommands(root)
+	args = a.addMountSubcommands(root, args)
+	subcommand.AddUnlisted(root, subcommand.SeparateDaemons, a.nameNode(), a.dataNode(), subcommand.OwnChecks(a.gateway())[0])
+	root.AddCommand(a.config(), a.doctor(), subcommand.Unlisted(subcommand.SeparateDaemons, a.dev()))
 	return a.run(ctx, root, args)
 }
 
@@ -68,8 +68,8 @@ servers also run a NameNode, which holds the metadata and replicates it with Raf
 func ClientMain(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp("client", stdin, stdout, stderr)
 	root := a.root("The client of DFS-Go", "client moves files to and from a DFS-Go cluster, and administers it.")
-	a.addClientVerbs(root)
-	verb.RenameExamples(root)
+	a.addClientSubcommands(root)
+	subcommand.RenameExamples(root)
 	return a.run(ctx, root, args)
 }
 
@@ -89,22 +89,24 @@ func DataNodeMain(ctx context.Context, args []string, stdin io.Reader, stdout, s
 
 // app is a run of a program that may be a daemon.
 type app struct {
-	*verb.Run
+	*subcommand.Run
 	console *daemon.Console // the same stdout and stderr
 }
 
 func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
-	a := &app{Run: &verb.Run{Name: name, Stdin: stdin, Stdout: stdout, Stderr: stderr}}
+	a := &app{Run: &subcommand.Run{Name: name, Stdin: stdin, Stdout: stdout, Stderr: stderr}}
 	a.console = &daemon.Console{Stdout: &a.Stdout, Stderr: &a.Stderr, Version: readVersion().String(), ClientFlags: gatewayClientFlags}
 	return a
 }
 
-func (a *app) addClientVerbs(root *cobra.Command) {
-	add := func(title string, verbs ...*cobra.Command) { verb.AddGroup(root, title, endingAtHangup(verbs...)...) }
-	add("Move data", append(verb.OwnChecks(files.Moving(a.Run)...), sites.Import(a.Run))...)
-	add("Inspect", verb.OwnChecks(files.Looking(a.Run)...)...)
-	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)
-	add("Protect", append(verb.OwnChecks(files.Protecting(a.Run)...), sites.Offsite(a.Run))...)
+func (a *app) addClientSubcommands(root *cobra.Command) {
+	add := func(title string, subcommands ...*cobra.Command) {
+		subcommand.AddGroup(root, title, endingAtHangup(subcommands...)...)
+	}
+	add("Move data", append(subcommand.OwnChecks(files.Moving(a.Run)...), sites.Import(a.Run))...)
+	add("Inspect", subcommand.OwnChecks(files.Looking(a.Run)...)...)
+	add("Change", subcommand.OwnChecks(files.Changing(a.Run)...)...)
+	add("Protect", append(subcommand.OwnChecks(files.Protecting(a.Run)...), sites.Offsite(a.Run))...)
 	add("S3", buckets.Command(a.Run))
 	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{bench.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)
 	root.AddCommand(a.version(), manCommand(root))
@@ -125,7 +127,7 @@ func (a *app) root(short, long string) *cobra.Command {
   dfs help upload                       every command has examples`,
 	}
 	addVersionFlag(root)
-	verb.SetHelp(root)
+	subcommand.SetHelp(root)
 	a.AddFlags(root.PersistentFlags())
 	return root
 }

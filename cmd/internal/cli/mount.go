@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/mount"
@@ -30,10 +30,10 @@ const mountThreads = 8
 // hardTimeout is that of --hard. A NameNode refuses a request that has been repeated for over 24 days.
 const hardTimeout = 21 * 24 * time.Hour
 
-// addMountVerbs returns the arguments, in the words of dfs mount if they are those of mount(8).
-func (a *app) addMountVerbs(root *cobra.Command, args []string) []string {
+// addMountSubcommands returns the arguments, in the words of dfs mount if they are those of mount(8).
+func (a *app) addMountSubcommands(root *cobra.Command, args []string) []string {
 	args = fromFstab(args)
-	verb.AddGroup(root, "Mount", endingAtHangup(a.mount(args), a.umount())...)
+	subcommand.AddGroup(root, "Mount", endingAtHangup(a.mount(args), a.umount())...)
 	return args
 }
 
@@ -114,9 +114,9 @@ See docs/connect/mount.md.`,
 	f.BoolVar(&m.Writeback, "writeback", false, "queue deletions and small new files, in a subtree that nobody else uses; for unpacking and building")
 	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
 	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that keeps writes until their commit, and saves lost ones (default $TMPDIR or /tmp; for lost ones ~/.local/state/dfs/saved, or as root /var/lib/dfs-mount/saved)")
-	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
+	subcommand.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
 	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "limit for the data in --spool-dir (default 8GiB)")
-	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+verb.KeyFileVariable)
+	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+subcommand.KeyFileVariable)
 	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: syslog or the journal)")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
@@ -252,7 +252,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		m.Logger.Info("mounted", "root", m.Root, "at", m.Dir)
 	})
 	if m.Exclusive && errors.Is(err, client.ErrLocked) {
-		return verb.Held(err)
+		return subcommand.Held(err)
 	}
 	return err
 }
@@ -279,13 +279,13 @@ func (a *app) umount() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	lazy := command.Flags().BoolP("lazy", "l", false, "detach it even while it is in use; it goes away with its last user")
-	ifExists := verb.IfExists(command, "the mount")
+	ifExists := subcommand.IfExists(command, "the mount")
 	command.RunE = func(_ *cobra.Command, args []string) error {
-		changed, err := verb.Removed(mount.Unmount(args[0], *lazy), *ifExists)
+		changed, err := subcommand.Removed(mount.Unmount(args[0], *lazy), *ifExists)
 		if err != nil || !a.JSON {
 			return err
 		}
-		return a.PrintJSON(verb.WithChanged(map[string]string{"dir": args[0]}, changed))
+		return a.PrintJSON(subcommand.WithChanged(map[string]string{"dir": args[0]}, changed))
 	}
 	return command
 }

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server/daemon"
 )
@@ -55,8 +55,8 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 		return dfs.Errorf(dfs.Internal, "the mount process exited before the mount was ready (%v); try --foreground", ended)
 	}
 	err = errors.New(strings.TrimSpace(line))
-	if child.ProcessState.ExitCode() == verb.ExitHeld {
-		return verb.Held(err)
+	if child.ProcessState.ExitCode() == subcommand.ExitHeld {
+		return subcommand.Held(err)
 	}
 	return err
 }

@@ -11,24 +11,24 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endingAtHangup has client verbs end in good order when their terminal does. That
+// endingAtHangup has client subcommands end in good order when their terminal does. That
 // is often told twice, so it stays caught until they are over. Where it is ignored
 // it stays ignored, as nohup wants it.
-func endingAtHangup(verbs ...*cobra.Command) []*cobra.Command {
-	for _, verb := range verbs {
-		endingAtHangup(verb.Commands()...)
-		run := verb.RunE
+func endingAtHangup(subcommands ...*cobra.Command) []*cobra.Command {
+	for _, subcommand := range subcommands {
+		endingAtHangup(subcommand.Commands()...)
+		run := subcommand.RunE
 		if run == nil {
 			continue
 		}
-		verb.RunE = func(command *cobra.Command, args []string) error {
+		subcommand.RunE = func(command *cobra.Command, args []string) error {
 			ctx, stop := untilHangup(command.Context())
 			defer stop()
 			command.SetContext(ctx)
 			return run(command, args)
 		}
 	}
-	return verbs
+	return subcommands
 }
 
 // ownsProcess marks the context of Execute. A run inside another program leaves the signals to that.

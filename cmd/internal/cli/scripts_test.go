@@ -129,21 +129,21 @@ func runScripts(t *testing.T, files []string) {
 func TestScriptsLeaveNothingOut(t *testing.T) {
 	_, text := scripts(t)
 	text = strings.NewReplacer("dfs put", "dfs upload", "dfs get ", "dfs download ").Replace(text)
-	var look func(verb ...string)
-	look = func(verb ...string) {
-		if !strings.Contains(text, "dfs "+strings.Join(verb, " ")) {
-			t.Errorf("no script runs %q", verb)
+	var look func(subcommand ...string)
+	look = func(subcommand ...string) {
+		if !strings.Contains(text, "dfs "+strings.Join(subcommand, " ")) {
+			t.Errorf("no script runs %q", subcommand)
 		}
-		for section := range strings.SplitSeq(run(t, cli.ClientMain, "", slices.Concat([]string{"help", "--all"}, verb)...).out, "\n\n") {
+		for section := range strings.SplitSeq(run(t, cli.ClientMain, "", slices.Concat([]string{"help", "--all"}, subcommand)...).out, "\n\n") {
 			switch title, _, _ := strings.Cut(section, ":\n"); title {
 			case "Move data", "Inspect", "Change", "Protect", "S3", "Alternatives", "Available Commands":
 				for _, line := range strings.Split(section, "\n")[1:] {
-					look(append(verb, strings.Fields(line)[0])...)
+					look(append(subcommand, strings.Fields(line)[0])...)
 				}
 			case "Flags":
 				for _, flag := range regexp.MustCompile(`(?m)^.{7}(-[a-z0-9-]+)`).FindAllStringSubmatch(section, -1) {
-					if len(verb) > 0 && !strings.Contains(text+"-help -verbose", flag[1]) {
-						t.Errorf("no script has -%s of %q", flag[1], verb)
+					if len(subcommand) > 0 && !strings.Contains(text+"-help -verbose", flag[1]) {
+						t.Errorf("no script has -%s of %q", flag[1], subcommand)
 					}
 				}
 			}

@@ -174,9 +174,9 @@ func TestAHiddenSnapshotDoesNotLookLikeNone(t *testing.T) {
 		key := inproc.NewKey(t, c, "app", "read:/review/a")
 		succeed(t, c.MkdirAll(t.Context(), "/review/a"))
 		succeed(t, c.TakeSnapshot(t.Context(), "/review", "s1"))
-		for _, verb := range []string{"diff", "restore"} {
-			if got := dfsOn(t, cluster, key, "snapshot "+verb+" /review/a s1"); !strings.Contains(got, "above /review/a that this key may see") {
-				t.Errorf("%s prints %q", verb, got)
+		for _, subcommand := range []string{"diff", "restore"} {
+			if got := dfsOn(t, cluster, key, "snapshot "+subcommand+" /review/a s1"); !strings.Contains(got, "above /review/a that this key may see") {
+				t.Errorf("%s prints %q", subcommand, got)
 			}
 		}
 		if got := dfsOn(t, cluster, "", "snapshot diff /review/a s2"); got != "dfs: there is no /review/a/.snapshot/s2\n" {

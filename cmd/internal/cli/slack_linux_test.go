@@ -43,10 +43,10 @@ func TestDaemonsRelaxTheirTimersWithoutPrivileges(t *testing.T) {
 		}
 		script = `exec setpriv --bounding-set -sys_nice --inh-caps -sys_nice "$0" "$@"`
 	}
-	for _, verb := range []string{"server", "mount"} {
-		got, err := process(t, "slack", script, verb).Output()
+	for _, subcommand := range []string{"server", "mount"} {
+		got, err := process(t, "slack", script, subcommand).Output()
 		if want := strings.Repeat("2000000 <nil>\n", slackThreads); err != nil || string(got) != want {
-			t.Errorf("the threads of dfs %s have %q, %v; want 2 ms each", verb, got, err)
+			t.Errorf("the threads of dfs %s have %q, %v; want 2 ms each", subcommand, got, err)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func readVersion() versionInfo {
 	return v
 }
 
-// addVersionFlag makes --version. Cobra's own needs a template to say the same as the verb,
+// addVersionFlag makes --version. Cobra's own needs a template to say the same as the subcommand,
 // and with text/template the linker keeps every exported method: megabytes in each process.
 func addVersionFlag(root *cobra.Command) {
 	asked := root.Flags().Bool("version", false, "print the version")

@@ -5,7 +5,7 @@ import "slices"
 // ofCommandLine are bugs in what clients believe of servers, and in what they do to
 // local files and tell their callers.
 func ofCommandLine() []Mutant {
-	return slices.Concat(ofLocalFiles(), ofVerbs(), ofBelief())
+	return slices.Concat(ofLocalFiles(), ofSubcommands(), ofBelief())
 }
 
 // ofLocalFiles are bugs in how files are read and written.
@@ -68,13 +68,13 @@ func ofLocalFiles() []Mutant {
 	}
 }
 
-// ofVerbs are bugs in the commands.
-func ofVerbs() []Mutant {
+// ofSubcommands are bugs in the commands.
+func ofSubcommands() []Mutant {
 	return []Mutant{
 		{
 			Name: "closed-input-is-an-empty-file",
 			Edits: []Edit{{
-				File: "cmd/internal/cli/verb/streams.go",
+				File: "cmd/internal/cli/subcommand/streams.go",
 				Old:  "flags&unix.O_ACCMODE == unix.O_RDWR {",
 				New:  "flags&unix.O_ACCMODE == unix.O_ACCMODE {",
 			}},
@@ -83,7 +83,7 @@ func ofVerbs() []Mutant {
 		{
 			Name: "lost-output-is-no-failure",
 			Edits: []Edit{{
-				File: "cmd/internal/cli/verb/streams.go",
+				File: "cmd/internal/cli/subcommand/streams.go",
 				Old:  "\tif o.err != nil && (err == nil || errors.Is(err, ErrReported)) {",
 				New:  "\tif o.err != nil && errors.Is(err, ErrReported) {",
 			}},
@@ -123,7 +123,7 @@ func ofVerbs() []Mutant {
 				Old:  "\treturn dfs.PrintableJSON(text.Bytes()), nil",
 				New:  "\treturn text.Bytes(), nil",
 			}},
-			Scenario: "TestJSONIsPrintable", Package: "cmd/internal/cli/verb", Symptom: `is printed as it is`,
+			Scenario: "TestJSONIsPrintable", Package: "cmd/internal/cli/subcommand", Symptom: `is printed as it is`,
 		},
 	}
 }

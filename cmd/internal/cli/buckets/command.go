@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
@@ -27,15 +27,15 @@ const maxFile = 1 << 20
 
 // run is a run of one of the subcommands.
 type run struct {
-	*verb.Run
+	*subcommand.Run
 	root     string // the directory of the buckets
 	settings s3bucket.Settings
 }
 
 // Command returns 'dfs bucket'.
-func Command(parent *verb.Run) *cobra.Command {
+func Command(parent *subcommand.Run) *cobra.Command {
 	r := &run{Run: parent}
-	command := verb.Family("bucket", "Create S3 buckets, and set their versioning, lifecycle, policy and CORS",
+	command := subcommand.Family("bucket", "Create S3 buckets, and set their versioning, lifecycle, policy and CORS",
 		r.ls(), r.create(), r.rm(), r.show(), r.versioning(), r.lifecycle(), r.policy(), r.cors(), r.presign())
 	for _, subcommand := range command.Commands() {
 		subcommand.Flags().StringVar(&r.root, "buckets", "", "`DIRECTORY` of the buckets (default: the cluster's s3-root)")
@@ -43,7 +43,7 @@ func Command(parent *verb.Run) *cobra.Command {
 	return command
 }
 
-// With is that of verb.Run, and first reads the settings of the cluster.
+// With is that of subcommand.Run, and first reads the settings of the cluster.
 func (r *run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return r.Run.With(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if r.settings, err = s3bucket.ReadSettings(ctx, admin.New(c)); err != nil {
@@ -142,7 +142,7 @@ func (r *run) create() *cobra.Command {
 	}
 	versioning := command.Flags().Bool("versioning", false, "keep every version of its objects")
 	lock := command.Flags().Bool("object-lock", false, "let S3 clients lock versions; includes --versioning, and cannot be turned off")
-	ifNotExists := verb.IfNotExists(command, "the bucket")
+	ifNotExists := subcommand.IfNotExists(command, "the bucket")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		name, err := r.nameOf(args[0])
 		if err != nil {
@@ -152,7 +152,7 @@ func (r *run) create() *cobra.Command {
 		report := func(changed bool) error {
 			var result any = named{name, dir}
 			if *ifNotExists { // scripts compare the whole object that is printed without the flag
-				result = verb.WithChanged(result, changed)
+				result = subcommand.WithChanged(result, changed)
 			}
 			return r.Show(result, "created the bucket %s", name)
 		}
@@ -218,9 +218,9 @@ A bucket that has objects or versions is refused.`,
 		Example: "  dfs bucket rm scratch",
 		Args:    cobra.MinimumNArgs(1),
 	}
-	ifExists := verb.IfExists(command, "the bucket")
+	ifExists := subcommand.IfExists(command, "the bucket")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return verb.Each(ctx, r.Run, args, func(arg string) error { return r.remove(ctx, c, arg, *ifExists) })
+		return subcommand.Each(ctx, r.Run, args, func(arg string) error { return r.remove(ctx, c, arg, *ifExists) })
 	})
 	return command
 }
@@ -228,10 +228,10 @@ A bucket that has objects or versions is refused.`,
 func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists bool) error {
 	name, _ := r.split(arg)
 	report := func(changed bool) error {
-		return r.Show(verb.WithChanged(named{name, path.Join(r.root, name)}, changed), "removed the bucket %s", name)
+		return r.Show(subcommand.WithChanged(named{name, path.Join(r.root, name)}, changed), "removed the bucket %s", name)
 	}
 	bucket, err := r.find(ctx, c, arg)
-	found, err := verb.RemovedAt(ctx, c, path.Join(r.root, name), err, ifExists)
+	found, err := subcommand.RemovedAt(ctx, c, path.Join(r.root, name), err, ifExists)
 	if err != nil {
 		return err
 	}
@@ -288,7 +288,7 @@ version and a delete adds a marker. Suspending keeps the versions that exist.
 			state := versioningOf(config)
 			var result any = map[string]string{"name": bucket.Name, "versioning": state}
 			if len(rest) > 0 {
-				result = verb.WithChanged(result, changed)
+				result = subcommand.WithChanged(result, changed)
 			}
 			return r.Show(result, "versioning of %s is %s", bucket.Name, state)
 		}),

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
@@ -45,7 +45,7 @@ all rules. It takes the JSON of 'aws s3api put-bucket-cors', which --json prints
 	command.Flags().StringVar(&f.remove, "remove", "", "remove `ORIGIN` from all rules")
 	command.Flags().StringVar(&f.file, "file", "", "replace all rules by those in `FILE`; - for standard input")
 	command.Flags().BoolVar(&f.clear, "clear", false, "remove all rules")
-	f.ifExists = verb.IfExists(command, "the origin of --remove")
+	f.ifExists = subcommand.IfExists(command, "the origin of --remove")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
 		changes := count(f.allow != "", f.remove != "", f.file != "", f.clear)
 		switch {
@@ -69,7 +69,7 @@ all rules. It takes the JSON of 'aws s3api put-bucket-cors', which --json prints
 			return err
 		}
 		if r.JSON {
-			return r.PrintJSON(verb.WithChanged(corsDocument(rules), changed))
+			return r.PrintJSON(subcommand.WithChanged(corsDocument(rules), changed))
 		}
 		return r.printCORS(bucket.Name, rules)
 	})

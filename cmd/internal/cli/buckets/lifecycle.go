@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
@@ -67,7 +67,7 @@ which --json prints.`,
 	f.set.StringVar(&f.file, "file", "", "replace all rules by those in `FILE`; - for standard input")
 	f.set.StringVar(&f.remove, "remove", "", "remove the rule with this `ID`")
 	f.set.BoolVar(&f.clear, "clear", false, "remove all rules")
-	f.ifExists = verb.IfExists(command, "the rule of --remove")
+	f.ifExists = subcommand.IfExists(command, "the rule of --remove")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
 		change, err := r.changeOfRules(ctx, f)
 		if err != nil {
@@ -82,7 +82,7 @@ which --json prints.`,
 			return err
 		}
 		if r.JSON {
-			return r.PrintJSON(verb.WithChanged(s3doc.FormatLifecycleJSON(rules), !slices.Equal(rules, before)))
+			return r.PrintJSON(subcommand.WithChanged(s3doc.FormatLifecycleJSON(rules), !slices.Equal(rules, before)))
 		}
 		return r.printRules(bucket.Name, rules)
 	})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
@@ -43,7 +43,7 @@ takes what 'aws s3api get-bucket-policy' prints.`,
 	command.Flags().StringVar(&f.prefix, "prefix", "", "for the keys that begin with `PREFIX` (default: all)")
 	command.Flags().StringVar(&f.file, "file", "", "replace the policy by that in `FILE`; - for standard input")
 	command.Flags().BoolVar(&f.clear, "clear", false, "remove the policy")
-	f.ifExists = verb.IfExists(command, "what --private or --clear removes")
+	f.ifExists = subcommand.IfExists(command, "what --private or --clear removes")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
 		changes := count(f.public, f.private, f.file != "", f.clear)
 		switch {
@@ -110,7 +110,7 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	case r.JSON && policy == "" && !*f.ifExists: // scripts expect null for no policy
 		return r.PrintJSON(nil)
 	case r.JSON:
-		return r.PrintJSON(verb.WithChanged(json.RawMessage(cmp.Or(policy, "{}")), changed))
+		return r.PrintJSON(subcommand.WithChanged(json.RawMessage(cmp.Or(policy, "{}")), changed))
 	case policy == "":
 		return r.Say("the bucket %s has no policy now", bucket.Name)
 	case f.public:

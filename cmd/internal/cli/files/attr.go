@@ -10,16 +10,16 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func attrCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("attr", "Show and change the attributes of files and directories", attrGetCommand(r), attrSetCommand(r), attrRmCommand(r))
+func attrCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("attr", "Show and change the attributes of files and directories", attrGetCommand(r), attrSetCommand(r), attrRmCommand(r))
 }
 
-func attrGetCommand(r *verb.Run) *cobra.Command {
+func attrGetCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "get PATH [KEY]",
 		Short: "Print all attributes, or the value of one",
@@ -37,7 +37,7 @@ func attrGetCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func attrSetCommand(r *verb.Run) *cobra.Command {
+func attrSetCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set PATH KEY VALUE",
 		Short: "Set an attribute",
@@ -54,7 +54,7 @@ removes "mtime", "etag", and attributes that begin with "content-" or "checksum-
 	return command
 }
 
-func attrRmCommand(r *verb.Run) *cobra.Command {
+func attrRmCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm PATH KEY...",
 		Short:   "Remove attributes",
@@ -70,7 +70,7 @@ func attrRmCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func setfattrCommand(r *verb.Run) *cobra.Command {
+func setfattrCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "setfattr {-n KEY [-v VALUE] | -x KEY} PATH...",
 		Short:   "Set or remove an attribute, with the flags of setfattr(1)",
@@ -101,7 +101,7 @@ func setfattrCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func getfattrCommand(r *verb.Run) *cobra.Command {
+func getfattrCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "getfattr [-n KEY] PATH...",
 		Short:   "Print attributes, with the flags of getfattr(1)",
@@ -133,7 +133,7 @@ func setAttribute(ctx context.Context, c *client.Client, path, name, value strin
 }
 
 // printAttributes prints all when the name is "".
-func printAttributes(ctx context.Context, r *verb.Run, stat func(context.Context, string) (client.Entry, error), path dfs.Path, name string) error {
+func printAttributes(ctx context.Context, r *subcommand.Run, stat func(context.Context, string) (client.Entry, error), path dfs.Path, name string) error {
 	entry, err := stat(ctx, path.String())
 	switch value, there := entry.Attributes.Get(name); {
 	case err != nil:

@@ -6,12 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func catCommand(r *verb.Run) *cobra.Command {
+func catCommand(r *subcommand.Run) *cobra.Command {
 	var offset, length arguments.Size
 	command := &cobra.Command{
 		Use:   "cat PATH...",

@@ -12,10 +12,10 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 )
 
-func checkCommand(r *verb.Run) *cobra.Command {
+func checkCommand(r *subcommand.Run) *cobra.Command {
 	var options transfer.CompareOptions
 	var filters filterFlags
 	command := &cobra.Command{
@@ -76,7 +76,7 @@ or "extra" (only DST has it). --verbose and --json say what differs. The exit co
 }
 
 // showDifferences prints the steps of a comparison by path, so that two runs can be compared.
-func showDifferences(r *verb.Run, steps []transfer.Step) error {
+func showDifferences(r *subcommand.Run, steps []transfer.Step) error {
 	slices.SortStableFunc(steps, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range steps {
 		var err error

@@ -10,11 +10,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func checksumCommand(r *verb.Run) *cobra.Command {
+func checksumCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "checksum PATH...",
 		Short: "Print the SHA-256 and the CRC-32C of files",

@@ -8,12 +8,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func cpCommand(r *verb.Run) *cobra.Command {
+func cpCommand(r *subcommand.Run) *cobra.Command {
 	flags := treeFlags{Preserve: true}
 	command := &cobra.Command{
 		Use:   "cp SRC... DST",
@@ -31,7 +31,7 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	flags.add(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		p := c.Preflight(ctx)
-		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *verb.Run, from, _ dfs.Path, o operands) error {
+		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *subcommand.Run, from, _ dfs.Path, o operands) error {
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
@@ -45,7 +45,7 @@ to a new path without filters appears atomically, as a point-in-time copy.
 }
 
 // eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
-func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, from, to dfs.Path, o operands) error) error {
+func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.Run, from, to dfs.Path, o operands) error) error {
 	c := b.c
 	sources, err := expandAll(ctx, b.r, c, args[:len(args)-1])
 	if err != nil {
@@ -62,7 +62,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, f
 		}
 		return b.replacing(ctx, file, place, "./"+file.Name)
 	}
-	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
+	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
 		from, name, err := remoteSource(source)
 		if err != nil {
 			return err
@@ -80,7 +80,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, f
 	})
 }
 
-func copyPath(ctx context.Context, r *verb.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
+func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
 	if flags.SourceAsIs { // as cp(1) does
 		stat = c.Lstat

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
@@ -24,7 +24,7 @@ type downloadFlags struct {
 	partial bool
 }
 
-func downloadCommand(r *verb.Run) *cobra.Command {
+func downloadCommand(r *subcommand.Run) *cobra.Command {
 	var chunks int
 	flags := downloadFlags{Existing: transfer.Overwrite, Checksum: true}
 	command := &cobra.Command{
@@ -68,7 +68,7 @@ that Ctrl-C has stopped.
 }
 
 // downloadAll has one DST in rest, or none.
-func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest []string, flags *downloadFlags) error {
+func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args, rest []string, flags *downloadFlags) error {
 	dst := append(rest, ".")[0]
 	if dst == "" {
 		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
@@ -92,7 +92,7 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 		}
 		return file, err
 	}
-	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
+	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
 		path, name, err := remoteSource(source)
 		if err != nil {
 			return err
@@ -162,7 +162,7 @@ func localTarget(name string, rest []string) string {
 	return local
 }
 
-func fetch(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
+func fetch(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
 	if path.IsRoot() {
 		return file, dfs.Errorf(dfs.IsDirectory, "/ is a directory; name a file")
 	}
@@ -173,7 +173,7 @@ func fetch(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, lo
 	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
 	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
 	options.NoOwner, options.NoXattrs = flags.NoOwner, flags.NoXattrs
-	if !flags.noProgress && (local != "-" || !verb.IsTerminal(r.Stdout)) {
+	if !flags.noProgress && (local != "-" || !subcommand.IsTerminal(r.Stdout)) {
 		options.Start = func(size int64) { bar = newProgress(ctx, r, path.Name(), size) }
 	}
 	if local == "-" {

@@ -11,12 +11,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func lnCommand(r *verb.Run) *cobra.Command {
+func lnCommand(r *subcommand.Run) *cobra.Command {
 	var symbolic bool
 	var options client.SymlinkOptions
 	command := &cobra.Command{
@@ -31,7 +31,7 @@ itself, or with a trailing slash its directory.`,
 	}
 	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "create a symbolic link")
 	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "with -s, atomically replace a file or a link")
-	ifNotExists := verb.IfNotExists(command, "the link")
+	ifNotExists := subcommand.IfNotExists(command, "the link")
 	command.MarkFlagsMutuallyExclusive("force", "if-not-exists")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !symbolic && options.Overwrite {
@@ -56,7 +56,7 @@ itself, or with a trailing slash its directory.`,
 	return command
 }
 
-func symbolicLink(ctx context.Context, r *verb.Run, c *client.Client, target string, link dfs.Path, options client.SymlinkOptions, ifNotExists bool) error {
+func symbolicLink(ctx context.Context, r *subcommand.Run, c *client.Client, target string, link dfs.Path, options client.SymlinkOptions, ifNotExists bool) error {
 	current := func() (any, error) {
 		entry, err := c.Lstat(ctx, link.String())
 		return entry.Target(), err
@@ -89,7 +89,7 @@ func checkSymlink(ctx context.Context, c *client.Client, link dfs.Path, target s
 	return nil
 }
 
-func hardLink(ctx context.Context, r *verb.Run, c *client.Client, target string, link dfs.Path, ifNotExists bool) error {
+func hardLink(ctx context.Context, r *subcommand.Run, c *client.Client, target string, link dfs.Path, ifNotExists bool) error {
 	existing, err := arguments.RemotePath(target)
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func leadsTo(link dfs.Path, target string) string {
 	return path.Join(link.Parent().String(), target)
 }
 
-func touchCommand(r *verb.Run) *cobra.Command {
+func touchCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "touch PATH...",
 		Aliases: []string{"touchz"},
@@ -151,7 +151,7 @@ func touch(ctx context.Context, c *client.Client, name string) error {
 	return setAttribute(ctx, c, name, dfs.AttrMTime, dfs.FormatTime(time.Now()))
 }
 
-func truncateCommand(r *verb.Run) *cobra.Command {
+func truncateCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "truncate SIZE PATH...",
 		Short: "Shrink files, or extend them with zeros",
@@ -186,7 +186,7 @@ func extend(ctx context.Context, c *client.Client, path string, by int64) error 
 	return err
 }
 
-func appendCommand(r *verb.Run) *cobra.Command {
+func appendCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "append SRC... DST",
 		Aliases: []string{"appendToFile"},
@@ -210,7 +210,7 @@ Each source is appended atomically, even if other clients append at the same tim
 	return command
 }
 
-func appendOne(ctx context.Context, r *verb.Run, c *client.Client, source string, path dfs.Path) error {
+func appendOne(ctx context.Context, r *subcommand.Run, c *client.Client, source string, path dfs.Path) error {
 	from, err := openSource(ctx, r, c, source)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -84,7 +84,7 @@ func (f openFile) isWhole() bool { return f.readable.Length >= f.Size() }
 
 // eachFile is eachPath for files that are read. It opens the range that likely returns for the size of
 // a file, so that this costs no more in a larger file. After errBeyondRange it opens all of it.
-func eachFile(ctx context.Context, r *verb.Run, c *client.Client, args []string, likely func(size int64) client.Range, read func(openFile) error) error {
+func eachFile(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, likely func(size int64) client.Range, read func(openFile) error) error {
 	readRange := func(path dfs.Path, choose func(size int64) client.Range) (err error) {
 		f := openFile{readable: client.Range{Length: math.MaxInt64}}
 		f.File, err = c.OpenWith(ctx, path.String(), client.OpenOptions{Range: func(e client.Entry) client.Range {
@@ -105,7 +105,7 @@ func eachFile(ctx context.Context, r *verb.Run, c *client.Client, args []string,
 	})
 }
 
-func headCommand(r *verb.Run) *cobra.Command {
+func headCommand(r *subcommand.Run) *cobra.Command {
 	var e extent
 	command := &cobra.Command{
 		Use:     "head PATH...",
@@ -178,7 +178,7 @@ func copyLines(w io.Writer, r *bufio.Reader, count int64) error {
 	return nil
 }
 
-func tailCommand(r *verb.Run) *cobra.Command {
+func tailCommand(r *subcommand.Run) *cobra.Command {
 	var e extent
 	command := &cobra.Command{
 		Use:     "tail PATH...",
@@ -270,7 +270,7 @@ func (e *extent) lastBegin(f openFile) (int64, error) {
 	return 0, nil
 }
 
-func printFrom(r *verb.Run, f *client.File, offset int64) error {
+func printFrom(r *subcommand.Run, f *client.File, offset int64) error {
 	_, err := f.Seek(offset, io.SeekStart)
 	if err == nil {
 		_, err = f.WriteTo(r.Stdout)
@@ -280,7 +280,7 @@ func printFrom(r *verb.Run, f *client.File, offset int64) error {
 
 // followFile prints what a file gains beyond what is printed of it. Events only say when to look, so
 // it does not matter when some are missed.
-func followFile(ctx context.Context, r *verb.Run, c *client.Client, printed client.Entry) error {
+func followFile(ctx context.Context, r *subcommand.Run, c *client.Client, printed client.Entry) error {
 	for path := printed.Path; ; {
 		since, err := c.LastEvent(ctx, path)
 		if err != nil {

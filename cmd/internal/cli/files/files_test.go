@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -24,7 +24,7 @@ func TestProgressBar(t *testing.T) {
 	defer null.Close()
 	for _, size := range []int64{-1, 0, 100} {
 		for _, failure := range []error{nil, errors.New("broken")} {
-			bar := newProgress(t.Context(), &verb.Run{Stderr: null}, "name", size)
+			bar := newProgress(t.Context(), &subcommand.Run{Stderr: null}, "name", size)
 			if bar == nil {
 				t.Fatal("no bar")
 			}
@@ -32,7 +32,7 @@ func TestProgressBar(t *testing.T) {
 			bar.end(failure) // must return
 		}
 	}
-	if bar := newProgress(t.Context(), &verb.Run{Stderr: &bytes.Buffer{}}, "name", 1); bar != nil {
+	if bar := newProgress(t.Context(), &subcommand.Run{Stderr: &bytes.Buffer{}}, "name", 1); bar != nil {
 		t.Error("a bar where there is no terminal")
 	}
 }
@@ -76,10 +76,10 @@ func TestListingAsJSON(t *testing.T) {
 			whole.Entries = append(whole.Entries, protocol.Entry{Name: strings.Repeat("n", i%7) + "\u202e", Size: int64(i)})
 		}
 		var at, bit bytes.Buffer
-		if err := (&verb.Run{Stdout: &at}).PrintJSON(whole); err != nil {
+		if err := (&subcommand.Run{Stdout: &at}).PrintJSON(whole); err != nil {
 			t.Fatal(err)
 		}
-		err := listJSON(&verb.Run{Stdout: &bit}, func(yield func(client.Entry, error) bool) {
+		err := listJSON(&subcommand.Run{Stdout: &bit}, func(yield func(client.Entry, error) bool) {
 			for _, entry := range whole.Entries {
 				if !yield(client.Entry{Name: entry.Name, Size: entry.Size}, nil) {
 					return
@@ -92,7 +92,7 @@ func TestListingAsJSON(t *testing.T) {
 	}
 	var out bytes.Buffer
 	broken := errors.New("broken")
-	err := listJSON(&verb.Run{Stdout: &out}, func(yield func(client.Entry, error) bool) { yield(client.Entry{}, broken) })
+	err := listJSON(&subcommand.Run{Stdout: &out}, func(yield func(client.Entry, error) bool) { yield(client.Entry{}, broken) })
 	if !errors.Is(err, broken) || out.Len() > 0 {
 		t.Errorf("%v, %q", err, out.String())
 	}

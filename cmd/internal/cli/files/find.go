@@ -12,12 +12,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func findCommand(r *verb.Run) *cobra.Command {
+func findCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "find [PATH...] [EXPRESSION]",
 		Short: "Print the paths that pass all tests",
@@ -93,7 +93,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 		if s.expression, err = parseExpression(ctx, c, terms, s.print); err != nil {
 			return err
 		}
-		return verb.Each(ctx, r, orRoot(args), func(arg string) error {
+		return subcommand.Each(ctx, r, orRoot(args), func(arg string) error {
 			return eachPath(ctx, r, c, []string{arg}, func(top dfs.Path) error { return s.run(ctx, top, strings.HasSuffix(arg, "/")) })
 		})
 	})
@@ -102,7 +102,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 
 // search is one run of find.
 type search struct {
-	r                  *verb.Run
+	r                  *subcommand.Run
 	c                  *client.Client
 	expression         predicate
 	minDepth, maxDepth int64

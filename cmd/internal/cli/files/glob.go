@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -25,7 +25,7 @@ func starred(component string) bool {
 // anyWildcard is the rule of --glob.
 func anyWildcard(component string) bool { return strings.ContainsAny(component, "*?[") }
 
-func ruleOf(r *verb.Run) globRule {
+func ruleOf(r *subcommand.Run) globRule {
 	switch {
 	case r.NoGlob:
 		return func(string) bool { return false }
@@ -113,7 +113,7 @@ func matchingNames(ctx context.Context, c *client.Client, dir dfs.Path, matches 
 
 // expand returns the paths that an argument stands for: the matches of a pattern, or else the
 // path itself, which need not exist. An argument with a trailing slash means only directories.
-func expand(ctx context.Context, r *verb.Run, c *client.Client, arg string) (paths []dfs.Path, isPattern bool, err error) {
+func expand(ctx context.Context, r *subcommand.Run, c *client.Client, arg string) (paths []dfs.Path, isPattern bool, err error) {
 	named, err := arguments.RemotePath(arg)
 	if err != nil {
 		return nil, false, err
@@ -155,7 +155,7 @@ func expand(ctx context.Context, r *verb.Run, c *client.Client, arg string) (pat
 
 // suggestGlob prints a notice if a path finds nothing, and would with --glob. It is only a hint,
 // so the subcommand itself reports what fails.
-func suggestGlob(ctx context.Context, r *verb.Run, c *client.Client, named dfs.Path) {
+func suggestGlob(ctx context.Context, r *subcommand.Run, c *client.Client, named dfs.Path) {
 	if r.Glob || r.NoGlob || !slices.ContainsFunc(named.Names(), func(name string) bool { return anyWildcard(name) && !starred(name) }) {
 		return
 	}
@@ -178,7 +178,7 @@ func requireDirectory(ctx context.Context, c *client.Client, p dfs.Path) error {
 
 // expandAll expands the sources of a subcommand before anything is done. A name stays as it was
 // typed, and a trailing "/." stays on every match.
-func expandAll(ctx context.Context, r *verb.Run, c *client.Client, args []string) (sources []string, err error) {
+func expandAll(ctx context.Context, r *subcommand.Run, c *client.Client, args []string) (sources []string, err error) {
 	if err := apart(slices.DeleteFunc(slices.Clone(args), anyWildcard), path.Base); err != nil { // needs no request
 		return nil, err
 	}

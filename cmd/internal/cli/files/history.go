@@ -15,12 +15,12 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/undelete"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func historyCommand(r *verb.Run) *cobra.Command {
+func historyCommand(r *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history PATH",
 		Short: "Show who deleted or moved a path, and where it can be restored from",
@@ -53,7 +53,7 @@ restores from there. This needs the write grant on PATH. Without a record it exi
 	}
 }
 
-func printHistory(r *verb.Run, history client.History, sources []restoreSource) error {
+func printHistory(r *subcommand.Run, history client.History, sources []restoreSource) error {
 	if r.JSON {
 		return r.PrintJSON(struct {
 			client.History

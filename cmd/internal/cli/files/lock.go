@@ -15,14 +15,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
 const lockPause = 250 * time.Millisecond // between two tries
 
-func lockCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("lock", "Coordinate clients with advisory locks on paths", lockRunCommand(r), lockAcquireCommand(r), lockLsCommand(r),
+func lockCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("lock", "Coordinate clients with advisory locks on paths", lockRunCommand(r), lockAcquireCommand(r), lockLsCommand(r),
 		lockTokenCommand(r, "renew", "Restart the TTL of a lock", (*client.Client).Renew),
 		lockTokenCommand(r, "release", "Release a lock", (*client.Client).Release))
 }
@@ -49,7 +49,7 @@ func lockFlags(command *cobra.Command) func(context.Context, *client.Client, str
 	}
 }
 
-func lockRunCommand(r *verb.Run) *cobra.Command {
+func lockRunCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "run PATH [--] COMMAND [ARG...]",
 		Short: "Run a command while holding a lock",
@@ -75,11 +75,11 @@ environment. Start a program that is to outlive the lock with setsid. Ctrl-Z has
 			child.Env = append(os.Environ(), fmt.Sprint("DFS_LOCK_TOKEN=", lease.Token))
 			err := runInGroup(child, lease.TTL/6)
 			if code := child.ProcessState.ExitCode(); code > 0 {
-				return verb.ChildExit(code)
+				return subcommand.ChildExit(code)
 			}
 			if child.ProcessState != nil && ctx.Err() == nil { // not stopped by dfs itself
 				if status, ok := child.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-					return verb.ChildExit(128 + int(status.Signal())) // as flock(1) and the shell report it
+					return subcommand.ChildExit(128 + int(status.Signal())) // as flock(1) and the shell report it
 				}
 			}
 			return err
@@ -88,7 +88,7 @@ environment. Start a program that is to outlive the lock with setsid. Ctrl-Z has
 	return command
 }
 
-func lockAcquireCommand(r *verb.Run) *cobra.Command {
+func lockAcquireCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "acquire PATH",
 		Short:   "Acquire a lock and print its token",
@@ -106,7 +106,7 @@ func lockAcquireCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func lockTokenCommand(r *verb.Run, name, short string, do func(*client.Client, context.Context, uint64) error) *cobra.Command {
+func lockTokenCommand(r *subcommand.Run, name, short string, do func(*client.Client, context.Context, uint64) error) *cobra.Command {
 	return &cobra.Command{
 		Use: name + " TOKEN", Short: short, Example: "  dfs lock " + name + ` "$token"`, Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
@@ -122,7 +122,7 @@ func lockTokenCommand(r *verb.Run, name, short string, do func(*client.Client, c
 	}
 }
 
-func lockLsCommand(r *verb.Run) *cobra.Command {
+func lockLsCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls [PATH]",
 		Short:   "List the locks that cover a path or are below it",

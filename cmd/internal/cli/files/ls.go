@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -24,7 +24,7 @@ import (
 // printed already cannot be.
 const longPage = 1000
 
-func lsCommand(r *verb.Run) *cobra.Command {
+func lsCommand(r *subcommand.Run) *cobra.Command {
 	var long, owners, recursive bool
 	command := &cobra.Command{
 		Use:   "ls [PATH...]",
@@ -54,7 +54,7 @@ mode, owner and group; an owner that is no number is a key.`,
 	return command
 }
 
-func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, heading string, long, owners, recursive bool) (err error) {
+func list(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, heading string, long, owners, recursive bool) (err error) {
 	entry, err := statOrLink(ctx, c, path)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, hea
 
 // listJSON prints a listing as it comes: a directory may have more entries
 // than memory has room for.
-func listJSON(r *verb.Run, entries iter.Seq2[client.Entry, error]) error {
+func listJSON(r *subcommand.Run, entries iter.Seq2[client.Entry, error]) error {
 	w := bufio.NewWriter(r.Stdout)
 	begin := "{\n  \"entries\": ["
 	between := begin + "\n    "
@@ -116,7 +116,7 @@ func listJSON(r *verb.Run, entries iter.Seq2[client.Entry, error]) error {
 	return closing(w, err)
 }
 
-func listLong(r *verb.Run, entries func(func(client.Entry, error) bool), owners bool) error {
+func listLong(r *subcommand.Run, entries func(func(client.Entry, error) bool), owners bool) error {
 	rows := 0
 	t := display.NewTable(r.Stdout)
 	for entry, err := range entries {
@@ -169,8 +169,8 @@ func (c *closedDirectories) note(e *client.Entry) {
 }
 
 // report names each, and fails if there is any.
-func (c *closedDirectories) report(ctx context.Context, r *verb.Run) error {
-	return verb.Each(ctx, r, *c, func(refusal error) error { return refusal })
+func (c *closedDirectories) report(ctx context.Context, r *subcommand.Run) error {
+	return subcommand.Each(ctx, r, *c, func(refusal error) error { return refusal })
 }
 
 // closing prints what there is before the error.
@@ -197,7 +197,7 @@ func arrow(entry client.Entry) string {
 }
 
 // painter returns what colours directories and links.
-func painter(r *verb.Run) func(kind, text string) string {
+func painter(r *subcommand.Run) func(kind, text string) string {
 	colours := map[string]string{client.TypeDirectory: "1;34", client.TypeSymlink: "36"}
 	plain := !r.Colours()
 	return func(kind, text string) string {

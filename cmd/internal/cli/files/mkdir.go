@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func mkdirCommand(r *verb.Run) *cobra.Command {
+func mkdirCommand(r *subcommand.Run) *cobra.Command {
 	var parents bool
 	command := &cobra.Command{
 		Use:   "mkdir PATH...",
@@ -23,9 +23,9 @@ func mkdirCommand(r *verb.Run) *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	command.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents; no error if the directory exists")
-	ifNotExists := verb.IfNotExists(command, "the directory")
+	ifNotExists := subcommand.IfNotExists(command, "the directory")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return verb.Each(ctx, r, args, func(arg string) error {
+		return subcommand.Each(ctx, r, args, func(arg string) error {
 			path, err := arguments.RemotePath(arg)
 			if err != nil {
 				return err
@@ -40,7 +40,7 @@ func mkdirCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func makeDirectory(ctx context.Context, r *verb.Run, c *client.Client, path string, parents, ifNotExists bool) (changed bool, _ error) {
+func makeDirectory(ctx context.Context, r *subcommand.Run, c *client.Client, path string, parents, ifNotExists bool) (changed bool, _ error) {
 	if parents {
 		inode := func() (any, error) {
 			entry, err := c.Stat(ctx, path)
@@ -60,7 +60,7 @@ func makeDirectory(ctx context.Context, r *verb.Run, c *client.Client, path stri
 }
 
 // printPath reports a change, which prints nothing without --json.
-func printPath(r *verb.Run, path dfs.Path) error {
+func printPath(r *subcommand.Run, path dfs.Path) error {
 	if !r.JSON {
 		return nil
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func mvCommand(r *verb.Run) *cobra.Command {
+func mvCommand(r *subcommand.Run) *cobra.Command {
 	var how client.Placing
 	var dry bool
 	command := &cobra.Command{
@@ -35,7 +35,7 @@ atomic, and what is replaced does not go to the trash.`,
 			p := c.Preflight(ctx)
 			rename = func(from, to dfs.Path) error { return p.Rename(from.String(), to.String(), how.Replace) }
 		}
-		return eachPair(ctx, &bulk{r: r, c: c, dry: dry}, args, func(r *verb.Run, from, to dfs.Path, o operands) error {
+		return eachPair(ctx, &bulk{r: r, c: c, dry: dry}, args, func(r *subcommand.Run, from, to dfs.Path, o operands) error {
 			if from.IsRoot() || strings.HasSuffix(o.source, "/.") {
 				return arguments.Errorf("%s cannot be moved; name a directory without \"/.\", or its contents with a pattern like 'DIR/*'", o.source)
 			}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -57,19 +57,19 @@ func refuseSlashOnLink(ctx context.Context, c *client.Client, arg string, p dfs.
 	return err
 }
 
-// eachPath is verb.Each for remote paths and patterns.
-func eachPath(ctx context.Context, r *verb.Run, c *client.Client, args []string, f func(dfs.Path) error) error {
-	return verb.Each(ctx, r, args, func(arg string) error {
+// eachPath is subcommand.Each for remote paths and patterns.
+func eachPath(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, f func(dfs.Path) error) error {
+	return subcommand.Each(ctx, r, args, func(arg string) error {
 		paths, _, err := expand(ctx, r, c, arg)
 		if err != nil {
 			return err
 		}
-		return verb.Each(ctx, r, paths, f)
+		return subcommand.Each(ctx, r, paths, f)
 	})
 }
 
 // eachChange is eachPath for a change that prints only its path, and only with --json.
-func eachChange(ctx context.Context, r *verb.Run, c *client.Client, args []string, change func(path string) error) error {
+func eachChange(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, change func(path string) error) error {
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		if err := change(path.String()); err != nil {
 			return err
@@ -80,7 +80,7 @@ func eachChange(ctx context.Context, r *verb.Run, c *client.Client, args []strin
 
 // eachSetting is eachChange for a change that can be repeated. It also reports whether the state of
 // the path has changed.
-func eachSetting(ctx context.Context, r *verb.Run, c *client.Client, args []string, state func(path string) (any, error), change func(path string) error) error {
+func eachSetting(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, state func(path string) (any, error), change func(path string) error) error {
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		changed, err := r.Changes(func() (any, error) { return state(path.String()) }, func() error { return change(path.String()) })
 		if err != nil {
@@ -91,11 +91,11 @@ func eachSetting(ctx context.Context, r *verb.Run, c *client.Client, args []stri
 }
 
 // printSetUp is printPath for a change that can be repeated.
-func printSetUp(r *verb.Run, path dfs.Path, changed bool) error {
+func printSetUp(r *subcommand.Run, path dfs.Path, changed bool) error {
 	if !r.JSON {
 		return nil
 	}
-	return r.PrintJSON(verb.WithChanged(map[string]string{"path": path.String()}, changed))
+	return r.PrintJSON(subcommand.WithChanged(map[string]string{"path": path.String()}, changed))
 }
 
 // orRoot is for subcommands that mean / when they are given nothing.
@@ -112,7 +112,7 @@ const (
 )
 
 // completeRemote has the shell complete the remote paths of subcommands.
-func completeRemote(r *verb.Run, commands ...*cobra.Command) []*cobra.Command {
+func completeRemote(r *subcommand.Run, commands ...*cobra.Command) []*cobra.Command {
 	for _, command := range commands {
 		if completeRemote(r, command.Commands()...); command.ValidArgsFunction == nil && !command.HasSubCommands() {
 			command.ValidArgsFunction = func(command *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -125,7 +125,7 @@ func completeRemote(r *verb.Run, commands ...*cobra.Command) []*cobra.Command {
 
 // completeMixed is for subcommands with paths on both sides. Remote says of an argument, by its number,
 // whether it may be one in the cluster. When nothing there fits, the shell offers local files.
-func completeMixed(r *verb.Run, remote func(n int, typed string) bool) cobra.CompletionFunc {
+func completeMixed(r *subcommand.Run, remote func(n int, typed string) bool) cobra.CompletionFunc {
 	return func(command *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if remote(len(args), typed) {
 			if found, directive := completePath(r, command, typed); len(found) > 0 {
@@ -139,7 +139,7 @@ func completeMixed(r *verb.Run, remote func(n int, typed string) bool) cobra.Com
 func notFirst(n int, _ string) bool { return n > 0 }
 
 // completePath offers nothing when something fails: the shell has no place for an error.
-func completePath(r *verb.Run, command *cobra.Command, typed string) (found []string, directive cobra.ShellCompDirective) {
+func completePath(r *subcommand.Run, command *cobra.Command, typed string) (found []string, directive cobra.ShellCompDirective) {
 	r.Timeout, r.Quiet, directive = completionTimeout, true, cobra.ShellCompDirectiveNoFileComp
 	c, err := r.Client()
 	if err != nil {

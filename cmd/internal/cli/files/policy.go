@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -24,11 +24,11 @@ const (
 	weakerHelp  = "also lower the replication of files that have a higher one"
 )
 
-func policyCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("policy", "Choose replicas, erasure coding, compression and dedup for directories", policySetCommand(r), policyShowCommand(r), policyWaitCommand(r), policyRmCommand(r))
+func policyCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("policy", "Choose replicas, erasure coding, compression and dedup for directories", policySetCommand(r), policyShowCommand(r), policyWaitCommand(r), policyRmCommand(r))
 }
 
-func policySetCommand(r *verb.Run) *cobra.Command {
+func policySetCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set DIR",
 		Short: "Set the storage policy of a directory",
@@ -74,7 +74,7 @@ With 'dfs admin config set shards-per-server 2', three servers with several disk
 	return command
 }
 
-func policyRmCommand(r *verb.Run) *cobra.Command {
+func policyRmCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR",
 		Short:   "Let a directory inherit its storage policy again",
@@ -89,7 +89,7 @@ func policyRmCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func changePolicy(r *verb.Run, change client.PolicyChange) func(*cobra.Command, []string) error {
+func changePolicy(r *subcommand.Run, change client.PolicyChange) func(*cobra.Command, []string) error {
 	return r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 			current := func() (any, error) {
@@ -105,7 +105,7 @@ func changePolicy(r *verb.Run, change client.PolicyChange) func(*cobra.Command, 
 			case err != nil:
 				return err
 			case r.JSON:
-				return r.PrintJSON(verb.WithChanged(policy, changed))
+				return r.PrintJSON(subcommand.WithChanged(policy, changed))
 			}
 			if err := printPolicy(r, policy); err != nil || change.Set[client.SettingRedundancy] == "" {
 				return err
@@ -116,7 +116,7 @@ func changePolicy(r *verb.Run, change client.PolicyChange) func(*cobra.Command, 
 }
 
 // withPolicy makes a subcommand that prints the policy which get returns.
-func withPolicy(r *verb.Run, get func(context.Context, *client.Client, string) (client.Policy, error)) func(*cobra.Command, []string) error {
+func withPolicy(r *subcommand.Run, get func(context.Context, *client.Client, string) (client.Policy, error)) func(*cobra.Command, []string) error {
 	return r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 			policy, err := get(ctx, c, path.String())
@@ -128,7 +128,7 @@ func withPolicy(r *verb.Run, get func(context.Context, *client.Client, string) (
 	})
 }
 
-func policyShowCommand(r *verb.Run) *cobra.Command {
+func policyShowCommand(r *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "show PATH",
 		Short:   "Show the storage policy at a path, and what is still to be converted",
@@ -140,7 +140,7 @@ func policyShowCommand(r *verb.Run) *cobra.Command {
 	}
 }
 
-func policyWaitCommand(r *verb.Run) *cobra.Command {
+func policyWaitCommand(r *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "wait DIR",
 		Short:   "Wait until the files of a directory are stored as their policy says",
@@ -153,7 +153,7 @@ func policyWaitCommand(r *verb.Run) *cobra.Command {
 	}
 }
 
-func waitForPolicy(ctx context.Context, r *verb.Run, c *client.Client, path string) (client.Policy, error) {
+func waitForPolicy(ctx context.Context, r *subcommand.Run, c *client.Client, path string) (client.Policy, error) {
 	for blocked, told := 0, time.Now(); ; {
 		began := time.Now()
 		policy, err := c.Policy(ctx, path)
@@ -189,7 +189,7 @@ func bytesIn(policy client.Policy, state string) (bytes int64) {
 	return bytes
 }
 
-func printPolicy(r *verb.Run, p client.Policy) error {
+func printPolicy(r *subcommand.Run, p client.Policy) error {
 	if r.JSON {
 		return r.PrintJSON(p)
 	}

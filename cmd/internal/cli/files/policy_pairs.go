@@ -5,7 +5,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -49,7 +49,7 @@ func numberOf(count int, noun string) string {
 }
 
 // printChoices compares the redundancies that fit a small cluster with several disks in its servers.
-func printChoices(r *verb.Run, p client.Policy) error {
+func printChoices(r *subcommand.Run, p client.Policy) error {
 	if len(p.Choices) == 0 {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 )
 
 // progress is a bar on the terminal. A nil progress shows nothing.
@@ -16,11 +16,11 @@ type progress struct {
 	bar       *mpb.Bar
 }
 
-func showsProgress(r *verb.Run) bool { return !r.Quiet && verb.IsTerminal(r.Stderr) }
+func showsProgress(r *subcommand.Run) bool { return !r.Quiet && subcommand.IsTerminal(r.Stderr) }
 
 // newProgress shows a bar on stderr if that is a terminal. The size is below
 // zero when it is not known.
-func newProgress(ctx context.Context, r *verb.Run, name string, size int64) *progress {
+func newProgress(ctx context.Context, r *subcommand.Run, name string, size int64) *progress {
 	if !showsProgress(r) {
 		return nil
 	}

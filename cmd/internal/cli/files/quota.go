@@ -8,17 +8,17 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func quotaCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("quota", "Limit the size of directories", quotaSetCommand(r), quotaShowCommand(r), quotaRmCommand(r))
+func quotaCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("quota", "Limit the size of directories", quotaSetCommand(r), quotaShowCommand(r), quotaRmCommand(r))
 }
 
-func quotaSetCommand(r *verb.Run) *cobra.Command {
+func quotaSetCommand(r *subcommand.Run) *cobra.Command {
 	var bytes, raw arguments.Size
 	command := &cobra.Command{
 		Use:   "set DIR",
@@ -73,7 +73,7 @@ func usageBehind(ctx context.Context, c *client.Client, path string) (client.Usa
 	return c.Usage(ctx, entry.Path)
 }
 
-func quotaShowCommand(r *verb.Run) *cobra.Command {
+func quotaShowCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "show DIR",
 		Short:   "Show the usage and the quota of a directory",
@@ -107,7 +107,7 @@ func quotaShowCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func quotaRmCommand(r *verb.Run) *cobra.Command {
+func quotaRmCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR",
 		Short:   "Remove the quota of a directory",

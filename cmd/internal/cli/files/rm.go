@@ -8,12 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func rmCommand(r *verb.Run) *cobra.Command {
+func rmCommand(r *subcommand.Run) *cobra.Command {
 	var options client.DeleteOptions
 	var force, dry bool
 	command := &cobra.Command{
@@ -49,11 +49,11 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 		if dry {
 			p := c.Preflight(ctx)
 			remove = func(path dfs.Path) error { return p.Delete(path.String(), options) }
-			report = func(r *verb.Run, path dfs.Path) error {
+			report = func(r *subcommand.Run, path dfs.Path) error {
 				return showStep(r, step{Action: "delete", Path: path.String()})
 			}
 		}
-		expand := func(r *verb.Run, arg string) ([]dfs.Path, error) {
+		expand := func(r *subcommand.Run, arg string) ([]dfs.Path, error) {
 			paths, err := pathsToRemove(ctx, r, c, arg, options.Permanent)
 			if err != nil {
 				return nil, forgive(err)
@@ -61,7 +61,7 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 			return paths, nil
 		}
 		b := &bulk{r: r, c: c, dry: dry}
-		return b.eachPath(ctx, args, expand, func(r *verb.Run, path dfs.Path) error {
+		return b.eachPath(ctx, args, expand, func(r *subcommand.Run, path dfs.Path) error {
 			if path.IsRoot() {
 				return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
 			}
@@ -77,7 +77,7 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 // pathsToRemove is expand for rm, which must be safe to run twice: once a file named "a*" is
 // gone, the same command must not delete "ab". The trash remembers such a name. A permanent
 // deletion leaves no trace, so it is refused where its repetition would delete other files.
-func pathsToRemove(ctx context.Context, r *verb.Run, c *client.Client, arg string, permanent bool) ([]dfs.Path, error) {
+func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg string, permanent bool) ([]dfs.Path, error) {
 	paths, isPattern, err := expand(ctx, r, c, arg)
 	if err == nil && !isPattern {
 		err = refuseSlashOnLink(ctx, c, arg, paths[0])

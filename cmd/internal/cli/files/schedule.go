@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func snapshotScheduleCommand(r *verb.Run) *cobra.Command {
+func snapshotScheduleCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "schedule DIR",
 		Short: "Have the cluster take snapshots at intervals",
@@ -60,7 +60,7 @@ Without flags, print the schedule.`,
 	return command
 }
 
-func showSchedule(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.Path) error {
+func showSchedule(ctx context.Context, r *subcommand.Run, c *client.Client, dir dfs.Path) error {
 	settings, err := c.Settings(ctx, dir.String())
 	switch s := settings.Schedule; {
 	case err != nil:

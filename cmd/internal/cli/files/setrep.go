@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func setrepCommand(r *verb.Run) *cobra.Command {
+func setrepCommand(r *subcommand.Run) *cobra.Command {
 	var recursive bool
 	command := &cobra.Command{
 		Use:   "setrep N PATH...",
@@ -37,12 +37,12 @@ The cluster adds or removes replicas in the background; 'dfs fsck' shows the pro
 			return arguments.Errorf("%.40q is not a number of replicas: give 1 to %d, without a sign; see `dfs setrep --help`", args[0], dfs.MaxReplication)
 		}
 		return r.With(func(ctx context.Context, c *client.Client, args []string) error {
-			paths := func(r *verb.Run, arg string) ([]dfs.Path, error) {
+			paths := func(r *subcommand.Run, arg string) ([]dfs.Path, error) {
 				paths, _, err := expand(ctx, r, c, arg)
 				return paths, err
 			}
 			b := &bulk{r: r, c: c}
-			return b.eachPath(ctx, args, paths, func(r *verb.Run, path dfs.Path) error {
+			return b.eachPath(ctx, args, paths, func(r *subcommand.Run, path dfs.Path) error {
 				if recursive {
 					if entry, err := c.Stat(ctx, path.String()); err != nil {
 						return err
@@ -57,7 +57,7 @@ The cluster adds or removes replicas in the background; 'dfs fsck' shows the pro
 	return command
 }
 
-func setReplication(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, replication int) error {
+func setReplication(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, replication int) error {
 	current := func() (any, error) {
 		entry, err := c.Stat(ctx, path.String())
 		return entry.Replication, err
@@ -84,7 +84,7 @@ func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication
 	}
 	setListed := func() error {
 		defer clear(inodes)
-		return together(ctx, b, files, look, func(r *verb.Run, file dfs.Path) error {
+		return together(ctx, b, files, look, func(r *subcommand.Run, file dfs.Path) error {
 			if failed.Load() {
 				return nil
 			}

@@ -14,14 +14,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func snapshotCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("snapshot", "Create, compare and restore snapshots of directories", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r), snapshotScheduleCommand(r))
+func snapshotCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("snapshot", "Create, compare and restore snapshots of directories", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r), snapshotScheduleCommand(r))
 }
 
 // snapshotPaths reads DIR NAME..., and returns the path of each snapshot and then that of DIR.
@@ -36,7 +36,7 @@ func snapshotPaths(args []string) (paths []string, err error) {
 	return append(paths, dir.String()), err
 }
 
-func snapshotCreateCommand(r *verb.Run) *cobra.Command {
+func snapshotCreateCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "create DIR NAME",
 		Short: "Create a snapshot",
@@ -63,7 +63,7 @@ DIR/.snapshot/NAME, and uses space only for what changes afterwards.`,
 	return command
 }
 
-func snapshotLsCommand(r *verb.Run) *cobra.Command {
+func snapshotLsCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ls DIR",
 		Short: "List the snapshots of a directory, oldest first",
@@ -94,7 +94,7 @@ snapshots of /, which count as older than all others, and for 'dfs df' as held b
 	return command
 }
 
-func listSnapshots(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path) error {
+func listSnapshots(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path) error {
 	above, err := c.SnapshotsAbove(ctx, path.String())
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func listSnapshots(ctx context.Context, r *verb.Run, c *client.Client, path dfs.
 	return t.Flush()
 }
 
-func listAllSnapshots(ctx context.Context, r *verb.Run, c *client.Client, top dfs.Path) error {
+func listAllSnapshots(ctx context.Context, r *subcommand.Run, c *client.Client, top dfs.Path) error {
 	all, err := c.AllSnapshots(ctx, top.String())
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func listAllSnapshots(ctx context.Context, r *verb.Run, c *client.Client, top df
 }
 
 // noteSnapshotsAbove names the newest few snapshots of each directory.
-func noteSnapshotsAbove(r *verb.Run, held dfs.Path, above []client.Snapshot) {
+func noteSnapshotsAbove(r *subcommand.Run, held dfs.Path, above []client.Snapshot) {
 	const mostNamed = 5
 	var names []string
 	for i, s := range above {
@@ -173,7 +173,7 @@ func noteSnapshotsAbove(r *verb.Run, held dfs.Path, above []client.Snapshot) {
 	}
 }
 
-func snapshotDiffCommand(r *verb.Run) *cobra.Command {
+func snapshotDiffCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "diff DIR NAME [NAME]",
 		Short: "Print what has changed since a snapshot, or between two",
@@ -204,7 +204,7 @@ func snapshotDiffCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func snapshotRestoreCommand(r *verb.Run) *cobra.Command {
+func snapshotRestoreCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore DIR NAME",
 		Short: "Return a directory to a snapshot, or copy the snapshot elsewhere",
@@ -251,7 +251,7 @@ Only the directories above that path guard it; missing ones let in only its owne
 }
 
 // noteKeptRedundancies names the directories of a restored tree whose redundancy is not that of the snapshot.
-func noteKeptRedundancies(ctx context.Context, r *verb.Run, c *client.Client, dir, name string) error {
+func noteKeptRedundancies(ctx context.Context, r *subcommand.Run, c *client.Client, dir, name string) error {
 	snapshot, err := client.FindSnapshot(ctx, c, dir, name)
 	if err != nil {
 		return err
@@ -306,7 +306,7 @@ func hintQuota(err error) error {
 	return dfs.Errorf(dfs.OverQuota, "%w ('dfs snapshot diff' lists the changed files)", err)
 }
 
-func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, dir, name, target string, dry bool) error {
+func restoreTo(ctx context.Context, r *subcommand.Run, c *client.Client, dir, name, target string, dry bool) error {
 	snapshot, err := client.FindSnapshot(ctx, c, dir, name)
 	if err != nil {
 		return err
@@ -329,7 +329,7 @@ func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, dir, name, ta
 	return showStep(r, step{Action: "copy", Path: to.String()})
 }
 
-func previewRestore(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.Path, name string) error {
+func previewRestore(ctx context.Context, r *subcommand.Run, c *client.Client, dir dfs.Path, name string) error {
 	steps, err := c.PlanRestore(ctx, dir.String(), name)
 	if err != nil {
 		return err
@@ -363,7 +363,7 @@ func previewRestore(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.
 	return nil
 }
 
-func snapshotRmCommand(r *verb.Run) *cobra.Command {
+func snapshotRmCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR NAME",
 		Aliases: []string{"delete"},
@@ -371,10 +371,10 @@ func snapshotRmCommand(r *verb.Run) *cobra.Command {
 		Example: `  dfs snapshot rm /docs monday`,
 		Args:    cobra.ExactArgs(2),
 	}
-	ifExists := verb.IfExists(command, "the snapshot")
+	ifExists := subcommand.IfExists(command, "the snapshot")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error {
-			changed, err := verb.RemovedAt(ctx, c, dir.String(), c.DeleteSnapshot(ctx, dir.String(), args[1]), *ifExists)
+			changed, err := subcommand.RemovedAt(ctx, c, dir.String(), c.DeleteSnapshot(ctx, dir.String(), args[1]), *ifExists)
 			if err != nil {
 				return err
 			}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func statCommand(r *verb.Run) *cobra.Command {
+func statCommand(r *subcommand.Run) *cobra.Command {
 	var chunks bool
 	command := &cobra.Command{
 		Use:   "stat PATH...",
@@ -27,7 +27,7 @@ func statCommand(r *verb.Run) *cobra.Command {
 	}
 	command.Flags().BoolVar(&chunks, "chunks", false, "list the chunks and the DataNodes that store them")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return verb.Each(ctx, r, args, func(arg string) error {
+		return subcommand.Each(ctx, r, args, func(arg string) error {
 			return eachPath(ctx, r, c, []string{arg}, func(path dfs.Path) (err error) {
 				if strings.HasSuffix(arg, "/") { // the directory that a link leads to
 					if path, err = realPath(ctx, c, path); err != nil {
@@ -41,7 +41,7 @@ func statCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, chunks bool) error {
+func statOne(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, chunks bool) error {
 	entry, err := c.Lstat(ctx, path.String())
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, 
 	return printChunks(r, file)
 }
 
-func printChunks(r *verb.Run, file client.Layout) error {
+func printChunks(r *subcommand.Run, file client.Layout) error {
 	t := display.NewTable(r.Stdout)
 	head := []any{"CHUNK", "SIZE", "CRC32C", "DATANODES", "SHA256"}
 	if !slices.ContainsFunc(file.Chunks, func(c client.Chunk) bool { return c.SHA256 != "" }) {

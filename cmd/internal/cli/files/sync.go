@@ -10,12 +10,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func syncCommand(r *verb.Run) *cobra.Command {
+func syncCommand(r *subcommand.Run) *cobra.Command {
 	flags := uploadFlags{mirror: true, recursive: true, Existing: transfer.Overwrite, Preserve: true}
 	command := &cobra.Command{
 		Use:     "sync SRC DST",
@@ -75,7 +75,7 @@ that vanish are reported and skipped. A download fails for a device.
 	})
 }
 
-func completeSides(r *verb.Run) cobra.CompletionFunc {
+func completeSides(r *subcommand.Run) cobra.CompletionFunc {
 	return completeMixed(r, func(_ int, typed string) bool { return strings.HasPrefix(typed, remotePrefix) })
 }
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -25,7 +25,7 @@ const (
 
 // bulk is a subcommand that works on many files at once, which then share requests, log entries and fsyncs.
 type bulk struct {
-	r *verb.Run
+	r *subcommand.Run
 	c *client.Client
 
 	dry        bool // its checks build on each other, so it takes one file at a time
@@ -42,14 +42,14 @@ type lookup[T any] func(context.Context, T) (client.Entry, error)
 
 // task is the work on one argument.
 type task struct {
-	output *verb.Buffered
+	output *subcommand.Buffered
 	done   chan error
 }
 
-// together is verb.Each that works on several files at once. Output and errors keep the order of the
+// together is subcommand.Each that works on several files at once. Output and errors keep the order of the
 // arguments. The first runs alone, since it may make the directory of the others. After an interrupt or an
 // outage, no further one begins.
-func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], work func(*verb.Run, T) error) error {
+func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], work func(*subcommand.Run, T) error) error {
 	if len(args) == 1 {
 		return work(b.r, args[0])
 	}
@@ -64,7 +64,7 @@ func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], wor
 	var stopped error
 	bar := stretchBar{bulk: b}
 	next, begun := 0, 0 // the arguments that are told of and begun
-	err = verb.Each(context.WithoutCancel(ctx), b.r, args, func(arg T) error {
+	err = subcommand.Each(context.WithoutCancel(ctx), b.r, args, func(arg T) error {
 		i := next
 		next++
 		if i >= begun {
@@ -157,7 +157,7 @@ func (b *bulk) stopBefore(ctx context.Context, arg any) error {
 }
 
 // eachPath is the function of that name for a change. A pattern is expanded when all before it is done.
-func (b *bulk) eachPath(ctx context.Context, args []string, expand func(*verb.Run, string) ([]dfs.Path, error), work func(*verb.Run, dfs.Path) error) error {
+func (b *bulk) eachPath(ctx context.Context, args []string, expand func(*subcommand.Run, string) ([]dfs.Path, error), work func(*subcommand.Run, dfs.Path) error) error {
 	named := func(ctx context.Context, arg string) (client.Entry, error) {
 		if anyWildcard(arg) && !b.r.NoGlob {
 			return client.Entry{}, nil
@@ -165,7 +165,7 @@ func (b *bulk) eachPath(ctx context.Context, args []string, expand func(*verb.Ru
 		return b.source(ctx, arg)
 	}
 	matched := func(ctx context.Context, path dfs.Path) (client.Entry, error) { return b.c.Lstat(ctx, path.String()) }
-	return together(ctx, b, args, named, func(r *verb.Run, arg string) error {
+	return together(ctx, b, args, named, func(r *subcommand.Run, arg string) error {
 		switch paths, err := expand(r, arg); {
 		case err != nil:
 			return err

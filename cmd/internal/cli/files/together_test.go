@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -41,7 +41,7 @@ func TestFilesInFlightAreBoundedByTheirSize(t *testing.T) {
 				now += by
 				most = max(most, now)
 			}
-			err := together(t.Context(), &bulk{r: new(verb.Run), transfers: true}, numbers(200), filesOf(size), func(*verb.Run, int) error {
+			err := together(t.Context(), &bulk{r: new(subcommand.Run), transfers: true}, numbers(200), filesOf(size), func(*subcommand.Run, int) error {
 				count(1)
 				defer count(-1)
 				time.Sleep(time.Second)
@@ -57,16 +57,16 @@ func TestFilesInFlightAreBoundedByTheirSize(t *testing.T) {
 func TestOutputKeepsTheOrderOfTheArguments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got, want bytes.Buffer
-		work := func(r *verb.Run, i int) error {
+		work := func(r *subcommand.Run, i int) error {
 			time.Sleep(time.Duration(100-i) * time.Second)
 			if r.Notice(fmt.Sprint("about ", i)); i%7 == 3 {
 				return fmt.Errorf("%d has failed", i)
 			}
 			return r.PrintLine(i)
 		}
-		one := &verb.Run{Stdout: &want, Stderr: &want}
-		errOne := verb.Each(t.Context(), one, numbers(100), func(i int) error { return work(one, i) })
-		err := together(t.Context(), &bulk{r: &verb.Run{Stdout: &got, Stderr: &got}}, numbers(100), filesOf(1), work)
+		one := &subcommand.Run{Stdout: &want, Stderr: &want}
+		errOne := subcommand.Each(t.Context(), one, numbers(100), func(i int) error { return work(one, i) })
+		err := together(t.Context(), &bulk{r: &subcommand.Run{Stdout: &got, Stderr: &got}}, numbers(100), filesOf(1), work)
 		if !errors.Is(err, errOne) || got.String() != want.String() {
 			t.Errorf("%v and\n%s\nwant %v and\n%s", err, &got, errOne, &want)
 		}
@@ -81,7 +81,7 @@ func TestAnInterruptOrAnOutageStartsNoFurtherFile(t *testing.T) {
 			defer interrupt()
 			var out bytes.Buffer
 			begun := make([]bool, 200)
-			err := together(ctx, &bulk{r: &verb.Run{Stdout: &out, Stderr: &out}}, numbers(len(begun)), filesOf(1), func(r *verb.Run, i int) error {
+			err := together(ctx, &bulk{r: &subcommand.Run{Stdout: &out, Stderr: &out}}, numbers(len(begun)), filesOf(1), func(r *subcommand.Run, i int) error {
 				begun[i] = true
 				if time.Sleep(time.Second); i != breaking {
 					time.Sleep(time.Second)

@@ -13,14 +13,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func trashCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("trash", "List, restore and purge deleted files", trashLsCommand(r), trashRestoreCommand(r), trashEmptyCommand(r))
+func trashCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("trash", "List, restore and purge deleted files", trashLsCommand(r), trashRestoreCommand(r), trashEmptyCommand(r))
 }
 
 func allFlag(command *cobra.Command) *bool {
@@ -53,7 +53,7 @@ type trashed struct {
 // selectTrash returns the items at and below the paths that an argument stands for, oldest first.
 // It is expand for the trash: a component is a name if something in the trash or in the namespace
 // has exactly that name.
-func selectTrash(ctx context.Context, r *verb.Run, c *client.Client, arg string, all bool) (selected []trashed, err error) {
+func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg string, all bool) (selected []trashed, err error) {
 	named, err := arguments.RemotePath(arg)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func collect[T any](items iter.Seq2[T, error]) ([]T, error) {
 	return all, nil
 }
 
-func trashLsCommand(r *verb.Run) *cobra.Command {
+func trashLsCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ls [PATH]",
 		Short: "List what you can restore at and below a path",
@@ -143,7 +143,7 @@ func trashLsCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func trashEmptyCommand(r *verb.Run) *cobra.Command {
+func trashEmptyCommand(r *subcommand.Run) *cobra.Command {
 	var dry bool
 	command := &cobra.Command{
 		Use:     "empty [PATH]",

@@ -13,14 +13,14 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/undelete"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // trashRestore is one run of the command.
 type trashRestore struct {
-	r      *verb.Run
+	r      *subcommand.Run
 	client *client.Client
 
 	all, recursive, dry bool
@@ -30,7 +30,7 @@ type trashRestore struct {
 	selected map[string][]client.Trashed // at and below each path that an argument means, oldest first
 }
 
-func trashRestoreCommand(r *verb.Run) *cobra.Command {
+func trashRestoreCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore PATH...",
 		Short: "Restore deleted files and directories",
@@ -64,7 +64,7 @@ whose name exists again is reported, and stays in the trash. After an interrupti
 			return arguments.Errorf("--since and --dry-run need -r")
 		}
 		run := trashRestore{r: r, client: c, all: *all, recursive: *recursive, dry: *dry, id: *id, since: since, selected: make(map[string][]client.Trashed)}
-		notFound := verb.Each(ctx, r, args, func(arg string) error { return run.add(ctx, arg) })
+		notFound := subcommand.Each(ctx, r, args, func(arg string) error { return run.add(ctx, arg) })
 		paths := run.paths()
 		var place remotePlace
 		if *to != "" && len(paths) > 0 {
@@ -72,7 +72,7 @@ whose name exists again is reported, and stays in the trash. After an interrupti
 				return err
 			}
 		}
-		return cmp.Or(verb.Each(ctx, r, paths, func(from string) error {
+		return cmp.Or(subcommand.Each(ctx, r, paths, func(from string) error {
 			target, err := dfs.ParsePath(from)
 			if err == nil && *to != "" {
 				target, err = place.of(from)

@@ -8,12 +8,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func treeCommand(r *verb.Run) *cobra.Command {
+func treeCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "tree [PATH...]",
 		Short:   "Print directories as a tree",
@@ -39,7 +39,7 @@ func treeCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-func drawTree(ctx context.Context, r *verb.Run, c *client.Client, dir, indent string, depth count) error {
+func drawTree(ctx context.Context, r *subcommand.Run, c *client.Client, dir, indent string, depth count) error {
 	paint := painter(r)
 	var held *client.Entry // until it is known whether it is the last
 	draw := func(branch, below string) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -135,7 +135,7 @@ func stepOf(s transfer.Step) step {
 	return line
 }
 
-func showStep(r *verb.Run, s step) error {
+func showStep(r *subcommand.Run, s step) error {
 	if s.To != "" {
 		return r.Show(s, "%s %s -> %s", s.Action, display.Quoted(s.Path), display.Quoted(s.To))
 	}
@@ -143,7 +143,7 @@ func showStep(r *verb.Run, s step) error {
 }
 
 // moveTree runs a transfer and tells of it.
-func moveTree(ctx context.Context, r *verb.Run, c *client.Client, move mover, from, to string, flags *treeFlags) error {
+func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mover, from, to string, flags *treeFlags) error {
 	var bar *progress
 	var troubles []transfer.Step // told at the end, where they are seen
 	o := flags.Options
@@ -178,7 +178,7 @@ func moveTree(ctx context.Context, r *verb.Run, c *client.Client, move mover, fr
 	return err
 }
 
-func tellTroubles(r *verb.Run, troubles []transfer.Step) {
+func tellTroubles(r *subcommand.Run, troubles []transfer.Step) {
 	slices.SortStableFunc(troubles, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range troubles {
 		switch {
@@ -201,7 +201,7 @@ type operands struct {
 
 // placeTree calls move with where a source goes, and the flags for it. A first try that has made DST a
 // directory leaves a note until it is done, so that the same command still means DST itself.
-func placeTree(r *verb.Run, o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
+func placeTree(r *subcommand.Run, o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
 	note := transfer.NotePath(r.NameNodes, r.Cluster, o.source, o.dst)
 	if _, err := os.Stat(note); err == nil {
 		o.inside = o.itself

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -28,7 +28,7 @@ type uploadFlags struct {
 	treeFlags
 }
 
-func uploadCommand(r *verb.Run) *cobra.Command {
+func uploadCommand(r *subcommand.Run) *cobra.Command {
 	var flags uploadFlags
 	command := &cobra.Command{
 		Use:     "upload SRC... DST",
@@ -57,8 +57,8 @@ run it again within an hour.
 	})
 }
 
-// uploading gives a verb the flags of an upload, and a client that goes by them.
-func uploading(r *verb.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
+// uploading gives a subcommand the flags of an upload, and a client that goes by them.
+func uploading(r *subcommand.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	flags.add(command)
 	flags.addKept(command)
 	f := command.Flags()
@@ -101,7 +101,7 @@ func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 	return func(config *client.Config) { config.Parallelism = n }, nil
 }
 
-func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
+func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
 	if err := apart(sources, filepath.Base); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 		}
 		return b.replacing(ctx, file, place, source)
 	}
-	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
+	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
 		path, err := place.of(source)
 		if err != nil {
 			return err
@@ -225,7 +225,7 @@ func (p remotePlace) of(source string) (dfs.Path, error) {
 	return p.path, nil
 }
 
-func uploadOne(ctx context.Context, r *verb.Run, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
+func uploadOne(ctx context.Context, r *subcommand.Run, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
 	from, err := openSource(ctx, r, c, source)
 	if err != nil {
 		return result, err
@@ -255,7 +255,7 @@ type source interface {
 }
 
 // openSource opens a local file, or the standard input under any of its names.
-func openSource(ctx context.Context, r *verb.Run, c *client.Client, name string) (source, error) {
+func openSource(ctx context.Context, r *subcommand.Run, c *client.Client, name string) (source, error) {
 	if number, open := client.Descriptor(name); name == "-" || open && number == syscall.Stdin {
 		return stream{r.Stdin}, nil
 	}

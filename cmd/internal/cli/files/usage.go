@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -29,7 +29,7 @@ func sizeFlag(command *cobra.Command) func(int64) string {
 	}
 }
 
-func duCommand(r *verb.Run) *cobra.Command {
+func duCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "du [PATH...]",
 		Aliases: []string{"count"},
@@ -82,7 +82,7 @@ redundancy. A deleted directory counts for the nearest one above it.`,
 }
 
 // noteUndo tells an admin what undo holds, which counts for no directory.
-func noteUndo(ctx context.Context, r *verb.Run, c *client.Client) error {
+func noteUndo(ctx context.Context, r *subcommand.Run, c *client.Client) error {
 	_, snapshots, err := c.SnapshotBytes(ctx, "/")
 	if dfs.Hidden(err) {
 		return nil
@@ -100,7 +100,7 @@ func noteUndo(ctx context.Context, r *verb.Run, c *client.Client) error {
 }
 
 // showSnapshotBytes leaves out files, and directories that only lead to the caller's grants.
-func showSnapshotBytes(ctx context.Context, r *verb.Run, c *client.Client, e client.Entry, u client.Usage, size func(int64) string) error {
+func showSnapshotBytes(ctx context.Context, r *subcommand.Run, c *client.Client, e client.Entry, u client.Usage, size func(int64) string) error {
 	if !e.IsDir() {
 		return nil
 	}
@@ -154,7 +154,7 @@ func usageOfParts(ctx context.Context, c *client.Client, dir client.Entry, visit
 	return nil
 }
 
-func dfCommand(r *verb.Run) *cobra.Command {
+func dfCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "df",
 		Short: "Show the capacity and free space of the cluster",
@@ -171,7 +171,7 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 	}
 	size := sizeFlag(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, _ []string) error {
-		status, err := verb.SettledStatus(ctx, admin.New(c))
+		status, err := subcommand.SettledStatus(ctx, admin.New(c))
 		if err != nil {
 			return err
 		}

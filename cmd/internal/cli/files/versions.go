@@ -12,17 +12,17 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func versionsCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("versions", "List, restore and delete the versions of files in a versioned bucket",
+func versionsCommand(r *subcommand.Run) *cobra.Command {
+	return subcommand.Family("versions", "List, restore and delete the versions of files in a versioned bucket",
 		versioningCommand(r, true), versioningCommand(r, false), versionsLsCommand(r), versionsRestoreCommand(r), versionsUndeleteCommand(r), versionsRmCommand(r))
 }
 
-func versioningCommand(r *verb.Run, enable bool) *cobra.Command {
+func versioningCommand(r *subcommand.Run, enable bool) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "enable DIR",
 		Short: "Keep every version of the files in a directory",
@@ -93,7 +93,7 @@ func (v versioned) all(ctx context.Context) iter.Seq2[client.Object, error] {
 	}
 }
 
-func versionsLsCommand(r *verb.Run) *cobra.Command {
+func versionsLsCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls PATH",
 		Short:   "List the versions of a file, or of all files below a directory, newest first",
@@ -139,7 +139,7 @@ func lockNote(lock client.ObjectLock) (note string) {
 	return note
 }
 
-func versionsRestoreCommand(r *verb.Run) *cobra.Command {
+func versionsRestoreCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore PATH [VERSION]",
 		Short: "Make a copy of an earlier version the current one",
@@ -239,7 +239,7 @@ func checkVersionIDs(ids ...string) error {
 	return nil
 }
 
-func versionsRmCommand(r *verb.Run) *cobra.Command {
+func versionsRmCommand(r *subcommand.Run) *cobra.Command {
 	var noncurrent, all, permanent bool
 	var options client.DeleteObjectOptions
 	command := &cobra.Command{
@@ -270,7 +270,7 @@ it becomes current. A version with a retention or a legal hold is refused.`,
 		if len(args) == 1 {
 			return v.removeAll(ctx, r, all, options)
 		}
-		return verb.Each(ctx, r, args[1:], func(id string) error {
+		return subcommand.Each(ctx, r, args[1:], func(id string) error {
 			o, err := v.Stat(ctx, v.key, id) // a deletion would succeed for a mistyped ID
 			if err != nil && !o.DeleteMarker {
 				return err
@@ -281,7 +281,7 @@ it becomes current. A version with a retention or a legal hold is refused.`,
 	return command
 }
 
-func (v versioned) remove(ctx context.Context, r *verb.Run, o client.Object, options client.DeleteObjectOptions) error {
+func (v versioned) remove(ctx context.Context, r *subcommand.Run, o client.Object, options client.DeleteObjectOptions) error {
 	options.VersionID, options.Match.Version = o.VersionID, o.Version
 	if _, err := v.Delete(ctx, o.Key, options); err != nil {
 		return err
@@ -292,7 +292,7 @@ func (v versioned) remove(ctx context.Context, r *verb.Run, o client.Object, opt
 
 // removeAll reports locked versions and goes on. The newest version of a key goes last, and stays if
 // an older one does: that one must not become current.
-func (v versioned) removeAll(ctx context.Context, r *verb.Run, newest bool, options client.DeleteObjectOptions) (failed error) {
+func (v versioned) removeAll(ctx context.Context, r *subcommand.Run, newest bool, options client.DeleteObjectOptions) (failed error) {
 	var last *client.Object
 	try := func(o *client.Object) error {
 		if o == nil {
@@ -301,7 +301,7 @@ func (v versioned) removeAll(ctx context.Context, r *verb.Run, newest bool, opti
 		err := v.remove(ctx, r, *o, options)
 		if client.CodeOf(err) == client.ErrRetained {
 			r.Complain(err)
-			failed, last, err = verb.ErrReported, nil, nil
+			failed, last, err = subcommand.ErrReported, nil, nil
 		}
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -19,7 +19,7 @@ import (
 const keysAtOnce = 32
 
 // restoreAt returns keys to their state at a time. It reports a key that is refused, and goes on.
-func (v versioned) restoreAt(ctx context.Context, r *verb.Run, at time.Time, recursive, dry bool) error {
+func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Time, recursive, dry bool) error {
 	steps, err := v.PlanRestore(ctx, v.key, recursive, at)
 	if dfs.CodeOf(err) == dfs.NotFound && !recursive {
 		return dfs.Errorf(dfs.NotFound, "%w; give -r for a directory", err)
@@ -67,7 +67,7 @@ func (v versioned) restoreAt(ctx context.Context, r *verb.Run, at time.Time, rec
 		}
 	}
 	if failed > 0 {
-		return verb.ErrReported
+		return subcommand.ErrReported
 	}
 	if len(steps) == 0 {
 		r.Notice(fmt.Sprintf("nothing has changed since %s", display.Time(at)))

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/undelete"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -18,7 +18,7 @@ func sinceFlag(command *cobra.Command) *string {
 	return singleFlag(command.Flags(), "since", "", "leave out what was deleted before this `TIME`, like 2030-01-31T12:00:00Z, a local time, or an age like 2h")
 }
 
-func versionsUndeleteCommand(r *verb.Run) *cobra.Command {
+func versionsUndeleteCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "undelete PATH",
 		Short: "Bring back a deleted file, or the deleted files below a directory",
@@ -71,7 +71,7 @@ file gets an alias, as after an upload through S3. After an interruption, run it
 
 // restoreLog prints a line for each file of a restore, and remembers how the command must end.
 type restoreLog struct {
-	r       *verb.Run
+	r       *subcommand.Run
 	lines   int
 	failure error
 }
@@ -83,7 +83,7 @@ func (l *restoreLog) add(line step, refusal error) {
 		return
 	}
 	l.r.Complain(dfs.Errorf(dfs.CodeOf(refusal), "%s is not restored: %w", display.Quoted(line.Path), refusal))
-	l.failure = cmp.Or(l.failure, verb.ErrReported)
+	l.failure = cmp.Or(l.failure, subcommand.ErrReported)
 }
 
 func stoppedRestore(err error) error {

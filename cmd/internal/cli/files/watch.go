@@ -10,12 +10,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func watchCommand(r *verb.Run) *cobra.Command {
+func watchCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "watch [PATH]",
 		Short: "Print changes as they happen",

@@ -9,30 +9,30 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const pollInterval = 200 * time.Millisecond
 
-func adminCommand(run *verb.Run) *cobra.Command {
-	command := verb.Family("admin", "Manage servers, disks, users and settings")
-	verb.AddGroup(command, "Servers and disks",
+func adminCommand(run *subcommand.Run) *cobra.Command {
+	command := subcommand.Family("admin", "Manage servers, disks, users and settings")
+	subcommand.AddGroup(command, "Servers and disks",
 		adminServer(run), adminDisk(run), adminToken(run), adminRebootCheck(run), adminUpgrade(run), adminDrain(run), adminUndrain(run))
-	verb.AddGroup(command, "Users and security",
+	subcommand.AddGroup(command, "Users and security",
 		adminKey(run), adminGrant(run), adminRevoke(run), adminCredential(run), adminOIDC(run), adminSecret(run), adminEncryption(run))
-	verb.AddGroup(command, "Settings", adminConfig(run), adminWebhook(run), adminLogLevel(run))
-	verb.AddGroup(command, "Diagnosis", adminEvents(run), adminLocate(run), adminScrub(run))
-	verb.AddGroup(command, "Backup and recovery", adminBackup(run), adminKept(run), adminReleaseGarbage(run), adminAcceptClock(run))
-	verb.AddUnlisted(command, verb.RaftGroup, adminMembers(run), adminLeader(run), adminTransfer(run), adminSnapshot(run))
-	verb.AddUnlisted(command, verb.SeparateDaemons,
+	subcommand.AddGroup(command, "Settings", adminConfig(run), adminWebhook(run), adminLogLevel(run))
+	subcommand.AddGroup(command, "Diagnosis", adminEvents(run), adminLocate(run), adminScrub(run))
+	subcommand.AddGroup(command, "Backup and recovery", adminBackup(run), adminKept(run), adminReleaseGarbage(run), adminAcceptClock(run))
+	subcommand.AddUnlisted(command, subcommand.RaftGroup, adminMembers(run), adminLeader(run), adminTransfer(run), adminSnapshot(run))
+	subcommand.AddUnlisted(command, subcommand.SeparateDaemons,
 		adminJoin(run), adminRemove(run), adminReaddress(run), adminForget(run), adminNode(run), adminSecure(run))
-	verb.AddUnlisted(command, verb.Alternatives, adminUpgradeCheck(run))
+	subcommand.AddUnlisted(command, subcommand.Alternatives, adminUpgradeCheck(run))
 	return command
 }
 
-func adminLeader(run *verb.Run) *cobra.Command {
+func adminLeader(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "leader",
 		Short:   "Print the ID of the leader",
@@ -51,7 +51,7 @@ func nodeID(text string) (string, error) {
 	return string(id), err
 }
 
-func adminRemove(run *verb.Run) *cobra.Command {
+func adminRemove(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a NameNode from the Raft group",
@@ -94,7 +94,7 @@ func isMember(group admin.Group, id string) bool {
 	return slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.ID == id })
 }
 
-func adminTransfer(run *verb.Run) *cobra.Command {
+func adminTransfer(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer [ID]",
 		Short: "Transfer leadership",
@@ -128,13 +128,13 @@ to a voter that is fit to lead; a refusal says what the others lack.`,
 	}
 }
 
-func awaitLeader(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Group, error) {
+func awaitLeader(ctx context.Context, run *subcommand.Run, c *admin.Client) (admin.Group, error) {
 	return waitLed(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 }
 
 // changeMember adds or removes a NameNode, waits until the group is as wanted, and prints that it is
 // and who leads it.
-func changeMember(ctx context.Context, run *verb.Run, c *admin.Client, id string, change func() error, wanted func(admin.Group) bool, done, otherwise string) error {
+func changeMember(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, change func() error, wanted func(admin.Group) bool, done, otherwise string) error {
 	var group admin.Group
 	changed, err := run.Changes(addressState(ctx, c, id), func() (err error) {
 		if err := change(); err != nil {
@@ -147,13 +147,13 @@ func changeMember(ctx context.Context, run *verb.Run, c *admin.Client, id string
 		return err
 	}
 	if run.JSON {
-		return run.PrintJSON(verb.WithChanged(group, changed))
+		return run.PrintJSON(subcommand.WithChanged(group, changed))
 	}
 	return run.Say("%s%s", done, group.Leader.ID)
 }
 
 // untilLed waits until the group is as wanted, and prints who leads it.
-func untilLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) error {
+func untilLed(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) error {
 	group, err := waitLed(ctx, run, c, wanted, otherwise)
 	if err != nil {
 		return err
@@ -165,7 +165,7 @@ func untilLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(a
 }
 
 // waitLed asks until a NameNode that leads describes the group as wanted.
-func waitLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
+func waitLed(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -33,7 +33,7 @@ type backupRow struct {
 	Bytes      int64         `json:"bytes"`
 }
 
-func adminBackup(run *verb.Run) *cobra.Command {
+func adminBackup(run *subcommand.Run) *cobra.Command {
 	var from, keyFile string
 	var compress, unencrypted bool
 	command := &cobra.Command{
@@ -118,7 +118,7 @@ func refusePlain(ctx context.Context, c *admin.Client, path string) error {
 }
 
 // takeBackup encrypts with a key that is not nil.
-func takeBackup(ctx context.Context, run *verb.Run, fetch func(read func(io.Reader) error) error, path string, key *agekey.Key) error {
+func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(io.Reader) error) error, path string, key *agekey.Key) error {
 	row := backupRow{Path: path}
 	take := func(w io.Writer) error {
 		return fetch(func(r io.Reader) error {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -79,7 +79,7 @@ func (v *stopVerdict) checkClaimable(status *health.Status) error {
 }
 
 // claim follows a check that has passed. It gets the turn, or adds the reasons why not to the verdict.
-func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
+func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
 	if err := v.checkClaimable(checked); err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client,
 		}
 	}
 	if dfs.Unanswered(err) {
-		return verb.NoAnswer(err)
+		return subcommand.NoAnswer(err)
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		return n.ID == last && !until.IsZero() && !n.MaintenanceUntil.Before(until)
 	}
 	for began := time.Now(); ; {
-		status, err := verb.SettledStatus(ctx, c)
+		status, err := subcommand.SettledStatus(ctx, c)
 		if err != nil {
 			return until, err
 		}

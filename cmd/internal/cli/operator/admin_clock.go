@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 )
 
-func adminAcceptClock(run *verb.Run) *cobra.Command {
+func adminAcceptClock(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "accept-clock",
 		Short: "Make the leader's clock the cluster's time",

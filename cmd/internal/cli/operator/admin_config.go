@@ -13,18 +13,18 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func adminConfig(run *verb.Run) *cobra.Command {
-	return verb.Family("config", "Show and change the settings of the cluster", configList(run), configGet(run), configSet(run), configUnset(run))
+func adminConfig(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("config", "Show and change the settings of the cluster", configList(run), configGet(run), configSet(run), configUnset(run))
 }
 
-func configList(run *verb.Run) *cobra.Command {
+func configList(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List the settings of the cluster",
@@ -73,7 +73,7 @@ func inEffect(s *health.Setting) string {
 	return value
 }
 
-func configGet(run *verb.Run) *cobra.Command {
+func configGet(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "get KEY",
 		Short:   "Print the current value of a setting",
@@ -94,7 +94,7 @@ func configGet(run *verb.Run) *cobra.Command {
 	}
 }
 
-func configSet(run *verb.Run) *cobra.Command {
+func configSet(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set KEY VALUE",
 		Short: "Change a setting for the whole cluster",
@@ -121,7 +121,7 @@ the key from that file, or give --override-files.`,
 	return command
 }
 
-func configUnset(run *verb.Run) *cobra.Command {
+func configUnset(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "unset KEY",
 		Short:   "Remove the cluster's value of a setting",
@@ -168,7 +168,7 @@ func settingIn(config admin.ClusterConfig, key string, err error) (*health.Setti
 }
 
 // noteDifference says so if a setting has several values, and how to make one of them apply.
-func noteDifference(run *verb.Run, s *health.Setting, wanted string) {
+func noteDifference(run *subcommand.Run, s *health.Setting, wanted string) {
 	if !s.Differs {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -21,7 +21,7 @@ const countTimeout = 3 * time.Second
 
 // settingChange is one run of 'dfs admin config set' or 'unset'.
 type settingChange struct {
-	run           *verb.Run
+	run           *subcommand.Run
 	client        *client.Client
 	key           string
 	value         string // "" to unset the key
@@ -103,7 +103,7 @@ func (s *settingChange) print(result changedSetting, changed bool) error {
 		}
 	}
 	noteDifference(s.run, setting, wanted)
-	if err := s.run.Show(verb.WithChanged(result, changed), "%s", line); err != nil || s.run.JSON {
+	if err := s.run.Show(subcommand.WithChanged(result, changed), "%s", line); err != nil || s.run.JSON {
 		return err
 	}
 	if result.Meaning != "" {

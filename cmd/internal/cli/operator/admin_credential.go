@@ -11,13 +11,13 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-func keyPolicy(run *verb.Run) *cobra.Command {
+func keyPolicy(run *subcommand.Run) *cobra.Command {
 	var buckets string
 	var remove bool
 	command := &cobra.Command{
@@ -51,14 +51,14 @@ func keyPolicy(run *verb.Run) *cobra.Command {
 			}
 			change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Buckets: buckets, Policy: new(text)})
 			return printChange(run, change, err, "key %s has the policy, for the buckets in %s", args[0], buckets)
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	command.Flags().BoolVar(&remove, "remove", false, "remove the policy")
 	bucketsFlag(command, &buckets)
 	return command
 }
 
-func printPolicy(ctx context.Context, run *verb.Run, c *admin.Client, name string) error {
+func printPolicy(ctx context.Context, run *subcommand.Run, c *admin.Client, name string) error {
 	policy, buckets, err := c.KeyPolicy(ctx, name)
 	switch {
 	case err != nil:
@@ -72,7 +72,7 @@ func printPolicy(ctx context.Context, run *verb.Run, c *admin.Client, name strin
 	return err
 }
 
-func adminCredential(run *verb.Run) *cobra.Command {
+func adminCredential(run *subcommand.Run) *cobra.Command {
 	var temporary bool
 	list := &cobra.Command{
 		Use:     "ls",
@@ -94,10 +94,10 @@ func adminCredential(run *verb.Run) *cobra.Command {
 		}),
 	}
 	list.Flags().BoolVar(&temporary, "temporary", false, "list logins and the credentials of STS instead; users see their own")
-	return verb.Family("credential", "List and remove imported and temporary credentials", list, credentialRemove(run))
+	return subcommand.Family("credential", "List and remove imported and temporary credentials", list, credentialRemove(run))
 }
 
-func credentialRemove(run *verb.Run) *cobra.Command {
+func credentialRemove(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm ACCESS_KEY_ID",
 		Short:   "Remove an imported or a temporary credential",
@@ -105,15 +105,15 @@ func credentialRemove(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin credential rm AKIAEXAMPLE",
 		Args:    cobra.ExactArgs(1),
 	}
-	ifExists := verb.IfExists(command, "the credential")
+	ifExists := subcommand.IfExists(command, "the credential")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		change, err := removeCredential(ctx, c, args[0])
 		return printRemoval(run, change, err, *ifExists, "credential %s is removed", args[0])
-	}, verb.Unannounced)
+	}, subcommand.Unannounced)
 	return command
 }
 
-func printCredentials(run *verb.Run, all []admin.Credential) error {
+func printCredentials(run *subcommand.Run, all []admin.Credential) error {
 	var notes []string
 	t := display.NewTable(run.Stdout)
 	t.Row("ACCESS KEY ID", "KEY", "SESSION POLICY", "EXPIRES")

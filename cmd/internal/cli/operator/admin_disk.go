@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -20,11 +20,11 @@ import (
 // listedTimeout is how long a command waits for the heartbeat that shows its change.
 const listedTimeout = 5 * time.Second
 
-func adminDisk(run *verb.Run) *cobra.Command {
-	return verb.Family("disk", "List, add and remove the disks of running servers", adminDiskList(run), adminDiskAdd(run), adminDiskRemove(run))
+func adminDisk(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("disk", "List, add and remove the disks of running servers", adminDiskList(run), adminDiskAdd(run), adminDiskRemove(run))
 }
 
-func adminDiskList(run *verb.Run) *cobra.Command {
+func adminDiskList(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List the data directories of all servers",
@@ -43,7 +43,7 @@ type diskRow struct {
 	health.Disk
 }
 
-func listDisks(ctx context.Context, run *verb.Run, c *admin.Client) error {
+func listDisks(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func diskState(n *health.DataNode, d health.Disk) string {
 	return cmp.Or(d.Reason, "ok")
 }
 
-func adminDiskAdd(run *verb.Run) *cobra.Command {
+func adminDiskAdd(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "add SERVER DIR[:ssd|:hdd]",
 		Short: "Give a running server another data directory",
@@ -121,12 +121,12 @@ A directory that has failed is tried again.`,
 				return err
 			}
 			awaitListed(ctx, c, disk)
-			return run.Show(verb.WithChanged(disk, changed), "%s of %s is in service, as %s", disk.Dir, server, disk.Kind)
+			return run.Show(subcommand.WithChanged(disk, changed), "%s of %s is in service, as %s", disk.Dir, server, disk.Kind)
 		}),
 	}
 }
 
-func adminDiskRemove(run *verb.Run) *cobra.Command {
+func adminDiskRemove(run *subcommand.Run) *cobra.Command {
 	var noWait, force, reduce bool
 	command := &cobra.Command{
 		Use:   "remove SERVER DIR",
@@ -167,10 +167,10 @@ the command refuses, because this disk may hold the last one; --force removes it
 				return err
 			}
 			if disk.State == admin.DiskDraining {
-				return run.Show(verb.WithChanged(disk, changed), "%s of %s is draining; `dfs admin disk ls` shows what is left", disk.Dir, server)
+				return run.Show(subcommand.WithChanged(disk, changed), "%s of %s is draining; `dfs admin disk ls` shows what is left", disk.Dir, server)
 			}
 			awaitListed(ctx, c, disk)
-			return run.Show(verb.WithChanged(disk, changed), "%s of %s is removed", disk.Dir, server)
+			return run.Show(subcommand.WithChanged(disk, changed), "%s of %s is removed", disk.Dir, server)
 		}),
 	}
 	command.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until the directory is empty")
@@ -180,7 +180,7 @@ the command refuses, because this disk may hold the last one; --force removes it
 }
 
 // awaitRemoved follows a removal. It gives up when something has been in the way for --timeout.
-func awaitRemoved(ctx context.Context, run *verb.Run, c *admin.Client, disk admin.Disk, force bool) (admin.Disk, error) {
+func awaitRemoved(ctx context.Context, run *subcommand.Run, c *admin.Client, disk admin.Disk, force bool) (admin.Disk, error) {
 	var told time.Time
 	for lastWell := time.Now(); disk.State != admin.DiskRemoved; {
 		if err := dfs.Sleep(ctx, drainPoll); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -20,7 +20,7 @@ const (
 	drainStalled = 5 * time.Second // without a chunk less, it is asked why
 )
 
-func adminDrain(run *verb.Run) *cobra.Command {
+func adminDrain(run *subcommand.Run) *cobra.Command {
 	var noWait, force bool
 	command := &cobra.Command{
 		Use:   "drain NODE",
@@ -57,7 +57,7 @@ The drain continues after Ctrl-C and across restarts; undrain cancels it.`,
 	return command
 }
 
-func adminUndrain(run *verb.Run) *cobra.Command {
+func adminUndrain(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain NODE",
 		Short:   "Cancel a drain, and put the DataNode back into service",
@@ -79,7 +79,7 @@ func adminUndrain(run *verb.Run) *cobra.Command {
 }
 
 // changeService begins or cancels a drain, and tells whether the DataNode was in the other state.
-func changeService(ctx context.Context, run *verb.Run, c *admin.Client, id string, change func(context.Context, string) (admin.Node, error)) (node admin.Node, changed bool, err error) {
+func changeService(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, change func(context.Context, string) (admin.Node, error)) (node admin.Node, changed bool, err error) {
 	inService := dataNodeState(ctx, c, id, func(n health.DataNode) any { return n.Service == admin.InService })
 	changed, err = run.Changes(inService, func() (err error) {
 		node, err = change(ctx, id)
@@ -88,16 +88,16 @@ func changeService(ctx context.Context, run *verb.Run, c *admin.Client, id strin
 	return node, changed, err
 }
 
-func printNode(run *verb.Run, node admin.Node, changed bool, sentence string) error {
+func printNode(run *subcommand.Run, node admin.Node, changed bool, sentence string) error {
 	if run.JSON {
-		return run.PrintJSON(verb.WithChanged(node, changed))
+		return run.PrintJSON(subcommand.WithChanged(node, changed))
 	}
 	return run.Say("%s", sentence)
 }
 
 // waitDrained returns when the DataNode is empty, or when what it held is safe
 // without it. Meanwhile it tells how it goes.
-func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string, changed bool) error {
+func waitDrained(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, changed bool) error {
 	w := &drainWatch{Run: run, client: c, id: id, left: -1}
 	for {
 		node, done, err := w.look(ctx)
@@ -118,7 +118,7 @@ func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string,
 
 // drainWatch looks again and again how a DataNode is being emptied.
 type drainWatch struct {
-	*verb.Run
+	*subcommand.Run
 	client *admin.Client
 	id     string
 	left   int64     // chunks; -1 before the first look

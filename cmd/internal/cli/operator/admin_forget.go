@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
@@ -19,7 +19,7 @@ type forgottenRow struct {
 	Lose *int64 `json:"lose,omitempty"`
 }
 
-func adminForget(run *verb.Run) *cobra.Command {
+func adminForget(run *subcommand.Run) *cobra.Command {
 	lose := int64(0)
 	command := &cobra.Command{
 		Use:   "forget NODE",
@@ -34,7 +34,7 @@ If the DataNode is started again anyway, it registers as a new one, with its chu
 		Args:    cobra.ExactArgs(1),
 	}
 	command.Flags().Int64Var(&lose, loseFlag, 0, "accept the loss of this many `CHUNKS` that have no other replica")
-	ifExists := verb.IfExists(command, "the DataNode")
+	ifExists := subcommand.IfExists(command, "the DataNode")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
@@ -51,12 +51,12 @@ If the DataNode is started again anyway, it registers as a new one, with its chu
 		if lose > 0 {
 			sentence += fmt.Sprintf(", and with it %s that no other DataNode had", chunks(lose))
 		}
-		changed, err := verb.Removed(c.Forget(ctx, id, agreed), *ifExists)
+		changed, err := subcommand.Removed(c.Forget(ctx, id, agreed), *ifExists)
 		if err != nil {
 			return err
 		}
 		if run.JSON {
-			return run.PrintJSON(verb.WithChanged(forgottenRow{ID: id, Lose: agreed}, changed))
+			return run.PrintJSON(subcommand.WithChanged(forgottenRow{ID: id, Lose: agreed}, changed))
 		}
 		return run.Say("%s", sentence)
 	})

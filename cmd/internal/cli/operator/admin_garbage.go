@@ -6,11 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 )
 
-func adminReleaseGarbage(run *verb.Run) *cobra.Command {
+func adminReleaseGarbage(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "release-garbage",
 		Short: "Free the space of deleted files now",

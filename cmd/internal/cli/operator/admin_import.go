@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/migrate/keyimport"
@@ -41,7 +41,7 @@ func bucketsDir(ctx context.Context, c *admin.Client, flag string) (string, erro
 
 // keyImporter is one run of 'dfs admin key import'.
 type keyImporter struct {
-	run     *verb.Run
+	run     *subcommand.Run
 	grants  []string
 	buckets string
 	root    string   // MinIO's root user, if it is known
@@ -56,7 +56,7 @@ type keyImporter struct {
 	stored      map[string]bool             // the keys that it has created or updated
 }
 
-func keyImport(run *verb.Run) *cobra.Command {
+func keyImport(run *subcommand.Run) *cobra.Command {
 	m := &keyImporter{run: run}
 	command := &cobra.Command{
 		Use:   "import [FILE]",
@@ -129,7 +129,7 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 		m.run.Notice("this was a dry run: nothing has changed")
 	}
 	if m.failed {
-		return verb.ErrReported
+		return subcommand.ErrReported
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func hasSecret(ctx context.Context, c *admin.Client, id, secret string) (bool, e
 // report prints a line about a user or a credential that is not imported.
 func (m *keyImporter) report(action, name, reason string, changed bool) error {
 	line := map[string]string{"action": action, "name": name, "reason": reason}
-	return m.run.Show(verb.WithChanged(line, changed && !m.dryRun), "%s %s: %s", action, display.Line(name), display.Line(reason))
+	return m.run.Show(subcommand.WithChanged(line, changed && !m.dryRun), "%s %s: %s", action, display.Line(name), display.Line(reason))
 }
 
 // skip also ends what an earlier import has made of a user or an access key that is disabled now.
@@ -375,5 +375,5 @@ func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport
 	if hasPolicy {
 		note = ", and a policy" + note
 	}
-	return m.run.Show(verb.WithChanged(line, changed), "%s key %s with the credentials %v%s", action, user.Key, ids, note)
+	return m.run.Show(subcommand.WithChanged(line, changed), "%s key %s with the credentials %v%s", action, user.Key, ids, note)
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func adminJoin(run *verb.Run) *cobra.Command {
+func adminJoin(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "join ID [RAFT_ADDR HTTP_URL]",
 		Short: "Add a waiting NameNode to the Raft group, or let a server vote again",
@@ -64,7 +64,7 @@ func parseJoin(args []string) (admin.Address, error) {
 	return admin.Address{ID: id, RaftAddr: raftAddr, URL: url}, err
 }
 
-func joinNameNode(ctx context.Context, run *verb.Run, c *admin.Client, member admin.Address) error {
+func joinNameNode(ctx context.Context, run *subcommand.Run, c *admin.Client, member admin.Address) error {
 	lacking := ""
 	votes := func(group admin.Group) bool {
 		lacking = lacks(group, member.ID)
@@ -109,7 +109,7 @@ func serverNamed(status *health.Status, name string) *health.ServerStatus {
 }
 
 // joinServer lets a server vote again. It repeats the order, which a leader keeps only in memory.
-func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string) error {
+func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name string) error {
 	waiting, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	changed, outcome := false, ""
@@ -144,7 +144,7 @@ func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string
 	if err != nil {
 		return err
 	}
-	return run.Show(verb.WithChanged(group, changed), "%s %s; leader: %s", name, outcome, group.Leader.ID)
+	return run.Show(subcommand.WithChanged(group, changed), "%s %s; leader: %s", name, outcome, group.Leader.ID)
 }
 
 // takesNoVote explains a server that asks for no vote.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -16,7 +16,7 @@ import (
 // maxKeptListed is how many chunks are listed at most, in memory with --json.
 const maxKeptListed = 4 << 20
 
-func adminKept(run *verb.Run) *cobra.Command {
+func adminKept(run *subcommand.Run) *cobra.Command {
 	var remove bool
 	var lose int64
 	command := &cobra.Command{
@@ -55,7 +55,7 @@ automatically.
 }
 
 // listKept prints all of them, a page at a time.
-func listKept(ctx context.Context, run *verb.Run, c *admin.Client) error {
+func listKept(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
 	whole := admin.Kept{Chunks: []admin.KeptChunk{}}
 	last, count := "", 0
 	for cursor := ""; ; cursor = whole.Cursor {
@@ -89,7 +89,7 @@ func listKept(ctx context.Context, run *verb.Run, c *admin.Client) error {
 	return err
 }
 
-func printKept(run *verb.Run, chunks []admin.KeptChunk, first bool) error {
+func printKept(run *subcommand.Run, chunks []admin.KeptChunk, first bool) error {
 	t := display.NewTable(run.Stdout)
 	if first {
 		t.Row("CHUNK", "DATANODES")

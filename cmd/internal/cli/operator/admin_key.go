@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -33,8 +33,8 @@ const grantsHelp = `Grants add up, and apply to everything below their path:
   metrics      metrics, and the list of DataNodes
   admin        everything`
 
-func adminKey(run *verb.Run) *cobra.Command {
-	return verb.Family("key", "Create, list, renew and remove the keys of users", keyNew(run), &cobra.Command{
+func adminKey(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("key", "Create, list, renew and remove the keys of users", keyNew(run), &cobra.Command{
 		Use:     "ls",
 		Short:   "List the keys",
 		Long:    "List the keys. Those of people who sign in also show a name, an address and the last login.",
@@ -53,7 +53,7 @@ func adminKey(run *verb.Run) *cobra.Command {
 	}, keyShow(run), keySet(run), keyRenew(run), keyRemove(run), keyDisable(run), keyEnable(run), keyImport(run), keyPolicy(run))
 }
 
-func keyShow(run *verb.Run) *cobra.Command {
+func keyShow(run *subcommand.Run) *cobra.Command {
 	var forS3, asEnv, short bool
 	var endpoint string
 	command := &cobra.Command{
@@ -95,7 +95,7 @@ func keyShow(run *verb.Run) *cobra.Command {
 	return command
 }
 
-func printForS3(ctx context.Context, run *verb.Run, c *admin.Client, name string, short bool) error {
+func printForS3(ctx context.Context, run *subcommand.Run, c *admin.Client, name string, short bool) error {
 	key, err := c.RevealKey(ctx, name)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func s3Secret(text string, short bool) (string, error) {
 	return key.S3Secret(), nil
 }
 
-func printKeys(run *verb.Run, keys ...admin.Key) error {
+func printKeys(run *subcommand.Run, keys ...admin.Key) error {
 	var notes []string
 	withPolicy, withAllUsers := 0, 0
 	t := display.NewTable(run.Stdout)
@@ -219,7 +219,7 @@ func checkSeparate(grants []string) error {
 }
 
 // printChange says who does not know of a change yet, and then what came of it.
-func printChange(run *verb.Run, change admin.Change, err error, format string, args ...any) error {
+func printChange(run *subcommand.Run, change admin.Change, err error, format string, args ...any) error {
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func printChange(run *verb.Run, change admin.Change, err error, format string, a
 	if run.JSON {
 		changed := !change.Unchanged
 		change.Unchanged = false // the field "changed" says it
-		return run.PrintJSON(verb.WithChanged(change, changed))
+		return run.PrintJSON(subcommand.WithChanged(change, changed))
 	}
 	return run.Say(format, args...)
 }
@@ -242,7 +242,7 @@ func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
 	return command
 }
 
-func keyNew(run *verb.Run) *cobra.Command {
+func keyNew(run *subcommand.Run) *cobra.Command {
 	var key admin.Key
 	var unix unixFlags
 	var ifNotExists *bool
@@ -268,11 +268,11 @@ func keyNew(run *verb.Run) *cobra.Command {
 	command.Flags().StringArrayVar(&key.Grants, "grant", nil, "a `GRANT`, like write:/home/alice; may be repeated")
 	command.Flags().StringVar(&key.Root, "root", "", "`DIRECTORY` that the holder sees as /; grants still use full paths")
 	unix.add(command, "the Unix user `ID` as which it reads private files, and owns what it creates")
-	ifNotExists = verb.IfNotExists(command, "the key")
+	ifNotExists = subcommand.IfNotExists(command, "the key")
 	return command
 }
 
-func keyRenew(run *verb.Run) *cobra.Command {
+func keyRenew(run *subcommand.Run) *cobra.Command {
 	var all, now bool
 	command := &cobra.Command{
 		Use:     "renew NAME | --all",
@@ -298,7 +298,7 @@ func keyRenew(run *verb.Run) *cobra.Command {
 				return printChange(run, change, nil, "the credentials of user %s are ended", args[0])
 			}
 			return printChange(run, change, err, "%s", change.Key)
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	command.Flags().BoolVar(&all, "all", false, "renew every key")
 	return nowFlag(command, &now)
@@ -306,7 +306,7 @@ func keyRenew(run *verb.Run) *cobra.Command {
 
 // renewAll prints each key as soon as it is renewed. The caller's own comes last: it is
 // needed until then.
-func renewAll(ctx context.Context, run *verb.Run, c *admin.Client, now bool) error {
+func renewAll(ctx context.Context, run *subcommand.Run, c *admin.Client, now bool) error {
 	who, err := c.Whoami(ctx, admin.Current)
 	if err != nil {
 		return err
@@ -332,7 +332,7 @@ func renewAll(ctx context.Context, run *verb.Run, c *admin.Client, now bool) err
 	return nil
 }
 
-func keyRemove(run *verb.Run) *cobra.Command {
+func keyRemove(run *subcommand.Run) *cobra.Command {
 	var now bool
 	var ifExists *bool
 	command := &cobra.Command{
@@ -347,13 +347,13 @@ func keyRemove(run *verb.Run) *cobra.Command {
 			}
 			change, err := c.RemoveKey(ctx, args[0], now)
 			return printRemoval(run, change, err, *ifExists, "key %s is removed", args[0])
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
-	ifExists = verb.IfExists(command, "the key")
+	ifExists = subcommand.IfExists(command, "the key")
 	return nowFlag(command, &now)
 }
 
-func keyDisable(run *verb.Run) *cobra.Command {
+func keyDisable(run *subcommand.Run) *cobra.Command {
 	var now bool
 	return nowFlag(&cobra.Command{
 		Use:     "disable NAME",
@@ -367,11 +367,11 @@ func keyDisable(run *verb.Run) *cobra.Command {
 			}
 			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.DisableKey(ctx, args[0], now) })
 			return printChange(run, change, err, "key %s is disabled", args[0])
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}, &now)
 }
 
-func keyEnable(run *verb.Run) *cobra.Command {
+func keyEnable(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "enable NAME",
 		Short:   "Let a disabled key and its credentials work again",
@@ -387,7 +387,7 @@ func keyEnable(run *verb.Run) *cobra.Command {
 	}
 }
 
-func adminGrant(run *verb.Run) *cobra.Command {
+func adminGrant(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "grant NAME GRANT...",
 		Short:   "Add grants to a key",
@@ -404,7 +404,7 @@ func adminGrant(run *verb.Run) *cobra.Command {
 	}
 }
 
-func adminRevoke(run *verb.Run) *cobra.Command {
+func adminRevoke(run *subcommand.Run) *cobra.Command {
 	var now bool
 	var ifExists *bool
 	command := &cobra.Command{
@@ -418,8 +418,8 @@ func adminRevoke(run *verb.Run) *cobra.Command {
 			}
 			change, err := revokeHeld(args[1:], *ifExists, func(grants []string) (admin.Change, error) { return c.Revoke(ctx, args[0], now, grants...) })
 			return printRemoval(run, change, err, *ifExists, "%s has lost %s", args[0], strings.Join(args[1:], " "))
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
-	ifExists = verb.IfExists(command, "the key or a grant")
+	ifExists = subcommand.IfExists(command, "the key or a grant")
 	return nowFlag(command, &now)
 }

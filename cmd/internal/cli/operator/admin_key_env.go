@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -29,7 +29,7 @@ type userAccess struct {
 	CA        string   `json:"ca,omitempty"` // PEM; "" unless S3 has a certificate of the cluster
 }
 
-func printEnv(ctx context.Context, run *verb.Run, c *admin.Client, name, endpoint string, short bool) error {
+func printEnv(ctx context.Context, run *subcommand.Run, c *admin.Client, name, endpoint string, short bool) error {
 	parsed, err := url.Parse(endpoint)
 	if endpoint != "" && (err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https") {
 		return arguments.Errorf("--endpoint is %.200q and must be a URL, like https://s3.example.com", endpoint)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -48,7 +48,7 @@ func (f *unixFlags) user() (*admin.UnixUser, error) {
 	return new(admin.UnixUser(user)), nil
 }
 
-func keySet(run *verb.Run) *cobra.Command {
+func keySet(run *subcommand.Run) *cobra.Command {
 	var flags unixFlags
 	command := &cobra.Command{
 		Use:   "set NAME",
@@ -79,7 +79,7 @@ creates has that owner. Its mounts must be started again.`,
 			}
 			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.SetUnixUser(ctx, args[0], user) })
 			return printChange(run, change, err, "key %s has %s", args[0], describeUnixUser(user))
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	flags.add(command, "the user `ID`; none removes it and the groups")
 	return command

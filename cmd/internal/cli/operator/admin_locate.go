@@ -9,12 +9,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func adminLocate(run *verb.Run) *cobra.Command {
+func adminLocate(run *subcommand.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "locate PATH|CHUNK",
@@ -48,7 +48,7 @@ loss yet), or unknown (its DataNode does not respond). No data is read: use
 	return command
 }
 
-func locatePath(ctx context.Context, run *verb.Run, c *admin.Client, text string, fresh admin.Freshness) error {
+func locatePath(ctx context.Context, run *subcommand.Run, c *admin.Client, text string, fresh admin.Freshness) error {
 	path, err := arguments.RemotePath(text)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func locatePath(ctx context.Context, run *verb.Run, c *admin.Client, text string
 	return err
 }
 
-func printChunk(run *verb.Run, chunk admin.Chunk) error {
+func printChunk(run *subcommand.Run, chunk admin.Chunk) error {
 	if run.JSON {
 		return run.PrintLine(chunk)
 	}

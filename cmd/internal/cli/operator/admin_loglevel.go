@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -25,7 +25,7 @@ type levelRow struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-func adminLogLevel(run *verb.Run) *cobra.Command {
+func adminLogLevel(run *subcommand.Run) *cobra.Command {
 	var while time.Duration
 	command := &cobra.Command{
 		Use:   "log-level [LEVEL] [ID...]",
@@ -73,7 +73,7 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 				rows[i].ID = d.ID
 				if rows[i].LogLevel, err = ask(ctx, d); err != nil {
 					rows[i].Problem = err.Error()
-					return verb.ErrReported
+					return subcommand.ErrReported
 				}
 				return nil
 			})
@@ -82,7 +82,7 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 		if run.JSON {
 			var result any = map[string]any{"daemons": rows}
 			if sets {
-				result = verb.WithChanged(result, changed.Load())
+				result = subcommand.WithChanged(result, changed.Load())
 			}
 			return cmp.Or(run.PrintJSON(result), failed)
 		}
@@ -105,7 +105,7 @@ func daemonsNamed(ctx context.Context, c *admin.Client, ids []string) ([]admin.S
 	return slices.DeleteFunc(daemons, func(d admin.Server) bool { return !slices.Contains(ids, d.ID) }), nil
 }
 
-func printLevels(run *verb.Run, rows []levelRow) error {
+func printLevels(run *subcommand.Run, rows []levelRow) error {
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "LEVEL", "NOTE")
 	for _, r := range rows {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -44,7 +44,7 @@ type membersReply struct {
 	MayFail  int         `json:"may_fail"` // voters that may fail besides, -1 when too few are well already
 }
 
-func adminMembers(run *verb.Run) *cobra.Command {
+func adminMembers(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "members",
 		Short: "Show the members of the Raft group",
@@ -69,16 +69,16 @@ be reached by the others at its address.
 				return err
 			}
 			if !reply.Agree {
-				return verb.ErrReported
+				return subcommand.ErrReported
 			}
 			return nil
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	return command
 }
 
 // members asks until a NameNode answers, for a short time.
-func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Group, []admin.MemberView, error) {
+func askMembers(ctx context.Context, run *subcommand.Run, c *admin.Client) (admin.Group, []admin.MemberView, error) {
 	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for begun := time.Now(); ; {
@@ -86,8 +86,8 @@ func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Grou
 		if err == nil || !dfs.Unanswered(err) {
 			return group, views, err
 		}
-		if ctx.Err() != nil || time.Since(begun) > verb.StatusTimeout {
-			return group, views, verb.NoAnswer(err)
+		if ctx.Err() != nil || time.Since(begun) > subcommand.StatusTimeout {
+			return group, views, subcommand.NoAnswer(err)
 		}
 		select {
 		case <-ctx.Done():
@@ -188,7 +188,7 @@ func (r *membersReply) problemOf(m memberRow) string {
 	return ""
 }
 
-func printMembers(run *verb.Run, reply membersReply) error {
+func printMembers(run *subcommand.Run, reply membersReply) error {
 	if run.JSON {
 		return run.PrintJSON(reply)
 	}

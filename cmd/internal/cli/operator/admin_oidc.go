@@ -10,23 +10,23 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func adminOIDC(run *verb.Run) *cobra.Command {
-	return verb.Family("oidc", "Let people and workloads sign in with an OpenID Connect provider",
+func adminOIDC(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("oidc", "Let people and workloads sign in with an OpenID Connect provider",
 		oidcSet(run), oidcGrant(run), oidcRevoke(run), oidcList(run), oidcRemove(run), oidcCheck(run))
 }
 
-func readJWT(ctx context.Context, run *verb.Run, name string) (string, error) {
+func readJWT(ctx context.Context, run *subcommand.Run, name string) (string, error) {
 	text, err := run.ReadText(ctx, name, dfs.MaxJWT)
 	return credential.Clean(text), err
 }
 
-func oidcSet(run *verb.Run) *cobra.Command {
+func oidcSet(run *subcommand.Run) *cobra.Command {
 	var p admin.Provider
 	command := &cobra.Command{
 		Use:   "set NAME --issuer URL (--client-id ID | --audience AUDIENCE)",
@@ -83,7 +83,7 @@ See docs/sign-in.md.`,
 }
 
 // ruleCommand completes a command that changes a rule of a provider.
-func ruleCommand(run *verb.Run, command *cobra.Command, change func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error) *cobra.Command {
+func ruleCommand(run *subcommand.Run, command *cobra.Command, change func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error) *cobra.Command {
 	var rule admin.Rule
 	command.Flags().StringVar(&rule.Group, "group", "", "the `GROUP`, exactly as the provider names it")
 	command.Flags().StringVar(&rule.Subject, "subject", "", "a `PATTERN` for the claim sub, in which * stands for any text")
@@ -108,7 +108,7 @@ func whom(rule admin.Rule) string {
 	return "subject " + rule.Subject
 }
 
-func oidcGrant(run *verb.Run) *cobra.Command {
+func oidcGrant(run *subcommand.Run) *cobra.Command {
 	return ruleCommand(run, &cobra.Command{
 		Use:   "grant NAME (--group GROUP | --subject PATTERN) GRANT...",
 		Short: "Give grants to a group or to subjects of a provider",
@@ -125,13 +125,13 @@ from each user's next login.
 	})
 }
 
-func oidcRevoke(run *verb.Run) *cobra.Command {
+func oidcRevoke(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "revoke NAME (--group GROUP | --subject PATTERN) GRANT...",
 		Short:   "Take grants from a group or from subjects, at once",
 		Example: "  dfs admin oidc revoke corp --group staff read:/pub",
 	}
-	ifExists := verb.IfExists(command, "the provider or a grant")
+	ifExists := subcommand.IfExists(command, "the provider or a grant")
 	return ruleCommand(run, command, func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error {
 		change, err := revokeHeld(rule.Grants, *ifExists, func(grants []string) (admin.Change, error) {
 			return c.RevokeRule(ctx, provider, admin.Rule{Group: rule.Group, Subject: rule.Subject, Grants: grants})
@@ -140,7 +140,7 @@ func oidcRevoke(run *verb.Run) *cobra.Command {
 	})
 }
 
-func oidcList(run *verb.Run) *cobra.Command {
+func oidcList(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ls",
 		Short:   "List the providers with their rules",
@@ -159,7 +159,7 @@ func oidcList(run *verb.Run) *cobra.Command {
 	}
 }
 
-func printProviders(run *verb.Run, all []admin.Provider) error {
+func printProviders(run *subcommand.Run, all []admin.Provider) error {
 	var notes []string
 	t := display.NewTable(run.Stdout)
 	t.Row("PROVIDER", "ISSUER", "CLIENT ID", "AUDIENCE", "MAX TTL")
@@ -181,7 +181,7 @@ func printProviders(run *verb.Run, all []admin.Provider) error {
 	return cmp.Or(t.Flush(), run.PrintLines(notes))
 }
 
-func oidcRemove(run *verb.Run) *cobra.Command {
+func oidcRemove(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a provider and its rules, and end its users' credentials",
@@ -189,15 +189,15 @@ func oidcRemove(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin oidc rm corp",
 		Args:    cobra.ExactArgs(1),
 	}
-	ifExists := verb.IfExists(command, "the provider")
+	ifExists := subcommand.IfExists(command, "the provider")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		change, err := c.RemoveProvider(ctx, args[0])
 		return printRemoval(run, change, err, *ifExists, "provider %s is removed", args[0])
-	}, verb.Unannounced)
+	}, subcommand.Unannounced)
 	return command
 }
 
-func oidcCheck(run *verb.Run) *cobra.Command {
+func oidcCheck(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "check NAME",
 		Short:   "Show the claims and grants of a token, or why it fails",
@@ -217,14 +217,14 @@ func oidcCheck(run *verb.Run) *cobra.Command {
 				return err
 			}
 			if run.JSON {
-				return verb.ErrReported
+				return subcommand.ErrReported
 			}
 			return dfs.Errorf(dfs.Forbidden, "%s", check.Problem)
 		}),
 	}
 }
 
-func printCheck(run *verb.Run, check admin.TokenCheck) error {
+func printCheck(run *subcommand.Run, check admin.TokenCheck) error {
 	if run.JSON {
 		return run.PrintJSON(check)
 	}

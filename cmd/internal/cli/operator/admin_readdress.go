@@ -6,12 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func adminReaddress(run *verb.Run) *cobra.Command {
+func adminReaddress(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "readdress ID [RAFT_ADDR] HTTP_URL",
 		Short: "Change the address of a NameNode or DataNode",
@@ -31,7 +31,7 @@ process that still runs at the old address is rejected.`,
 				return err
 			}
 			if run.JSON {
-				return run.PrintJSON(verb.WithChanged(where, changed))
+				return run.PrintJSON(subcommand.WithChanged(where, changed))
 			}
 			if where.RaftAddr == "" {
 				return run.Say("DataNode %s is at %s now", where.ID, where.URL)

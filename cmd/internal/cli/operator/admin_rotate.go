@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -19,7 +19,7 @@ var rotationSteps = map[string]string{
 	admin.RotationRetire:     "4/4 removing the old secret from the secret files",
 }
 
-func adminRotate(run *verb.Run) *cobra.Command {
+func adminRotate(run *subcommand.Run) *cobra.Command {
 	options := admin.RotateOptions{Progress: func(step string, waiting []string) {
 		line := rotationSteps[step]
 		if len(waiting) > 0 {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -20,7 +20,7 @@ import (
 // scrubNews is how often --wait says how far a scrub has come.
 const scrubNews = 5 * time.Second
 
-func adminScrub(run *verb.Run) *cobra.Command {
+func adminScrub(run *subcommand.Run) *cobra.Command {
 	var wait, stop bool
 	command := &cobra.Command{
 		Use:   "scrub [NODE|PATH]",
@@ -63,7 +63,7 @@ was damaged or could not be checked.`,
 		if err := printScrub(run, report); err != nil || report.Clean {
 			return err
 		}
-		return verb.ErrReported
+		return subcommand.ErrReported
 	})
 	return command
 }
@@ -89,7 +89,7 @@ func beginScrub(ctx context.Context, c *admin.Client, args []string) (*admin.Scr
 	return scrub, err
 }
 
-func scrubProgress(run *verb.Run) func(admin.ScrubReport) {
+func scrubProgress(run *subcommand.Run) func(admin.ScrubReport) {
 	var last time.Time
 	return func(r admin.ScrubReport) {
 		if time.Since(last) >= scrubNews {
@@ -99,7 +99,7 @@ func scrubProgress(run *verb.Run) func(admin.ScrubReport) {
 	}
 }
 
-func printScrub(run *verb.Run, r admin.ScrubReport) error {
+func printScrub(run *subcommand.Run, r admin.ScrubReport) error {
 	if run.JSON {
 		return run.PrintJSON(r)
 	}
@@ -131,7 +131,7 @@ func printScrub(run *verb.Run, r admin.ScrubReport) error {
 	return run.Say("NOT clean: %d damaged and quarantined, %d not checked. 'dfs fsck' shows the progress of the repair.", r.Damaged, r.Unchecked)
 }
 
-func stopScrubs(ctx context.Context, run *verb.Run, c *admin.Client, ids []string) error {
+func stopScrubs(ctx context.Context, run *subcommand.Run, c *admin.Client, ids []string) error {
 	if len(ids) == 0 {
 		nodes, err := c.NodesAs(ctx, admin.Stale)
 		if err != nil {
@@ -141,7 +141,7 @@ func stopScrubs(ctx context.Context, run *verb.Run, c *admin.Client, ids []strin
 			ids = append(ids, n.ID)
 		}
 	}
-	return verb.Each(ctx, run, ids, func(id string) error {
+	return subcommand.Each(ctx, run, ids, func(id string) error {
 		if _, err := nodeID(id); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -20,7 +20,7 @@ const openWarning = "This cluster is OPEN: anyone who can reach it can read, cha
 // warnIfOpen returns a line for the end of a status, or none. A cluster that does not say
 // does not spoil the status.
 func warnIfOpen(ctx context.Context, c *admin.Client) []string {
-	ctx, cancel := context.WithTimeout(ctx, verb.StatusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 	defer cancel()
 	if who, err := c.Whoami(ctx, admin.Stale); err == nil && who.Open() {
 		return []string{openWarning}
@@ -28,15 +28,15 @@ func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 	return nil
 }
 
-// changing runs a change that has one argument, which done has a verb for.
-func changing(run *verb.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
+// changing runs a change that has one argument, which done has a subcommand for.
+func changing(run *subcommand.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
 	return operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		changed, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return change(c, ctx, args[0]) })
 		return printChange(run, changed, err, done, args[0])
-	}, verb.Unannounced)
+	}, subcommand.Unannounced)
 }
 
-func adminNode(run *verb.Run) *cobra.Command {
+func adminNode(run *subcommand.Run) *cobra.Command {
 	var key string
 	var ifExists bool
 	allow := &cobra.Command{
@@ -57,7 +57,7 @@ key, and the log of the DataNode shows its own.`,
 	}
 	allow.Flags().StringVar(&key, "key", "", "`FINGERPRINT` of the key to approve; required when several are pending")
 	allow.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if no key is pending, and the DataNode is approved already")
-	return verb.Family("node", "Approve and lock out the DataNodes of a secured cluster", allow, &cobra.Command{
+	return subcommand.Family("node", "Approve and lock out the DataNodes of a secured cluster", allow, &cobra.Command{
 		Use:   "forget NODE",
 		Short: "Lock a DataNode out",
 		Long: `Revoke the key of a DataNode. The cluster then rejects it, sends no client to it, and
@@ -82,8 +82,8 @@ func checkApproved(ctx context.Context, c *admin.Client, id, digits string, refu
 	return nil
 }
 
-func adminSecret(run *verb.Run) *cobra.Command {
-	return verb.Family("secret", "Rotate the secret of the cluster", adminRotate(run), &cobra.Command{
+func adminSecret(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("secret", "Rotate the secret of the cluster", adminRotate(run), &cobra.Command{
 		Use:   "use NUMBER | FINGERPRINT",
 		Short: "Make another secret of the secret file the signing secret",
 		Long: `Make another secret of the secret file the signing secret. First append it to the file
@@ -102,8 +102,8 @@ separate DataNodes keep working. On servers, 'dfs admin secret rotate' does all 
 	})
 }
 
-func adminSecure(run *verb.Run) *cobra.Command {
-	return verb.Family("secure", "Show how the cluster is secured, or secure an open one", &cobra.Command{
+func adminSecure(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("secure", "Show how the cluster is secured, or secure an open one", &cobra.Command{
 		Use:     "status",
 		Short:   "Show the secrets and keys of all daemons, and unauthenticated clients",
 		Example: "  dfs admin secure status",
@@ -127,11 +127,11 @@ func adminSecure(run *verb.Run) *cobra.Command {
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			change, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return c.RequireCredentials(ctx) })
 			return printChange(run, change, err, "the cluster is secured")
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	})
 }
 
-func printSecurity(run *verb.Run, security admin.Security) error {
+func printSecurity(run *subcommand.Run, security admin.Security) error {
 	short := func(fingerprint string) string { return dfs.Fingerprint(fingerprint).Short() }
 	verdict := "This cluster has no secret, and serves only its own machine."
 	if security.Secret != "" {

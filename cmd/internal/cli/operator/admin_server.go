@@ -12,12 +12,12 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/removal"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 )
 
-func adminServer(run *verb.Run) *cobra.Command {
-	return verb.Family("server", "List, maintain and remove servers", serverList(run), serverMaintenance(run), serverRemove(run))
+func adminServer(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("server", "List, maintain and remove servers", serverList(run), serverMaintenance(run), serverRemove(run))
 }
 
 // serverRow is a server, as JSON.
@@ -38,7 +38,7 @@ type serverRow struct {
 	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"`
 }
 
-func serverList(run *verb.Run) *cobra.Command {
+func serverList(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List the servers",
@@ -49,7 +49,7 @@ Only the leader knows disks, gateways and certificates. The command needs the me
 		Example: "  dfs admin server ls\n  dfs admin server ls --json | jq -r '.servers[].gateways[].url'",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			status, err := verb.SettledStatus(ctx, c)
+			status, err := subcommand.SettledStatus(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ Only the leader knows disks, gateways and certificates. The command needs the me
 				return run.PrintJSON(map[string][]serverRow{"servers": rows})
 			}
 			return printServers(run, rows)
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 }
 
@@ -115,7 +115,7 @@ func describeServer(s *health.ServerStatus) serverRow {
 	return row
 }
 
-func printServers(run *verb.Run, rows []serverRow) error {
+func printServers(run *subcommand.Run, rows []serverRow) error {
 	t := display.NewTable(run.Stdout)
 	header := []any{"NAME", "ADDRESS", "STATE", "VOTE", "DISKS", "FREE", "GATEWAYS", "CERTIFICATES", "VERSION"}
 	if slices.ContainsFunc(rows, func(row serverRow) bool { return row.Rack != "" }) {

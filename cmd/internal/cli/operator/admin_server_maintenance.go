@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -20,7 +20,7 @@ type maintenanceRow struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-func serverMaintenance(run *verb.Run) *cobra.Command {
+func serverMaintenance(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "maintenance NAME",
 		Short: "Postpone repair while a server is down for maintenance",
@@ -60,7 +60,7 @@ server may be stopped at all.`,
 		case err != nil:
 			return err
 		case run.JSON:
-			return run.PrintJSON(verb.WithChanged(row, changed))
+			return run.PrintJSON(subcommand.WithChanged(row, changed))
 		case *end:
 			return run.Say("%s is not in maintenance; repair does not wait for it", name)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/removal"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -19,7 +19,7 @@ type removedRow struct {
 	Voters []string `json:"voters"` // the servers that vote now
 }
 
-func serverRemove(run *verb.Run) *cobra.Command {
+func serverRemove(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a server, alive or dead",
@@ -36,7 +36,7 @@ If the command is interrupted, run it again. Until the drain has ended,
 		Args:    cobra.ExactArgs(1),
 	}
 	lose := command.Flags().Int64(loseFlag, 0, "accept the loss of this many `CHUNKS` that only the dead server has")
-	ifExists := verb.IfExists(command, "the server")
+	ifExists := subcommand.IfExists(command, "the server")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		name, err := arguments.Named("NAME", dfs.ParseNodeID, args[0])
 		if err != nil {
@@ -67,7 +67,7 @@ If the command is interrupted, run it again. Until the drain has ended,
 		case err != nil:
 			return err
 		case run.JSON:
-			return run.PrintJSON(verb.WithChanged(removedRow{Name: r.Name, Voters: voters}, changed))
+			return run.PrintJSON(subcommand.WithChanged(removedRow{Name: r.Name, Voters: voters}, changed))
 		}
 		return run.Say("%s is removed; disable it and empty its directories, which hold the secret of the cluster. Voters: %s", name, strings.Join(voters, ", "))
 	})
@@ -85,7 +85,7 @@ func currentVoters(ctx context.Context, c *admin.Client) (names []string, _ erro
 }
 
 // watchDrain tells how a drain goes, until it has ended or its DataNode is down.
-func watchDrain(ctx context.Context, run *verb.Run, c *admin.Client, id string) error {
+func watchDrain(ctx context.Context, run *subcommand.Run, c *admin.Client, id string) error {
 	watch := &drainWatch{Run: run, client: c, id: id, left: -1}
 	for {
 		node, done, err := watch.look(ctx)

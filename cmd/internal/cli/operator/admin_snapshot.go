@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -19,7 +19,7 @@ type snapshotRow struct {
 	Error string `json:"error,omitempty"`
 }
 
-func adminSnapshot(run *verb.Run) *cobra.Command {
+func adminSnapshot(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "snapshot",
 		Short: "Make every NameNode take a Raft snapshot now",
@@ -47,7 +47,7 @@ ten seconds for each million files.`,
 				if err != nil {
 					row.Error = err.Error()
 					run.Complain(dfs.Errorf(dfs.CodeOf(err), "%s: %w", member.ID, err))
-					failure = verb.ErrReported
+					failure = subcommand.ErrReported
 				}
 				rows = append(rows, row)
 			}
@@ -66,7 +66,7 @@ func leaderFirst(m admin.Member) int {
 	return 1
 }
 
-func printSnapshots(run *verb.Run, rows []snapshotRow) error {
+func printSnapshots(run *subcommand.Run, rows []snapshotRow) error {
 	if run.JSON {
 		return run.PrintJSON(map[string][]snapshotRow{"members": rows})
 	}

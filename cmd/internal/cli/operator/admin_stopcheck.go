@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -35,14 +35,14 @@ type stopVerdict struct {
 }
 
 // adminUpgradeCheck is another name of reboot-check.
-func adminUpgradeCheck(run *verb.Run) *cobra.Command {
+func adminUpgradeCheck(run *subcommand.Run) *cobra.Command {
 	command := adminRebootCheck(run)
 	command.Use = strings.Replace(command.Use, "reboot-check", "upgrade-check", 1)
 	command.Short = "The earlier name of reboot-check"
 	return command
 }
 
-func adminRebootCheck(run *verb.Run) *cobra.Command {
+func adminRebootCheck(run *subcommand.Run) *cobra.Command {
 	var allowOutage, claim bool
 	var period time.Duration
 	command := &cobra.Command{
@@ -75,7 +75,7 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 		if command.Flags().Changed("for") && (!claim || period < time.Minute || period > dfs.MaxMaintenance) {
 			return arguments.Errorf("--for needs --claim, and a time from 1m to 7d")
 		}
-		status, err := verb.SettledStatus(ctx, c)
+		status, err := subcommand.SettledStatus(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 			}
 		}
 		return verdict.print(run)
-	}, verb.Unannounced)
+	}, subcommand.Unannounced)
 	return command
 }
 
@@ -241,7 +241,7 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 	unreadable, err := c.UnreadableWithout(ctx, v.DataNodes, down)
 	switch {
 	case dfs.Unanswered(err):
-		return verb.NoAnswer(err)
+		return subcommand.NoAnswer(err)
 	case unreadable > 0:
 		v.Reasons = append(v.Reasons, chunks(unreadable)+" could not be read from the other DataNodes")
 	}
@@ -280,7 +280,7 @@ func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode)
 	return ids
 }
 
-func (v *stopVerdict) print(run *verb.Run) error {
+func (v *stopVerdict) print(run *subcommand.Run) error {
 	v.Safe = len(v.Reasons) == 0
 	for _, warning := range v.Warnings {
 		run.Notice("warning: " + warning)
@@ -299,5 +299,5 @@ func (v *stopVerdict) print(run *verb.Run) error {
 	if err := run.Show(v, "%s cannot be stopped now: %s", who, why); err != nil {
 		return err
 	}
-	return verb.ErrReported
+	return subcommand.ErrReported
 }

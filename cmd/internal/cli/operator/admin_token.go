@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 )
@@ -19,7 +19,7 @@ const (
 	tokenIDLength = 16
 )
 
-func adminToken(run *verb.Run) *cobra.Command {
+func adminToken(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "token",
 		Short: "Print a token for 'dfs server --join'",
@@ -60,7 +60,7 @@ Making one needs the secret too, as on a server; a key with admin is not enough.
 	return command
 }
 
-func tokenList(run *verb.Run) *cobra.Command {
+func tokenList(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ls",
 		Short:   "List the tokens that are valid",
@@ -84,7 +84,7 @@ func tokenList(run *verb.Run) *cobra.Command {
 	}
 }
 
-func tokenRevoke(run *verb.Run) *cobra.Command {
+func tokenRevoke(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "revoke ID | TOKEN",
 		Short:   "Revoke a token",
@@ -92,7 +92,7 @@ func tokenRevoke(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin token revoke \"$(cat /var/lib/dfs/join-token)\"",
 		Args:    cobra.ExactArgs(1),
 	}
-	ifExists := verb.IfExists(command, "the token")
+	ifExists := subcommand.IfExists(command, "the token")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		id := args[0]
 		if len(id) != tokenIDLength {
@@ -102,11 +102,11 @@ func tokenRevoke(run *verb.Run) *cobra.Command {
 			}
 			id = token.Secret.Hash().Short()
 		}
-		changed, err := verb.Removed(c.RevokeToken(ctx, id), *ifExists)
+		changed, err := subcommand.Removed(c.RevokeToken(ctx, id), *ifExists)
 		if err != nil {
 			return err
 		}
-		return run.Show(verb.WithChanged(map[string]string{"id": id}, changed), "token %s is revoked", id)
+		return run.Show(subcommand.WithChanged(map[string]string{"id": id}, changed), "token %s is revoked", id)
 	})
 	return command
 }

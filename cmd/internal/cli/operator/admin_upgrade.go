@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -23,8 +23,8 @@ version, it is raised after the setting finalize-after (a day by default), or by
 The exit code is 0 if there is nothing to do, 1 if some daemons are not upgraded or
 the upgrade must be finalized, and 3 if no NameNode responds.`
 
-func adminUpgrade(run *verb.Run) *cobra.Command {
-	command := verb.Family("upgrade", "Show and finish an upgrade")
+func adminUpgrade(run *subcommand.Run) *cobra.Command {
+	command := subcommand.Family("upgrade", "Show and finish an upgrade")
 	command.Long = command.Short + ".\n\n" + upgradeHelp
 	command.AddCommand(&cobra.Command{
 		Use:     "status",
@@ -34,7 +34,7 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			return showUpgrade(ctx, run, c, false)
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}, &cobra.Command{
 		Use:     "finalize",
 		Short:   "Raise the feature level, which rules out a downgrade",
@@ -43,14 +43,14 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			return showUpgrade(ctx, run, c, true)
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	})
 	return command
 }
 
-func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize bool) error {
+func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, finalize bool) error {
 	var changed bool
-	reply, err := verb.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
+	reply, err := subcommand.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
 		if !finalize {
 			return c.Upgrade(ctx)
 		}
@@ -66,21 +66,21 @@ func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize b
 	})
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.UnknownOutcome || err != nil && dfs.Unanswered(err):
-		return verb.NoAnswer(err)
+		return subcommand.NoAnswer(err)
 	case err != nil:
 		return err
 	}
 	reply.Obstacle = obstacle(reply)
 	switch {
 	case run.JSON && finalize:
-		err = run.PrintJSON(verb.WithChanged(reply, changed))
+		err = run.PrintJSON(subcommand.WithChanged(reply, changed))
 	case run.JSON:
 		err = run.PrintJSON(reply)
 	default:
 		err = printUpgrade(run, reply)
 	}
 	if err == nil && !upgraded(reply) {
-		return verb.ErrReported
+		return subcommand.ErrReported
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func earlier(reply admin.Upgrade) (names []string) {
 	return names
 }
 
-func printUpgrade(run *verb.Run, reply admin.Upgrade) error {
+func printUpgrade(run *subcommand.Run, reply admin.Upgrade) error {
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "ROLE", "VERSION", "LEVELS", "PROBLEM")
 	for _, daemons := range []struct {

@@ -12,14 +12,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
 const maxTokenFile = 8 << 10 // bytes
 
-func adminWebhook(run *verb.Run) *cobra.Command {
-	return verb.Family("webhook", "Add, list and remove the targets of S3 notifications", webhookAdd(run), webhookSkip(run), &cobra.Command{
+func adminWebhook(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("webhook", "Add, list and remove the targets of S3 notifications", webhookAdd(run), webhookSkip(run), &cobra.Command{
 		Use:     "ls",
 		Short:   "List the webhooks with their queues",
 		Example: "  dfs admin webhook ls",
@@ -49,21 +49,21 @@ func adminWebhook(run *verb.Run) *cobra.Command {
 	}, webhookRemove(run))
 }
 
-func webhookRemove(run *verb.Run) *cobra.Command {
+func webhookRemove(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a webhook and its queued events",
 		Example: "  dfs admin webhook rm thumbnails",
 		Args:    cobra.ExactArgs(1),
 	}
-	ifExists := verb.IfExists(command, "the webhook")
+	ifExists := subcommand.IfExists(command, "the webhook")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		return printRemoval(run, admin.Change{}, c.RemoveWebhook(ctx, args[0]), *ifExists, "webhook %s is removed", args[0])
 	})
 	return command
 }
 
-func webhookSkip(run *verb.Run) *cobra.Command {
+func webhookSkip(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "skip NAME SEQUENCE",
 		Short:   "Drop the event that blocks a webhook; 'ls' shows its number",
@@ -79,7 +79,7 @@ func webhookSkip(run *verb.Run) *cobra.Command {
 	}
 }
 
-func webhookAdd(run *verb.Run) *cobra.Command {
+func webhookAdd(run *subcommand.Run) *cobra.Command {
 	var tokenFile string
 	command := &cobra.Command{
 		Use:   "add NAME URL",
@@ -106,7 +106,7 @@ Adding a name again changes its URL and token, and keeps its queue.`,
 			if run.JSON {
 				changed := !added.Unchanged
 				added.Unchanged = false // the field "changed" says it
-				return run.PrintJSON(verb.WithChanged(added, changed))
+				return run.PrintJSON(subcommand.WithChanged(added, changed))
 			}
 			return run.Say("%s", added.ARN)
 		}),

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 )
 
 const (
@@ -16,18 +16,18 @@ const (
 )
 
 // Checks returns the subcommands that report on a cluster.
-func Checks(run *verb.Run) []*cobra.Command {
-	return []*cobra.Command{statusCommand(run), topCommand(run), verb.Unlisted(verb.SeparateDaemons, nodesCommand(run)), fsckCommand(run)}
+func Checks(run *subcommand.Run) []*cobra.Command {
+	return []*cobra.Command{statusCommand(run), topCommand(run), subcommand.Unlisted(subcommand.SeparateDaemons, nodesCommand(run)), fsckCommand(run)}
 }
 
 // Tools returns the subcommands that administer a cluster and its users. Version is that of this
 // program.
-func Tools(run *verb.Run, version string) []*cobra.Command {
-	return []*cobra.Command{adminCommand(run), debugCommand(run, version), verb.Unlisted(verb.SeparateDaemons, secretCommand(run)), encryptionCommand(run), loginCommand(run), logoutCommand(run), whoamiCommand(run)}
+func Tools(run *subcommand.Run, version string) []*cobra.Command {
+	return []*cobra.Command{adminCommand(run), debugCommand(run, version), subcommand.Unlisted(subcommand.SeparateDaemons, secretCommand(run)), encryptionCommand(run), loginCommand(run), logoutCommand(run), whoamiCommand(run)}
 }
 
 // operate is With for what an operator does.
-func operate(run *verb.Run, f func(ctx context.Context, c *admin.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
+func operate(run *subcommand.Run, f func(ctx context.Context, c *admin.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return run.With(func(ctx context.Context, c *client.Client, args []string) error { return f(ctx, admin.New(c), args) }, change...)
 }
 

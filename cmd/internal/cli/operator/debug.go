@@ -11,12 +11,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func debugCommand(run *verb.Run, version string) *cobra.Command {
+func debugCommand(run *subcommand.Run, version string) *cobra.Command {
 	var cpu time.Duration
 	bundle := &cobra.Command{
 		Use:   "bundle FILE",
@@ -40,11 +40,11 @@ The exit code is 0 when a bundle was written, and 3 when no NameNode responds.`,
 			return arguments.Errorf("--cpu is %s and must be from 1s to %s", cpu, dfs.MaxProfileTime)
 		}
 		return debugBundle(ctx, run, c, args[0], BundleOptions{CPU: cpu, Client: version})
-	}, verb.Unannounced)
-	return verb.Family("debug", "Collect diagnostics", bundle)
+	}, subcommand.Unannounced)
+	return subcommand.Family("debug", "Collect diagnostics", bundle)
 }
 
-func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path string, options BundleOptions) (err error) {
+func debugBundle(ctx context.Context, run *subcommand.Run, c *admin.Client, path string, options BundleOptions) (err error) {
 	var index BundleIndex
 	write := func(w io.Writer) (err error) {
 		index, err = WriteBundle(ctx, c, w, options)
@@ -59,7 +59,7 @@ func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path strin
 	}
 	switch {
 	case dfs.Unanswered(err) && ctx.Err() == nil:
-		return verb.NoAnswer(err)
+		return subcommand.NoAnswer(err)
 	case err != nil:
 		return err
 	case run.JSON && !piped:

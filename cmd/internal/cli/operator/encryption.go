@@ -12,15 +12,15 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 )
 
-func encryptionCommand(run *verb.Run) *cobra.Command {
-	return verb.Family("encryption", "Encrypt and unlock the directories of this machine", encryptionKeygen(run), onDirectories(run, &cobra.Command{
+func encryptionCommand(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("encryption", "Encrypt and unlock the directories of this machine", encryptionKeygen(run), onDirectories(run, &cobra.Command{
 		Use:   "init DIR...",
 		Short: "Encrypt empty directories",
 		Long: `Encrypt empty directories with fscrypt, and leave them unlocked. A missing one is
@@ -38,7 +38,7 @@ has copies of the keys of its data directories.`,
 	}, unlockDirectory, "%s is unlocked"))
 }
 
-func encryptionKeygen(run *verb.Run) *cobra.Command {
+func encryptionKeygen(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "keygen FILE",
 		Short:   "Create a key for --master-key",
@@ -60,13 +60,13 @@ func encryptionKeygen(run *verb.Run) *cobra.Command {
 			return dfs.Errorf(dfs.Invalid, "%s cannot be created: %s", args[0], display.SystemReason(err))
 		}
 		run.Notice("keep a copy of " + args[0] + " away from this machine: if the keys of all servers are lost, all files are lost")
-		return run.Show(verb.WithChanged(map[string]string{"file": args[0], "key": fingerprint}, !exists), "%s has the master key %s", args[0], fingerprint)
+		return run.Show(subcommand.WithChanged(map[string]string{"file": args[0], "key": fingerprint}, !exists), "%s has the master key %s", args[0], fingerprint)
 	}
 	return command
 }
 
 // onDirectories completes a command that does one thing to each of its arguments.
-func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Keyring, string) error, done string) *cobra.Command {
+func onDirectories(run *subcommand.Run, command *cobra.Command, do func(*encryption.Keyring, string) error, done string) *cobra.Command {
 	var flag string
 	command.Flags().StringVar(&flag, "master-key", "", "`FILE` with the master key (default: $"+arguments.MasterKeyVariable+")")
 	command.Args = cobra.MinimumNArgs(1)
@@ -93,14 +93,14 @@ func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Ke
 			}
 			if err != nil {
 				run.Complain(err)
-				failed = verb.ErrReported
+				failed = subcommand.ErrReported
 				continue
 			}
 			report := keyring.Report(dir)
 			if report.CopyProblem != "" {
 				run.Notice("the key of " + dir + " has no second copy: " + report.CopyProblem)
 			}
-			if err := run.Show(verb.WithChanged(map[string]any{"dir": dir, "encryption": report}, changed), done, dir); err != nil {
+			if err := run.Show(subcommand.WithChanged(map[string]any{"dir": dir, "encryption": report}, changed), done, dir); err != nil {
 				return err
 			}
 		}
@@ -122,8 +122,8 @@ func unlockDirectory(keyring *encryption.Keyring, dir string) error {
 	return nil
 }
 
-func adminEncryption(run *verb.Run) *cobra.Command {
-	return verb.Family("encryption", "Show what is encrypted at rest, or require it", &cobra.Command{
+func adminEncryption(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("encryption", "Show what is encrypted at rest, or require it", &cobra.Command{
 		Use:     "status",
 		Short:   "Show how each directory is encrypted",
 		Long:    "Show for each directory whether it is encrypted by fscrypt, by dm-crypt or not at all,\nand the fingerprint of its master key.",
@@ -156,12 +156,12 @@ This cannot be undone.`,
 			if err != nil {
 				return err
 			}
-			return run.Show(verb.WithChanged(map[string]bool{"required": true}, changed), "encryption at rest is required")
-		}, verb.Unannounced),
+			return run.Show(subcommand.WithChanged(map[string]bool{"required": true}, changed), "encryption at rest is required")
+		}, subcommand.Unannounced),
 	})
 }
 
-func printEncryption(run *verb.Run, status *health.Status) error {
+func printEncryption(run *subcommand.Run, status *health.Status) error {
 	if run.JSON {
 		return run.PrintJSON(struct {
 			Required    bool               `json:"required"`

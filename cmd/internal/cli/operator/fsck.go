@@ -10,10 +10,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 )
 
-func fsckCommand(run *verb.Run) *cobra.Command {
+func fsckCommand(run *subcommand.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "fsck",
@@ -31,7 +31,7 @@ and abandoned uploads) are counted, but are harmless.
   dfs fsck --json | jq .under_replicated`,
 		Args: cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			report, old, err := verb.AskStatus(ctx, run, c, stale, c.FsckAs)
+			report, old, err := subcommand.AskStatus(ctx, run, c, stale, c.FsckAs)
 			if err != nil {
 				return err
 			}
@@ -39,16 +39,16 @@ and abandoned uploads) are counted, but are harmless.
 				return err
 			}
 			if old || !report.Healthy || report.Missing > 0 {
-				return verb.ErrReported
+				return subcommand.ErrReported
 			}
 			return nil
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	staleFlag(command, &stale)
 	return command
 }
 
-func printFsck(run *verb.Run, report admin.Report) error {
+func printFsck(run *subcommand.Run, report admin.Report) error {
 	if run.JSON {
 		return run.PrintJSON(report)
 	}
@@ -109,7 +109,7 @@ func printFsck(run *verb.Run, report admin.Report) error {
 	return err
 }
 
-func printProblems(run *verb.Run, report admin.Report) error {
+func printProblems(run *subcommand.Run, report admin.Report) error {
 	if len(report.Problems) == 0 {
 		return nil
 	}
@@ -126,7 +126,7 @@ func printProblems(run *verb.Run, report admin.Report) error {
 	return err
 }
 
-func printDamaged(run *verb.Run, report admin.Report) {
+func printDamaged(run *subcommand.Run, report admin.Report) {
 	names := slices.Concat(report.DamagedSnapshots, report.DamagedVersions)
 	if len(names) == 0 {
 		return

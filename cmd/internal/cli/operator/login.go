@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -34,7 +34,7 @@ type loginFlags struct {
 	ttl       time.Duration
 }
 
-func loginCommand(run *verb.Run) *cobra.Command {
+func loginCommand(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "login URL",
 		Short: "Save a key for a cluster, or sign in",
@@ -71,8 +71,8 @@ Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
 	return command
 }
 
-func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) error {
-	file, err := verb.ReadLogins()
+func (f *loginFlags) logIn(ctx context.Context, run *subcommand.Run, urls []string) error {
+	file, err := subcommand.ReadLogins()
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 	previous := file.Current
 	file.Current = cmp.Or(run.Cluster, defaultCluster)
 	replaced := file.Clusters[file.Current]
-	file.Clusters[file.Current] = verb.Login{NameNodes: nameNodes, Key: key.Text()}
+	file.Clusters[file.Current] = subcommand.Login{NameNodes: nameNodes, Key: key.Text()}
 	if err := file.Write(); err != nil {
 		return err
 	}
@@ -113,12 +113,12 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 	}
 	if run.JSON {
 		changed := previous != file.Current || replaced.Key != key.Text() || !slices.Equal(replaced.NameNodes, nameNodes)
-		return run.PrintJSON(verb.WithChanged(result, changed))
+		return run.PrintJSON(subcommand.WithChanged(result, changed))
 	}
 	return run.Say("logged in to cluster %q as %s%s", file.Current, who.Key.ID, until)
 }
 
-func (f *loginFlags) obtain(ctx context.Context, run *verb.Run, urls []string, saved verb.Login) (credential.Key, error) {
+func (f *loginFlags) obtain(ctx context.Context, run *subcommand.Run, urls []string, saved subcommand.Login) (credential.Key, error) {
 	if f.tokenFile != "" {
 		return exchangeToken(ctx, run, urls, saved, f.tokenFile, f.ttl)
 	}
@@ -131,7 +131,7 @@ func (f *loginFlags) obtain(ctx context.Context, run *verb.Run, urls []string, s
 }
 
 // readKey reads the first line of standard input that is not blank.
-func readKey(ctx context.Context, run *verb.Run) (credential.Key, error) {
+func readKey(ctx context.Context, run *subcommand.Run) (credential.Key, error) {
 	var line string
 	read := make(chan error, 1)
 	go func() { // ends with the process, if nobody types
@@ -153,7 +153,7 @@ func readKey(ctx context.Context, run *verb.Run) (credential.Key, error) {
 }
 
 // tryKey makes sure that the cluster knows the key, and returns whose it is and all NameNodes.
-func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Key) (who admin.Identity, _ []string, _ error) {
+func tryKey(ctx context.Context, run *subcommand.Run, urls []string, key credential.Key) (who admin.Identity, _ []string, _ error) {
 	c, err := connect(run, urls, key.Text())
 	if err != nil {
 		return who, nil, err
@@ -172,7 +172,7 @@ func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Ke
 	return who, urls, err
 }
 
-func logoutCommand(run *verb.Run) *cobra.Command {
+func logoutCommand(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "logout",
 		Short:   "Delete the saved key for a cluster",
@@ -180,15 +180,15 @@ func logoutCommand(run *verb.Run) *cobra.Command {
 		Example: "  dfs logout\n  dfs logout --cluster lab",
 		Args:    cobra.NoArgs,
 	}
-	ifExists := verb.IfExists(command, "the login")
+	ifExists := subcommand.IfExists(command, "the login")
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		file, err := verb.ReadLogins()
+		file, err := subcommand.ReadLogins()
 		if err != nil {
 			return err
 		}
 		name := cmp.Or(run.Cluster, file.Current, defaultCluster)
 		saved, err := file.Find(name)
-		changed, err := verb.Removed(err, *ifExists)
+		changed, err := subcommand.Removed(err, *ifExists)
 		if err != nil {
 			return err
 		}
@@ -202,14 +202,14 @@ func logoutCommand(run *verb.Run) *cobra.Command {
 			}
 		}
 		if run.JSON {
-			return run.PrintJSON(verb.WithChanged(map[string]string{"cluster": name}, changed))
+			return run.PrintJSON(subcommand.WithChanged(map[string]string{"cluster": name}, changed))
 		}
 		return run.Say("logged out of cluster %q", name)
 	}
 	return command
 }
 
-func whoamiCommand(run *verb.Run) *cobra.Command {
+func whoamiCommand(run *subcommand.Run) *cobra.Command {
 	var forS3 bool
 	var proof string
 	command := &cobra.Command{

@@ -12,14 +12,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const nodesAtATime = 16 // asked themselves
 
-func nodesCommand(run *verb.Run) *cobra.Command {
+func nodesCommand(run *subcommand.Run) *cobra.Command {
 	var stale, disks bool
 	command := &cobra.Command{
 		Use:   "nodes",
@@ -40,7 +40,7 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if disks {
 				return listDisks(ctx, run, c)
 			}
-			nodes, old, err := verb.AskStatus(ctx, run, c, stale, c.NodesAs)
+			nodes, old, err := subcommand.AskStatus(ctx, run, c, stale, c.NodesAs)
 			if err != nil {
 				return err
 			}
@@ -51,13 +51,13 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if run.JSON {
 				err = run.PrintJSON(map[string][]nodeRow{"nodes": rows})
 			} else {
-				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), verb.AdminNote(ctx, c, problems)))
+				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), subcommand.AdminNote(ctx, c, problems)))
 			}
 			if err == nil && (old || len(problems) > 0) {
-				return verb.ErrReported
+				return subcommand.ErrReported
 			}
 			return err
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	staleFlag(command, &stale)
 	command.Flags().BoolVar(&disks, "disks", false, "show each data directory instead: its kind, usage, and progress of loading and scrubbing")
@@ -67,7 +67,7 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 
 // statusIfAny returns the zero status if there is none: the list of nodes is worth having without it.
 func statusIfAny(ctx context.Context, c *admin.Client) health.Status {
-	ctx, cancel := context.WithTimeout(ctx, verb.StatusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 	defer cancel()
 	status, err := c.Status(ctx)
 	if err != nil {
@@ -107,7 +107,7 @@ func diskLines(rows []nodeRow) (lines []string) {
 	return lines
 }
 
-func printNodes(run *verb.Run, nodes []admin.Node, problems []string) error {
+func printNodes(run *subcommand.Run, nodes []admin.Node, problems []string) error {
 	now := time.Now()
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "STATE", "WRITABLE", "USED", "FREE", "CAPACITY", "CHUNKS", "HEARTBEAT", "VERSION", "RACK", "URL")

@@ -7,18 +7,18 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // This file finds out whether a command of an operator has changed anything.
 
-// state reads the part of a cluster that a command changes, for verb.Run.Changes.
+// state reads the part of a cluster that a command changes, for subcommand.Run.Changes.
 type state func() (any, error)
 
 // observed makes a change of access, and notes in its result whether the state is as before.
-func observed(run *verb.Run, current state, apply func() (admin.Change, error)) (admin.Change, error) {
+func observed(run *subcommand.Run, current state, apply func() (admin.Change, error)) (admin.Change, error) {
 	var change admin.Change
 	changed, err := run.Changes(current, func() (err error) {
 		change, err = apply()
@@ -29,8 +29,8 @@ func observed(run *verb.Run, current state, apply func() (admin.Change, error)) 
 }
 
 // printRemoval is printChange for a removal. With ifExists, nothing to remove is a success.
-func printRemoval(run *verb.Run, change admin.Change, err error, ifExists bool, format string, args ...any) error {
-	changed, err := verb.Removed(err, ifExists)
+func printRemoval(run *subcommand.Run, change admin.Change, err error, ifExists bool, format string, args ...any) error {
+	changed, err := subcommand.Removed(err, ifExists)
 	change.Unchanged = !changed
 	return printChange(run, change, err, format, args...)
 }

@@ -8,14 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func secretCommand(run *verb.Run) *cobra.Command {
-	return verb.Family("secret", "Create the secret of a cluster and its DataNode token", &cobra.Command{
+func secretCommand(run *subcommand.Run) *cobra.Command {
+	return subcommand.Family("secret", "Create the secret of a cluster and its DataNode token", &cobra.Command{
 		Use:   "new",
 		Short: "Print a new secret",
 		Long: `Print a new secret. Copy it to every NameNode, and start each with -secret-file.
@@ -44,15 +44,15 @@ of a NameNode or of the operator.`,
 	}, secretShow(run), secretShare(run))
 }
 
-func readSecrets(run *verb.Run) (credential.Secrets, error) {
-	name := cmp.Or(run.SecretFile, arguments.EnvOr(arguments.SecretFileVariable, verb.UsualSecretFile))
+func readSecrets(run *subcommand.Run) (credential.Secrets, error) {
+	name := cmp.Or(run.SecretFile, arguments.EnvOr(arguments.SecretFileVariable, subcommand.UsualSecretFile))
 	if name == "" {
 		return credential.Secrets{}, arguments.Empty("$" + arguments.SecretFileVariable)
 	}
 	return credential.ReadSecrets(name)
 }
 
-func secretShow(run *verb.Run) *cobra.Command {
+func secretShow(run *subcommand.Run) *cobra.Command {
 	var ca bool
 	command := &cobra.Command{
 		Use:     "show",
@@ -84,7 +84,7 @@ func secretShow(run *verb.Run) *cobra.Command {
 	return command
 }
 
-func printCAs(run *verb.Run, secrets []credential.Secret) error {
+func printCAs(run *subcommand.Run, secrets []credential.Secret) error {
 	if len(secrets) == 0 {
 		return dfs.Errorf(dfs.Invalid, "a DataNode token has no CA; run this on a NameNode")
 	}
@@ -100,7 +100,7 @@ func printCAs(run *verb.Run, secrets []credential.Secret) error {
 	return nil
 }
 
-func printPrivate(run *verb.Run, text string) error {
+func printPrivate(run *subcommand.Run, text string) error {
 	if err := run.MakeOutputPrivate(); err != nil {
 		return err
 	}

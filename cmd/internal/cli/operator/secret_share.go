@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
-func secretShare(run *verb.Run) *cobra.Command {
+func secretShare(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "share FILE...",
 		Short: "Give several servers on this machine the same secret",

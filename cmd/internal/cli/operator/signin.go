@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -22,7 +22,7 @@ import (
 const logoutTimeout = 10 * time.Second
 
 // connect makes a client for exactly these NameNodes and this credential.
-func connect(run *verb.Run, urls []string, proof string) (*client.Client, error) {
+func connect(run *subcommand.Run, urls []string, proof string) (*client.Client, error) {
 	c, err := client.New(client.Config{NameNodes: urls, Credential: proof, Timeout: run.Timeout, Notice: run.Notice, Network: run.Network})
 	if err != nil {
 		return nil, arguments.Errorf("%s", err)
@@ -32,7 +32,7 @@ func connect(run *verb.Run, urls []string, proof string) (*client.Client, error)
 
 // printLoginLink tells where to sign in. The credential from there names the cluster's CA, so no
 // fingerprint is needed.
-func printLoginLink(ctx context.Context, run *verb.Run, urls []string, ttl time.Duration) error {
+func printLoginLink(ctx context.Context, run *subcommand.Run, urls []string, ttl time.Duration) error {
 	c, err := connect(run, urls, "")
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func printLoginLink(ctx context.Context, run *verb.Run, urls []string, ttl time.
 }
 
 // exchangeToken gets a login for a JWT. It shows the token only to a cluster whose CA is known.
-func exchangeToken(ctx context.Context, run *verb.Run, urls []string, saved verb.Login, file string, ttl time.Duration) (credential.Key, error) {
+func exchangeToken(ctx context.Context, run *subcommand.Run, urls []string, saved subcommand.Login, file string, ttl time.Duration) (credential.Key, error) {
 	fingerprint, err := run.Fingerprint(saved)
 	if err != nil {
 		return credential.Key{}, err
@@ -81,7 +81,7 @@ func exchangeToken(ctx context.Context, run *verb.Run, urls []string, saved verb
 }
 
 // endLogin ends a saved credential if it is a temporary one. A failure does not prevent the logout.
-func endLogin(ctx context.Context, run *verb.Run, saved verb.Login) {
+func endLogin(ctx context.Context, run *subcommand.Run, saved subcommand.Login) {
 	key, err := credential.ParseKey(credential.Clean(saved.Key))
 	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
 		return
@@ -100,7 +100,7 @@ func endLogin(ctx context.Context, run *verb.Run, saved verb.Login) {
 
 // mentionReplaced tells of a temporary credential that a login has replaced. It is not ended, because
 // an S3 client may be using it, or a mount that has not yet taken the new one.
-func mentionReplaced(ctx context.Context, run *verb.Run, saved verb.Login) {
+func mentionReplaced(ctx context.Context, run *subcommand.Run, saved subcommand.Login) {
 	key, err := credential.ParseKey(credential.Clean(saved.Key))
 	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
 		return
@@ -125,7 +125,7 @@ func mentionReplaced(ctx context.Context, run *verb.Run, saved verb.Login) {
 }
 
 // printOwnS3 prints the S3 form of a login, or else a new temporary credential of the caller's key.
-func printOwnS3(ctx context.Context, run *verb.Run, c *admin.Client, who admin.Identity, proof string) error {
+func printOwnS3(ctx context.Context, run *subcommand.Run, c *admin.Client, who admin.Identity, proof string) error {
 	if who.Key == nil || who.Key.ID == admin.Anonymous {
 		return dfs.Errorf(dfs.Conflict, "credentials for S3 stand for a key, and you use none; log in with 'dfs login'")
 	}
@@ -151,7 +151,7 @@ func ownS3(ctx context.Context, c *admin.Client, who admin.Identity, proof strin
 }
 
 // printIdentity shows the caller's key, and who stands behind it.
-func printIdentity(run *verb.Run, who admin.Identity) error {
+func printIdentity(run *subcommand.Run, who admin.Identity) error {
 	var notes []string
 	if who.User != nil {
 		notes = append(notes, fmt.Sprintf("signed in at %s as subject %s", who.User.Issuer, who.User.Subject))
@@ -162,7 +162,7 @@ func printIdentity(run *verb.Run, who admin.Identity) error {
 	return cmp.Or(printKeys(run, *who.Key), run.PrintLines(notes))
 }
 
-func listTemporary(ctx context.Context, run *verb.Run, c *admin.Client) error {
+func listTemporary(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
 	all, err := c.TemporaryCredentials(ctx, "")
 	if err != nil {
 		return err

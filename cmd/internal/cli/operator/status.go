@@ -14,14 +14,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func statusCommand(run *verb.Run) *cobra.Command {
+func statusCommand(run *subcommand.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show whether the data is safe, what is broken, and what to do",
@@ -40,7 +40,7 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 		Example: "  dfs status\n  dfs status --json | jq -r '.findings[].cause'",
 		Args:    cobra.NoArgs,
 		RunE: orWithSecret(run, operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			status, err := verb.SettledStatus(ctx, c)
+			status, err := subcommand.SettledStatus(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -50,20 +50,20 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 				s := display.Screen{Colour: run.Colours()}
 				s.Status(&status)
 				_, err = io.WriteString(run.Stdout, s.String())
-				err = cmp.Or(err, run.PrintLines(verb.AdminNote(ctx, c, status.Advice)))
+				err = cmp.Or(err, run.PrintLines(subcommand.AdminNote(ctx, c, status.Advice)))
 			}
 			if err == nil && status.State != health.Healthy {
-				return verb.ErrReported
+				return subcommand.ErrReported
 			}
 			return err
-		}, verb.Unannounced)),
+		}, subcommand.Unannounced)),
 	}
 }
 
 // orWithSecret repeats a command with the secret of the server whose env file is loaded, if the key
 // from that file is not accepted. It may be disabled, and a NameNode that was started without a
 // quorum knows only the keys of its last snapshot.
-func orWithSecret(run *verb.Run, do func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+func orWithSecret(run *subcommand.Run, do func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		err := do(command, args)
 		refused := dfs.CodeOf(err) == dfs.Unauthenticated
@@ -83,7 +83,7 @@ func orWithSecret(run *verb.Run, do func(*cobra.Command, []string) error) func(*
 }
 
 // fallbackSecret returns the file that orWithSecret can still try, or "".
-func fallbackSecret(run *verb.Run) string {
+func fallbackSecret(run *subcommand.Run) string {
 	if run.SecretFile != "" || run.Cluster != "" {
 		return ""
 	}
@@ -98,7 +98,7 @@ func fallbackSecret(run *verb.Run) string {
 	return file
 }
 
-func topCommand(run *verb.Run) *cobra.Command {
+func topCommand(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "top",
 		Short: "Watch the cluster live",
@@ -115,7 +115,7 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 		if *interval < pollInterval || *count < 0 {
 			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
 		}
-		live := verb.IsTerminal(run.Stdout) && !run.JSON && *count == 0
+		live := subcommand.IsTerminal(run.Stdout) && !run.JSON && *count == 0
 		if live {
 			fmt.Fprint(run.Stdout, display.EnterFullScreen)
 			defer fmt.Fprint(run.Stdout, display.LeaveFullScreen)
@@ -129,12 +129,12 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 				return nil
 			}
 		}
-	}, verb.Unannounced))
+	}, subcommand.Unannounced))
 	return command
 }
 
 // showFrame shows one frame of top. History is kept for when it cannot be had.
-func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *health.History, live bool) error {
+func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, history *health.History, live bool) error {
 	status, err := c.Status(ctx)
 	var text string
 	switch {
@@ -150,7 +150,7 @@ func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *hea
 	case run.JSON:
 		return run.PrintLine(status)
 	default:
-		asking, cancel := context.WithTimeout(ctx, verb.StatusTimeout)
+		asking, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 		defer cancel()
 		if fresh, err := c.History(asking, time.Time{}); err == nil {
 			*history = fresh
@@ -176,7 +176,7 @@ func terminalRows() int {
 	return int(size.Row)
 }
 
-func adminEvents(run *verb.Run) *cobra.Command {
+func adminEvents(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "events",
 		Short: "List the events of the cluster and the changes that operators made",

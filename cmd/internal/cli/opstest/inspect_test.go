@@ -145,7 +145,7 @@ func TestLocateAndScrub(t *testing.T) {
 	})
 }
 
-// operatorJSON returns what a verb prints with --json, whatever its exit code.
+// operatorJSON returns what a subcommand prints with --json, whatever its exit code.
 func operatorJSON(t *testing.T, cluster *inproc.Cluster, args ...string) string {
 	var out bytes.Buffer
 	line := append([]string{"--namenodes", strings.Join(cluster.URLs(), ","), "--secret-file", cluster.SecretFile(), "--json"}, args...)

@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/gateway/s3"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -86,7 +86,7 @@ func (s *sites) farKey(name string, grants ...string) *gateways.S3 {
 	key := s.far.Key(name, grants...)
 	s.Setenv("AWS_ACCESS_KEY_ID", name)
 	s.Setenv("AWS_SECRET_ACCESS_KEY", key)
-	s.must(verb.Logins{Clusters: map[string]verb.Login{"far": {NameNodes: s.far.Cluster.URLs(), Key: key}}}.Write())
+	s.must(subcommand.Logins{Clusters: map[string]subcommand.Login{"far": {NameNodes: s.far.Cluster.URLs(), Key: key}}}.Write())
 	return gateways.Caller(s.T, s.farS3, name, key)
 }
 

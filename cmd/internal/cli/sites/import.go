@@ -10,14 +10,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/migrate/s3import"
 )
 
 // Import returns the subcommand that copies buckets from another store.
-func Import(r *verb.Run) *cobra.Command {
+func Import(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "import s3://[BUCKET[/PREFIX]] DIR",
 		Short: "Copy buckets from another S3 store",
@@ -82,7 +82,7 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 	return command
 }
 
-func showImport(r *verb.Run, options *s3import.Options, result s3import.Result) (err error) {
+func showImport(r *subcommand.Run, options *s3import.Options, result s3import.Result) (err error) {
 	for _, what := range result.LeftBehind {
 		options.Warn("left behind at " + what)
 	}
@@ -99,7 +99,7 @@ func showImport(r *verb.Run, options *s3import.Options, result s3import.Result) 
 		options.Warn("MinIO drops a slash at the start of a key. If applications use keys like /a/b: dfs admin config set s3-trim-leading-slash true")
 	}
 	if result.Failed > 0 {
-		return cmp.Or(err, verb.ErrReported)
+		return cmp.Or(err, subcommand.ErrReported)
 	}
 	return err
 }

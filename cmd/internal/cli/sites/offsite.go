@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
@@ -23,8 +23,8 @@ import (
 )
 
 // Offsite returns the family of subcommands for off-site copies.
-func Offsite(r *verb.Run) *cobra.Command {
-	family := verb.Family("offsite", "Keep restore points of files at another site",
+func Offsite(r *subcommand.Run) *cobra.Command {
+	family := subcommand.Family("offsite", "Keep restore points of files at another site",
 		runCommand(r), lsCommand(r), verifyCommand(r), restoreCommand(r), pruneCommand(r), forgetCommand(r), keygenCommand(r))
 	family.Long = `Keep consistent, incremental and compressed restore points of a directory in a TARGET:
 
@@ -71,7 +71,7 @@ func show(p *archive.Point) shownPoint {
 	return shownPoint{p.ID, p.Time, p.Files, p.Bytes, p.Versions, p.Omitted, p.Access != nil}
 }
 
-func lsCommand(r *verb.Run) *cobra.Command {
+func lsCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls TARGET",
 		Short:   "List the restore points, oldest first",
@@ -109,14 +109,14 @@ func lsCommand(r *verb.Run) *cobra.Command {
 		}
 		for _, damage := range unreadable {
 			r.Complain(damage)
-			err = cmp.Or(err, verb.ErrReported)
+			err = cmp.Or(err, subcommand.ErrReported)
 		}
 		return err
 	})
 	return command
 }
 
-func verifyCommand(r *verb.Run) *cobra.Command {
+func verifyCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "verify TARGET",
 		Short: "Check that the restore points are whole",
@@ -155,7 +155,7 @@ one that is not thawed gives exit code 1.`,
 			Damage []offsite.Damage `json:"damage"`
 		}{result, found}, "%d points, %d pages and %d packs checked: %d damaged objects, %d damaged files%s", result.Points, result.Pages, result.Packs, result.Damaged, result.Files, andCold(result))
 		if result.Damaged > 0 || result.Unread > 0 {
-			return cmp.Or(err, verb.ErrReported)
+			return cmp.Or(err, subcommand.ErrReported)
 		}
 		return err
 	})
@@ -172,7 +172,7 @@ func andCold(result offsite.Verified) string {
 	return ""
 }
 
-func pruneCommand(r *verb.Run) *cobra.Command {
+func pruneCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "prune TARGET",
 		Short: "Delete old restore points, and the data that only they use",
@@ -216,7 +216,7 @@ over the source cannot delete. It is safe beside a run.`,
 	return command
 }
 
-func keygenCommand(r *verb.Run) *cobra.Command {
+func keygenCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "keygen FILE",
 		Short:   "Create a key for --encryption-key",
@@ -243,7 +243,7 @@ func keygenCommand(r *verb.Run) *cobra.Command {
 		if !r.JSON {
 			return nil
 		}
-		return r.PrintJSON(verb.WithChanged(map[string]string{"file": args[0]}, !exists))
+		return r.PrintJSON(subcommand.WithChanged(map[string]string{"file": args[0]}, !exists))
 	}
 	return command
 }

@@ -5,17 +5,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/offsite"
 )
 
 // showProgress prints a line at intervals until stop is called: often on a terminal, seldom in a
 // log. The format takes a count and a size.
-func showProgress(r *verb.Run, format string) (progress *offsite.Progress, stop func()) {
+func showProgress(r *subcommand.Run, format string) (progress *offsite.Progress, stop func()) {
 	progress = new(offsite.Progress)
 	interval := 30 * time.Second
-	if verb.IsTerminal(r.Stderr) {
+	if subcommand.IsTerminal(r.Stderr) {
 		interval = 3 * time.Second
 	}
 	ticker, done := time.NewTicker(interval), make(chan struct{})

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/site"
 )
 
-func restoreCommand(r *verb.Run) *cobra.Command {
+func restoreCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore TARGET DST",
 		Short: "Restore a point into a cluster or a local directory, or repair damaged files",
@@ -110,7 +110,7 @@ type shownRestore struct {
 	Planned []plannedFile `json:"planned,omitempty"`
 }
 
-func showRestored(r *verb.Run, options *offsite.RestoreOptions, result shownRestore) (err error) {
+func showRestored(r *subcommand.Run, options *offsite.RestoreOptions, result shownRestore) (err error) {
 	mend, be, stay := "mended", "", "is still"
 	if options.DryRun {
 		mend, be, stay = "would mend", "would be ", "would stay"
@@ -141,12 +141,12 @@ func showRestored(r *verb.Run, options *offsite.RestoreOptions, result shownRest
 	}
 	err = cmp.Or(err, r.Show(result, "%s", summary))
 	if result.Failed > 0 || options.MendOnly && len(result.Damaged) > 0 {
-		return cmp.Or(err, verb.ErrReported)
+		return cmp.Or(err, subcommand.ErrReported)
 	}
 	return err
 }
 
-func destination(r *verb.Run, text string, cluster *site.Destination, local *offsite.Local) (to offsite.Destination, done func(), err error) {
+func destination(r *subcommand.Run, text string, cluster *site.Destination, local *offsite.Local) (to offsite.Destination, done func(), err error) {
 	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
 		local.Path, local.Warn, local.DryRun = text, warner(r), cluster.DryRun
 		return local, local.Close, nil

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -29,7 +29,7 @@ const (
 	gcPercent  = 30
 )
 
-func runCommand(r *verb.Run) *cobra.Command {
+func runCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "run DIR TARGET",
 		Short: "Add a restore point of a directory",
@@ -94,14 +94,14 @@ func checkInterval(flag string, d time.Duration, given bool, most time.Duration)
 }
 
 // repeat goes on after failures, which 'dfs status' shows. Only a first run that cannot ever succeed ends it.
-func repeat(ctx context.Context, r *verb.Run, every time.Duration, run func() error) error {
+func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run func() error) error {
 	for first, retry := true, retryAfter; ; first = false {
 		next := time.Now().Add(every)
 		err := run()
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil, errors.Is(err, verb.ErrReported): // a point with omissions is a point
+		case err == nil, errors.Is(err, subcommand.ErrReported): // a point with omissions is a point
 			retry = retryAfter
 		case first && site.Permanent(err):
 			return err
@@ -118,7 +118,7 @@ func repeat(ctx context.Context, r *verb.Run, every time.Duration, run func() er
 	}
 }
 
-func runOnce(ctx context.Context, r *verb.Run, runner site.Runner, dir dfs.Path, to *opened) (err error) {
+func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs.Path, to *opened) (err error) {
 	source, err := runner.Client.Stat(ctx, dir.String())
 	runner.Dir = cmp.Or(source.Path, dir.String())
 	if err == nil && !source.IsDir() {
@@ -152,7 +152,7 @@ func runOnce(ctx context.Context, r *verb.Run, runner site.Runner, dir dfs.Path,
 	}{show(point), sent, point.LeftOut(), point.Omissions}, "restore point %s: %d files, %s; %s of data sent%s", point.ID, point.Files, health.Size(point.Bytes), health.Size(sent), andVersions(point.Versions))
 	if incomplete := site.Incomplete(point); incomplete != nil {
 		r.Complain(incomplete)
-		return cmp.Or(err, verb.ErrReported)
+		return cmp.Or(err, subcommand.ErrReported)
 	}
 	return err
 }
@@ -189,7 +189,7 @@ func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
 	return nil
 }
 
-func forgetCommand(r *verb.Run) *cobra.Command {
+func forgetCommand(r *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "forget DIR TARGET",
 		Short: "Remove an off-site copy from 'dfs status'",
@@ -198,7 +198,7 @@ The next run accepts a target that has lost restore points.`,
 		Example: `  dfs offsite forget /docs s3://vault/docs`,
 		Args:    cobra.ExactArgs(2),
 	}
-	ifExists := verb.IfExists(command, "the copy")
+	ifExists := subcommand.IfExists(command, "the copy")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		dir, errDir := arguments.RemotePath(args[0])
 		if errDir != nil {
@@ -216,11 +216,11 @@ The next run accepts a target that has lost restore points.`,
 		if source, err := c.Stat(ctx, runner.Dir); err == nil { // it may be gone
 			runner.Dir = source.Path
 		}
-		changed, err := verb.Removed(runner.Forget(ctx), *ifExists)
+		changed, err := subcommand.Removed(runner.Forget(ctx), *ifExists)
 		if err != nil || !r.JSON {
 			return err
 		}
-		return r.PrintJSON(verb.WithChanged(map[string]string{"dir": runner.Dir, "target": runner.Target}, changed))
+		return r.PrintJSON(subcommand.WithChanged(map[string]string{"dir": runner.Dir, "target": runner.Target}, changed))
 	})
 	return command
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -98,7 +98,7 @@ func (o *opened) close() {
 }
 
 // open calls nobody yet.
-func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *opened, err error) {
+func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) (o *opened, err error) {
 	o = new(opened)
 	if o.place, err = parsePlace(text); err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *op
 }
 
 // with runs a subcommand whose first argument is a TARGET.
-func (f *targetFlags) with(r *verb.Run, do func(ctx context.Context, a *archive.Archive, args []string) error) func(*cobra.Command, []string) error {
+func (f *targetFlags) with(r *subcommand.Run, do func(ctx context.Context, a *archive.Archive, args []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		o, err := f.open(command.Context(), r, args[0])
 		if err != nil {
@@ -143,8 +143,8 @@ func (f *targetFlags) with(r *verb.Run, do func(ctx context.Context, a *archive.
 }
 
 // loggedIn uses the login alone: flags and variables are meant for the other cluster.
-func loggedIn(r *verb.Run, name string) (*client.Client, error) {
-	file, err := verb.ReadLogins()
+func loggedIn(r *subcommand.Run, name string) (*client.Client, error) {
+	file, err := subcommand.ReadLogins()
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func loggedIn(r *verb.Run, name string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: verb.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
+	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: subcommand.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
 }
 
 func readKey(file string) (*archive.Key, error) {
@@ -189,6 +189,6 @@ func newThrottle(bytesPerSecond int64) target.Throttle {
 }
 
 // warner prints also with --quiet: a job that nobody watches should leave these in its log.
-func warner(r *verb.Run) func(string) {
+func warner(r *subcommand.Run) func(string) {
 	return func(message string) { r.Complain(dfs.Errorf(dfs.Invalid, "%s", message)) }
 }

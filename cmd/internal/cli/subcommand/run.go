@@ -1,4 +1,4 @@
-package verb
+package subcommand
 
 import (
 	"context"
@@ -42,7 +42,7 @@ type Run struct {
 	namesNoCluster atomic.Bool // a client was made for the default addresses
 }
 
-// AddFlags gives the root of all verbs the global flags, which fill r.
+// AddFlags gives the root of all subcommands the global flags, which fill r.
 func (r *Run) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&r.NameNodes, "namenodes", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "comma-separated base URLs of NameNodes; $"+arguments.NameNodesVariable)
 	r.namesGiven = func() bool { return flags.Changed("namenodes") }
@@ -56,12 +56,12 @@ func (r *Run) AddFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&r.NoGlob, "no-glob", false, "take remote paths literally, even those with a *; overrides --glob")
 }
 
-// Execute runs the verb that args name, and returns the exit code.
+// Execute runs the subcommand that args name, and returns the exit code.
 func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	r.Network = network.FromContext(ctx)
 	printed := &output{w: r.Stdout}
 	r.Stdout = printed
-	started := false // the command line was right and a verb has begun
+	started := false // the command line was right and a subcommand has begun
 	root.PersistentPreRunE = func(command *cobra.Command, args []string) error {
 		started = true
 		return r.checkArguments(command, args)

@@ -1,4 +1,4 @@
-package verb
+package subcommand
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ const (
 // stallTimeoutVariable sets client.Config.StallTimeout.
 const stallTimeoutVariable = "DFS_STALL_TIMEOUT"
 
-// With runs a verb with a client of its own, whose configuration change may adapt.
+// With runs a subcommand with a client of its own, whose configuration change may adapt.
 func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		c, err := r.Client(change...)
