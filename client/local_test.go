@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -19,13 +19,13 @@ func onThird(f *fakeCluster) *client.Client {
 	return f.client(func(config *client.Config) { config.LocalDataNode = "dn3" })
 }
 
-// giveTickets makes the locations of a file those of a secured cluster. With parity, dn3 has no
+// giveAccessTokens makes the locations of a file those of a secured cluster. With parity, dn3 has no
 // replica but reconstructs the chunks.
-func giveTickets(f *fakeCluster, path string, parity bool) {
-	mint := ticket.NewMint([][32]byte{{1}}, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "1", "dn2": "2", "dn3": "3"}, true)
+func giveAccessTokens(f *fakeCluster, path string, parity bool) {
+	mint := accesstoken.NewMint([][32]byte{{1}}, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "1", "dn2": "2", "dn3": "3"}, true)
 	file, _ := f.file(path)
 	for i, chunk := range file.Chunks {
-		signed := mint.Targets(chunk.Locations, ticket.Scope{Operation: ticket.Read, Chunk: chunk.ID})
+		signed := mint.Targets(chunk.Locations, accesstoken.Scope{Operation: accesstoken.Read, Chunk: chunk.ID})
 		if parity {
 			signed[2] = mint.Decoders(chunk.Locations[2:], chunk.ID)[0]
 		}
@@ -66,7 +66,7 @@ func TestLocalReplicaIsReadButNotLocalParity(t *testing.T) {
 		for parity, want := range map[bool][3]int{false: {0, 0, 1}, true: {1, 0, 0}} {
 			f := newFakeCluster(t, 3)
 			storeChunk(t, f.client(), "/file")
-			giveTickets(f, "/file", parity)
+			giveAccessTokens(f, "/file", parity)
 			if _, err := onThird(f).Download(t.Context(), "/file", io.Discard, client.DownloadOptions{}); err != nil {
 				t.Fatal(err)
 			}
@@ -85,7 +85,7 @@ func TestFailingLocalDataNodeIsSkipped(t *testing.T) {
 			f := newFakeCluster(t, 3)
 			local := f.nodes[2]
 			storeChunk(t, f.client(), "/file")
-			giveTickets(f, "/file", false)
+			giveAccessTokens(f, "/file", false)
 			c := onThird(f)
 			local.setBefore(refuse(dfs.Unavailable))
 			if frozen {

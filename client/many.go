@@ -83,7 +83,7 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Turns) (Entry, error) {
 	v, err := c.downloads.Open(ctx, item.Path)
 	if err == nil && v.File.Size > upload.MaxSmall {
-		v.Close() // by its turn the file may be another, and the tickets old
+		v.Close() // by its turn the file may be another, and the access tokens old
 		if err := large.Take(ctx); err != nil {
 			return Entry{}, v.Interrupted(ctx, err)
 		}

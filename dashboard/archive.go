@@ -68,7 +68,7 @@ func (d *Dashboard) offerArchive(c *call) (any, error) {
 	if failed := slices.DeleteFunc(rows, func(row objectError) bool { return row.Message == "" }); len(failed) > 0 {
 		return offer{Failed: failed[:min(len(failed), pageSize)]}, nil
 	}
-	return d.issueTicket(c, func(c *call) error { return c.sendArchive(name, dir, selected) }), nil
+	return d.issueDownloadToken(c, func(c *call) error { return c.sendArchive(name, dir, selected) }), nil
 }
 
 func (c *call) keysOf(dir string, selected selection) ([]string, error) {
@@ -87,7 +87,7 @@ func (c *call) keysOf(dir string, selected selection) ([]string, error) {
 	return keys, checkDistinct(keys)
 }
 
-// sendArchive lists the selection again, because a ticket is too cheap to hold all its keys.
+// sendArchive lists the selection again, because a download token is too cheap to hold all its keys.
 func (c *call) sendArchive(name, dir string, selected selection) error {
 	keys, err := c.keysOf(dir, selected)
 	if err != nil {
@@ -137,7 +137,7 @@ func (d *Dashboard) offerDirectory(c *call) (any, error) {
 	if err != nil || len(private) > 0 && !partial {
 		return map[string][]string{"private": private}, err
 	}
-	return d.issueTicket(c, func(c *call) error { return c.sendDirectory(dir, partial) }), nil
+	return d.issueDownloadToken(c, func(c *call) error { return c.sendDirectory(dir, partial) }), nil
 }
 
 func (c *call) entriesBelow(dir string) (entries []entry, private []string, _ error) {

@@ -28,12 +28,12 @@ import (
 
 // What all viewers of one NameNode may have at once. It runs the cluster; they only look.
 const (
-	maxCalls     = 32
-	maxSignIns   = 16 // apart from calls, which a slow provider must not hold up
-	maxStreams   = 64
-	maxTransfers = 6   // of transferBytes each, or of one chunk where the cluster's are larger
-	maxClients   = 64  // keys that keep their connections
-	maxTickets   = 256 // each may hold a selection of maxSelection bytes
+	maxCalls          = 32
+	maxSignIns        = 16 // apart from calls, which a slow provider must not hold up
+	maxStreams        = 64
+	maxTransfers      = 6   // of transferBytes each, or of one chunk where the cluster's are larger
+	maxClients        = 64  // keys that keep their connections
+	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
 
 	placePatience = 5 * time.Second  // that a request waits for its turn
 	retryTimeout  = 15 * time.Second // of one call to the leader: longer than an election
@@ -68,12 +68,12 @@ type Dashboard struct {
 	LocalDataNode string
 	LocalReplicas piece.LocalOpener
 
-	host    Host
-	logger  hclog.Logger
-	ctx     context.Context
-	routes  map[string]route // by method and name
-	clients lru.Cache[[sha256.Size]byte, *client.Client]
-	tickets lru.Cache[string, *ticket]
+	host           Host
+	logger         hclog.Logger
+	ctx            context.Context
+	routes         map[string]route // by method and name
+	clients        lru.Cache[[sha256.Size]byte, *client.Client]
+	downloadTokens lru.Cache[string, *downloadToken]
 
 	calls, signIns, streams, transfers *admission.Places
 
@@ -97,7 +97,7 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		transfers: admission.NewPlaces("dashboard transfers", maxTransfers),
 	}
 	d.clients = lru.New(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
-	d.tickets = lru.New[string, *ticket](maxTickets, nil)
+	d.downloadTokens = lru.New[string, *downloadToken](maxDownloadTokens, nil)
 	d.routes = d.mainRoutes()
 	maps.Copy(d.routes, d.recoveryRoutes())
 	return d

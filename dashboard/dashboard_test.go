@@ -113,7 +113,7 @@ func (s *site) expect(status int, text, line string, body io.Reader, headers ...
 	return content
 }
 
-func (s *site) ticket(path, key string) string {
+func (s *site) downloadToken(path, key string) string {
 	s.t.Helper()
 	return "GET " + decode[link](s, "POST download?path="+path, nil, key).URL
 }
@@ -252,14 +252,14 @@ func TestTransfers(t *testing.T) {
 			t.Errorf("a preview has %d bytes", len(got))
 		}
 
-		once := s.ticket("/a.html", alice)
+		once := s.downloadToken("/a.html", alice)
 		if got := s.expect(200, "attachment; filename=a.html", once+"&path=/other", nil); !bytes.Equal(got, content) {
 			t.Errorf("the download has %d other bytes", len(got))
 		}
 		s.expect(403, "works once", once, nil)
 		s.expect(403, "works once", "GET download?path=/a.html", nil, alice)
-		s.expect(403, "works once", s.ticket("/a.html", alice), nil, elsewhere)
-		late := s.ticket("/a.html", alice)
+		s.expect(403, "works once", s.downloadToken("/a.html", alice), nil, elsewhere)
+		late := s.downloadToken("/a.html", alice)
 		s.expect(200, "", "POST keys/remove?id=alice", nil, boss)
 		s.expect(401, "unauthenticated", late, nil)
 

@@ -88,7 +88,7 @@ func (d *Dashboard) offerObject(c *call) (any, error) {
 	if err := c.modestObject(c.bucket(), key, version); err != nil {
 		return nil, err
 	}
-	return d.issueTicket(c, func(c *call) error {
+	return d.issueDownloadToken(c, func(c *call) error {
 		file, _, err := c.client.Bucket(dir).Open(c.ctx, key, version)
 		if err != nil {
 			return err

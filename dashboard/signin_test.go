@@ -76,7 +76,7 @@ func TestSignIn(t *testing.T) {
 		alice := s.signIn(provider)
 		s.expect(200, `"sub":"1"`, "GET session", nil, alice)
 		s.expect(200, "", "PUT content?path=/home/team.alice/a", strings.NewReader("a"), alice)
-		s.expect(200, "a", s.ticket("/home/team.alice/a", alice), nil)
+		s.expect(200, "a", s.downloadToken("/home/team.alice/a", alice), nil)
 		s.expect(200, `"seen":2}`, "GET temporary", nil, alice)
 		s.expect(200, `"rows":[]`, "GET temporary", nil, s.key("bob", "read:/"))
 		s.expect(200, `"rows":[{"id":"team.alice"`, "GET keys?text=Smith", nil, boss)

@@ -91,7 +91,7 @@ func (d *Dashboard) offerFile(c *call) (any, error) {
 	if file.IsDir() {
 		return nil, dfs.Errorf(dfs.IsDirectory, "%s is a directory; 'dfs get -r' downloads those", file.Path)
 	}
-	return d.issueTicket(c, func(c *call) error { return c.sendFile(name, client.ToTheEnd) }), nil
+	return d.issueDownloadToken(c, func(c *call) error { return c.sendFile(name, client.ToTheEnd) }), nil
 }
 
 func (c *call) sendFile(name string, length int64) error {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -25,7 +25,7 @@ func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], func(chunks []frame.Chunk, outcomes []frame.Outcome[protocol.ChunkInfo], _ *admission.Account) error {
 		admitted := make([]chunkstore.Small, len(chunks)) // the store leaves out the zero ones
 		for i, c := range chunks {
-			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, ticket.Write, c.ID, c.Data); outcomes[i].Err == nil {
+			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Write, c.ID, c.Data); outcomes[i].Err == nil {
 				admitted[i] = chunkstore.Small{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
 			}
 			s.metrics.received.Add(float64(len(c.Data)))
@@ -47,7 +47,7 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 		admitted := make([]dfs.ChunkID, len(wanted)) // the store does not hold chunk 0
 		var size int64
 		for i, c := range wanted {
-			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, ticket.Read, c.ID, nil); outcomes[i].Err == nil {
+			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Read, c.ID, nil); outcomes[i].Err == nil {
 				held, _ := s.store.Stat(c.ID)
 				admitted[i], size = c.ID, size+min(held.Size, frame.MaxChunk)
 			}

@@ -37,7 +37,7 @@ type Config struct {
 	// SecretFile has a join string, or the secrets of the cluster. Without one only this
 	// machine is answered.
 	SecretFile     string
-	Insecure       bool // serve those without tickets too, wherever they are
+	Insecure       bool // serve those without access tokens too, wherever they are
 	AllowLinkLocal bool // dial link-local and metadata addresses
 
 	// Keyring unlocks or encrypts the data directories; nil means one without a master key.

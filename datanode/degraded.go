@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -66,9 +66,9 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 }
 
 // mayDecode tells whether a chunk that is not held may be one to reconstruct for this request. A
-// ticket without a voucher was meant for a replica.
+// access token without a voucher was meant for a replica.
 func (s *server) mayDecode(r *http.Request) bool {
-	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && ticket.Voucher(r.Header) != "0"
+	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && accesstoken.Voucher(r.Header) != "0"
 }
 
 // getDecoded answers getChunk for a data chunk of a stripe of which this node holds parity. It has
@@ -82,7 +82,7 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 		return err
 	}
 	defer place.release()
-	layout, err := s.layouts.find(r.Context(), id.Stored(), ticket.Voucher(r.Header))
+	layout, err := s.layouts.find(r.Context(), id.Stored(), accesstoken.Voucher(r.Header))
 	if err != nil {
 		return err
 	}

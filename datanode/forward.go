@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -117,7 +117,7 @@ type transfer struct {
 	done   chan struct{}
 	result outcome // set before done is closed
 
-	trailer *ticket.Trailer // set before trailed is closed
+	trailer *accesstoken.Trailer // set before trailed is closed
 	trailed chan struct{}
 }
 
@@ -160,7 +160,7 @@ func (t *transfer) grow(n int64) {
 }
 
 // trail passes the trailer on, behind the data.
-func (t *transfer) trail(trailer *ticket.Trailer) {
+func (t *transfer) trail(trailer *accesstoken.Trailer) {
 	if t != nil {
 		t.trailer = trailer
 		close(t.trailed)
@@ -191,7 +191,7 @@ func (r *trailerReader) Read(p []byte) (int, error) {
 	case <-r.ctx.Done():
 		return 0, r.ctx.Err()
 	}
-	if r.offset == ticket.TrailerSize {
+	if r.offset == accesstoken.TrailerSize {
 		return 0, io.EOF
 	}
 	n := copy(p, r.of.trailer[r.offset:])
@@ -298,14 +298,14 @@ func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.
 		whole := func() io.ReadCloser {
 			return io.NopCloser(io.MultiReader(data(), &trailerReader{ctx: x.Context(), of: t}))
 		}
-		x.SetBodies(whole, t.up.size+int64(ticket.TrailerSize))
-		x.Header.Set(protocol.HeaderChecksum, ticket.TrailingChecksum)
+		x.SetBodies(whole, t.up.size+int64(accesstoken.TrailerSize))
+		x.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
 	} else {
 		x.SetBodies(data, t.up.size)
 		x.Header.Set(protocol.HeaderChecksum, t.up.crc.String())
 	}
 	x.Header.Set(protocol.HeaderForwarded, "1")
-	if signatures := ticket.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
+	if signatures := accesstoken.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
 		x.Header.Set(protocol.HeaderGrant, signatures)
 	}
 	if len(behind) > 0 {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
@@ -23,13 +23,13 @@ var errNotCached = errors.New("the bytes are not in the page cache")
 var localBuffers = sync.Pool{New: func() any { return new([piece.ReplicaStep]byte) }}
 
 // OpenReplica is the piece.LocalOpener of this DataNode, for a gateway in its process. It may be called after
-// Open. It requires the same ticket as a GET, and also fails while the NameNodes refuse the DataNode.
+// Open. It requires the same access token as a GET, and also fails while the NameNodes refuse the DataNode.
 func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
 	s := d.server
 	if err := s.standing.refused(); err != nil {
 		return nil, err
 	}
-	if err := s.enrolment.AdmitItem(proof, ticket.Read, id, nil); err != nil {
+	if err := s.enrolment.AdmitItem(proof, accesstoken.Read, id, nil); err != nil {
 		return nil, err
 	}
 	r := &localReplica{s: s}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -23,7 +23,7 @@ type upload struct {
 	partner    dfs.ChunkID // see protocol.HeaderPartner; 0 for none
 	size       int64
 	crc        dfs.Checksum // unless trailed
-	trailed    bool         // the checksum follows the data, in a ticket.Trailer
+	trailed    bool         // the checksum follows the data, in a accesstoken.Trailer
 	pipeline   []dfs.NodeID // to forward to, in order
 	trace      string       // "" for none
 	signatures string       // of the sender, for this node and for each of the pipeline
@@ -34,7 +34,7 @@ func (s *server) parseUpload(r *http.Request) (upload, error) {
 	if err != nil {
 		return upload{}, err
 	}
-	up := upload{id: id, size: ticket.ChunkLength(r), trailed: ticket.HasTrailer(r), trace: inspect.TraceOf(r), signatures: r.Header.Get(protocol.HeaderGrant)}
+	up := upload{id: id, size: accesstoken.ChunkLength(r), trailed: accesstoken.HasTrailer(r), trace: inspect.TraceOf(r), signatures: r.Header.Get(protocol.HeaderGrant)}
 	switch {
 	case r.ContentLength < 0:
 		return upload{}, dfs.Errorf(dfs.Invalid, "the header Content-Length is needed")
@@ -287,11 +287,11 @@ func (b *intake) fill(piece []byte) error {
 }
 
 // readTrailer reads what follows the data, and checks who has signed it.
-func (b *intake) readTrailer() (*ticket.Trailer, error) {
+func (b *intake) readTrailer() (*accesstoken.Trailer, error) {
 	if err := b.allow(); err != nil {
 		return nil, err
 	}
-	trailer := new(ticket.Trailer)
+	trailer := new(accesstoken.Trailer)
 	b.slot.waits()
 	_, err := io.ReadFull(b.r.Body, trailer[:])
 	b.slot.moves()

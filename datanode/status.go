@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -72,7 +72,7 @@ func (s *server) decode(w http.ResponseWriter, r *http.Request, route protocol.R
 	if err != nil {
 		return err
 	}
-	if err := ticket.CheckBody(r.Header, content); err != nil {
+	if err := accesstoken.CheckBody(r.Header, content); err != nil {
 		return err
 	}
 	return protocol.Decode(content, route.RefusesUnknown(), into)

@@ -111,7 +111,7 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if before := orZero(old); c.Setting != iam.SettingNotifications && b.Get(c.Setting) != before.Get(c.Setting) {
-		tx.endTickets()
+		tx.endAccessTokens()
 	}
 	if b.Owner == "" && b.Bytes() == 0 {
 		tx.buckets.Delete(dir.ID)

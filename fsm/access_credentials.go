@@ -82,7 +82,7 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if old := tx.keys.Get(c.ID); old != nil && policy != nil && (old.Policy.Policy.String() != *c.Policy || old.Policy.Root != policy.Root) {
-		tx.endTickets()
+		tx.endAccessTokens()
 	} else if old == nil && c.Secret != nil {
 		if _, err := (&AddKey{ID: c.ID, Secret: *c.Secret, Root: dfs.Root, Grants: c.Grants}).apply(tx); err != nil {
 			return Result{}, err

@@ -97,7 +97,7 @@ func (c *SetProvider) apply(tx *transaction) (Result, error) {
 	err := tx.keys.SetProvider(access.Provider{ProviderSettings: c.Settings, ClientSecret: c.ClientSecret, Generation: tx.applied})
 	ended := before - tx.keys.CountTemporary()
 	if ended > 0 {
-		tx.endTickets()
+		tx.endAccessTokens()
 	}
 	return Result{Count: ended}, err
 }
@@ -367,7 +367,7 @@ func (c *EndTemporary) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// endTemporary also ends the tickets of logins. Other credentials get none: a gateway reads for them.
+// endTemporary also ends the access tokens of logins. Other credentials get none: a gateway reads for them.
 func (tx *transaction) endTemporary(ids ...dfs.TemporaryID) {
 	logins := false
 	for _, id := range ids {
@@ -375,7 +375,7 @@ func (tx *transaction) endTemporary(ids ...dfs.TemporaryID) {
 		tx.keys.EndTemporary(id)
 	}
 	if logins {
-		tx.endTickets()
+		tx.endAccessTokens()
 	}
 }
 

@@ -248,8 +248,8 @@ func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error)
 	return Result{}, err
 }
 
-// endTickets lets all chunk access tokens expire, because none says whose it is. Other clients get new ones.
-func (tx *transaction) endTickets() {
+// endAccessTokens lets all chunk access tokens expire, because none says whose it is. Other clients get new ones.
+func (tx *transaction) endAccessTokens() {
 	if tx.level >= dfs.Level012 && tx.policy.InUse() != "" {
 		tx.policy = tx.policy.Advance(tx.policy.Epoch + 2)
 	}
@@ -294,7 +294,7 @@ func (c *RevokeNode) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Revoke(c.ID))
 }
 
-// AdvanceEpoch begins an epoch of tickets. Those from two epochs before it expire.
+// AdvanceEpoch begins an epoch of access tokens. Those from two epochs before it expire.
 type AdvanceEpoch struct{ Epoch uint64 }
 
 func (c *AdvanceEpoch) code(x *codec.Coder) { x.Uint(&c.Epoch) }

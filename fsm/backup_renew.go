@@ -52,7 +52,7 @@ func (s *State) Renew(r Renewal) {
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })
 	s.tree.NextID += counterJump
 	if s.policy.InUse() != "" {
-		s.policy = s.policy.Advance(s.generation) // beyond all tickets of the lost history
+		s.policy = s.policy.Advance(s.generation) // beyond all access tokens of the lost history
 	}
 	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
 	s.outbox.Sequence += counterJump                                                       // receivers have seen those of the lost history

@@ -74,7 +74,7 @@ type Config struct {
 	Insecure       bool          // serve those without credentials too, wherever they are
 	AdoptSecret    bool          // the secret in use is lost, and the first of SecretFile takes its place
 	AllowLinkLocal bool          // dial link-local and metadata addresses
-	Epoch          time.Duration // of tickets; default 10 minutes
+	Epoch          time.Duration // of access tokens; default 10 minutes
 	AuditFile      string        // is written while the setting audit is on; default DefaultAuditFile
 
 	// DefaultAuditFile is created only once the setting audit is on; default audit.log in MetaDir.

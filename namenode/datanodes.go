@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -81,7 +81,7 @@ func (d *dataNodeClient) Examine(ctx context.Context, node protocol.Target, requ
 		expected = len(stripe.Shards) - stripe.Data
 		request.Stripe = &protocol.Stripe{Data: stripe.Data}
 		for _, shard := range stripe.Shards {
-			shard.Holders = d.guard.Mint().Targets(slices.Clone(shard.Holders), ticket.Scope{Operation: ticket.Read, Chunk: shard.ID})
+			shard.Holders = d.guard.Mint().Targets(slices.Clone(shard.Holders), accesstoken.Scope{Operation: accesstoken.Read, Chunk: shard.ID})
 			request.Stripe.Shards = append(request.Stripe.Shards, shard)
 		}
 	}

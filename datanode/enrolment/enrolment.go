@@ -16,16 +16,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// keysLife is how long tickets are taken after the last word of a leader. A DataNode that
-// is cut off learns of no new epoch, so its tickets would never expire.
+// keysLife is how long access tokens are taken after the last word of a leader. A DataNode that
+// is cut off learns of no new epoch, so its access tokens would never expire.
 const keysLife = time.Hour
 
 // plainGrace is how long plain requests are still taken after a running DataNode has learnt that its
@@ -55,7 +55,7 @@ type Enrolment struct {
 	party    atomic.Pointer[credential.Party]
 	keys     atomic.Pointer[keys]
 	// tlsFrom is when plain requests end; nil unless the cluster encrypts its chunk traffic. It need
-	// not be kept: no ticket counts before the enrolment that tells it.
+	// not be kept: no access token counts before the enrolment that tells it.
 	tlsFrom atomic.Pointer[time.Time]
 
 	trust   dfs.Trust
@@ -64,7 +64,7 @@ type Enrolment struct {
 }
 
 type keys struct {
-	ticket.Ring
+	accesstoken.Ring
 	confirmed time.Time
 }
 
@@ -173,7 +173,7 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	// A cluster that was restored may have forgotten what it has dropped.
 	e.trust.Dropped = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.trust.Dropped, reply.Dropped))))
 	e.followTraffic(reply.EncryptTraffic)
-	e.keys.Store(&keys{ticket.Ring{Keys: ring, Epoch: reply.Epoch}, time.Now()})
+	e.keys.Store(&keys{accesstoken.Ring{Keys: ring, Epoch: reply.Epoch}, time.Now()})
 	e.show(chain)
 	e.stamp = reply.Stamp
 	if err := e.config.Keep(e.trust); err != nil { // a node with full disks still serves what it has
@@ -228,8 +228,8 @@ func (e *Enrolment) Heard(stamp string) (hurry bool) {
 
 // Pass is what Admit has found out about a request.
 type Pass struct {
-	Signature ticket.Signature // to sign the answer with, unless it is zero
-	Stranger  bool             // is told no more than a status
+	Signature accesstoken.Signature // to sign the answer with, unless it is zero
+	Stranger  bool                  // is told no more than a status
 }
 
 // Admit judges a request by its head. Errors: dfs.Unauthenticated, and dfs.Forbidden
@@ -249,13 +249,13 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	}
 	var chunk dfs.ChunkID
 	if text := r.PathValue("id"); text != "" {
-		chunk, _ = dfs.ParseChunkID(text) // no ticket is for what is no ID
+		chunk, _ = dfs.ParseChunkID(text) // no access token is for what is no ID
 	}
-	signature, err := e.ring().Check(r, ticket.OperationOf(route), chunk)
+	signature, err := e.ring().Check(r, accesstoken.OperationOf(route), chunk)
 	switch {
-	case errors.Is(err, ticket.ErrExpired):
+	case errors.Is(err, accesstoken.ErrExpired):
 		return Pass{}, e.count("expired_ticket", err)
-	case !errors.Is(err, ticket.ErrMissing):
+	case !errors.Is(err, accesstoken.ErrMissing):
 		return Pass{Signature: signature}, e.count("bad_ticket", err)
 	case mode == dfs.ModeMixed:
 		return Pass{}, e.admitOpenly(r, route)
@@ -265,7 +265,7 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	return Pass{}, e.count("no_credentials", err)
 }
 
-// admitOpenly judges a request without a ticket while the cluster is open.
+// admitOpenly judges a request without an access token while the cluster is open.
 func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
 	if !route.Is(protocol.Private) {
 		return nil
@@ -275,22 +275,22 @@ func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
 
 // AdmitItem judges one chunk of a batch whose head Admit has let in. Errors:
 // dfs.Unauthenticated.
-func (e *Enrolment) AdmitItem(proof string, operation ticket.Operation, chunk dfs.ChunkID, data []byte) error {
+func (e *Enrolment) AdmitItem(proof string, operation accesstoken.Operation, chunk dfs.ChunkID, data []byte) error {
 	if mode := e.Party().Mode; !mode.HasSecret() || mode == dfs.ModeMixed && proof == "" {
 		return nil
 	}
 	err := e.ring().CheckItem(proof, operation, chunk, data)
-	if errors.Is(err, ticket.ErrExpired) {
+	if errors.Is(err, accesstoken.ErrExpired) {
 		return e.count("expired_ticket", err)
 	}
 	return e.count("bad_ticket", err)
 }
 
-func (e *Enrolment) ring() ticket.Ring {
+func (e *Enrolment) ring() accesstoken.Ring {
 	if k := e.keys.Load(); time.Since(k.confirmed) < keysLife {
 		return k.Ring
 	}
-	return ticket.Ring{}
+	return accesstoken.Ring{}
 }
 
 func (e *Enrolment) count(reason string, err error) error {

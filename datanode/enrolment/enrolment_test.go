@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -32,7 +32,7 @@ func (n nameNodes) Do(_ context.Context, _ protocol.Route, call leader.Call) err
 
 func TestLifeOfAnEnrolment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		join, mint := credential.NewSecret().Join(), ticket.NewMint([][32]byte{{1}}, 0, nil, true)
+		join, mint := credential.NewSecret().Join(), accesstoken.NewMint([][32]byte{{1}}, 0, nil, true)
 		e, err := enrolment.Open(enrolment.Config{
 			ID: "dn1", Secrets: credential.Secrets{Joins: []credential.Join{join}}, Keep: func(dfs.Trust) error { return nil }, Logger: hclog.NewNullLogger(),
 		})
@@ -52,7 +52,7 @@ func TestLifeOfAnEnrolment(t *testing.T) {
 		}
 
 		r := httptest.NewRequest(http.MethodGet, "/identity", nil)
-		ticket.Sign(r, mint.Ticket("dn1", ticket.Scope{Operation: ticket.Probe}), nil)
+		accesstoken.Sign(r, mint.AccessToken("dn1", accesstoken.Scope{Operation: accesstoken.Probe}), nil)
 		for _, silence := range []time.Duration{59 * time.Minute, 59 * time.Minute, 61 * time.Minute} {
 			e.Heard("stamp")
 			time.Sleep(silence)

@@ -8,7 +8,7 @@
 //   - providers.go, users.go: identity providers, their rules, and the keys of their users
 //   - workloads.go: what sets workloads apart from people
 //   - temporary.go: credentials that expire
-//   - policy.go: the secrets of the cluster, the keys of DataNodes, the epoch of tickets
+//   - policy.go: the secrets of the cluster, the keys of DataNodes, the epoch of access tokens
 //   - buckets.go: the owner and the access settings of directories, by their IDs; a copy of a
 //     directory has another ID, and so no settings
 //   - snapshot.go: all of it in nodes.json

@@ -18,7 +18,7 @@ const (
 type Policy struct {
 	Required  bool     // nobody is served without credentials
 	Encrypted bool     // chunks travel only over TLS
-	Epoch     uint64   // of tickets
+	Epoch     uint64   // of access tokens
 	Secrets   []Secret // all that the cluster has had; the last is in use
 	Nodes     []Enrolment
 	Tokens    []Token // they yield the secret, so each step of a rotation ends them

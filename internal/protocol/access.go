@@ -2,11 +2,11 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Ticket allows one operation at one DataNode; package ticket makes and checks it.
-type Ticket string
+// AccessToken allows one operation at one DataNode; package accesstoken makes and checks it.
+type AccessToken string
 
-// String keeps tickets out of logs.
-func (Ticket) String() string { return "(ticket)" }
+// String keeps access tokens out of logs.
+func (AccessToken) String() string { return "(ticket)" }
 
 // Key is the key of a user, without its secret. It is also the body of POST /keys.
 type Key struct {
@@ -51,7 +51,7 @@ type WhoamiReply struct {
 // KeyRequest is the body of POST /keys/renew, /keys/remove, /keys/disable and /keys/enable.
 type KeyRequest struct {
 	ID  dfs.KeyID `json:"id" dfs:"required"`
-	Now bool      `json:"now,omitempty"` // wait until the DataNodes refuse the tickets that were given out
+	Now bool      `json:"now,omitempty"` // wait until the DataNodes refuse the access tokens that were given out
 }
 
 // GrantsRequest is the body of POST /keys/grants.
@@ -86,7 +86,7 @@ type EnrollRequest struct {
 type EnrollReply struct {
 	Stamp    string            `json:"stamp"`              // changes when the rest does
 	Chain    []string          `json:"chain" dfs:"max=16"` // its certificates, DER in base64
-	Keys     []string          `json:"keys" dfs:"max=4"`   // to check tickets with, in base64
+	Keys     []string          `json:"keys" dfs:"max=4"`   // to check access tokens with, in base64
 	Epoch    uint64            `json:"epoch"`
 	Required bool              `json:"required"`
 	Believed []dfs.Fingerprint `json:"believed" dfs:"max=4"`

@@ -17,7 +17,7 @@ type Permission string
 const (
 	Public   Permission = "public"   // anyone; the handler tells strangers no more than a status
 	Known    Permission = "known"    // whoever has credentials, or may read something without
-	Read     Permission = "read"     // a user, whom the state judges by the path; at a DataNode, a ticket to read
+	Read     Permission = "read"     // a user, whom the state judges by the path; at a DataNode, an access token to read
 	Write    Permission = "write"    // the same for changes
 	Own      Permission = "own"      // a user, whom the state judges by the keys that are named
 	Monitor  Permission = "metrics"  // a key with the grant metrics
@@ -186,7 +186,7 @@ const (
 	HeaderFileSize      = "X-Dfs-File-Size"     // with POST /files: the bytes that will come, so that a file that cannot fit is refused at once
 	HeaderWantBlocks    = "X-Dfs-Want-Blocks"   // "1" with GET of a chunk asks for HeaderBlocks
 	HeaderBlocks        = "X-Dfs-Block-Crc32c"  // of each block of a chunk, as FormatBlocks writes it
-	HeaderGrant         = "X-Dfs-Grant"         // to DataNodes: a ticket, or signatures made with tickets
+	HeaderGrant         = "X-Dfs-Grant"         // to DataNodes: an access token, or signatures made with access tokens
 	HeaderDigest        = "X-Dfs-Digest"        // SHA-256 of the JSON of a signed request
 	HeaderAnswerMAC     = "X-Dfs-Answer-Mac"    // the signature of a DataNode's answer
 	HeaderAuthorization = "Authorization"       // to NameNodes: "Bearer " and the key of a user

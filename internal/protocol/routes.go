@@ -228,7 +228,7 @@ var (
 	// DeleteChunk is refused: the leader orders what is deleted.
 	DeleteChunk = add(Route{remove, "/chunks/{id}", dataNode, Node, AnyNode, NodeClass, noBody, smallAnswer, noQuery, 0})
 	StatChunks  = add(Route{post, "/chunks/stat", dataNode, Node, AnyNode, NodeClass, heartbeatBody, largeAnswer, noQuery, Proven})
-	// Assemble is for compaction. Like the other calls that only the leader makes for an admin, it needs a ticket to inspect.
+	// Assemble is for compaction. Like the other calls that only the leader makes for an admin, it needs an access token to inspect.
 	Assemble = add(Route{post, "/assemble", dataNode, Admin, AnyNode, NodeClass, heartbeatBody, smallAnswer, noQuery, Harmless | Proven})
 	// ChunkContents has a node decompress and hash chunks that are about to be committed.
 	ChunkContents = add(Route{post, "/chunks/content", dataNode, Node, AnyNode, NodeClass, smallBody, usualAnswer, noQuery, Proven})
@@ -253,7 +253,7 @@ var (
 	BatchObjects   = add(Route{post, "/batch/objects", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed})
 	// BatchChange carries requests to the Short routes.
 	BatchChange = add(Route{post, "/batch/change", nameNode, Write, LeaderOnly, ClientClass, batchBody, largeAnswer, noQuery, Framed})
-	// BatchChunks and BatchRead name their first chunk. Its ticket signs the request, so a
+	// BatchChunks and BatchRead name their first chunk. Its access token signs the request, so a
 	// stranger is refused before the body.
 	BatchChunks = add(Route{post, "/batch/chunks/{id}", dataNode, Write, AnyNode, ClientClass, batchBody, usualAnswer, noQuery, Framed | Proven})
 	BatchRead   = add(Route{post, "/batch/read/{id}", dataNode, Read, AnyNode, ClientClass, smallBody, Answer{Bytes: batchBody}, noQuery, Framed})

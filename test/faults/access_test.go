@@ -92,7 +92,7 @@ func TestOnlyItsOwnMachine(t *testing.T) {
 }
 
 // TestKeysAndTicketsAcrossFailovers: a key that was removed is refused by every NameNode,
-// also after the leader that removed it was killed. HDFS-14305: no ticket is refused because
+// also after the leader that removed it was killed. HDFS-14305: no access token is refused because
 // another NameNode leads; each kill is followed by nine hand-overs.
 func TestKeysAndTicketsAcrossFailovers(t *testing.T) {
 	h := newHealing(t, 2, nil)

@@ -35,7 +35,7 @@ var importRules = []importRule{
 		instead: "shared code imports none of its users: move this package below its owner",
 	},
 	{
-		of: []string{"internal/auth/credential", "internal/auth/ticket"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol", "internal/textfile"}, stdlib: true, nor: []string{"math/rand/..."},
+		of: []string{"internal/auth/credential", "internal/auth/accesstoken"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol", "internal/textfile"}, stdlib: true, nor: []string{"math/rand/..."},
 		instead: "authentication stands on the standard library's cryptography alone",
 	},
 	{
@@ -170,7 +170,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/localfs/owner/x.go", module + "internal/dfs", true},
 		{"internal/localfs/owner/x.go", module + "datanode/chunkstore", false},
 		{"internal/serve/edge/x.go", module + "client", false},
-		{"internal/auth/ticket/x.go", "math/rand/v2", false},
+		{"internal/auth/accesstoken/x.go", "math/rand/v2", false},
 		{"health/x.go", "net/http", false},
 		{"fsm/x.go", module + "fsm/internal/document", true},
 		{"fsm/x.go", module + "internal/protocol", false},

@@ -14,7 +14,7 @@ var secretName = regexp.MustCompile(`(?i)(secret|proof|claim|claimOf|bearer|auth
 
 // comparisonBreaches finds secrets that are compared in a time that depends on them.
 func comparisonBreaches(file *source) (breaches []string) {
-	hasSecrets := file.dir == "namenode/internal/api" || within(file.dir, "internal/auth/credential", "internal/auth/ticket", "namenode/internal/api/security", "datanode/enrolment")
+	hasSecrets := file.dir == "namenode/internal/api" || within(file.dir, "internal/auth/credential", "internal/auth/accesstoken", "namenode/internal/api/security", "datanode/enrolment")
 	if file.test || !hasSecrets {
 		return nil
 	}
@@ -69,7 +69,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 		"a.Secret == b.Secret": 1, "given != s.of(r)": 1, "bytes.Equal(a, []byte(proof))": 1, "hmac.Equal(a, proof)": 0, `claim == ""`: 0,
 		"s.of(r).String() == shown": 1, "id.String() == text": 0,
 	} {
-		file, err := parse("internal/auth/ticket/x.go", "internal/auth/ticket/x.go", "package ticket\nvar x = "+text)
+		file, err := parse("internal/auth/accesstoken/x.go", "internal/auth/accesstoken/x.go", "package ticket\nvar x = "+text)
 		if err != nil || len(comparisonBreaches(file)) != want {
 			t.Errorf("the rule does not find %d in %s: %v", want, text, err)
 		}

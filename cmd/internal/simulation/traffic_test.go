@@ -23,7 +23,7 @@ import (
 )
 
 // fetchByHand gets a replica as curl does: it trusts ca.pem, and checks the name of the host.
-func (b *Bed) fetchByHand(url, chunk, ticket string) (status int, body string) {
+func (b *Bed) fetchByHand(url, chunk, accessToken string) (status int, body string) {
 	b.t.Helper()
 	bundle, err := os.ReadFile(filepath.Join(b.Dir("s1"), "ca.pem"))
 	b.must(err)
@@ -35,7 +35,7 @@ func (b *Bed) fetchByHand(url, chunk, ticket string) (status int, body string) {
 	}
 	request, err := http.NewRequestWithContext(b.t.Context(), "GET", url+"/chunks/"+chunk, nil)
 	b.must(err)
-	request.Header.Set(protocol.HeaderGrant, ticket)
+	request.Header.Set(protocol.HeaderGrant, accessToken)
 	response, err := transport.RoundTrip(request)
 	b.must(err)
 	defer response.Body.Close()

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -76,7 +76,7 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chun
 			requests.Go(func() error {
 				items := make([]frame.Wanted, len(reads))
 				for i, r := range reads {
-					items[i] = frame.Wanted{ID: wanted[r.at].Chunk, Proof: ticket.Prove(r.source.Ticket, "")}
+					items[i] = frame.Wanted{ID: wanted[r.at].Chunk, Proof: accesstoken.Prove(r.source.AccessToken, "")}
 				}
 				outcomes, err := f.readBatch(ctx, reads[0].source, items)
 				if err != nil {
@@ -95,7 +95,7 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chun
 	return small
 }
 
-// readBatch makes one request. The source has the ticket of the first item.
+// readBatch makes one request. The source has the access token of the first item.
 func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items []frame.Wanted) ([]frame.Outcome[[]byte], error) {
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()

@@ -20,7 +20,7 @@ import (
 func TestWrittenForEver(t *testing.T) {
 	s := Secret{[32]byte{1, 2, 3}}
 	key := Key{"alice", KeySecret{4}, s.Fingerprint(), 9}
-	all := fmt.Sprint(s.Text(), s.Join().Text(), key.Text(), s.Join().Proof("dn1", "key"), s.TicketKey(), s.derive(forSealing))
+	all := fmt.Sprint(s.Text(), s.Join().Text(), key.Text(), s.Join().Proof("dn1", "key"), s.AccessTokenKey(), s.derive(forSealing))
 	if got := fingerprint([]byte(all)).Short(); got != "d9bcb9ab7bd3236a" {
 		t.Errorf("%s: %s", got, all)
 	}

@@ -27,10 +27,10 @@ func NewSecret() Secret {
 // What keys are derived for. The words are part of the format: another word is
 // another key.
 const (
-	forAuthority = "ca"
-	forJoining   = "join"
-	forSealing   = "seal"
-	forTickets   = "grant"
+	forAuthority    = "ca"
+	forJoining      = "join"
+	forSealing      = "seal"
+	forAccessTokens = "grant"
 )
 
 func (s Secret) derive(purpose string) [keyLength]byte {
@@ -38,8 +38,8 @@ func (s Secret) derive(purpose string) [keyLength]byte {
 	return [keyLength]byte(key)
 }
 
-// TicketKey is the root of the tickets for chunks.
-func (s Secret) TicketKey() [keyLength]byte { return s.derive(forTickets) }
+// AccessTokenKey is the root of the access tokens for chunks.
+func (s Secret) AccessTokenKey() [keyLength]byte { return s.derive(forAccessTokens) }
 
 // Join returns what a machine needs that is to have DataNodes only.
 func (s Secret) Join() Join { return Join{proof: s.derive(forJoining), CA: s.Fingerprint()} }

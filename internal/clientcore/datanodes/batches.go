@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -23,11 +23,11 @@ import (
 // maxLanes is more than a cluster has DataNodes.
 const maxLanes = 1024
 
-// ticketed is an item for a DataNode, with the chunk that it is about and the ticket for that.
+// ticketed is an item for a DataNode, with the chunk that it is about and the access token for that.
 type ticketed[Q any] struct {
-	item   Q
-	id     dfs.ChunkID
-	ticket protocol.Ticket
+	item        Q
+	id          dfs.ChunkID
+	accessToken protocol.AccessToken
 }
 
 // lane is what is used of a batch.Lane. It is an interface for the same reason as leader.Batched.
@@ -71,7 +71,7 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 
 // send makes one request. It returns nothing at all when the DataNode takes no batch.
 func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Outcome[A], error) {
-	to.Ticket = items[0].ticket
+	to.AccessToken = items[0].accessToken
 	x, err := l.nodes.peers.Begin(ctx, peer.Call{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
 	if err != nil {
 		return nil, err
@@ -112,13 +112,13 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 	defer cancel()
 	chunk := frame.Chunk{CRC32C: c.Sum, Data: bytes.Clone(c.Data)} // a batch goes on when ctx ends
 	digest := ""
-	if HasTickets(targets) {
-		digest = ticket.Digest(c.Data)
+	if HasAccessTokens(targets) {
+		digest = accesstoken.Digest(c.Data)
 	}
 	puts := make([]batchedPut, len(targets))
 	for i, target := range targets {
-		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: ticket.Prove(target.Ticket, digest)}
-		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.Ticket})
+		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: accesstoken.Prove(target.AccessToken, digest)}
+		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.AccessToken})
 	}
 	errs := make([]error, len(targets))
 	if !allStored(ctx, c, puts, limit/stragglerFactor) { // which needs no goroutines
@@ -177,8 +177,8 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 
 // getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
 func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
-	wanted := frame.Wanted{ID: p.ID, Proof: ticket.Prove(target.Ticket, "")}
-	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
+	wanted := frame.Wanted{ID: p.ID, Proof: accesstoken.Prove(target.AccessToken, "")}
+	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.AccessToken})
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p piece.P
 	return nil
 }
 
-// HasTickets tells whether the targets are those of a secured cluster.
-func HasTickets(targets []protocol.Target) bool {
-	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.Ticket != "" })
+// HasAccessTokens tells whether the targets are those of a secured cluster.
+func HasAccessTokens(targets []protocol.Target) bool {
+	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.AccessToken != "" })
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
@@ -89,7 +89,7 @@ type putOptions struct {
 	hedged   bool
 	progress *progress // is told when the connection takes a piece; may be nil
 	stream   *Stream   // makes the body, and checks the reply; may be nil
-	grant    string    // the signature that a NameNode has made, for a target without a ticket
+	grant    string    // the signature that a NameNode has made, for a target without an access token
 }
 
 // put sends a chunk to the first of targets, which forwards it to the others.
@@ -110,8 +110,8 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	defer x.End()
 	x.Header.Set("Content-Type", "application/octet-stream")
 	if options.stream != nil {
-		x.SetBody(&streamBody{ctx: x.Context(), stream: options.stream, guard: x.Guard}, int64(len(c.Data)+ticket.TrailerSize))
-		x.Header.Set(protocol.HeaderChecksum, ticket.TrailingChecksum)
+		x.SetBody(&streamBody{ctx: x.Context(), stream: options.stream, guard: x.Guard}, int64(len(c.Data)+accesstoken.TrailerSize))
+		x.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
 	} else {
 		x.SetBody(&moving{guard: x.Guard, data: c.Data, progress: options.progress}, int64(len(c.Data)))
 		x.Header.Set(protocol.HeaderChecksum, c.Sum.String())

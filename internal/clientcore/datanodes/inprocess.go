@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
@@ -22,7 +22,7 @@ func (d *Caller) InProcess(target protocol.Target, p piece.Piece) bool {
 
 // OpenReplica opens the replica of a piece for which InProcess holds. The caller must close it.
 func (d *Caller) OpenReplica(ctx context.Context, target protocol.Target, p piece.Piece) (piece.LocalReplica, error) {
-	return d.Replicas(ctx, p.ID, ticket.Prove(target.Ticket, ""))
+	return d.Replicas(ctx, p.ID, accesstoken.Prove(target.AccessToken, ""))
 }
 
 // getInProcess is GetCounted for a piece for which InProcess holds. It fails with errUseHTTP if the DataNode

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -111,11 +111,11 @@ func (l *Local) FirstToWrite(targets []protocol.Target) []protocol.Target {
 }
 
 // FirstToRead returns the locations of a chunk with a local replica in front. A holder of parity
-// stays behind: it would fetch a whole stripe. Only tickets tell the two apart, so in an open
+// stays behind: it would fetch a whole stripe. Only access tokens tell the two apart, so in an open
 // cluster nothing moves.
 func (l *Local) FirstToRead(locations []protocol.Target) []protocol.Target {
 	return toFront(locations, slices.IndexFunc(locations, func(t protocol.Target) bool {
-		return l.Has(t) && ticket.ReadsReplica(t.Ticket)
+		return l.Has(t) && accesstoken.ReadsReplica(t.AccessToken)
 	}))
 }
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -121,7 +121,7 @@ func (b *streamBody) next(limit int) ([]byte, error) {
 		case <-b.ctx.Done():
 			return nil, b.ctx.Err()
 		}
-		trailer := ticket.NewTrailer(s.sum, s.Targets)
+		trailer := accesstoken.NewTrailer(s.sum, s.Targets)
 		b.trailer = trailer[:]
 	}
 	if len(b.trailer) == 0 {

@@ -214,7 +214,7 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	v.noReplica = noReplica
 	v.refreshes++
 	v.superseded = v.follows && exists
-	for _, chunk := range v.File.Chunks { // also those not read yet: their tickets are as old
+	for _, chunk := range v.File.Chunks { // also those not read yet: their access tokens are as old
 		id := chunk.ID
 		if locations, there := now[id]; there {
 			v.locations[id] = locations

@@ -34,21 +34,21 @@ type allocator struct {
 	failures   int       // of nodes, that were known when the queue was filled
 	recoveries int       // of nodes, likewise
 	filled     time.Time // when the queue was
-	slow       bool      // tickets have grown old in the queue, so it gets one chunk at a time
+	slow       bool      // access tokens have grown old in the queue, so it gets one chunk at a time
 }
 
 // next returns a chunk to write. Chunks are given up for new ones when they
 // were allocated before a DataNode failed, and to that one, or before one was
-// good again, and so perhaps without it, or when their tickets have expired.
+// good again, and so perhaps without it, or when their access tokens have expired.
 func (a *allocator) next(ctx context.Context) (allocated, error) {
 	if trial := a.u.nodes.TakeTrial(time.Now()); len(trial) > 0 {
 		if chunk, ok := a.onTrial(ctx, trial); ok {
 			return chunk, nil
 		}
 	}
-	aged := len(a.queue) > 0 && datanodes.HasTickets(a.queue[0].Targets) && time.Since(a.filled) > ticketAge
+	aged := len(a.queue) > 0 && datanodes.HasAccessTokens(a.queue[0].Targets) && time.Since(a.filled) > accessTokenAge
 	a.slow = a.slow || aged
-	if a.u.ticketsExpired.Swap(false) || aged || len(a.queue) > 0 && a.outdated() {
+	if a.u.accessTokensExpired.Swap(false) || aged || len(a.queue) > 0 && a.outdated() {
 		a.remaining += int64(len(a.queue))
 		a.queue = nil
 	}
@@ -62,8 +62,8 @@ func (a *allocator) next(ctx context.Context) (allocated, error) {
 	return allocated{AllocatedChunk: chunk}, nil
 }
 
-// ticketAge is half the time that a ticket lives at least.
-const ticketAge = 5 * time.Minute
+// accessTokenAge is half the time that an access token lives at least.
+const accessTokenAge = 5 * time.Minute
 
 func (a *allocator) outdated() bool {
 	failures, recoveries := a.u.nodes.Counts()

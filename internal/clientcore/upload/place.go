@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -235,8 +235,8 @@ func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply)
 // neither is an old token: all of those expire when any key loses a right.
 func (p *placement) failed(target protocol.Target, err error) {
 	p.failures[target.ID] = err
-	if dfs.MessageOf(err) == dfs.MessageOf(ticket.ErrExpired) && !p.chunk.replacement {
-		p.u.ticketsExpired.Store(true)
+	if dfs.MessageOf(err) == dfs.MessageOf(accesstoken.ErrExpired) && !p.chunk.replacement {
+		p.u.accessTokensExpired.Store(true)
 		return
 	}
 	if dfs.CodeOf(err) != dfs.OverLimit {

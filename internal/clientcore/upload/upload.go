@@ -125,8 +125,8 @@ type Upload struct {
 	admitting   iolock.Mutex
 	sent        atomic.Int64 // bytes, counting one replica
 
-	stoppedStreaming atomic.Bool // the source is slow, or a DataNode has not taken a stream
-	ticketsExpired   atomic.Bool // so have those that the allocator has now
+	stoppedStreaming    atomic.Bool // the source is slow, or a DataNode has not taken a stream
+	accessTokensExpired atomic.Bool // so have those that the allocator has now
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
@@ -213,7 +213,7 @@ func (u *Upload) take(allocation *protocol.Allocation, options Options, single b
 	if options.Size >= 0 {
 		u.buffer = min(u.buffer, options.Size+1) // one more, to see the end
 	}
-	u.ticketsExpired.Store(false)
+	u.accessTokensExpired.Store(false)
 	u.allocator = &allocator{
 		u:         u,
 		queue:     allocation.Chunks,

@@ -46,7 +46,7 @@ const (
 	// MaxChange bounds the bytes of the target and body of a Change, and those of its answer.
 	MaxChange = 15 << 10
 
-	maxWord = 128 // bytes of a ticket, a proof, a claim or a type
+	maxWord = 128 // bytes of an access token, a proof, a claim or a type
 )
 
 // Reserved is a chunk of a pool that was handed out before its file is known.
@@ -68,7 +68,7 @@ func (r *Reserved) code(x *codec.Coder) {
 // Wanted names a chunk to a DataNode.
 type Wanted struct {
 	ID    dfs.ChunkID
-	Proof string // of ticket.Prove; "" in an open cluster
+	Proof string // of accesstoken.Prove; "" in an open cluster
 }
 
 func (w *Wanted) code(x *codec.Coder) {
@@ -198,7 +198,7 @@ func codeTime(v *time.Time, x *codec.Coder) {
 func codeTarget(t *protocol.Target, x *codec.Coder) {
 	x.NodeID(&t.ID)
 	codec.Text(x, &t.URL, dfs.MaxURLLength)
-	codec.Text(x, &t.Ticket, maxWord)
+	codec.Text(x, &t.AccessToken, maxWord)
 }
 
 func codeChunkInfo(c *protocol.ChunkInfo, x *codec.Coder) {

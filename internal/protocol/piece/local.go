@@ -7,7 +7,7 @@ import (
 )
 
 // LocalOpener opens a replica of the DataNode that runs in this process, without a socket. The proof
-// is that of an item of a batch; see ticket.Prove. It returns when ctx ends, also if the disk hangs.
+// is that of an item of a batch; see accesstoken.Prove. It returns when ctx ends, also if the disk hangs.
 type LocalOpener func(ctx context.Context, id dfs.ChunkID, proof string) (LocalReplica, error)
 
 // LocalReplica is an open chunk of the DataNode in this process. It verifies nothing, and is for one goroutine.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
@@ -30,8 +30,8 @@ type Config struct {
 	// Party returns what the caller shows and whom it believes. nil is a caller without
 	// credentials.
 	Party func() *credential.Party
-	// Mint, of a NameNode, makes the tickets for its own calls to DataNodes.
-	Mint func() *ticket.Mint
+	// Mint, of a NameNode, makes the access tokens for its own calls to DataNodes.
+	Mint func() *accesstoken.Mint
 	// RefuseLinkLocal never dials the addresses at which clouds hand out credentials.
 	RefuseLinkLocal bool
 	// Wrap, when set, is put around what carries the requests, and so sees what

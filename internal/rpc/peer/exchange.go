@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
@@ -37,7 +37,7 @@ type Call struct {
 	InProcess bool
 	// Role is that of the daemon that is meant, for a route that every daemon serves.
 	Role dfs.Role
-	// Behind are the DataNodes that the request is passed on to, with their tickets.
+	// Behind are the DataNodes that the request is passed on to, with their access tokens.
 	Behind []protocol.Target
 }
 
@@ -63,7 +63,7 @@ func (c *Client) Begin(ctx context.Context, call Call) (*Exchange, error) {
 	}
 	call.Role = cmp.Or(call.Route.Server, call.Role)
 	if c.config.Mint != nil && call.Role == dfs.RoleDataNode {
-		call.To.Ticket = c.config.Mint().Ticket(call.To.ID, ticket.Scope{Operation: ticket.OperationOf(&call.Route)})
+		call.To.AccessToken = c.config.Mint().AccessToken(call.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&call.Route)})
 	}
 	x := &Exchange{client: c, call: call}
 	if call.Patience > 0 {
@@ -134,8 +134,8 @@ func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
 // SetJSON gives the request a body of JSON.
 func (x *Exchange) SetJSON(text []byte) {
 	x.SetBytes("application/json", text)
-	if x.call.To.Ticket != "" {
-		x.Header.Set(protocol.HeaderDigest, ticket.Digest(text))
+	if x.call.To.AccessToken != "" {
+		x.Header.Set(protocol.HeaderDigest, accesstoken.Digest(text))
 	}
 }
 
@@ -152,7 +152,7 @@ func (x *Exchange) SetBytes(contentType string, text []byte) {
 // Failure), and dfs.Unauthenticated when somebody else has answered.
 func (x *Exchange) Send() (*http.Response, error) {
 	call := &x.call
-	signature := ticket.Sign(x.request, call.To.Ticket, call.Behind)
+	signature := accesstoken.Sign(x.request, call.To.AccessToken, call.Behind)
 	response, err := x.way().single.RoundTrip(x.request)
 	if err != nil || signature.IsZero() || !call.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err
@@ -171,7 +171,7 @@ func (x *Exchange) way() *way {
 }
 
 // proven reads an answer of at most limit bytes, and returns it if the DataNode has signed it.
-func proven(response *http.Response, signature ticket.Signature, limit int64) (*http.Response, error) {
+func proven(response *http.Response, signature accesstoken.Signature, limit int64) (*http.Response, error) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, limit))
 	if err == nil {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -80,10 +80,10 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 // Ceph CVE-2018-1128: an answer that was captured proves nothing for the next question.
 func TestReplayedAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		mint := ticket.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
+		mint := accesstoken.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
 		var captured atomic.Pointer[string]
 		server := memnet.For(t).Host("server").Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			signature, err := ticket.Ring{Keys: mint.Keys("dn1")}.Check(r, ticket.Stat, 0)
+			signature, err := accesstoken.Ring{Keys: mint.Keys("dn1")}.Check(r, accesstoken.Stat, 0)
 			if err != nil {
 				t.Error(err)
 			}
@@ -91,7 +91,7 @@ func TestReplayedAnswer(t *testing.T) {
 			w.Header().Set(protocol.HeaderAnswerMAC, *captured.Load())
 			w.Header().Set(protocol.HeaderNodeID, "dn1")
 		}))
-		c := client(t, peer.Config{Mint: func() *ticket.Mint { return mint }})
+		c := client(t, peer.Config{Mint: func() *accesstoken.Mint { return mint }})
 		call := peer.Call{Route: protocol.StatChunks, To: protocol.Target{ID: "dn1", URL: server.URL}}
 		if err := c.Ask(t.Context(), call, protocol.Empty{}, nil); err != nil {
 			t.Fatal(err)

@@ -39,7 +39,7 @@ type Answer struct {
 	// Skew is how far its clock is ahead of the dialler's, beyond what the time
 	// between question and answer explains.
 	Skew time.Duration
-	// Refuses says that a DataNode with the wanted ID did not accept the dialler's ticket.
+	// Refuses says that a DataNode with the wanted ID did not accept the dialler's access token.
 	Refuses bool
 	// Slow says that the problem is a timeout, and that the connection was not what timed out. So the
 	// daemon, or the dialler itself, may only be short of processor time.
@@ -69,7 +69,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 	case http.StatusOK:
 	case http.StatusUnauthorized:
 		named := want.refusesWith(response.Header)
-		// A DataNode has no ticket to ask another one with. As a witness it only has to
+		// A DataNode has no access token to ask another one with. As a witness it only has to
 		// see who refuses.
 		if named && response.Request.Header.Get(protocol.HeaderGrant) == "" {
 			return answer, ""

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -265,23 +265,23 @@ func TestAsk(t *testing.T) {
 // signed is an answer that proves itself, as those of a DataNode do.
 type signed struct {
 	http.ResponseWriter
-	signature ticket.Signature
+	signature accesstoken.Signature
 }
 
 func (s signed) Sign(status int, body []byte) {
 	s.Header().Set(protocol.HeaderAnswerMAC, s.signature.OfAnswer(status, body))
 }
 
-// A follower that is behind makes a ticket which a new DataNode refuses. That is no reason to
+// A follower that is behind makes an access token which a new DataNode refuses. That is no reason to
 // say that it cannot be reached; that another DataNode answers there is one.
 func TestWitnessThatIsBehind(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		roots := [][32]byte{{1}}
-		knows, behind := ticket.NewMint(roots, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true), ticket.NewMint(roots, 1, nil, true)
+		knows, behind := accesstoken.NewMint(roots, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true), accesstoken.NewMint(roots, 1, nil, true)
 		url := server(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(protocol.HeaderNodeID, "dn1")
 			w.Header().Set(protocol.HeaderClusterID, string(cluster))
-			signature, err := ticket.Ring{Keys: knows.Keys("dn1"), Epoch: 1}.Check(r, ticket.Probe, 0)
+			signature, err := accesstoken.Ring{Keys: knows.Keys("dn1"), Epoch: 1}.Check(r, accesstoken.Probe, 0)
 			if err != nil {
 				protocol.WriteError(w, err)
 				return
@@ -289,7 +289,7 @@ func TestWitnessThatIsBehind(t *testing.T) {
 			daemon()(signed{w, signature}, r)
 		})
 		for name, c := range map[string]struct {
-			mint    *ticket.Mint
+			mint    *accesstoken.Mint
 			about   dfs.NodeID
 			of      dfs.ClusterID
 			reached bool
@@ -302,7 +302,7 @@ func TestWitnessThatIsBehind(t *testing.T) {
 			"a DataNode asks":                    {nil, "dn1", cluster, true, ""},
 			"a DataNode meets another cluster's": {nil, "dn1", another, false, ""},
 		} {
-			peers := peer.New(peer.Config{Network: memnet.For(t).Host("client"), Mint: func() *ticket.Mint { return c.mint }})
+			peers := peer.New(peer.Config{Network: memnet.For(t).Host("client"), Mint: func() *accesstoken.Mint { return c.mint }})
 			t.Cleanup(peers.Close)
 			desk := probe.NewDesk(&probe.Dialer{Peers: peers}, func() dfs.ClusterID { return c.of }, nil)
 			reply, err := desk.Reach(t.Context(), protocol.ReachRequest{ID: c.about, Role: dfs.RoleDataNode, URL: url})

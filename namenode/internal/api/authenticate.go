@@ -34,7 +34,7 @@ const (
 // the route. It returns what it has found out also then.
 func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
 	k := g.Keyring()
-	caller := Caller{Mode: k.Party.Mode, Tickets: k.Mint}
+	caller := Caller{Mode: k.Party.Mode, AccessTokens: k.Mint}
 	reason, err := g.judge(k, r, route, &caller)
 	if code := dfs.CodeOf(err); code != dfs.Unauthenticated && code != dfs.Forbidden {
 		return caller, err

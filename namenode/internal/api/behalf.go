@@ -77,7 +77,7 @@ func actFor(s *fsm.State, behalf protocol.Behalf, caller *Caller, at requestTime
 	case by.Gateway == access.S3Gateway: // for listeners, of which the state knows nothing
 		by.Context = facts.Brief()
 	}
-	*caller = Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, Tickets: caller.Tickets}
+	*caller = Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, AccessTokens: caller.AccessTokens}
 	if key != nil && !key.Root.IsRoot() {
 		caller.Root = key.Root
 	}

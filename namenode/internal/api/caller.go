@@ -7,18 +7,18 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Caller is who makes a call. The zero Caller is anybody in a cluster without a secret.
 type Caller struct {
-	By      access.Caller       // what the state judges by; dfs.Anonymous for strangers and DataNodes
-	Peer    credential.Identity // of a caller with a certificate
-	Root    dfs.Path            // that completes the paths of a key; the zero Path for none
-	Mode    dfs.Mode            // of this NameNode
-	Tickets *ticket.Mint
+	By           access.Caller       // what the state judges by; dfs.Anonymous for strangers and DataNodes
+	Peer         credential.Identity // of a caller with a certificate
+	Root         dfs.Path            // that completes the paths of a key; the zero Path for none
+	Mode         dfs.Mode            // of this NameNode
+	AccessTokens *accesstoken.Mint
 
 	Delegated bool      // a gateway calls on behalf of By
 	Gateway   dfs.KeyID // its key; "" for the operator

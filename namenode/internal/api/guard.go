@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
@@ -153,8 +153,8 @@ func (g *Guard) refresh() *Keyring {
 // Party returns what this NameNode shows and whom it believes.
 func (g *Guard) Party() *credential.Party { return g.Keyring().Party }
 
-// Mint returns what makes tickets, nil without a secret.
-func (g *Guard) Mint() *ticket.Mint { return g.Keyring().Mint }
+// Mint returns what makes access tokens, nil without a secret.
+func (g *Guard) Mint() *accesstoken.Mint { return g.Keyring().Mint }
 
 // Reload reads the secret file again. After an error all stays as it was.
 func (g *Guard) Reload() error {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -23,7 +23,7 @@ type Keyring struct {
 	File   credential.Secrets // as it was read, with the lines that were dropped
 	Issuer credential.Issuer  // its secrets are in the order of Party.Believed
 	Trust  dfs.Trust          // to be kept for the next start
-	Mint   *ticket.Mint
+	Mint   *accesstoken.Mint
 	Stamp  string // changes with what DataNodes have to know
 
 	hosts []string // in the certificate
@@ -182,10 +182,10 @@ func (g *Guard) noteClusterTime() {
 	g.clusterTime = now
 }
 
-func (k *Keyring) newMint() *ticket.Mint {
+func (k *Keyring) newMint() *accesstoken.Mint {
 	var roots [][32]byte
 	for _, secret := range k.Issuer.Secrets {
-		roots = append(roots, secret.TicketKey())
+		roots = append(roots, secret.AccessTokenKey())
 	}
 	enrolled := make(map[dfs.NodeID]dfs.Fingerprint)
 	for _, node := range k.Policy.Nodes {
@@ -193,7 +193,7 @@ func (k *Keyring) newMint() *ticket.Mint {
 			enrolled[node.ID] = node.Key
 		}
 	}
-	return ticket.NewMint(roots, k.Policy.Epoch, enrolled, k.Party.Mode == dfs.ModeSecured)
+	return accesstoken.NewMint(roots, k.Policy.Epoch, enrolled, k.Party.Mode == dfs.ModeSecured)
 }
 
 // SealText is Seal for any text. The label says whose it is, and must be the same for OpenText.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -44,13 +44,13 @@ func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
 
 // A DataNode rejects a response above the limit of the route, with all its orders.
 func TestOrdersFitTheResponse(t *testing.T) {
-	mint := ticket.NewMint([][32]byte{{1}}, 1<<63, nil, true)
+	mint := accesstoken.NewMint([][32]byte{{1}}, 1<<63, nil, true)
 	order := protocol.Order{ID: 1 << 53, Kind: protocol.OrderTrim, Chunk: 1, Size: dfs.MaxChunkSize, CRC32C: 1, Keep: dfs.MaxReplication}
 	var nodes []fsm.Node
 	for range dfs.MaxReplication {
 		n := fsm.Node{ID: dfs.NodeID(strings.Repeat("n", dfs.MaxNodeIDLength)), URL: strings.Repeat("u", dfs.MaxURLLength)}
 		nodes = append(nodes, n)
-		order.Keepers = append(order.Keepers, protocol.Target{ID: n.ID, URL: n.URL, Ticket: mint.Ticket(n.ID, ticket.Scope{Operation: ticket.Stat})})
+		order.Keepers = append(order.Keepers, protocol.Target{ID: n.ID, URL: n.URL, AccessToken: mint.AccessToken(n.ID, accesstoken.Scope{Operation: accesstoken.Stat})})
 		if text, err := json.Marshal(order); err != nil || len(text) >= largestOrder(nodes) {
 			t.Errorf("an order of %d bytes, where %d are expected at most; %v", len(text), largestOrder(nodes), err)
 		}

@@ -125,7 +125,7 @@ func logFailures[W any](g *group, failures []commands.Failure[W]) {
 
 // largestOrder bounds the JSON of an order to copy or to trim, in bytes.
 func largestOrder(nodes []fsm.Node) int {
-	const head, target = 152, 100 // without the ID and the URL of a target, but with its ticket
+	const head, target = 152, 100 // without the ID and the URL of a target, but with its access token
 	longest := 0
 	for i := range nodes {
 		longest = max(longest, len(nodes[i].ID)+len(nodes[i].URL))

@@ -122,7 +122,7 @@ func (l *leaderLine) to(leader string) *http.Transport {
 }
 
 // dial connects to the first NameNode that proves to be one. It begins with the one that did so
-// last, which has the download tickets of the dashboard.
+// last, which has the download access tokens of the dashboard.
 func (r *Relay) dial(ctx context.Context, w way) (net.Conn, error) {
 	members := r.config.Members()
 	if i := slices.Index(members, *r.responded.Load()); i > 0 {

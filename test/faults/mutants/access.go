@@ -78,10 +78,10 @@ func ofPermissions() []Mutant {
 	)
 }
 
-// ofCredentials are bugs that make a ticket, a certificate or a key worth more than it is.
+// ofCredentials are bugs that make an access token, a certificate or a key worth more than it is.
 func ofCredentials() []Mutant {
 	return slices.Concat(
-		in("internal/auth/ticket/sign.go", "internal/auth/ticket", "TestSignatureCoversTheRequest", "changed",
+		in("internal/auth/accesstoken/sign.go", "internal/auth/accesstoken", "TestSignatureCoversTheRequest", "changed",
 			cut{"mac-without-nonce", `"request", s.nonce,`, `"request",`},
 			cut{"mac-without-method", " r.Method,", ""},
 			cut{"mac-without-path", " r.URL.Path,", ""},
@@ -91,22 +91,22 @@ func ofCredentials() []Mutant {
 			cut{"mac-without-condition", `r.Header.Get("If-Range")`, `""`},
 			cut{"mac-without-digest", "r.Header.Get(protocol.HeaderDigest)", `""`},
 		),
-		in("internal/auth/ticket/sign.go", "internal/auth/ticket", "TestSignatureCoversTheAnswer", "forged",
+		in("internal/auth/accesstoken/sign.go", "internal/auth/accesstoken", "TestSignatureCoversTheAnswer", "forged",
 			cut{"mac-without-answer", "s.secret, body,", "s.secret, nil,"},
 			cut{"mac-without-status", "strconv.Itoa(status)", `""`},
 		),
-		in("internal/auth/ticket/sign.go", "internal/rpc/peer", "TestReplayedAnswer", "replay",
+		in("internal/auth/accesstoken/sign.go", "internal/rpc/peer", "TestReplayedAnswer", "replay",
 			cut{"answer-without-nonce", `"answer", s.nonce,`, `"answer",`},
 		),
-		in("internal/auth/ticket/ticket.go", "internal/auth/ticket", "TestScopeOfTickets", "another",
+		in("internal/auth/accesstoken/ticket.go", "internal/auth/accesstoken", "TestScopeOfTickets", "another",
 			cut{"ticket-for-any-operation", `"ticket", head,`, `"ticket",`},
 			cut{"ticket-for-any-chunk", "chunk.String()", `""`},
 		),
-		in("internal/auth/ticket/mint.go", "internal/auth/ticket", "TestScopeOfTickets", "another",
+		in("internal/auth/accesstoken/mint.go", "internal/auth/accesstoken", "TestScopeOfTickets", "another",
 			cut{"ticket-for-any-node", "string(node),", ""},
 			cut{"ticket-for-any-node-key", "string(m.enrolled[node])", `""`},
 		),
-		in("internal/auth/ticket/ring.go", "internal/auth/ticket", "TestScopeOfTickets", "expired|too small",
+		in("internal/auth/accesstoken/ring.go", "internal/auth/accesstoken", "TestScopeOfTickets", "expired|too small",
 			cut{"tickets-never-expire", "epoch+1 < g.Epoch", "g.Epoch > 1<<62"},
 			cut{"ticket-for-any-size", "length > size", "size < 0"},
 		),
@@ -136,7 +136,7 @@ func ofCredentials() []Mutant {
 	)
 }
 
-// ofLeaks are bugs that show the secret or a ticket. Every scenario looks for that at its end.
+// ofLeaks are bugs that show the secret or an access token. Every scenario looks for that at its end.
 func ofLeaks() []Mutant {
 	const (
 		file    = "server/roles/namenode.go"

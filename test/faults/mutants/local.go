@@ -11,7 +11,7 @@ func ofLocalReads() []Mutant {
 			cut{"local-blocks-are-believed", "; sum != v.blocks[index] {", "; false {"},
 		),
 		in("datanode/local.go", inproc, "TestALocalDownloadEndsWithTheRightToRead", "outlasts its key",
-			cut{"local-reads-need-no-ticket", "ticket.Read, id, nil); err != nil {", "ticket.Read, id, nil); false {"},
+			cut{"local-reads-need-no-ticket", "accesstoken.Read, id, nil); err != nil {", "accesstoken.Read, id, nil); false {"},
 		),
 		in("datanode/local.go", inproc, "TestALocalDiskHoldsUpNoDownload", "the download took",
 			cut{"local-reads-wait-for-the-disk", "\tcase <-ctx.Done():\n\t\treturn ctx.Err()\n", ""},

@@ -24,7 +24,7 @@ type Planted struct {
 	Upload  string // the ID of a multipart upload to a private key, in each bucket
 
 	bed   *Bed
-	marks []string // Marker, and the IDs of the chunks: a ticket comes with each
+	marks []string // Marker, and the IDs of the chunks: an access token comes with each
 }
 
 // Plant makes /s3/plain and /s3/versioned. In their directory study, readme is public, diary is a private file, ward

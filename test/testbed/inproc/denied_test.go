@@ -36,7 +36,7 @@ type denial struct {
 	operator, bob *client.Client
 	send          func(method, target, body string) string // to the NameNode, as bob
 	top           string
-	marks         []string // the content, and the IDs of its chunks: a ticket comes with each
+	marks         []string // the content, and the IDs of its chunks: an access token comes with each
 }
 
 func (d *denial) store(name, content string) (chunk string) {

@@ -176,7 +176,7 @@ func TestTakingARightEndsItsDownloads(t *testing.T) {
 	})
 }
 
-// Tickets expire by themselves, and an upload that is slower than that goes on.
+// Access tokens expire by themselves, and an upload that is slower than that goes on.
 func TestUploadOutlivesItsTickets(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.Epoch = 2 * time.Second }))

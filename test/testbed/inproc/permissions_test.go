@@ -16,8 +16,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -257,7 +257,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 // fromAfar has a request count as one of another machine.
 func fromAfar() http.Header { return http.Header{"X-Forwarded-For": {"192.0.2.1"}} }
 
-// The same walk over a DataNode. HDFS CVE-2012-3376: tickets are checked while it drains,
+// The same walk over a DataNode. HDFS CVE-2012-3376: access tokens are checked while it drains,
 // and after a start, before it has read its disks and registered again.
 func TestWhoMayCallADataNode(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
@@ -272,25 +272,25 @@ func TestWhoMayCallADataNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		secret, enrolled := inproc.SecretOf(t, cluster), map[dfs.NodeID]dfs.Fingerprint{"dn1": credential.FingerprintOf(nodeKey(t, cluster, "dn1"))}
-		holder := func(of credential.Secret, epoch uint64, operation ticket.Operation, suffix protocol.Ticket) visitor {
+		holder := func(of credential.Secret, epoch uint64, operation accesstoken.Operation, suffix protocol.AccessToken) visitor {
 			return visitor{header: fromAfar(), sign: func(r *http.Request) {
-				scope := ticket.Scope{Operation: operation}
-				if operation == ticket.Read || operation == ticket.Write {
+				scope := accesstoken.Scope{Operation: operation}
+				if operation == accesstoken.Read || operation == accesstoken.Write {
 					scope.Chunk = 7
 				}
-				ticket.Sign(r, ticket.NewMint([][32]byte{of.TicketKey()}, epoch, enrolled, true).Ticket("dn1", scope)+suffix, nil)
+				accesstoken.Sign(r, accesstoken.NewMint([][32]byte{of.AccessTokenKey()}, epoch, enrolled, true).AccessToken("dn1", scope)+suffix, nil)
 			}}
 		}
-		needs := map[protocol.Route]ticket.Operation{
-			protocol.PutChunk: ticket.Write, protocol.GetChunk: ticket.Read, protocol.VerifyChunk: ticket.Read, protocol.StatChunks: ticket.Stat,
-			protocol.BatchChunks: ticket.Write, protocol.BatchRead: ticket.Read, protocol.ChunkContents: ticket.Stat,
-			protocol.Identity: ticket.Probe, protocol.Reach: ticket.Probe, protocol.Metrics: ticket.Probe, protocol.Health: ticket.Probe, protocol.Ready: ticket.Probe,
+		needs := map[protocol.Route]accesstoken.Operation{
+			protocol.PutChunk: accesstoken.Write, protocol.GetChunk: accesstoken.Read, protocol.VerifyChunk: accesstoken.Read, protocol.StatChunks: accesstoken.Stat,
+			protocol.BatchChunks: accesstoken.Write, protocol.BatchRead: accesstoken.Read, protocol.ChunkContents: accesstoken.Stat,
+			protocol.Identity: accesstoken.Probe, protocol.Reach: accesstoken.Probe, protocol.Metrics: accesstoken.Probe, protocol.Health: accesstoken.Probe, protocol.Ready: accesstoken.Probe,
 		}
 		for _, route := range []protocol.Route{
 			protocol.GetLogLevel, protocol.SetLogLevel, protocol.About, protocol.RecentLog, protocol.Profile,
 			protocol.BeginScrub, protocol.GetScrub, protocol.StopScrubs, protocol.FindPlaces, protocol.Assemble, protocol.AddDisk, protocol.RemoveDisk,
 		} {
-			needs[route] = ticket.Inspect
+			needs[route] = accesstoken.Inspect
 		}
 		codes := map[bool]dfs.Code{true: dfs.Invalid, false: dfs.Unauthenticated}
 		baseURL := cluster.DataNode("dn1").URL()
@@ -302,7 +302,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 				for _, bearer := range []string{"", key} {
 					visitor{bearer: bearer, header: fromAfar()}.walk(t, "no ticket", baseURL, route, codes[route == protocol.Health || route == protocol.Ready])
 				}
-				for _, operation := range []ticket.Operation{ticket.Read, ticket.Write, ticket.Stat, ticket.Probe, ticket.Inspect} {
+				for _, operation := range []accesstoken.Operation{accesstoken.Read, accesstoken.Write, accesstoken.Stat, accesstoken.Probe, accesstoken.Inspect} {
 					holder(secret, 2, operation, "").walk(t, string(operation), baseURL, route, codes[hasKeys && needs[route] == operation])
 					holder(secret, 0, operation, "").walk(t, "expired", baseURL, route, dfs.Unauthenticated)
 					holder(secret, 2, operation, "x").walk(t, "tampered", baseURL, route, dfs.Unauthenticated)
@@ -311,8 +311,8 @@ func TestWhoMayCallADataNode(t *testing.T) {
 			}
 		}
 		walk(true)
-		asking := holder(secret, 2, ticket.Stat, "")
-		asking.header.Set(protocol.HeaderDigest, ticket.Digest([]byte(`{"ids":[]} `)))
+		asking := holder(secret, 2, accesstoken.Stat, "")
+		asking.header.Set(protocol.HeaderDigest, accesstoken.Digest([]byte(`{"ids":[]} `)))
 		asking.expect(t, "", "POST", baseURL+"/chunks/stat", `{"ids":[]} `)
 		asking.expect(t, dfs.Unauthenticated, "POST", baseURL+"/chunks/stat", ` {"ids":[]}`)
 		if err := errors.Join(cluster.Stop("nn1"), cluster.Stop("dn1"), cluster.StartDataNode(t.Context(), "dn1")); err != nil {

@@ -44,7 +44,7 @@ func pausesBeforeReading(ctx context.Context, c *client.Client, path string, dat
 	return errors.Join(err, file.Close())
 }
 
-// Tickets and claims end with the secret that made them. Whoever holds one at that moment
+// Access tokens and claims end with the secret that made them. Whoever holds one at that moment
 // gets another, and the caller sees no error.
 func TestWorkOutlivesItsSecret(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

@@ -24,11 +24,11 @@ const (
 	maxFile      = 64 << 20 // bytes that are searched of one file: tests plant sparse terabytes
 )
 
-// Any secret, join string or key as it is written down, and any ticket. Each begins with a
+// Any secret, join string or key as it is written down, and any access token. Each begins with a
 // literal, which is what makes Go's regular expressions fast.
 var (
-	anySecret = regexp.MustCompile(`dfs-(secret|join|key)-1-[a-z2-7]{8}`)
-	anyTicket = regexp.MustCompile(`\.\d+\.\d+\.[\w-]{22}`)
+	anySecret      = regexp.MustCompile(`dfs-(secret|join|key)-1-[a-z2-7]{8}`)
+	anyAccessToken = regexp.MustCompile(`\.\d+\.\d+\.[\w-]{22}`)
 )
 
 // Watch searches for what looks like a secret, and for those that it was told of in all usual
@@ -78,15 +78,15 @@ func (w *Watch) Search(where string, data []byte) {
 	w.mu.Lock()
 	markers := w.markers
 	w.mu.Unlock()
-	if anySecret.Match(data) || hasTicket(data) || slices.ContainsFunc(markers, func(marker []byte) bool { return bytes.Contains(data, marker) }) {
+	if anySecret.Match(data) || hasAccessToken(data) || slices.ContainsFunc(markers, func(marker []byte) bool { return bytes.Contains(data, marker) }) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.found = append(w.found, "a secret is in "+where)
 	}
 }
 
-func hasTicket(data []byte) bool {
-	return slices.ContainsFunc(anyTicket.FindAllIndex(data, -1), func(at []int) bool {
+func hasAccessToken(data []byte) bool {
+	return slices.ContainsFunc(anyAccessToken.FindAllIndex(data, -1), func(at []int) bool {
 		return at[0] > 0 && 'a' <= data[at[0]-1] && data[at[0]-1] <= 'z' // its operation
 	})
 }

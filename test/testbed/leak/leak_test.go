@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/test/testbed/leak"
 )
@@ -53,10 +53,10 @@ func TestWatch(t *testing.T) {
 		"1.7.4096." + strings.Repeat("x", 22):  false,
 		"a key begins with dfs-key-1-":         false,
 	}
-	mint := ticket.NewMint([][32]byte{{1}}, 7, nil, true)
+	mint := accesstoken.NewMint([][32]byte{{1}}, 7, nil, true)
 	for _, route := range protocol.Routes() {
-		if operation := ticket.OperationOf(&route); operation != 0 {
-			cases[string(mint.Ticket("dn1", ticket.Scope{Operation: operation, MaxSize: 4096}))] = true
+		if operation := accesstoken.OperationOf(&route); operation != 0 {
+			cases[string(mint.AccessToken("dn1", accesstoken.Scope{Operation: operation, MaxSize: 4096}))] = true
 		}
 	}
 	for text, leaks := range cases {

@@ -91,7 +91,7 @@ type preallocated struct {
 func newPreallocated(c *api.Call, pool dfs.UploadID, claim string, named *protocol.CommittedChunk, replication int, maxSize int64) *preallocated {
 	return &preallocated{
 		named: named, replication: replication, maxSize: maxSize,
-		badClaim: c.Tickets.CheckClaim(claim, c.Claimant(), pool, named.ID),
+		badClaim: c.AccessTokens.CheckClaim(claim, c.Claimant(), pool, named.ID),
 		retried:  c.Header.Get(protocol.HeaderRequestAge) != "",
 		stored:   fsm.StoredChunk{ID: named.ID, Size: named.Size, Checksum: named.CRC32C},
 	}

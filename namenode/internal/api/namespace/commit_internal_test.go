@@ -7,7 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
@@ -82,7 +82,7 @@ func commitBed(t *testing.T, onBehalf bool) (*served, *api.Caller) {
 	s := serve(t)
 	s.Apply(&fsm.UseSecret{Fingerprint: "fingerprint", Certificate: "certificate"})
 	s.Apply(&fsm.AddKey{ID: "ann", Secret: access.Sealed{Text: "sealed", By: "fingerprint"}, Root: dfs.Root, Grants: []dfs.Grant{{Right: dfs.RightWrite, Path: dfs.Root}}})
-	caller := &api.Caller{By: access.Caller{Key: "ann"}, Tickets: ticket.NewMint([][32]byte{{1}}, 1, nil, false)}
+	caller := &api.Caller{By: access.Caller{Key: "ann"}, AccessTokens: accesstoken.NewMint([][32]byte{{1}}, 1, nil, false)}
 	s.State.Read(func(state *fsm.State) { caller.By.Generation = state.Key("ann").Generation })
 	if onBehalf {
 		caller.Delegated, caller.Gateway = true, "gateway"

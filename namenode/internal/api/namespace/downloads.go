@@ -59,7 +59,7 @@ func (n *Namespace) relocate(c *api.Call) (api.Reply, error) {
 	})
 	reply := protocol.RelocateReply{Chunks: make([]protocol.LocatedChunk, len(rest.Contents))}
 	for i := range rest.Contents {
-		reply.Chunks[i] = locate.chunk(&rest, i, c.Tickets)
+		reply.Chunks[i] = locate.chunk(&rest, i, c.AccessTokens)
 	}
 	return api.OK(reply), err
 }

@@ -431,7 +431,7 @@ func (n *Namespace) getLargeFile(c *api.Call, target fsm.Target, wanted part, ch
 	n.noteDownload(c, &file)
 	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
 		locate := n.locatorForReaders(nodes)
-		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })
+		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.AccessTokens) })
 	}}), nil
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -99,7 +99,7 @@ func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
 func (l locator) file(c *api.Call, file *fsm.File) protocol.File {
 	answer := describeFile(c, file)
 	for i := range file.Contents {
-		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.Tickets))
+		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.AccessTokens))
 	}
 	return answer
 }
@@ -107,7 +107,7 @@ func (l locator) file(c *api.Call, file *fsm.File) protocol.File {
 // chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The
 // small chunks of a batch share one, so that few requests fetch them. A large chunk of a new
 // file is read where its pipeline was to begin: only the first DataNode keeps it in memory.
-func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.LocatedChunk {
+func (l locator) chunk(file *fsm.File, i int, accessTokens *accesstoken.Mint) protocol.LocatedChunk {
 	c, lot := &file.Contents[i], l.lot
 	switch {
 	case c.Size >= dfs.LargeChunk && time.Since(file.MTime) < cachedAge:
@@ -115,10 +115,10 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 	case c.Size > frame.MaxChunk:
 		lot = rand.Uint64()
 	}
-	locations := tickets.Targets(l.replicas(plan.ByLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+	locations := accessTokens.Targets(l.replicas(plan.ByLot(c.Replicas, lot)), accesstoken.Scope{Operation: accesstoken.Read, Chunk: c.ID})
 	if len(c.Parity) > 0 { // those who hold parity reconstruct the chunk for a reader whom its replicas fail
 		decoders := slices.DeleteFunc(slices.Compact(plan.ByLot(c.Parity, lot)), func(num fsm.NodeNum) bool { return slices.Contains(c.Replicas, num) })
-		locations = append(locations, tickets.Decoders(l.replicas(decoders), c.ID)...)
+		locations = append(locations, accessTokens.Decoders(l.replicas(decoders), c.ID)...)
 	}
 	located := protocol.LocatedChunk{Locations: locations, Extent: extentOf(file, i)}
 	located.NoReplica = l.isLost(c)

@@ -54,7 +54,7 @@ func (n *Namespace) mendChunk(c *api.Call) (api.Reply, error) {
 	}
 	reply := protocol.MendReply{Targets: []protocol.MendTarget{}}
 	for _, target := range takers[:min(len(takers), mendTargets)] {
-		reply.Targets = append(reply.Targets, protocol.MendTarget{Target: target, Grant: c.Tickets.SignPut(target.ID, offered)})
+		reply.Targets = append(reply.Targets, protocol.MendTarget{Target: target, Grant: c.AccessTokens.SignPut(target.ID, offered)})
 	}
 	return api.OK(reply), nil
 }

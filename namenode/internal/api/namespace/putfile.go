@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -44,7 +44,7 @@ func (n *Namespace) handOut(c *api.Call, command *fsm.BeginUpload) (answer api.R
 		Path: command.Path.String(), Target: command.Terms.Target(command.Path), Replication: command.Replication, ChunkSize: command.ChunkSize,
 		Allocated: []fsm.Allocation{{ID: id, Targets: targets}},
 	}, nodes)
-	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.Tickets.Claim(c.Claimant(), pool, id)
+	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.AccessTokens.Claim(c.Claimant(), pool, id)
 	allocation.ExpiresIn = max(1, int64(l.Stock.Life().Seconds()))
 	return api.Created(allocation), true, nil
 }
@@ -82,8 +82,8 @@ func (n *Namespace) reserve(c *api.Call, l *leader.Leader, locate locator, repli
 	if n.State.Read(func(s *fsm.State) { r.Pool, r.ID, ok = l.Stock.TakeAhead(s, plan[0]) }); !ok {
 		return r, frame.ErrAlone
 	}
-	r.Replication, r.Claim = replication, c.Tickets.Claim(c.Claimant(), r.Pool, r.ID)
-	r.Targets = c.Tickets.Targets(locate.targets(r.ID, plan[0]), ticket.Scope{Operation: ticket.Write, Chunk: r.ID, MaxSize: frame.MaxReserved})
+	r.Replication, r.Claim = replication, c.AccessTokens.Claim(c.Claimant(), r.Pool, r.ID)
+	r.Targets = c.AccessTokens.Targets(locate.targets(r.ID, plan[0]), accesstoken.Scope{Operation: accesstoken.Write, Chunk: r.ID, MaxSize: frame.MaxReserved})
 	return r, nil
 }
 

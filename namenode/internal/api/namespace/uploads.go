@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -205,7 +205,7 @@ func (n *Namespace) describe(c *api.Call, upload *fsm.Upload, nodes []fsm.Node) 
 		answer.Reduction = n.reductionAt(c, upload.Target)
 	}
 	for _, a := range upload.Allocated {
-		targets := c.Tickets.Targets(locate.targets(a.ID, a.Targets), ticket.Scope{Operation: ticket.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
+		targets := c.AccessTokens.Targets(locate.targets(a.ID, a.Targets), accesstoken.Scope{Operation: accesstoken.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
 		answer.Chunks = append(answer.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
 	}
 	return answer

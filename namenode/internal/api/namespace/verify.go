@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
@@ -254,19 +254,19 @@ func (n *Namespace) findHolders(c *api.Call) (api.Reply, error) {
 	answers := n.askNodes(c.Context(), nodes, request.Chunks, oneHolder)
 	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
 		return e.Object(protocol.Holders{Chunks: []protocol.LocatedChunk{}}, "chunks", len(request.Chunks), func(i int) any {
-			return answers.locate(&request.Chunks[i], c.Tickets)
+			return answers.locate(&request.Chunks[i], c.AccessTokens)
 		})
 	}}), nil
 }
 
 // locate says which of the DataNodes that a chunk names hold it as it was sent.
-func (h *holdings) locate(chunk *protocol.CommittedChunk, tickets *ticket.Mint) protocol.LocatedChunk {
+func (h *holdings) locate(chunk *protocol.CommittedChunk, accessTokens *accesstoken.Mint) protocol.LocatedChunk {
 	holders := []protocol.Target{}
 	for _, id := range chunk.Nodes {
 		if h.holds(id, chunk) {
 			holders = append(holders, protocol.Target{ID: id, URL: h.nodes[id].URL})
 		}
 	}
-	holders = tickets.Targets(holders, ticket.Scope{Operation: ticket.Read, Chunk: chunk.ID})
+	holders = accessTokens.Targets(holders, accesstoken.Scope{Operation: accesstoken.Read, Chunk: chunk.ID})
 	return protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Locations: holders}
 }

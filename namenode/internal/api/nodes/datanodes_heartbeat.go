@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -94,7 +94,7 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 	})
 	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
 		// A drain that lacks room has the others confirm their replicas, as a trim does.
-		answer.Nodes = c.Tickets.Targets(answer.Nodes, ticket.Scope{Operation: ticket.Stat})
+		answer.Nodes = c.AccessTokens.Targets(answer.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
 	}
 	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
 	for i := range answer.Orders {
@@ -103,10 +103,10 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 		if order.Twin != nil {
 			read = order.Twin.ID
 		}
-		order.Sources = c.Tickets.Targets(order.Sources, ticket.Scope{Operation: ticket.Read, Chunk: read})
-		order.Keepers = c.Tickets.Targets(order.Keepers, ticket.Scope{Operation: ticket.Stat})
+		order.Sources = c.AccessTokens.Targets(order.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
+		order.Keepers = c.AccessTokens.Targets(order.Keepers, accesstoken.Scope{Operation: accesstoken.Stat})
 		if order.Stripe != nil {
-			signStripe(c.Tickets, order.Kind, order.Stripe)
+			signStripe(c.AccessTokens, order.Kind, order.Stripe)
 		}
 	}
 	return api.OK(answer), nil

@@ -5,36 +5,36 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// signStripe adds the tickets that an order of a kind needs for the holders of a stripe.
-func signStripe(tickets *ticket.Mint, kind string, stripe *protocol.Stripe) {
+// signStripe adds the access tokens that an order of a kind needs for the holders of a stripe.
+func signStripe(accessTokens *accesstoken.Mint, kind string, stripe *protocol.Stripe) {
 	for i := range stripe.Shards {
 		shard := &stripe.Shards[i]
-		scope := ticket.Scope{Operation: ticket.Read, Chunk: shard.ID}
+		scope := accesstoken.Scope{Operation: accesstoken.Read, Chunk: shard.ID}
 		switch {
 		case kind == protocol.OrderTrimShards:
-			scope = ticket.Scope{Operation: ticket.Stat}
+			scope = accesstoken.Scope{Operation: accesstoken.Stat}
 		case kind == protocol.OrderEncode && i >= stripe.Data:
-			scope = ticket.Scope{Operation: ticket.Write, Chunk: shard.ID, MaxSize: shard.Size}
+			scope = accesstoken.Scope{Operation: accesstoken.Write, Chunk: shard.ID, MaxSize: shard.Size}
 		}
-		shard.Holders = tickets.Targets(shard.Holders, scope)
+		shard.Holders = accessTokens.Targets(shard.Holders, scope)
 	}
 }
 
 // findStripe tells a DataNode that holds parity of a chunk where the other shards are, if a reader
-// with a valid ticket has asked it for that chunk.
+// with a valid access token has asked it for that chunk.
 func (t *Table) findStripe(c *api.Call) (api.Reply, error) {
 	var request protocol.StripeRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
-	if err := cmp.Or(c.SpeaksFor(request.ID), c.Tickets.CheckVoucher(request.Voucher, request.ID, request.Chunk)); err != nil {
+	if err := cmp.Or(c.SpeaksFor(request.ID), c.AccessTokens.CheckVoucher(request.Voucher, request.ID, request.Chunk)); err != nil {
 		return api.Reply{}, err
 	}
 	var layout *protocol.Stripe
@@ -56,7 +56,7 @@ func (t *Table) findStripe(c *api.Call) (api.Reply, error) {
 	if layout == nil {
 		return api.Reply{}, dfs.Errorf(dfs.NotFound, "chunk %s is not on this DataNode", request.Chunk)
 	}
-	signStripe(c.Tickets, protocol.OrderReconstruct, layout)
+	signStripe(c.AccessTokens, protocol.OrderReconstruct, layout)
 	return api.OK(layout), nil
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// enroll gives a DataNode its certificate and its keys for tickets. The handshake has
+// enroll gives a DataNode its certificate and its keys for access tokens. The handshake has
 // proved that it has its private key; the join string is needed only the first time.
 func (s *Security) enroll(c *api.Call) (api.Reply, error) {
 	var request protocol.EnrollRequest
@@ -86,7 +86,7 @@ func (s *Security) allowNode(c *api.Call) (api.Reply, error) {
 	return api.OK(answer), err
 }
 
-// revokeNode also ends all tickets: the DataNode has some for others, from its orders.
+// revokeNode also ends all access tokens: the DataNode has some for others, from its orders.
 func (s *Security) revokeNode(c *api.Call) (api.Reply, error) {
 	request, err := decodeNode(c)
 	if err != nil {

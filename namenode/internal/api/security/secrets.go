@@ -127,7 +127,7 @@ func (s *Security) useSecret(c *api.Call) (api.Reply, error) {
 	if err := cmp.Or(err, s.allHave(c.Context(), name), s.serversHave(c.Context(), name)); err != nil {
 		return api.Reply{}, err
 	}
-	s.awaitNodes(c.Context()) // they are to have its keys before the first ticket comes
+	s.awaitNodes(c.Context()) // they are to have its keys before the first access token comes
 	answer, err := s.changeEverywhere(c, command)
 	if err != nil {
 		return api.Reply{}, err

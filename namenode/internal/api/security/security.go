@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// DefaultEpoch is how long an epoch of tickets lasts. A ticket lives for one to two of them.
+// DefaultEpoch is how long an epoch of access tokens lasts. An access token lives for one to two of them.
 const DefaultEpoch = 10 * time.Minute
 
 const roundInterval = 250 * time.Millisecond
@@ -151,7 +151,7 @@ func (s *Security) Establish(ctx context.Context) error {
 }
 
 // Run settles the guard and, while this NameNode leads, advances the epoch, until ctx ends.
-// Followers time the epoch too, so that tickets expire however often the leader changes.
+// Followers time the epoch too, so that access tokens expire however often the leader changes.
 // The leader also deletes expired credentials, and probes the identity providers.
 func (s *Security) Run(ctx context.Context) {
 	var tasks sync.WaitGroup

@@ -21,7 +21,7 @@ const (
 )
 
 // change carries a command out, and waits until the NameNodes know it that can be reached. A command
-// that takes rights away also ends all tickets, since a ticket does not say whose it is. The DataNodes
+// that takes rights away also ends all access tokens, since an access token does not say whose it is. The DataNodes
 // learn of that with their next heartbeat; with now, it waits for them too.
 func (s *Security) change(c *api.Call, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
 	ctx := c.Context()

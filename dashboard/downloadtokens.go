@@ -11,11 +11,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const ticketLife = 30 * time.Second
+const tokenLife = 30 * time.Second
 
-// ticket stands in for a key in the URL of one download. A browser writes to its disk only what
+// downloadToken stands in for a key in the URL of one download. A browser writes to its disk only what
 // it fetches by a link, and a link has no header for a key.
-type ticket struct {
+type downloadToken struct {
 	key     string
 	address string // of the viewer
 	expires time.Time
@@ -50,15 +50,15 @@ type offer struct {
 	Failed []objectError `json:"failed,omitempty"`
 }
 
-// issueTicket keeps send for a later call, so send must not hold on to this one.
-func (d *Dashboard) issueTicket(c *call, send func(*call) error) offer {
+// issueDownloadToken keeps send for a later call, so send must not hold on to this one.
+func (d *Dashboard) issueDownloadToken(c *call, send func(*call) error) offer {
 	id := rand.Text()
-	d.tickets.Add(id, &ticket{key: c.key, address: admission.Address(c.r.RemoteAddr), expires: time.Now().Add(ticketLife), send: send})
+	d.downloadTokens.Add(id, &downloadToken{key: c.key, address: admission.Address(c.r.RemoteAddr), expires: time.Now().Add(tokenLife), send: send})
 	return offer{URL: apiPrefix + "download?ticket=" + id, Ticket: id}
 }
 
-// redeem returns nil for a ticket that is not valid. Its URL stays in the history of the browser, so it works once.
-func (t *ticket) redeem(address string) func(*call) error {
+// redeem returns nil for a download token that is not valid. Its URL stays in the history of the browser, so it works once.
+func (t *downloadToken) redeem(address string) func(*call) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	send := t.send
@@ -70,15 +70,15 @@ func (t *ticket) redeem(address string) func(*call) error {
 	return send
 }
 
-// download serves a call as that of whoever got the ticket.
+// download serves a call as that of whoever got the download token.
 func (d *Dashboard) download(c *call) error {
 	var send func(*call) error
-	t, known := d.tickets.Peek(c.query.Get("ticket"))
+	t, known := d.downloadTokens.Peek(c.query.Get("ticket"))
 	if known {
 		send = t.redeem(admission.Address(c.r.RemoteAddr))
 	}
 	if send == nil {
-		return dfs.Errorf(dfs.Forbidden, "this link works once, for %s, and for the browser that asked for it; download the file again from the dashboard", ticketLife)
+		return dfs.Errorf(dfs.Forbidden, "this link works once, for %s, and for the browser that asked for it; download the file again from the dashboard", tokenLife)
 	}
 	c.key = t.key
 	_, err := d.serveInPlace(c, route{d.transfers, func(c *call) (any, error) { return nil, send(c) }})
@@ -101,7 +101,7 @@ func (d *Dashboard) download(c *call) error {
 }
 
 func (d *Dashboard) downloadOutcome(c *call) (any, error) {
-	t, known := d.tickets.Get(c.query.Get("ticket"))
+	t, known := d.downloadTokens.Get(c.query.Get("ticket"))
 	if !known || subtle.ConstantTimeCompare([]byte(t.key), []byte(c.key)) != 1 {
 		return failedWith("this NameNode does not know how the download has ended; see the browser's list of downloads"), nil
 	}

@@ -1,4 +1,4 @@
-package ticket
+package accesstoken
 
 import (
 	"crypto/rand"
@@ -13,7 +13,7 @@ import (
 )
 
 // Signature is that of one request at one DataNode, and proves the answer to it. The zero
-// Signature is that of a request without a ticket.
+// Signature is that of a request without an access token.
 type Signature struct {
 	secret []byte
 	nonce  string
@@ -30,11 +30,11 @@ func (s Signature) of(r *http.Request) tag {
 
 // Sign signs a request that is complete, for the DataNode that gets it and for those
 // behind it in a pipeline. It sets protocol.HeaderGrant to one entry for each,
-// "HEAD.NONCE.MAC" or nothing, with commas between. Without any ticket it does nothing.
-func Sign(r *http.Request, first protocol.Ticket, behind []protocol.Target) Signature {
+// "HEAD.NONCE.MAC" or nothing, with commas between. Without any access token it does nothing.
+func Sign(r *http.Request, first protocol.AccessToken, behind []protocol.Target) Signature {
 	entries, signature := entryFor(r, first)
 	for _, target := range behind {
-		entry, _ := entryFor(r, target.Ticket)
+		entry, _ := entryFor(r, target.AccessToken)
 		entries += "," + entry
 	}
 	if len(entries) > len(behind) {
@@ -43,7 +43,7 @@ func Sign(r *http.Request, first protocol.Ticket, behind []protocol.Target) Sign
 	return signature
 }
 
-func entryFor(r *http.Request, t protocol.Ticket) (string, Signature) {
+func entryFor(r *http.Request, t protocol.AccessToken) (string, Signature) {
 	if t == "" {
 		return "", Signature{}
 	}
@@ -81,10 +81,10 @@ func (s Signature) CheckAnswer(header http.Header, status int, body []byte) erro
 	return nil
 }
 
-// Prove shows for one item of a batch that the caller holds its ticket: "HEAD.MAC", or ""
-// without a ticket. Digest is the Digest of a chunk to store, and "" for one to read. So a
+// Prove shows for one item of a batch that the caller holds its access token: "HEAD.MAC", or ""
+// without an access token. Digest is the Digest of a chunk to store, and "" for one to read. So a
 // listener can repeat the item, with these very bytes, and make no other.
-func Prove(t protocol.Ticket, digest string) string {
+func Prove(t protocol.AccessToken, digest string) string {
 	if t == "" {
 		return ""
 	}

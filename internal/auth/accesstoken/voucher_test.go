@@ -1,11 +1,11 @@
-package ticket_test
+package accesstoken_test
 
 import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -14,14 +14,14 @@ func TestAVoucherIsForOneChunkAtOneDataNode(t *testing.T) {
 	mint := mintOf(1, 5)
 	shown := func(targets []protocol.Target) string {
 		r := httptest.NewRequest(http.MethodGet, "/chunks/7", nil)
-		ticket.Sign(r, targets[0].Ticket, nil)
-		if _, err := (ticket.Ring{Keys: mint.Keys("dn1"), Epoch: 5}).Check(r, ticket.Read, 7); err != nil {
+		accesstoken.Sign(r, targets[0].AccessToken, nil)
+		if _, err := (accesstoken.Ring{Keys: mint.Keys("dn1"), Epoch: 5}).Check(r, accesstoken.Read, 7); err != nil {
 			t.Fatal(err)
 		}
-		return ticket.Voucher(r.Header)
+		return accesstoken.Voucher(r.Header)
 	}
 	dn1 := []protocol.Target{{ID: "dn1"}}
-	voucher, plain := shown(mint.Decoders(dn1, 7)), shown(mint.Targets(dn1, ticket.Scope{Operation: ticket.Read, Chunk: 7}))
+	voucher, plain := shown(mint.Decoders(dn1, 7)), shown(mint.Targets(dn1, accesstoken.Scope{Operation: accesstoken.Read, Chunk: 7}))
 	for _, c := range []struct {
 		voucher string
 		epoch   uint64

@@ -1,4 +1,4 @@
-package ticket
+package accesstoken
 
 import (
 	"crypto/hmac"
@@ -11,10 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Operation is what a ticket allows.
+// Operation is what an access token allows.
 type Operation byte
 
-// The operations, by their letters in the text of a ticket.
+// The operations, by their letters in the text of an access token.
 const (
 	Read    Operation = 'r' // get a chunk, or say that it looks bad
 	Write   Operation = 'w' // store a chunk
@@ -23,7 +23,7 @@ const (
 	Inspect Operation = 'i' // what only admins may: logs, profiles, scrubs, where chunks lie
 )
 
-// OperationOf returns the operation that a route of a DataNode needs, 0 when no ticket
+// OperationOf returns the operation that a route of a DataNode needs, 0 when no access token
 // allows it.
 func OperationOf(route *protocol.Route) Operation {
 	switch {
@@ -41,7 +41,7 @@ func OperationOf(route *protocol.Route) Operation {
 	return 0
 }
 
-// Scope is what a ticket is for.
+// Scope is what an access token is for.
 type Scope struct {
 	Operation Operation
 	Chunk     dfs.ChunkID // 0 but for Read and Write
@@ -51,7 +51,7 @@ type Scope struct {
 // headRoom is how many bytes any head fits into.
 const headRoom = 48
 
-// appendHead appends the part of a ticket that everybody may see: "w.EPOCH.MAXSIZE". The
+// appendHead appends the part of an access token that everybody may see: "w.EPOCH.MAXSIZE". The
 // chunk is left out, because the request names it.
 func (s Scope) appendHead(text []byte, epoch uint64) []byte {
 	text = append(text, byte(s.Operation), '.')
@@ -59,8 +59,8 @@ func (s Scope) appendHead(text []byte, epoch uint64) []byte {
 	return strconv.AppendInt(text, s.MaxSize, 10)
 }
 
-// ticketSecret is the part of a ticket that only its holder and the DataNode know.
-func ticketSecret(key []byte, head string, chunk dfs.ChunkID) tag {
+// accessTokenSecret is the part of an access token that only its holder and the DataNode know.
+func accessTokenSecret(key []byte, head string, chunk dfs.ChunkID) tag {
 	if len(head) > 0 && Operation(head[0]) == Read { // in either form
 		chunk = chunk.Stored()
 	}

@@ -1,4 +1,4 @@
-package ticket
+package accesstoken
 
 import (
 	"encoding/binary"
@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// A DataNode that reconstructs a chunk for a reader needs tickets for the other shards, which hold
-// other people's files. It could forge the reader's ticket, since it has the key to check it. So
-// that ticket carries a voucher, in place of the size, which only NameNodes can make.
+// A DataNode that reconstructs a chunk for a reader needs access tokens for the other shards, which hold
+// other people's files. It could forge the reader's access token, since it has the key to check it. So
+// that access token carries a voucher, in place of the size, which only NameNodes can make.
 
 func voucherOf(root [32]byte, epoch uint64, node dfs.NodeID, chunk dfs.ChunkID) int64 {
 	digest := sum(root[:], nil, "voucher", strconv.FormatUint(epoch, 10), string(node), chunk.String())
@@ -33,7 +33,7 @@ func (m *Mint) Decoders(targets []protocol.Target, chunk dfs.ChunkID) []protocol
 	return signed
 }
 
-// Voucher returns that of a request to read, "" when it has no ticket.
+// Voucher returns that of a request to read, "" when it has no access token.
 func Voucher(header http.Header) string {
 	if parts := strings.SplitN(header.Get(protocol.HeaderGrant), ".", 4); len(parts) == 4 {
 		return parts[2]
@@ -41,8 +41,8 @@ func Voucher(header http.Header) string {
 	return ""
 }
 
-// ReadsReplica tells whether a ticket is for reading a replica, and not one of Decoders.
-func ReadsReplica(t protocol.Ticket) bool {
+// ReadsReplica tells whether an access token is for reading a replica, and not one of Decoders.
+func ReadsReplica(t protocol.AccessToken) bool {
 	operation, rest, _ := strings.Cut(string(t), ".")
 	_, rest, _ = strings.Cut(rest, ".")
 	return operation == string(Read) && strings.HasPrefix(rest, "0.")

@@ -1,4 +1,4 @@
-package ticket
+package accesstoken
 
 import (
 	"net/http"
@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Mint makes the tickets of one epoch. All NameNodes make the same ones, so a failover
+// Mint makes the access tokens of one epoch. All NameNodes make the same ones, so a failover
 // breaks none. A Mint never changes. The nil Mint, of a NameNode without a secret, makes none.
 type Mint struct {
 	roots    [][32]byte
@@ -30,7 +30,7 @@ func NewMint(roots [][32]byte, epoch uint64, enrolled map[dfs.NodeID]dfs.Fingerp
 	return m
 }
 
-// Keys returns what a DataNode checks tickets with, one key for each root.
+// Keys returns what a DataNode checks access tokens with, one key for each root.
 func (m *Mint) Keys(node dfs.NodeID) (keys [][]byte) {
 	for _, root := range m.roots {
 		key := sum(root[:], nil, "node", string(node), string(m.enrolled[node]))
@@ -39,8 +39,8 @@ func (m *Mint) Keys(node dfs.NodeID) (keys [][]byte) {
 	return keys
 }
 
-// Ticket makes a ticket for a DataNode, "" when it needs none.
-func (m *Mint) Ticket(node dfs.NodeID, scope Scope) protocol.Ticket {
+// AccessToken makes an access token for a DataNode, "" when it needs none.
+func (m *Mint) AccessToken(node dfs.NodeID, scope Scope) protocol.AccessToken {
 	if m == nil {
 		return ""
 	}
@@ -53,10 +53,10 @@ func (m *Mint) Ticket(node dfs.NodeID, scope Scope) protocol.Ticket {
 		return ""
 	}
 	head := string(scope.appendHead(make([]byte, 0, headRoom), m.epoch))
-	return protocol.Ticket(head + "." + ticketSecret(key, head, scope.Chunk).String())
+	return protocol.AccessToken(head + "." + accessTokenSecret(key, head, scope.Chunk).String())
 }
 
-// Targets returns the targets with a ticket each, and without those that are locked out.
+// Targets returns the targets with an access token each, and without those that are locked out.
 func (m *Mint) Targets(targets []protocol.Target, scope Scope) []protocol.Target {
 	if m == nil {
 		return targets
@@ -64,7 +64,7 @@ func (m *Mint) Targets(targets []protocol.Target, scope Scope) []protocol.Target
 	signed := make([]protocol.Target, 0, len(targets))
 	for _, target := range targets {
 		if _, enrolled := m.keys[target.ID]; enrolled || !m.required {
-			target.Ticket = m.Ticket(target.ID, scope)
+			target.AccessToken = m.AccessToken(target.ID, scope)
 			signed = append(signed, target)
 		}
 	}
@@ -72,11 +72,11 @@ func (m *Mint) Targets(targets []protocol.Target, scope Scope) []protocol.Target
 }
 
 // SignPut returns the protocol.HeaderGrant of a request that stores a chunk with this size and checksum
-// on a DataNode. Unlike a ticket, it allows no other request. It is "" where no ticket is needed.
+// on a DataNode. Unlike an access token, it allows no other request. It is "" where no access token is needed.
 func (m *Mint) SignPut(node dfs.NodeID, chunk protocol.ChunkInfo) string {
 	r := &http.Request{Method: protocol.PutChunk.Method, URL: &url.URL{Path: protocol.PutChunk.Path(chunk.ID.String())}, ContentLength: chunk.Size, Header: make(http.Header)}
 	r.Header.Set(protocol.HeaderChecksum, chunk.CRC32C.String())
-	entry, _ := entryFor(r, m.Ticket(node, Scope{Operation: Write, Chunk: chunk.ID, MaxSize: chunk.Size}))
+	entry, _ := entryFor(r, m.AccessToken(node, Scope{Operation: Write, Chunk: chunk.ID, MaxSize: chunk.Size}))
 	return entry
 }
 

@@ -1,4 +1,4 @@
-package ticket
+package accesstoken
 
 import (
 	"net/http"
@@ -12,7 +12,7 @@ import (
 // Ring is what a DataNode checks requests with. The zero Ring refuses all.
 type Ring struct {
 	Keys  [][]byte // of Mint.Keys
-	Epoch uint64   // of the cluster; tickets of the epoch before it are the oldest that count
+	Epoch uint64   // of the cluster; access tokens of the epoch before it are the oldest that count
 }
 
 // The refusals of Check, all dfs.Unauthenticated.
@@ -23,7 +23,7 @@ var (
 )
 
 // Check makes sure, by the head of a request alone, that a NameNode has allowed it. A
-// ticket to read may be shown as it is, for curl; the Signature is zero then.
+// access token to read may be shown as it is, for curl; the Signature is zero then.
 func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Signature, error) {
 	entry, _, _ := strings.Cut(r.Header.Get(protocol.HeaderGrant), ",")
 	length := ChunkLength(r)
@@ -36,7 +36,7 @@ func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Si
 	}
 	nonce, shown, signed := strings.Cut(rest, ".")
 	for _, key := range g.Keys {
-		secret := ticketSecret(key, head, chunk)
+		secret := accessTokenSecret(key, head, chunk)
 		if operation == Read && secret.is(rest) {
 			return Signature{}, nil
 		}
@@ -68,7 +68,7 @@ func (g Ring) CheckItem(proof string, operation Operation, chunk dfs.ChunkID, da
 		digest = Digest(data)
 	}
 	for _, key := range g.Keys {
-		if secret := ticketSecret(key, head, chunk); itemMAC(secret[:], digest).is(shown) {
+		if secret := accessTokenSecret(key, head, chunk); itemMAC(secret[:], digest).is(shown) {
 			return nil
 		}
 	}

@@ -1,4 +1,4 @@
-package ticket
+package accesstoken
 
 import (
 	"encoding/binary"
@@ -27,7 +27,7 @@ func NewTrailer(sum dfs.Checksum, pipeline []protocol.Target) (t Trailer) {
 	binary.BigEndian.PutUint32(t[:], uint32(sum))
 	rest := t[checksumBytes:]
 	for _, target := range pipeline {
-		if text := string(target.Ticket); text != "" {
+		if text := string(target.AccessToken); text != "" {
 			secret := text[strings.LastIndexByte(text, '.')+1:]
 			signed := trailerMAC([]byte(secret), sum)
 			rest = rest[copy(rest, signed[:]):]
@@ -43,7 +43,7 @@ func trailerMAC(secret []byte, sum dfs.Checksum) tag {
 // Checksum returns what the trailer says.
 func (t *Trailer) Checksum() dfs.Checksum { return dfs.Checksum(binary.BigEndian.Uint32(t[:])) }
 
-// CheckTrailer makes sure that the trailer of a signed request is from a holder of its ticket.
+// CheckTrailer makes sure that the trailer of a signed request is from a holder of its access token.
 // Errors: ErrInvalid.
 func (s Signature) CheckTrailer(t *Trailer) error {
 	if s.IsZero() {
