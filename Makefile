@@ -6,7 +6,7 @@ MODULES = . packaging/csi test/summary test/apidiff test/outside test/browser te
 # 'make test' leaves these to the suite clusters, so that it takes less than five minutes on two cores.
 # In both lists, those that take longest begin first.
 CLUSTER_PACKAGES = ./test/testbed/inproc ./cmd/internal/simulation ./cmd/internal/cli ./mount ./test/sim \
-	./gateway/s3 ./datanode/chunkstore/... ./datanode/internal/upkeep ./namenode/backup/... ./namenode/internal/leader ./namenode/internal/plan/repair \
+	./gateway/s3 ./datanode/chunkstore/... ./datanode/internal/maintenance ./namenode/backup/... ./namenode/internal/leader ./namenode/internal/plan/repair \
 	./namenode/internal/plan/striping ./cmd/... ./server/... ./offsite/... ./migrate/... ./gateway/... ./dashboard ./mount/... ./test/...
 OTHER_PACKAGES = ./fsm ./client ./datanode ./namenode ./cluster \
 	$(filter-out $(shell $(GO) list -e $(CLUSTER_PACKAGES)),$(shell $(GO) list -e ./...))

@@ -239,7 +239,7 @@ func (g *Group) start(notify <-chan bool) {
 	})
 }
 
-// prepareToLead is part of duties.
+// prepareToLead is part of tasks.
 func (g *Group) prepareToLead(ctx context.Context) error {
 	if err := g.Barrier(ctx); err != nil {
 		return err
@@ -247,7 +247,7 @@ func (g *Group) prepareToLead(ctx context.Context) error {
 	return g.checkGeneration(ctx)
 }
 
-// lead is part of duties. It runs Config.Lead and the group's own tasks side by side.
+// lead is part of tasks. It runs Config.Lead and the group's own tasks side by side.
 func (g *Group) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var own sync.WaitGroup
@@ -260,7 +260,7 @@ func (g *Group) lead(ctx context.Context) error {
 			return err
 		}
 	}
-	<-ctx.Done() // done with its duties, still the leader
+	<-ctx.Done() // done with its tasks, still the leader
 	return nil
 }
 

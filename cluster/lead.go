@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	failurePause  = time.Second // before a leader whose duties fail repeatedly gives way or tries again
+	failurePause  = time.Second // before a leader whose tasks fail repeatedly gives way or tries again
 	failureMemory = time.Minute // within which a failure counts as repeated
 )
 
@@ -32,11 +32,11 @@ type leadership struct {
 
 	reign       atomic.Pointer[reign] // nil while not leading; written by watchLeadership only
 	writes      writeGate
-	lastFailure time.Time // of the duties; used by rule only
+	lastFailure time.Time // of the tasks; used by rule only
 }
 
-// duties is what a leader does during a reign.
-type duties interface {
+// leaderTasks is what a leader does during a reign.
+type leaderTasks interface {
 	// prepareToLead must succeed before the reign is effective.
 	prepareToLead(ctx context.Context) error
 	// lead returns when ctx ends or a leader task fails.
@@ -71,10 +71,10 @@ func (l *leadership) IsLeader() bool {
 	return r != nil && r.isEffective() && l.raft.State() == raft.Leader
 }
 
-// watchLeadership starts the duties when this node becomes leader and ends
+// watchLeadership starts the tasks when this node becomes leader and ends
 // them, and waits for them, when it no longer is. It must not do anything slow
 // besides, because raft waits for it.
-func (l *leadership) watchLeadership(notify <-chan bool, d duties) {
+func (l *leadership) watchLeadership(notify <-chan bool, d leaderTasks) {
 	var current *reign
 	end := func() {
 		if current != nil {
@@ -98,7 +98,7 @@ func (l *leadership) watchLeadership(notify <-chan bool, d duties) {
 	}
 }
 
-func (l *leadership) beginReign(d duties) *reign {
+func (l *leadership) beginReign(d leaderTasks) *reign {
 	r := &reign{effective: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(l.life.ctx)
 	l.reign.Store(r)
@@ -107,9 +107,9 @@ func (l *leadership) beginReign(d duties) *reign {
 	return r
 }
 
-// rule performs the duties of a leader until the reign ends. When they fail,
+// rule performs the tasks of a leader until the reign ends. When they fail,
 // another member may have more luck.
-func (l *leadership) rule(r *reign, d duties) {
+func (l *leadership) rule(r *reign, d leaderTasks) {
 	for r.ctx.Err() == nil {
 		err := l.takeOver(r, d)
 		if err == nil {
@@ -152,7 +152,7 @@ func (l *leadership) giveWay(r *reign) bool {
 
 // takeOver brings the state machine up to date with all that earlier leaders
 // acknowledged.
-func (l *leadership) takeOver(r *reign, d duties) error {
+func (l *leadership) takeOver(r *reign, d leaderTasks) error {
 	if r.isEffective() {
 		return nil
 	}

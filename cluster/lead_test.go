@@ -9,26 +9,26 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-// scriptedDuties reports each step, and finishes preparing when it is told to.
-type scriptedDuties struct {
+// scriptedTasks reports each step, and finishes preparing when it is told to.
+type scriptedTasks struct {
 	prepared chan struct{}
 	steps    chan string
 }
 
-func (d scriptedDuties) prepareToLead(context.Context) error {
+func (d scriptedTasks) prepareToLead(context.Context) error {
 	d.steps <- "prepare"
 	<-d.prepared
 	return nil
 }
 
-func (d scriptedDuties) lead(ctx context.Context) error {
+func (d scriptedTasks) lead(ctx context.Context) error {
 	d.steps <- "lead"
 	<-ctx.Done()
 	d.steps <- "end"
 	return nil
 }
 
-func (d scriptedDuties) keepLease(context.Context) {}
+func (d scriptedTasks) keepLease(context.Context) {}
 
 // TestReignFollowsRaft drives a leadership of its own beside a raft that leads.
 func TestReignFollowsRaft(t *testing.T) {
@@ -36,7 +36,7 @@ func TestReignFollowsRaft(t *testing.T) {
 		n := newGroup(t, 1)[0]
 		life := newLifecycle(nil)
 		l := &leadership{life: life, state: n.raftState, raft: n.raft, logger: hclog.NewNullLogger(), closing: n.Group.cfg.closing}
-		d := scriptedDuties{prepared: make(chan struct{}), steps: make(chan string)}
+		d := scriptedTasks{prepared: make(chan struct{}), steps: make(chan string)}
 		notify := make(chan bool)
 		life.tasks.Go(func() { l.watchLeadership(notify, d) })
 		expect := func(step string, leads bool, term uint64) {

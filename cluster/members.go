@@ -288,7 +288,7 @@ func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// correctOwnAddress is a duty of the leader, which has nobody to tell that it has
+// correctOwnAddress is a task of the leader, which has nobody to tell that it has
 // moved.
 func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
 	reported := ""

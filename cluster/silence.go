@@ -46,7 +46,7 @@ type leaderLease struct {
 	logger    hclog.Logger
 }
 
-// keepLease is part of duties. It steps down when no majority has responded for the lease
+// keepLease is part of tasks. It steps down when no majority has responded for the lease
 // and the grace period.
 func (l *leaderLease) keepLease(ctx context.Context) {
 	contact := func() time.Time { return l.transport.QuorumContact(l.state.otherVoters("")) }

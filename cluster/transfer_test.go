@@ -135,10 +135,10 @@ func TestTransferUnderLoad(t *testing.T) {
 	})
 }
 
-// unpreparedDuties never get past the barrier.
-type unpreparedDuties struct{ scriptedDuties }
+// unpreparedTasks never get past the barrier.
+type unpreparedTasks struct{ scriptedTasks }
 
-func (unpreparedDuties) prepareToLead(context.Context) error { return errors.New("no barrier") }
+func (unpreparedTasks) prepareToLead(context.Context) error { return errors.New("no barrier") }
 
 // TestLeaderWithoutABarrierGivesWay although it finds no successor: its connections work,
 // but no probe is answered.
@@ -152,7 +152,7 @@ func TestLeaderWithoutABarrierGivesWay(t *testing.T) {
 		}
 		r := &reign{ctx: testContext(t), effective: make(chan struct{})}
 		term := leader.Term()
-		leader.rule(r, unpreparedDuties{})
+		leader.rule(r, unpreparedTasks{})
 		time.Sleep(time.Millisecond)
 		if r.ctx.Err() != nil || termLed(leader.raft) == term {
 			t.Error("it keeps the leadership")

@@ -3,7 +3,7 @@ package datanode
 import (
 	"net/http"
 
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -19,7 +19,7 @@ func (s *server) assemble(w http.ResponseWriter, r *http.Request) error {
 	if err := s.decode(w, r, protocol.Assemble, &account, &request); err != nil {
 		return err
 	}
-	if err := upkeep.CheckAssembly(&request); err != nil {
+	if err := maintenance.CheckAssembly(&request); err != nil {
 		return err
 	}
 	for i := range request.Ranges {
@@ -30,7 +30,7 @@ func (s *server) assemble(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer place.release()
-	info, err := s.upkeep.Assemble(r.Context(), &request)
+	info, err := s.maintenance.Assemble(r.Context(), &request)
 	if err == nil {
 		protocol.WriteJSON(w, http.StatusOK, protocol.ChunkInfo{ID: info.ID, Size: info.Size, CRC32C: info.CRC32C})
 	}

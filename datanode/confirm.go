@@ -31,7 +31,7 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, request p
 		if r.Context().Err() != nil {
 			return dfs.Errorf(dfs.Unavailable, "the client disconnected while its chunks were being verified")
 		}
-		info, ok := s.upkeep.Confirm(id, request.Lately)
+		info, ok := s.maintenance.Confirm(id, request.Lately)
 		result := "refused"
 		if ok {
 			result = "confirmed"
@@ -75,7 +75,7 @@ func (s *server) verifyChunk(w http.ResponseWriter, r *http.Request) error {
 	if _, held := s.store.Stat(id); !held {
 		return dfs.Errorf(dfs.NotFound, "chunk %s is not on this DataNode", id)
 	}
-	s.upkeep.Suspect(id)
+	s.maintenance.Suspect(id)
 	protocol.WriteJSON(w, http.StatusAccepted, protocol.Empty{})
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -32,13 +32,13 @@ func TestNoConfirmationFromAFailedDisk(t *testing.T) {
 		store(t, st, id)
 		where[st.Volumes()[1].Chunks-before] = id
 	}
-	s := &server{store: st, upkeep: upkeep.New(upkeep.Config{Self: "dn1"}, st, nil, hclog.NewNullLogger()), standing: &standing{accepted: true}, log: hclog.NewNullLogger()}
+	s := &server{store: st, maintenance: maintenance.New(maintenance.Config{Self: "dn1"}, st, nil, hclog.NewNullLogger()), standing: &standing{accepted: true}, log: hclog.NewNullLogger()}
 	check := func(id dfs.ChunkID, want bool) {
 		t.Helper()
 		if err := s.mayConfirm(); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := s.upkeep.Confirm(id, false); ok != want {
+		if _, ok := s.maintenance.Confirm(id, false); ok != want {
 			t.Errorf("confirmed: %t", ok)
 		}
 	}

@@ -73,7 +73,7 @@ func (s *server) examine(id dfs.ChunkID, withDigest bool) (found protocol.ChunkC
 		err = sum.addStored(source, protocol.ChunkInfo(chunk.Info))
 	}
 	if dfs.CodeOf(err) == dfs.Corrupt {
-		s.upkeep.Suspect(chunk.ID)
+		s.maintenance.Suspect(chunk.ID)
 	}
 	if withDigest {
 		sum.digest.Sum(sum.Digest[:0])
@@ -148,7 +148,7 @@ func (c watchedChunk) read(p []byte, offset int64) error {
 func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place *slot, source io.ReaderAt, stored protocol.ChunkInfo) (err error) {
 	defer func() {
 		if dfs.CodeOf(err) == dfs.Corrupt {
-			s.upkeep.Suspect(stored.ID)
+			s.maintenance.Suspect(stored.ID)
 		}
 	}()
 	frames, err := compressed.NewReader(source, stored.Size)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -56,7 +56,7 @@ type DataNode struct {
 	secrets   credential.Secrets
 	enrolment *enrolment.Enrolment
 
-	stopDuties context.CancelFunc
+	stopTasks  context.CancelFunc
 	goroutines sync.WaitGroup
 	done       chan struct{} // closed when the node has stopped, by itself or by Close
 	end        sync.Once
@@ -155,7 +155,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	n.metrics.registerProgress(progress, d.config.DroppedLogLines)
 	nodes := newDirectory(d.caller)
 	d.forward = newForwarder(n, nodes)
-	work := d.newUpkeep()
+	work := d.newMaintenance()
 	n.metrics.registry.MustRegister(append(work.Collectors(), d.enrolment.Collector(), syncs)...)
 	server := newServer(n, d.gate, d.forward, work)
 	connections := admission.NewConnections(d.config.Memory.Connections())
@@ -184,12 +184,12 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.note
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
-	d.stopDuties = cancel
+	d.stopTasks = cancel
 	d.server, d.inspector = server, server.inspector
 	d.goroutines.Go(func() { progress.run(ctx, d.log) })
 	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) })
 	d.goroutines.Go(func() { heartbeats.run(ctx) })
-	d.goroutines.Go(func() { work.Run(ctx, &progress.upkeep) })
+	d.goroutines.Go(func() { work.Run(ctx, &progress.maintenance) })
 	d.goroutines.Go(func() {
 		err := d.store.WaitLoaded(ctx)
 		switch {
@@ -227,10 +227,10 @@ func (d *DataNode) tlsConfig() *tls.Config {
 	return config
 }
 
-// newUpkeep prepares what looks after the chunks while others are served.
-func (d *DataNode) newUpkeep() *upkeep.Upkeep {
+// newMaintenance prepares what looks after the chunks while others are served.
+func (d *DataNode) newMaintenance() *maintenance.Worker {
 	patience := d.config.Limits.ForwardTimeout
-	return upkeep.New(upkeep.Config{
+	return maintenance.New(maintenance.Config{
 		Self: d.config.ID, Copies: d.config.Limits.Copies, Patience: patience, Allowed: paceOf(patience).allowed,
 		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval, CacheCopies: d.config.Cache.keeps(false), Now: d.config.Now,
 		RepairShare: d.config.RepairShare,
@@ -266,7 +266,7 @@ func (d *DataNode) Close(ctx context.Context) error {
 		d.log.Warn("some transfers are cut off")
 	}
 	closed := d.http.Close()
-	d.stopDuties()
+	d.stopTasks()
 	left := d.awaitRest()
 	d.inspector.Close()
 	d.forward.close()
@@ -277,7 +277,7 @@ func (d *DataNode) Close(ctx context.Context) error {
 }
 
 // awaitRest waits for the requests that were cut off, which still hold files,
-// and for the duties.
+// and for the tasks.
 func (d *DataNode) awaitRest() error {
 	ended := make(chan struct{})
 	go func() { // ends with what it waits for, which may be when the disk answers

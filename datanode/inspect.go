@@ -14,7 +14,7 @@ import (
 
 // inspection is what operators ask a DataNode, through a NameNode.
 func (s *server) inspection() []endpoint {
-	scrubs := s.upkeep.Scrubs()
+	scrubs := s.maintenance.Scrubs()
 	return []endpoint{
 		{protocol.GetLogLevel, told(func(*http.Request) (any, error) { return s.inspector.LogLevel(), nil })},
 		{protocol.SetLogLevel, asked(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},

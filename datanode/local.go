@@ -156,7 +156,7 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 	return func() {
 		took := time.Since(began)
 		r.took += took
-		s.upkeep.ServedClient(took)
+		s.maintenance.ServedClient(took)
 		s.reads.places.Give(localAddress)
 		s.gate.leave()
 	}, nil

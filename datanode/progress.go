@@ -18,22 +18,22 @@ const (
 	// heartbeatStandstill is how long a heartbeat may take before and after its
 	// call, which has a deadline of its own.
 	heartbeatStandstill = 30 * time.Second
-	// upkeepStandstill is how long a look after the data directories may take.
-	upkeepStandstill = time.Minute
+	// maintenanceStandstill is how long a look after the data directories may take.
+	maintenanceStandstill = time.Minute
 )
 
 // progress is whether the work of a DataNode goes on.
 type progress struct {
-	heartbeats watchdog.Steps
-	upkeep     watchdog.Steps
-	watch      *watchdog.Watch
+	heartbeats  watchdog.Steps
+	maintenance watchdog.Steps
+	watch       *watchdog.Watch
 }
 
 func newProgress() *progress {
 	p := &progress{}
 	p.watch = watchdog.NewWatch(
 		watchdog.Work{Name: "reporting to the NameNodes", Limit: heartbeatStandstill, Look: p.heartbeats.Look},
-		watchdog.Work{Name: "checking the data directories", Limit: upkeepStandstill, Look: p.upkeep.Look},
+		watchdog.Work{Name: "checking the data directories", Limit: maintenanceStandstill, Look: p.maintenance.Look},
 	)
 	return p
 }

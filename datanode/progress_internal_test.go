@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
-// stalled is the progress of a node one of whose duties has stood still for
+// stalled is the progress of a node one of whose tasks has stood still for
 // longer than it may.
 func stalled(t *testing.T) *progress {
 	t.Helper()

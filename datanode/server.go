@@ -15,8 +15,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
@@ -42,25 +42,25 @@ var wholeSizes = [...]int64{8 << 10, dfs.BlockSize, transferBuffer, chunkstore.P
 
 // server answers the requests. Each goes through answer.
 type server struct {
-	id        dfs.NodeID
-	now       func() time.Time // Config.Now
-	limits    Limits
-	cache     Cache
-	store     *chunkstore.Store
-	gate      *gate
-	standing  *standing
-	enrolment *enrolment.Enrolment
-	forward   *forwarder
-	upkeep    *upkeep.Upkeep
-	layouts   *layouts
-	losses    *lossReports
-	decoder   *stripe.Node
-	inspector *inspect.Inspector
-	metrics   *metrics
-	log       hclog.Logger
-	calls     *inspect.CallLog
-	nonce     uint64      // of this start
-	desk      *probe.Desk // where others ask what this node reaches
+	id          dfs.NodeID
+	now         func() time.Time // Config.Now
+	limits      Limits
+	cache       Cache
+	store       *chunkstore.Store
+	gate        *gate
+	standing    *standing
+	enrolment   *enrolment.Enrolment
+	forward     *forwarder
+	maintenance *maintenance.Worker
+	layouts     *layouts
+	losses      *lossReports
+	decoder     *stripe.Node
+	inspector   *inspect.Inspector
+	metrics     *metrics
+	log         hclog.Logger
+	calls       *inspect.CallLog
+	nonce       uint64      // of this start
+	desk        *probe.Desk // where others ask what this node reaches
 
 	s3Endpoint string
 
@@ -87,11 +87,11 @@ type endpoint struct {
 	serve handler
 }
 
-func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *server {
+func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker) *server {
 	limits := n.config.Limits
 	s := &server{
 		id: n.config.ID, now: n.config.Now, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
-		forward: forward, upkeep: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
+		forward: forward, maintenance: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
 		calls:         inspect.NewCallLog(n.log.Named("http")),
 		s3Endpoint:    n.config.S3Endpoint,
 		nonce:         max(1, rand.Uint64()),
@@ -236,7 +236,7 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 		took := time.Since(started)
 		s.metrics.answered(e.Pattern, recorder.status, took)
 		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
-			s.upkeep.ServedClient(took)
+			s.maintenance.ServedClient(took)
 		}
 		s.calls.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeCall, Status: recorder.status, Took: took, Err: err})
 	}()

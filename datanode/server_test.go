@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -32,7 +32,7 @@ func newTestServer(t testing.TB) (*server, *chunkstore.Store) {
 	log := hclog.NewNullLogger()
 	n := node{config, st, h.standing, h.metrics, log, h.enrolment, new(layouts), new(lossReports)}
 	f := newForwarder(n, h.nodes)
-	return newServer(n, newGate(), f, upkeep.New(upkeep.Config{Self: "dn1"}, st, f.peers, log)), st
+	return newServer(n, newGate(), f, maintenance.New(maintenance.Config{Self: "dn1"}, st, f.peers, log)), st
 }
 
 func TestPanicIsSurvived(t *testing.T) {

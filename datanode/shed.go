@@ -51,5 +51,5 @@ func (p drainPeers) heldBy(ctx context.Context, node protocol.Target, chunks []c
 }
 
 func (p drainPeers) Discard(ctx context.Context, chunks []chunkstore.Info) {
-	p.s.upkeep.Discard(ctx, chunks, p.s.forward.nodes.others(p.s.id))
+	p.s.maintenance.Discard(ctx, chunks, p.s.forward.nodes.others(p.s.id))
 }

@@ -5,7 +5,7 @@ import (
 	model "github.com/prometheus/client_model/go"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/health"
 )
 
@@ -39,7 +39,7 @@ func scrubbedPercent(pass chunkstore.ScrubState, chunks int64) int {
 	return int(min(99, pass.Chunks*100/max(1, chunks)))
 }
 
-func scrubVitals(work *upkeep.Upkeep) health.Scrub {
+func scrubVitals(work *maintenance.Worker) health.Scrub {
 	state := work.Progress()
 	return health.Scrub{
 		Started: state.Started, Done: state.Done, Chunks: state.Chunks, Damaged: state.Damaged,

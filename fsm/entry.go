@@ -25,7 +25,7 @@ type entry struct {
 }
 
 // Asked is a request: its ID, and a digest of all that its caller sent, 0 when that
-// is not known. The zero Asked is nobody's: a duty of the leader.
+// is not known. The zero Asked is nobody's: a task of the leader.
 type Asked struct {
 	ID     dfs.RequestID
 	Digest uint64

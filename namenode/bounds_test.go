@@ -167,7 +167,7 @@ func TestOverLimitTakesNoEntry(t *testing.T) {
 		if status, failure := n.call(http.MethodPost, more, protocol.AddChunksRequest{NumChunks: 1}, nil); status != http.StatusTooManyRequests || failure.Code != dfs.OverLimit {
 			t.Errorf("%d %+v", status, failure)
 		}
-		if after := n.applied(); after > before+2 { // a duty may have written
+		if after := n.applied(); after > before+2 { // a task may have written
 			t.Errorf("the refusal took entries: %d, then %d", before, after)
 		}
 		n.must(http.MethodPost, more, protocol.AddChunksRequest{}, nil) // a sign of life

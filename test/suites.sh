@@ -69,7 +69,7 @@ run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -p
 
 suite race rotation any gcc libc6-dev
 run_race() {
-  local packages=(./client ./internal/clientcore/... ./cluster/internal/raftport ./datanode/internal/upkeep ./namenode/internal/{api,leader,member}
+  local packages=(./client ./internal/clientcore/... ./cluster/internal/raftport ./datanode/internal/maintenance ./namenode/internal/{api,leader,member}
     ./internal/{admission,batch} ./internal/rpc/{transport,leader,peer} ./server/daemon ./test/sim)
   local clusters='Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents'
   if [[ ${PACKAGES:-} ]]; then

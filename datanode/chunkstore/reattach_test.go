@@ -28,7 +28,7 @@ func twoDisks(t *testing.T) *managed {
 func (m *managed) unmount(name string) { m.must(os.Rename(m.path(name), m.path(name+".away"))) }
 func (m *managed) mount(name string)   { m.must(os.Rename(m.path(name+".away"), m.path(name))) }
 
-// tidy does what the upkeep of a DataNode does every few seconds.
+// tidy does what the maintenance of a DataNode does every few seconds.
 func (m *managed) tidy() {
 	m.Probe()
 	m.ReattachDirs(m.t.Context())

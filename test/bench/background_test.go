@@ -20,9 +20,9 @@ const (
 	backgroundFiles            = 16
 )
 
-// readBesideUpkeep measures what a scrub and a repair do to the latency of small GETs. The repair
+// readBesideMaintenance measures what a scrub and a repair do to the latency of small GETs. The repair
 // gives each chunk its third replica, as after the loss of a server.
-func readBesideUpkeep(t *turn) {
+func readBesideMaintenance(t *turn) {
 	c := t.servers(4)
 	s3, native := c.s3(c.follower()), c.Client()
 	operator := admin.New(native)

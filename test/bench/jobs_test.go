@@ -193,7 +193,7 @@ var (
 		"log entries": regexp.MustCompile(`^dfs_namenode_applied_index\b`),
 	}
 	// Each item of a batch counts by itself.
-	upkeepRoutes = regexp.MustCompile(`batch|heartbeat|metrics|leader|changes|delegation`)
+	maintenanceRoutes = regexp.MustCompile(`batch|heartbeat|metrics|leader|changes|delegation`)
 )
 
 // counters returns what the leader has done so far.
@@ -205,7 +205,7 @@ func (c *cluster) counters() map[string]float64 {
 	sums := make(map[string]float64)
 	for line := range strings.Lines(text) {
 		for what, metric := range countedMetrics {
-			if metric.MatchString(line) && !upkeepRoutes.MatchString(line) {
+			if metric.MatchString(line) && !maintenanceRoutes.MatchString(line) {
 				value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndex(line, " "):]), 64)
 				c.t.must(err)
 				sums[what] += value

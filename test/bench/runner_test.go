@@ -75,7 +75,7 @@ var workloads = []workload{
 	{name: "gateway", systems: []system{ours(throughGateway), peer("native client", withoutGateway)}},
 	{name: "security", systems: securityModes},
 	{name: "failures", systems: []system{ours(loseServers)}, once: true},
-	{name: "upkeep", systems: []system{ours(readBesideUpkeep)}},
+	{name: "upkeep", systems: []system{ours(readBesideMaintenance)}},
 	{name: "appends", systems: []system{ours(appendVersions)}, once: true},
 	{name: "curves", systems: curves(), once: true},
 	{name: "memory", systems: []system{ours(weighProcesses)}, once: true},

@@ -17,7 +17,7 @@ const (
 	beforeClusterConfig = "15e0d419"
 
 	promisedTrash = 30 * 24 * time.Hour
-	// shortTrash is longer than the trash-expiry of s2 and s3, and a round of the duty that empties the trash.
+	// shortTrash is longer than the trash-expiry of s2 and s3, and a round of the task that empties the trash.
 	shortTrash = 3 * time.Second
 )
 

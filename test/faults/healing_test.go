@@ -27,7 +27,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
-// healing is a cluster whose duties come soon, with files in it that are read
+// healing is a cluster whose tasks come soon, with files in it that are read
 // and written all the time.
 type healing struct {
 	t       *testing.T

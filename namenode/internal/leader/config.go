@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// Config is how often a leader performs its duties, how fast, and how long it
+// Config is how often a leader performs its tasks, how fast, and how long it
 // waits for others, on this machine. The settings of the cluster are in clusterconfig.Values.
 // SetDefaults fills in what is left empty.
 type Config struct {

@@ -15,9 +15,9 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-		duty := &trash{group: g.group()}
-		duty.self.SetSettings(testSettings().With(clusterconfig.TrashExpiry, keep.String()))
-		duty.Clock = g.clockWith(ClockUnconfirmed)
+		task := &trash{group: g.group()}
+		task.self.SetSettings(testSettings().With(clusterconfig.TrashExpiry, keep.String()))
+		task.Clock = g.clockWith(ClockUnconfirmed)
 		remove := func() {
 			dir := pathOf("/d")
 			g.apply(&fsm.Mkdir{Path: dir})
@@ -27,7 +27,7 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 			t.Helper()
 			time.Sleep(d)
 			g.apply(&fsm.Purge{}) // brings the time
-			duty.round()
+			task.round()
 			left := 0
 			g.Freeze().TrashAfter("", func(*fsm.Trashed) bool { left++; return true })
 			if left != want {
@@ -36,7 +36,7 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 		}
 		remove()
 		expectAfter(2*keep, 1)
-		duty.Clock = g.clockWith(ClockConfirmed)
+		task.Clock = g.clockWith(ClockConfirmed)
 		expectAfter(0, 0)
 
 		// One item is dated too early, and one a year ahead.
@@ -57,7 +57,7 @@ func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-		duty := &trash{group: g.group()}
+		task := &trash{group: g.group()}
 		g.index++
 		must(g.Apply(g.index, fsm.Encode(&fsm.Purge{}, "", time.Now().AddDate(1, 0, 0))))
 		g.apply(&fsm.Mkdir{Path: pathOf("/d")})
@@ -66,11 +66,11 @@ func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
 		time.Sleep(time.Minute)
 		shortened := clusterconfig.Table(nil).Set(clusterconfig.TrashExpiry, "1s", false)
 		for _, table := range []clusterconfig.Table{shortened.Spare(clusterconfig.TrashExpiry, nil, time.Now()), shortened} {
-			duty.self.SetSettings(clusterconfig.ValuesOn("nn1", new(health.LocalSettings), table.ResolveAll()))
-			spared := sparedTrash(duty.settings())
+			task.self.SetSettings(clusterconfig.ValuesOn("nn1", new(health.LocalSettings), table.ResolveAll()))
+			spared := sparedTrash(task.settings())
 			time.Sleep(time.Minute)
 			g.apply(&fsm.Purge{}) // brings the time
-			duty.round()
+			task.round()
 			left := false
 			g.Freeze().TrashAfter("", func(*fsm.Trashed) bool { left = true; return false })
 			if left != (spared.Earlier > 0) {

@@ -80,7 +80,7 @@ func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (i
 	return count, nil
 }
 
-// forgetNodes returns the duty that forgets DataNodes which nobody waits for any
+// forgetNodes returns the task that forgets DataNodes which nobody waits for any
 // more: those that were drained and switched off, and those that are healed and
 // have been down for long.
 func (v *Services) forgetNodes() func() {

@@ -97,7 +97,7 @@ func (g *group) timeOfExpiry() (now time.Time, known bool) {
 	return now, g.Timely()
 }
 
-// Try proposes a command of a duty. What fails is tried again by the duty's next
+// Try proposes a command of a task. What fails is tried again by the task's next
 // round, or by the next leader.
 func (g *group) Try(what string, command fsm.Command) (fsm.Result, bool) {
 	result, err := g.Propose(g.ctx, command, fsm.Asked{})

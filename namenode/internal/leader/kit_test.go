@@ -40,7 +40,7 @@ type fakeGroup struct {
 
 	mu       sync.Mutex
 	index    uint64
-	proposed []fsm.Command // by duties
+	proposed []fsm.Command // by tasks
 	refuse   error         // what Propose answers, if anything
 	deposed  error         // what ReadIndex answers
 }
@@ -109,7 +109,7 @@ type setup struct {
 
 func (s *setup) set(key *clusterconfig.Key, text string) { s.settings = s.settings.With(key, text) }
 
-// group is the group as a duty knows it.
+// group is the group as a task knows it.
 func (f *fakeGroup) group() *group {
 	o := &Options{Config: DefaultConfig(), Reader: f, Proposer: f, DataNodes: noDataNodes{}}
 	return newGroup(f.t.Context(), NewCurrent(f.self), f.clockWith(ClockConfirmed), o)
@@ -164,7 +164,7 @@ func (f *fakeGroup) node(id dfs.NodeID) (node fsm.Node) {
 	return node
 }
 
-// leader is duties that run, and DataNodes that report to them and do as they are
+// leader is tasks that run, and DataNodes that report to them and do as they are
 // told. All of it lives in a bubble of synctest: waiting costs no time.
 type leader struct {
 	*fakeGroup

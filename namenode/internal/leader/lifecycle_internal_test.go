@@ -52,7 +52,7 @@ func TestLifecycle(t *testing.T) {
 		time.Sleep(day + time.Hour)
 		put("/b/tmp/again")
 		upload("young", "up/2")
-		duty := &lifecycle{group: g.group(), day: day}
+		task := &lifecycle{group: g.group(), day: day}
 		check := func(there bool, names ...string) {
 			t.Helper()
 			for _, name := range names {
@@ -61,10 +61,10 @@ func TestLifecycle(t *testing.T) {
 				}
 			}
 		}
-		duty.round()
+		task.round()
 		check(true, "/b/tmp/many/0", "/b/.multipart/old/00001")
 		time.Sleep(day)
-		duty.round()
+		task.round()
 		check(false, "/b/tmp/many", "/b/.multipart/old")
 		check(true, "/b/tmp/again", "/b/tmpx", "/b/off", "/b/up", "/backup/tmp/old", "/b/.multipart/young/00001", "/b/.multipart/other/00001")
 		trashed := 0
@@ -104,16 +104,16 @@ func TestLifecycleOfVersions(t *testing.T) {
 		for key, tags := range map[string]string{"tagged": "a=1&b=2&c=3", "half": "a=1", "dated": ""} {
 			put(key, tags, dfs.ObjectLock{})
 		}
-		duty := &lifecycle{group: g.group(), day: day}
-		duty.Clock = g.clockWith(ClockUnconfirmed) // as if the confirmation was lost during each round
+		task := &lifecycle{group: g.group(), day: day}
+		task.Clock = g.clockWith(ClockUnconfirmed) // as if the confirmation was lost during each round
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			// At this level an entry moves the clock of the state, which judges retention, by an hour at most.
 			for time.Sleep(d); g.Freeze().Clock().Before(time.Now()); {
 				g.apply(&fsm.Purge{})
 			}
-			duty.expire(duty.clock())
-			duty.expire(duty.clock()) // for the markers that the first has left alone
+			task.expire(task.clock())
+			task.expire(task.clock()) // for the markers that the first has left alone
 			var got []string
 			must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
 				got = append(got, o.Name+map[bool]string{true: "-"}[o.Marker])
@@ -126,7 +126,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 		const retained, rest = "lock/compliance- lock/compliance lock/governance- lock/governance ", "lock/hold- lock/hold many many many tagged- tagged"
 		after(2*day, "dated half "+retained+rest)
 		after(2*day, "dated- dated half "+retained+rest)
-		duty.Clock = g.clockWith(ClockConfirmed)
+		task.Clock = g.clockWith(ClockConfirmed)
 		after(0, "dated- dated half "+rest)
 	})
 }
@@ -136,11 +136,11 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 		var log strings.Builder
-		duty := &lifecycle{group: g.group(), day: day}
-		duty.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		task := &lifecycle{group: g.group(), day: day}
+		task.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		after := func(d time.Duration) (left []string) {
 			time.Sleep(d)
-			duty.round()
+			task.round()
 			_, _ = g.Freeze().ListObjects(pathOf("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool { // missing at first
 				left = append(left, o.Name)
 				return true
@@ -192,11 +192,11 @@ func TestWhatIsDatedAheadExpiresLateAndNeverEarly(t *testing.T) {
 		put("/b/before")
 		rules := dfs.NewLifecycle(must(g.Freeze().Stat(pathOf("/b"))).Inode, []dfs.LifecycleRule{{Days: 2}})
 		g.setAttribute("/b", dfs.AttrLifecycle, string(must(json.Marshal(rules))))
-		duty := &lifecycle{group: g.group(), day: day}
+		task := &lifecycle{group: g.group(), day: day}
 		expectAfter := func(d time.Duration, want string) {
 			t.Helper()
 			time.Sleep(d)
-			duty.round()
+			task.round()
 			var left []string
 			must(g.Freeze().ListObjects(pathOf("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool {
 				left = append(left, o.Name)
@@ -233,8 +233,8 @@ func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
 	for _, key := range "aaaaabbbbb" {
 		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: string(key)}}})
 	}
-	duty := &lifecycle{group: g.group(), day: day}
-	duty.round()
+	task := &lifecycle{group: g.group(), day: day}
+	task.round()
 	left := ""
 	must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
 		left += o.Name

@@ -58,7 +58,7 @@ func (l *Liveness) forget(num fsm.NodeNum) {
 	delete(l.seen, num)
 }
 
-// judge is one round of the duty.
+// judge is one round of the task.
 func (l *Liveness) judge() {
 	var changes []fsm.NodeLiveness
 	for _, node := range l.silent() {

@@ -24,7 +24,7 @@ type Policies struct {
 	repair  *Repair
 	stripes *Stripes
 	noRoom  atomic.Int64
-	next    time.Time // of the duty alone
+	next    time.Time // of the task alone
 }
 
 // NoRoom returns the bytes of the files that stay below their policy for lack of free space.

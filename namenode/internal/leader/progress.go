@@ -18,7 +18,7 @@ type progress struct {
 	told    uint64 // index of the last entry that said so
 }
 
-// note is one round of the duty. The entry that says how far members are would itself
+// note is one round of the task. The entry that says how far members are would itself
 // be progress: it is not told of alone.
 func (p *progress) note() {
 	var command fsm.NoteProgress

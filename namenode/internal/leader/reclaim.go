@@ -23,7 +23,7 @@ type reclaimer struct {
 	held  *HeldBack
 	stock *Stock
 
-	// Of the duty alone.
+	// Of the task alone.
 	grace  *gc.Grace
 	period time.Duration // of grace
 	cursor gc.Cursor
@@ -41,7 +41,7 @@ func newReclaimer(g *group, held *HeldBack) *reclaimer {
 	}
 }
 
-// round is one of the duty.
+// round is one of the task.
 func (d *reclaimer) round() {
 	if d.queue.Pending().Count(protocol.OrderDelete) > 0 {
 		state := d.Freeze()

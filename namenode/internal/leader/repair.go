@@ -41,7 +41,7 @@ type Repair struct {
 	surveyedDown atomic.Int64                  // DataNodes that were down then
 	scanTime     atomic.Int64                  // nanoseconds
 
-	// Of the duty alone.
+	// Of the task alone.
 	began      time.Time
 	random     *rand.Rand // for surveys
 	last, next time.Time  // surveys

@@ -90,7 +90,7 @@ func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, 
 	return node, nil
 }
 
-// judgeDrains returns the duty that finds out which of the nodes that are to be
+// judgeDrains returns the task that finds out which of the nodes that are to be
 // emptied are empty, and which of those that were are not any more.
 func (v *Services) judgeDrains() func() {
 	empty := make(map[fsm.NodeNum]time.Time) // since when

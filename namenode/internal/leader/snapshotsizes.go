@@ -20,10 +20,10 @@ type SnapshotSizes struct {
 
 	counting sync.Mutex
 	applied  uint64    // the log index of last; guarded by counting
-	next     time.Time // of the duty alone
+	next     time.Time // of the task alone
 }
 
-// Counted returns the present sizes if they are quick to count, and else those of the duty's last round.
+// Counted returns the present sizes if they are quick to count, and else those of the task's last round.
 func (d *SnapshotSizes) Counted() *fsm.SnapshotSizes {
 	if last := d.last.Load(); last != nil && last.Work > quickCount && d.hasPast() {
 		return last

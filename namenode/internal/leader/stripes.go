@@ -28,7 +28,7 @@ type Stripes struct {
 	toSplit     atomic.Int64
 	scanTime    atomic.Int64 // nanoseconds
 
-	// Of the duty alone.
+	// Of the task alone.
 	inUse       bool           // the last scan met codes or stripes
 	surveyed    *repair.Report // when the last scan began
 	pause, rest time.Time      // no scan begins before the first, and one does at the second

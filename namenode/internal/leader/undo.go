@@ -29,7 +29,7 @@ type Undo struct {
 	held  *HeldBack
 	sizes *SnapshotSizes
 
-	// Of the duty alone.
+	// Of the task alone.
 	last, retry, shortSince time.Time
 
 	mu         sync.Mutex // guards what follows

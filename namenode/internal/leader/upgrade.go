@@ -30,7 +30,7 @@ type Upgrade struct {
 	since time.Time // all members have supported a higher level since then; zero when they do not
 }
 
-// Run performs the duty until the leadership ends.
+// Run performs the task until the leadership ends.
 func (u *Upgrade) Run() error { return Every(u.ctx, upgradeTick, u.round) }
 
 // round asks the members when it is time to, and raises the level when that is
@@ -103,7 +103,7 @@ func (u *Upgrade) RaiseFounded() {
 		u.logger.Debug("the new group is not at the highest level yet", "error", err)
 	}
 	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().Duration(clusterconfig.UndoInterval) > 0 {
-		u.takeUndoSnapshot() // now, so that the duty's first round does not race with the first files
+		u.takeUndoSnapshot() // now, so that the task's first round does not race with the first files
 	}
 }
 

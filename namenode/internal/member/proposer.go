@@ -172,7 +172,7 @@ func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 
 // encode returns the bytes of a command for the log, or else the answer that it gets without.
 func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.Result, error) {
-	// Duties, which have no request, may use what is left: they keep the cluster
+	// Tasks, which have no request, may use what is left: they keep the cluster
 	// together, and need little.
 	level, weight := p.measures()
 	if request.ID != "" || fsm.Grows(command) {

@@ -103,7 +103,7 @@ func (s *Settings) noteProgress(upToDate bool) {
 	}
 }
 
-// Lead is called by a new leader, whose state is up to date, before it begins its duties.
+// Lead is called by a new leader, whose state is up to date, before it begins its tasks.
 func (s *Settings) Lead() {
 	s.mu.Lock()
 	s.upToDate = catchUpRounds

@@ -16,8 +16,8 @@ func ofCoding() []Mutant {
 		},
 		{
 			Name:    "shards-trimmed-unconfirmed",
-			Edits:   []Edit{{File: "datanode/internal/upkeep/stripes.go", Old: "!slices.Contains(reply.Chunks, shard.ChunkInfo)", New: "len(reply.Chunks) > 1"}},
-			Package: "datanode/internal/upkeep", Scenario: "TestShardsGoOnlyWhenAllOthersAreConfirmed", Symptom: `the replica is held: false`,
+			Edits:   []Edit{{File: "datanode/internal/maintenance/stripes.go", Old: "!slices.Contains(reply.Chunks, shard.ChunkInfo)", New: "len(reply.Chunks) > 1"}},
+			Package: "datanode/internal/maintenance", Scenario: "TestShardsGoOnlyWhenAllOthersAreConfirmed", Symptom: `the replica is held: false`,
 		},
 	}...)
 }

@@ -220,7 +220,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "orders-of-any-term",
 			Edits: []Edit{
-				{File: "datanode/internal/upkeep/order.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
+				{File: "datanode/internal/maintenance/order.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
 				{File: "datanode/heartbeat.go", Old: "era.Before(h.era)", New: "era.Before(h.era) && h.era.Term == 0"},
 				{File: "datanode/chunkstore/identity.go", Old: "case next.Before(raised.Era()):", New: "case next.Before(raised.Era()) && raised.Term == 0:"},
 			},
@@ -229,7 +229,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "trims-without-asking-keepers",
 			Edits: []Edit{{
-				File: "datanode/internal/upkeep/trim.go",
+				File: "datanode/internal/maintenance/trim.go",
 				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })",
 				New:  "t.remove(slices.Clone(marked), asked)",
 			}},

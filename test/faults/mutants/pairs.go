@@ -2,7 +2,7 @@ package mutants
 
 // ofPairs are bugs that leave two shards of a stripe on one disk.
 func ofPairs() []Mutant {
-	const store, orders, planner = "datanode/chunkstore", "datanode/internal/upkeep", "namenode/internal/plan/striping"
+	const store, orders, planner = "datanode/chunkstore", "datanode/internal/maintenance", "namenode/internal/plan/striping"
 	return []Mutant{
 		{
 			Name:    "trim-without-separation",

@@ -51,7 +51,7 @@ func ofServerSimulation() []Mutant {
 				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
 				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
 				// A DataNode would refuse, because parity has no checksum before the seal.
-				{File: "datanode/internal/upkeep/stripes.go", Old: "o.Stripe.Shards {\n\t\tasking.Go(", New: "o.Stripe.Shards[:o.Stripe.Data] {\n\t\tasking.Go("},
+				{File: "datanode/internal/maintenance/stripes.go", Old: "o.Stripe.Shards {\n\t\tasking.Go(", New: "o.Stripe.Shards[:o.Stripe.Data] {\n\t\tasking.Go("},
 			},
 			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=during coding", "-servers=3", "-rounds=3", "-seed=2"},
 			Symptom: `without one server, .* cannot be read`, Reruns: 2,

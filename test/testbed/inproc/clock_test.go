@@ -43,7 +43,7 @@ func (c *clockedCluster) step(offset time.Duration, ids ...dfs.NodeID) {
 	for _, id := range ids {
 		c.SetClock(id, offset)
 	}
-	time.Sleep(15 * time.Second) // for the NameNodes to compare their clocks, and for the duties to act
+	time.Sleep(15 * time.Second) // for the NameNodes to compare their clocks, and for the tasks to act
 }
 
 // expect checks by how much the date of a new file is off, and whether the first file is still in the trash.

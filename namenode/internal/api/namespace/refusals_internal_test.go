@@ -26,7 +26,7 @@ type refusal struct {
 // refuses makes requests, of which none may reach the log.
 func (s *served) refuses(t *testing.T, all ...refusal) {
 	t.Helper()
-	synctest.Wait() // for the duties
+	synctest.Wait() // for the tasks
 	for _, want := range all {
 		before := s.appliedIndex()
 		got := s.Call(want.route, want.route.Pattern+want.query, want.body, nil)

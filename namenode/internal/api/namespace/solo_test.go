@@ -37,7 +37,7 @@ type solo struct {
 	handler http.Handler
 }
 
-// newSolo returns a Leader whose duties run until the test ends.
+// newSolo returns a Leader whose tasks run until the test ends.
 func newSolo(t *testing.T) *solo {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

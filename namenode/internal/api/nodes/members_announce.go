@@ -165,7 +165,7 @@ func (m *Members) urlOfMember(ctx context.Context, l *leader.Leader, request *pr
 		return recorded, err
 	}
 	if recorded == "" && !request.GuessedURL {
-		return request.URL, nil // the first word of a member, as in -peers of all: the duties look after it
+		return request.URL, nil // the first word of a member, as in -peers of all: the tasks look after it
 	}
 	seen, _ := l.NameNodes.See(ctx, leader.Subject{URL: request.URL, Want: want})
 	if !seen.Admits() {

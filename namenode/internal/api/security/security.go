@@ -42,7 +42,7 @@ type Security struct {
 	servers      *servers
 }
 
-// New returns a Security; Run does its duty.
+// New returns a Security; Run does its task.
 func New(config Config) *Security {
 	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, config.Guard.Time)}
 }

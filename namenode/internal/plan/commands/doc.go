@@ -42,7 +42,7 @@
 //     sent, and no stripe gives up its parity.
 //
 // This accounting keeps the leader from planning a loss. If it errs all the same, a DataNode still
-// removes a replica only after the remaining ones were confirmed (datanode/internal/upkeep/keep.go).
+// removes a replica only after the remaining ones were confirmed (datanode/internal/maintenance/keep.go).
 //
 // # Why the simple ways fail
 //

@@ -1,0 +1,109 @@
+package maintenance
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+// rangesAtATime is how many ranges of one new chunk are fetched at once.
+const rangesAtATime = 4
+
+// CheckAssembly finds out whether a request to assemble a chunk makes sense.
+func CheckAssembly(r *protocol.AssembleRequest) error {
+	if r.ID == 0 || r.Size < 1 || r.Size > dfs.MaxChunkSize {
+		return dfs.Errorf(dfs.Invalid, "a chunk with the ID %s and %d bytes is not possible", r.ID, r.Size)
+	}
+	end := int64(0)
+	for i, c := range r.Ranges {
+		e := c.Extent
+		if e == nil || c.Size > dfs.MaxChunkSize || e.Length < 1 || e.Length > c.Size || e.Skip < 0 || e.Skip > c.Size-e.Length || e.Offset < end || e.Offset > r.Size-e.Length {
+			return dfs.Errorf(dfs.Invalid, "range %d is out of order, or does not lie within chunk %s and the new one", i, c.ID)
+		}
+		end = e.Offset + e.Length
+	}
+	return nil
+}
+
+// Assemble stores a new chunk that is made of ranges of others, as a request says that
+// CheckAssembly has passed. Each range is verified against the checksum in the request.
+func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chunkstore.Info, error) {
+	writer, err := u.store.Create(r.ID, r.Size) // first, so that a full disk costs no transfer
+	if err != nil {
+		return chunkstore.Info{}, err
+	}
+	defer writer.Abort()
+	data := make([]byte, r.Size)
+	fetches, ctx := errgroup.WithContext(ctx)
+	fetches.SetLimit(rangesAtATime)
+	for _, s := range spansOf(r.Ranges) {
+		fetches.Go(func() error { return u.orders.fetcher.fetchSpan(ctx, s, data) })
+	}
+	if err := fetches.Wait(); err != nil {
+		return chunkstore.Info{}, err
+	}
+	if r.Compress {
+		if smaller := compressed.Compress(data); smaller != nil {
+			writer.Abort()
+			return u.storeCompressed(r.ID, smaller, data)
+		}
+	}
+	if _, err := writer.Write(data); err != nil {
+		return chunkstore.Info{}, err
+	}
+	return writer.Commit(dfs.ChecksumOf(data))
+}
+
+// storeCompressed compares the chunk's table with the content. The leader then has its frames checked.
+func (u *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkstore.Info, error) {
+	frames, err := compressed.NewReader(bytes.NewReader(chunk), int64(len(chunk)))
+	if err != nil {
+		return chunkstore.Info{}, err
+	}
+	if frames.Checksum != dfs.ChecksumOf(content) {
+		return chunkstore.Info{}, dfs.Errorf(dfs.Internal, "chunk %s was compressed wrongly", id)
+	}
+	return u.store.Put(id, chunk, dfs.ChecksumOf(chunk))
+}
+
+// spansOf lets ranges that lie close together in a chunk share a request.
+func spansOf(ranges []protocol.LocatedChunk) []piece.Span {
+	pieces := make([]piece.Piece, len(ranges))
+	for i, c := range ranges {
+		pieces[i] = piece.New(c, c.Extent.Skip, c.Extent.Skip+c.Extent.Length)
+		pieces[i].At = c.Extent.Offset
+	}
+	return piece.Join(pieces, 2*dfs.BlockSize)
+}
+
+// fetchSpan puts the ranges of a span into the new chunk, from the first replica that is good.
+func (f *fetcher) fetchSpan(ctx context.Context, s piece.Span, into []byte) error {
+	data := make([]byte, s.Length())
+	err := dfs.Errorf(dfs.Unavailable, "no DataNode is known to hold it")
+	for _, source := range s.Locations {
+		if err = f.fetchPiece(ctx, source, s.Piece, data); err == nil {
+			s.Scatter(data, into, 0)
+			return nil
+		}
+	}
+	return dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read: %w", s.ID, err)
+}
+
+func (f *fetcher) fetchPiece(ctx context.Context, source protocol.Target, p piece.Piece, data []byte) error {
+	header := make(http.Header)
+	p.Ask(header)
+	download, err := f.remote().Get(ctx, source, p.ID, header)
+	if err != nil {
+		return err
+	}
+	defer download.Close()
+	return p.Read(download.Response, download.Fill, data)
+}

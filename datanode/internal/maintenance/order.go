@@ -1,0 +1,379 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	// orderQueue is how many orders may wait in a lane. What does not fit is answered with busy.
+	orderQueue  = protocol.MaxQueuedOrders
+	deleteQueue = 256 // each names up to protocol.MaxOrderChunks
+
+	maxCopiesAtATime = 32 // however many disks there are
+	deletesAtATime   = 1  // the disk does one after the other anyway
+	trimsAtATime     = 2
+	// trimsInBatch is how many chunks keepers are asked to read within one trimBound: on a
+	// spinning disk each may cost a seek.
+	trimsInBatch = 64
+)
+
+// orders carries out what leaders order: heartbeats take them in, and the
+// goroutine of run sees to them. Copies (and verifying), deletes and trims have
+// a lane each: a copy that is slow does not hold up what makes room for it.
+type orders struct {
+	store   *chunkstore.Store
+	fetcher *fetcher
+	trimmer *trimmer
+	coder   *coder
+	results results
+	metrics *metrics
+	log     hclog.Logger
+
+	copies, deletes, trims, conversions *lane[task, order]
+	urgent                              *lane[task, order] // copies and reconstructions of chunks without redundancy, which are never paced
+	clients                             clientLoad
+	largeRest                           float64 // the restFactor of copies and reconstructions of large chunks
+
+	taken uint64 // orders so far; take alone uses it, and heartbeats come one at a time
+}
+
+// order is an order with what is known of where it came from.
+type order struct {
+	protocol.Order
+	era      chunkstore.Era // of the leader that gave it
+	received time.Time      // with a monotonic reading: no clock that is set changes its age
+	number   uint64
+}
+
+// task is what makes two orders the same.
+type task struct {
+	kind   string
+	chunk  dfs.ChunkID
+	number uint64 // of a delete: its chunks are too many to compare, and to delete them twice does no harm
+}
+
+func (o order) task() task {
+	if o.Kind == protocol.OrderDelete {
+		return task{kind: o.Kind, number: o.number}
+	}
+	return task{kind: o.Kind, chunk: o.Chunk}
+}
+
+// cost is the order's part of a batch. Only copies and trims share one.
+func (o order) cost() int {
+	switch o.Kind {
+	case protocol.OrderCopy:
+		return dfs.CostOf(o.Size)
+	case protocol.OrderTrim:
+		return max(dfs.CostOf(o.Size), dfs.BatchCost/trimsInBatch)
+	}
+	return dfs.BatchCost
+}
+
+func (o order) repairsLargeChunk() bool {
+	switch o.Kind {
+	case protocol.OrderCopy:
+		return o.Size >= disk.SmallChunk
+	case protocol.OrderReconstruct:
+		return o.Stripe.Shards[stripe.Index(o.Stripe, o.Chunk)].Size >= disk.SmallChunk
+	}
+	return false
+}
+
+// perishable tells whether the order is void after protocol.OrderLifetime.
+func (o order) perishable() bool {
+	return o.Kind == protocol.OrderDelete || o.Kind == protocol.OrderTrim || o.Kind == protocol.OrderTrimShards
+}
+
+// Results of orders, as /metrics shows them.
+const (
+	orderDone    = "done"
+	orderFailed  = "failed"
+	orderRefused = "refused" // not understood, or of a term that is over
+	orderDropped = "dropped" // no room
+	orderExpired = "expired" // waited for longer than it holds
+)
+
+// voidError says why an order must not be carried out any more.
+type voidError struct {
+	result string
+	reason string
+}
+
+func (e *voidError) Error() string { return e.reason }
+
+func newOrders(config Config, store *chunkstore.Store, fetcher *fetcher, trimmer *trimmer, metrics *metrics, log hclog.Logger) *orders {
+	copiesAtATime := func() int { return max(1, config.Copies, min(config.Copies*writableDisks(store), maxCopiesAtATime)) }
+	return &orders{
+		store: store, fetcher: fetcher, trimmer: trimmer, metrics: metrics, log: log.Named("orders"),
+		largeRest:   restFactorOf(config.RepairShare),
+		copies:      newGrowingLane[task, order](orderQueue, copiesAtATime),
+		urgent:      newGrowingLane[task, order](orderQueue, copiesAtATime),
+		deletes:     newLane[task, order](deleteQueue, deletesAtATime),
+		trims:       newLane[task, order](orderQueue, trimsAtATime),
+		conversions: newLane[task, order](protocol.MaxStripeOrders, conversionsAtATime),
+	}
+}
+
+// writableDisks counts those that can take a copy.
+func writableDisks(store *chunkstore.Store) int {
+	count := 0
+	for _, v := range store.Volumes() {
+		if v.Obstacle == "" && !v.Draining {
+			count++
+		}
+	}
+	return count
+}
+
+func (o *orders) lane(item protocol.Order) *lane[task, order] {
+	switch item.Kind {
+	case protocol.OrderDelete:
+		return o.deletes
+	case protocol.OrderTrim, protocol.OrderTrimShards:
+		return o.trims
+	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderSalvage:
+		return o.conversions
+	}
+	if item.Urgent {
+		return o.urgent
+	}
+	return o.copies
+}
+
+// take puts the orders of an answer into their lanes. It does not wait.
+func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
+	received := time.Now()
+	dropped := 0
+	for _, item := range list {
+		if err := checkOrder(item, o.trimmer.self); err != nil {
+			o.count(item.Kind, orderRefused)
+			o.reject(&item, protocol.ResultFailed, err)
+			o.log.Warn("a command from the leader is refused", "kind", item.Kind, "chunk", item.Chunk, "error", err)
+			continue
+		}
+		o.taken++
+		next := order{Order: item, era: era, received: received, number: o.taken}
+		err := o.lane(item).enter(next.task(), next)
+		if err != nil {
+			o.reject(&item, protocol.ResultBusy, err)
+		}
+		if errors.Is(err, errLaneFull) {
+			dropped++
+			o.count(item.Kind, orderDropped)
+		}
+	}
+	if dropped > 0 {
+		o.log.Warn("too many commands at once; some are left to the leader to send again", "dropped", dropped)
+	}
+}
+
+// run carries out orders until ctx ends, and waits for what is under way.
+func (o *orders) run(ctx context.Context) {
+	var lanes sync.WaitGroup
+	for _, l := range []*lane[task, order]{o.urgent, o.copies, o.deletes, o.trims, o.conversions} {
+		pace := &pacer{clients: &o.clients}
+		lanes.Go(func() {
+			l.runBatches(ctx, order.cost, func(batch []order) {
+				pace.do(ctx, o.restFactor(l, batch), func() { o.carryOut(ctx, batch...) })
+			})
+		})
+	}
+	lanes.Wait()
+}
+
+// restFactor returns how many times as long as a batch has taken a busy node pauses after it.
+func (o *orders) restFactor(from *lane[task, order], batch []order) float64 {
+	switch {
+	case from == o.urgent:
+		return 0
+	case from == o.copies && slices.ContainsFunc(batch, order.repairsLargeChunk):
+		return o.largeRest
+	}
+	return restFactor
+}
+
+// carryOut carries out a batch, and counts and keeps the result of each order.
+func (o *orders) carryOut(ctx context.Context, batch ...order) {
+	if ctx.Err() != nil {
+		return // the node is being closed
+	}
+	failed := 0
+	results := make([]protocol.OrderResult, len(batch))
+	for i, err := range o.obey(ctx, batch, results) {
+		next, result := &batch[i], &results[i]
+		void, isVoid := errors.AsType[*voidError](err)
+		switch {
+		case err == nil:
+			o.count(next.Kind, orderDone)
+			result.Status = protocol.ResultDone
+		case isVoid:
+			result.Status = protocol.ResultBusy
+			o.count(next.Kind, void.result)
+			o.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
+		case ctx.Err() != nil:
+			continue
+		default:
+			result.Status = protocol.ResultFailed
+			o.count(next.Kind, orderFailed)
+			if failed++; failed == 1 {
+				o.log.Warn("a command from the leader failed", "kind", next.Kind, "chunk", next.Chunk, "error", err)
+			}
+		}
+		o.results.add(&next.Order, *result, err)
+		if isAboutStripe(next.Kind) { // the stripe's next step waits for it
+			o.store.Hurry()
+		}
+	}
+	if failed > 1 {
+		o.log.Warn("other commands of the same batch also failed", "count", failed-1)
+	}
+}
+
+// fence fails with a voidError when an order must not be carried out any more.
+// What cannot be undone asks right before it does it, and not only when the
+// order's turn comes.
+func (o *orders) fence(next order) error {
+	identity := o.store.Identity()
+	if now := identity.Era(); next.era.Before(now) {
+		return &voidError{orderRefused, fmt.Sprintf("it is from %s, which %s has replaced", next.era, now)}
+	}
+	if age := time.Since(next.received); next.perishable() && age >= protocol.OrderLifetime {
+		return &voidError{orderExpired, fmt.Sprintf("it arrived %s ago and is valid for %s", age, protocol.OrderLifetime)}
+	}
+	return nil
+}
+
+// obey returns the error of each order, and puts what audits find into results.
+func (o *orders) obey(ctx context.Context, batch []order, results []protocol.OrderResult) []error {
+	errs := make([]error, len(batch))
+	var copies []protocol.Order
+	var trims []*trim
+	var copiesAt, trimsAt []int // in batch
+	for i, next := range batch {
+		fence := func() error { return o.fence(next) }
+		if isAboutStripe(next.Kind) {
+			errs[i] = o.coder.obey(ctx, next.Order, fence, &results[i])
+			continue
+		}
+		if errs[i] = fence(); errs[i] != nil {
+			continue
+		}
+		switch next.Kind {
+		case protocol.OrderCopy:
+			copies, copiesAt = append(copies, next.Order), append(copiesAt, i)
+		case protocol.OrderTrim:
+			trims, trimsAt = append(trims, &trim{Order: next.Order, fence: fence}), append(trimsAt, i)
+		case protocol.OrderVerify:
+			errs[i] = o.verify(next.Order, fence)
+		case protocol.OrderSalvage:
+			errs[i] = o.salvage(ctx, next.Order)
+		case protocol.OrderDelete:
+			errs[i] = o.delete(ctx, next.Chunks, fence)
+		default:
+			errs[i] = dfs.Errorf(dfs.Internal, "a command of the unknown kind %.40q was accepted", next.Kind)
+		}
+	}
+	if len(copies) > 0 {
+		for i, err := range o.fetcher.copyAll(ctx, copies) {
+			errs[copiesAt[i]] = err
+		}
+	}
+	if len(trims) > 0 {
+		for i, err := range o.trimmer.trim(ctx, trims...) {
+			errs[trimsAt[i]] = err
+		}
+	}
+	return errs
+}
+
+// verify reads a chunk again. To find it damaged is a success: it is out of
+// service then, and the next heartbeat says so. A replica can be all that was
+// once written and yet not be what the namespace knows; the leader's word on
+// that is enough to take it out of service, for nothing is lost: the file is
+// kept in quarantine.
+func (o *orders) verify(wanted protocol.Order, fence func() error) error {
+	err := o.store.Verify(wanted.Chunk)
+	switch {
+	case dfs.CodeOf(err) == dfs.Corrupt:
+		return nil
+	case err != nil || wanted.Size == 0: // a leader that does not say what it should be
+		return err
+	}
+	want := infoOf(wanted)
+	held, ok := o.store.Stat(wanted.Chunk)
+	if !ok || held == want {
+		return nil // removed meanwhile, or good
+	}
+	if err := fence(); err != nil {
+		return err
+	}
+	err = o.store.Quarantine(wanted.Chunk, fmt.Sprintf("it is not the chunk that the namespace knows (%d bytes, CRC-32C %s; %d, %s are wanted)",
+		held.Size, held.CRC32C, want.Size, want.CRC32C))
+	if dfs.CodeOf(err) == dfs.NotFound {
+		return nil // removed meanwhile
+	}
+	return err
+}
+
+// infoOf is the chunk of an order as the namespace knows it.
+func infoOf(o protocol.Order) chunkstore.Info {
+	return chunkstore.Info{ID: o.Chunk, Size: o.Size, CRC32C: o.CRC32C}
+}
+
+func (o *orders) count(kind, result string) {
+	switch kind {
+	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderDelete, protocol.OrderTrim, protocol.OrderSalvage:
+	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
+	default:
+		kind = "unknown" // no label is made up by others
+	}
+	o.metrics.orders.WithLabelValues(kind, result).Inc()
+}
+
+// checkOrder finds out whether an order to the node self makes sense.
+func checkOrder(o protocol.Order, self dfs.NodeID) error {
+	switch o.Kind {
+	case protocol.OrderDelete:
+		return checkDelete(o)
+	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
+		return checkStripeOrder(o, self)
+	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderTrim, protocol.OrderSalvage:
+	default:
+		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
+	}
+	unsized := o.Kind == protocol.OrderVerify && o.Size == 0
+	switch {
+	case o.Chunk == 0:
+		return dfs.Errorf(dfs.Invalid, "the command names no chunk")
+	case !unsized && (o.Size < 1 || o.Size > dfs.MaxChunkSize):
+		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes is not possible", o.Size)
+	case o.Kind == protocol.OrderCopy:
+		return checkSources(o)
+	case o.Kind == protocol.OrderSalvage:
+		return checkSalvage(o)
+	case o.Kind == protocol.OrderTrim:
+		return checkKeepers(o, self)
+	}
+	return nil
+}
+
+func checkSources(o protocol.Order) error {
+	if len(o.Sources) == 0 || len(o.Sources) > dfs.MaxReplication {
+		return dfs.Errorf(dfs.Invalid, "a copy from %d sources is not possible: 1 to %d are", len(o.Sources), dfs.MaxReplication)
+	}
+	return nil
+}

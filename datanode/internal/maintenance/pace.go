@@ -1,0 +1,80 @@
+package maintenance
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+)
+
+const (
+	// restFactor is how many times as long as they have worked commands pause on a busy node,
+	// however fast its disks are. They get a sixth of its time, and the other nodes' copies
+	// take about as much again by reading from it. Copies of large chunks go by Config.RepairShare.
+	restFactor = 5
+	// maxRest bounds the pause after one batch, which may have spent its time waiting for a
+	// node that hangs.
+	maxRest = 3 * time.Second
+	// busyLoad is the client load from which on a node counts as busy. Below it pauses are
+	// shorter in proportion, so that an occasional request does not slow down a repair.
+	busyLoad = 0.1
+)
+
+// clientLoad is how many requests of clients were being served on average, over about the
+// last second.
+type clientLoad struct {
+	mu      sync.Mutex
+	seconds float64 // of requests, decaying exponentially
+	at      time.Time
+}
+
+// add counts a request that has just ended, and returns the load.
+func (l *clientLoad) add(took time.Duration) float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.seconds = l.seconds*math.Exp(-now.Sub(l.at).Seconds()) + took.Seconds()
+	l.at = now
+	return l.seconds
+}
+
+// pacer holds the workers of one queue to their share of the time.
+type pacer struct {
+	clients *clientLoad
+
+	mu      sync.Mutex
+	charged time.Time // work until then is paid for: workers that overlap pay once
+	resume  time.Time
+}
+
+// restFactorOf returns the restFactor that leaves work a percentage of the time.
+func restFactorOf(share int) float64 {
+	if share == 0 {
+		return restFactor
+	}
+	return float64(100-share) / float64(share)
+}
+
+// do runs work after the pause that earlier work has earned, unless ctx ends first. On a busy
+// node, the work earns a pause that is factor times as long.
+func (p *pacer) do(ctx context.Context, factor float64, work func()) {
+	p.mu.Lock()
+	pause := time.Until(p.resume)
+	p.mu.Unlock()
+	if pause > 0 {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+	began := time.Now()
+	work()
+	busy := min(1, p.clients.add(0)/busyLoad)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	worked := min(now.Sub(began), now.Sub(p.charged))
+	rest := max(0, p.resume.Sub(now)) + time.Duration(busy*factor*float64(worked))
+	p.charged, p.resume = now, now.Add(min(rest, maxRest))
+}

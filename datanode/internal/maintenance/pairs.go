@@ -1,0 +1,78 @@
+package maintenance
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+// partnerOf returns the other shard that the holder of a shard has, or 0. It goes by the holders and not by
+// Shard.Partner, so that no pair stays unconfirmed. Each shard must have a holder.
+func partnerOf(s *protocol.Stripe, shard protocol.Shard) dfs.ChunkID {
+	for _, other := range s.Shards {
+		if other.ID != shard.ID && other.Holders[0].ID == shard.Holders[0].ID {
+			return other.ID
+		}
+	}
+	return 0
+}
+
+// checkHolders refuses a stripe unless each shard has one holder, and the stripe survives the loss of any holder.
+func checkHolders(s *protocol.Stripe) error {
+	most := dfs.ShardsPerNode(len(s.Shards) - s.Data)
+	held := make(map[dfs.NodeID]int)
+	for _, shard := range s.Shards {
+		if len(shard.Holders) != 1 || shard.Holders[0].ID == "" {
+			return dfs.Errorf(dfs.Invalid, "shard %s needs one remaining replica", shard.ID)
+		}
+		holder := shard.Holders[0].ID
+		held[holder]++
+		if held[holder] > most {
+			return dfs.Errorf(dfs.Invalid, "%s is to keep %d shards of the stripe; at most %d are allowed", holder, held[holder], most)
+		}
+	}
+	return nil
+}
+
+// separatePairs has the holder of each pair of an audit put it on two disks. It fails unless all confirm that.
+func (c *coder) separatePairs(ctx context.Context, o protocol.Order) error {
+	var asking errgroup.Group
+	for _, shard := range o.Stripe.Shards {
+		if partner := partnerOf(o.Stripe, shard); partner > shard.ID {
+			asking.Go(func() error { return c.separate(ctx, o, shard, partner) })
+		}
+	}
+	return asking.Wait()
+}
+
+func (c *coder) separate(ctx context.Context, o protocol.Order, shard protocol.Shard, partner dfs.ChunkID) error {
+	holder := shard.Holders[0].ID
+	if holder == c.node.Self {
+		return c.node.Store.Separate(ctx, shard.ID, partner)
+	}
+	at := slices.IndexFunc(o.Keepers, func(keeper protocol.Target) bool { return keeper.ID == holder })
+	if at < 0 {
+		return dfs.Errorf(dfs.Invalid, "%s holds two shards, but the command does not say how to ask it", holder)
+	}
+	largest := o.Stripe.Shards[o.Stripe.Data].Size // parity
+	ctx, cancel := context.WithTimeout(ctx, c.node.Allowed(largest))
+	defer cancel()
+	var reply protocol.StatChunksReply
+	call := peer.Call{Route: protocol.StatChunks, To: o.Keepers[at], MaxAnswer: maxConfirmation}
+	if err := c.node.Peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Partner: partner}, &reply); err != nil {
+		return dfs.Errorf(dfs.Conflict, "%s cannot put shards %s and %s on two disks: %w", holder, shard.ID, partner, err)
+	}
+	if !reply.Apart {
+		return notApart(holder, shard.ID, partner)
+	}
+	return nil
+}
+
+func notApart(holder dfs.NodeID, a, b dfs.ChunkID) error {
+	return dfs.Errorf(dfs.Conflict, "%s does not confirm that shards %s and %s are on two disks", holder, a, b)
+}

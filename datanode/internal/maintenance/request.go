@@ -1,0 +1,262 @@
+package maintenance
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// maxScrubs is how many scrubs may be under way, and how many that are done are remembered.
+// The list of one takes half a megabyte at most.
+const maxScrubs = 64
+
+// Scrubs are those that operators have asked for. Unlike the scrubber they read at the pace of a
+// repair, and past the page cache. They take turns chunk by chunk, so that the scrub of a
+// file does not wait for that of the whole node. They are kept in memory only. The methods
+// may be called concurrently.
+type Scrubs struct {
+	store   *chunkstore.Store
+	metrics *metrics
+	log     hclog.Logger
+	wake    chan struct{} // a token when one was begun
+
+	mu      sync.Mutex
+	running []*scrub // the first has its turn; guarded by mu
+	done    []*scrub // the oldest first; guarded by mu
+}
+
+// scrub is one of them. All fields but name and state belong to run.
+type scrub struct {
+	name  dfs.RequestID
+	state protocol.ScrubReply // guarded by the mutex of Scrubs
+
+	volumes  int // that were in service when it began
+	all      bool
+	after    dfs.ChunkID         // how far one of all chunks has come
+	last     dfs.ChunkID         // where it ends: it must not run after uploads for ever
+	chunks   []dfs.ChunkID       // what is left of another
+	uncached map[string]struct{} // files of segments
+}
+
+func newScrubs(store *chunkstore.Store, metrics *metrics, log hclog.Logger) *Scrubs {
+	return &Scrubs{store: store, metrics: metrics, log: log.Named("scrub"), wake: make(chan struct{}, 1)}
+}
+
+// Begin begins a scrub unless there is one of its name, and says how far it has come. Errors:
+// dfs.Invalid, dfs.OverLimit, and those of Store.Ready.
+func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply, err error) {
+	if _, err := dfs.ParseRequestID(string(request.Name)); err != nil {
+		return state, dfs.Errorf(dfs.Invalid, "a scrub name must be a valid request ID: %w", err)
+	}
+	if request.All == (len(request.Chunks) > 0) {
+		return state, dfs.Errorf(dfs.Invalid, "a scrub needs either all or chunks")
+	}
+	if err := s.store.Ready(); err != nil {
+		return state, err
+	}
+	job := &scrub{name: request.Name, volumes: inService(s.store), all: request.All, chunks: request.Chunks, uncached: make(map[string]struct{})}
+	if job.state.Total = int64(len(job.chunks)); job.all {
+		job.state.Total, job.last = s.store.Totals().Count, highest(s.store)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known := s.find(job.name); known != nil {
+		return known.copyState(), nil
+	}
+	if len(s.running) >= maxScrubs {
+		return state, dfs.Errorf(dfs.OverLimit, "%d scrubs are under way; wait for them, or stop them with 'dfs admin scrub --stop'", maxScrubs)
+	}
+	s.running = append(s.running, job)
+	select {
+	case s.wake <- struct{}{}:
+	default: // there is a token already
+	}
+	return job.copyState(), nil
+}
+
+func inService(store *chunkstore.Store) (volumes int) {
+	for _, v := range store.Volumes() {
+		if !v.Gone {
+			volumes++
+		}
+	}
+	return volumes
+}
+
+// highest finds the highest ID that a store holds, bit by bit.
+func highest(store *chunkstore.Store) (id dfs.ChunkID) {
+	for bit := dfs.ChunkID(1) << 63; bit > 0; bit >>= 1 {
+		if len(store.List((id|bit)-1, 1)) > 0 {
+			id |= bit
+		}
+	}
+	return id
+}
+
+// State says how far a scrub has come. Errors: dfs.NotFound.
+func (s *Scrubs) State(name dfs.RequestID) (protocol.ScrubReply, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known := s.find(name); known != nil {
+		return known.copyState(), nil
+	}
+	return protocol.ScrubReply{}, dfs.Errorf(dfs.NotFound, "it knows no scrub %.80q: it was restarted, or %d others have ended since; scrub again", name, maxScrubs)
+}
+
+// Stop ends all that are under way, and returns how many those were.
+func (s *Scrubs) Stop() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	count := len(s.running)
+	for len(s.running) > 0 {
+		s.running[0].state.Stopped = true
+		s.endFirst()
+	}
+	return count
+}
+
+// find is called with mu held.
+func (s *Scrubs) find(name dfs.RequestID) *scrub {
+	for _, job := range slices.Concat(s.running, s.done) {
+		if job.name == name {
+			return job
+		}
+	}
+	return nil
+}
+
+func (j *scrub) copyState() protocol.ScrubReply {
+	state := j.state
+	state.Findings = append([]protocol.ScrubFinding{}, state.Findings...)
+	return state
+}
+
+// endFirst ends the scrub whose turn it is, and keeps only its outcome. The caller holds mu.
+func (s *Scrubs) endFirst() {
+	job := s.running[0]
+	s.running = slices.Delete(s.running, 0, 1)
+	job.state.Done = true
+	if s.done = append(s.done, &scrub{name: job.name, state: job.state}); len(s.done) > maxScrubs {
+		s.done = slices.Delete(s.done, 0, 1)
+	}
+	state := &job.state
+	s.log.Info("a scrub that an operator requested has finished", "name", job.name, "good", state.Good, "damaged", state.Damaged, "unreadable", state.Unreadable, "bytes", state.Bytes, "stopped", state.Stopped)
+}
+
+// run carries scrubs out until ctx ends. Pace runs each step when it is due.
+func (s *Scrubs) run(ctx context.Context, pace func(step func())) {
+	for ctx.Err() == nil {
+		if job := s.first(); job != nil {
+			pace(func() { s.turn(job) })
+			continue
+		}
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *Scrubs) first() *scrub {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.running) == 0 {
+		return nil
+	}
+	return s.running[0]
+}
+
+// turn reads one chunk of the first scrub, and puts it at the end of the line.
+func (s *Scrubs) turn(job *scrub) {
+	var size int64
+	var err error
+	id, more := job.next(s.store)
+	if more {
+		size, err = s.reread(job, id)
+	}
+	lost := !more && inService(s.store) < job.volumes
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case job.state.Done: // it was stopped meanwhile
+	case more:
+		s.count(&job.state, id, size, err)
+		s.running = append(slices.Delete(s.running, 0, 1), job)
+	default:
+		if state := &job.state; lost { // its chunks were not deleted, they are lost
+			state.Problem = "a data directory has gone out of service, with all its chunks; 'dfs status' says which"
+			state.Unreadable, state.Gone = max(state.Unreadable, state.Total-state.Good-state.Damaged), 0
+		}
+		s.endFirst()
+	}
+}
+
+func (j *scrub) next(store *chunkstore.Store) (id dfs.ChunkID, more bool) {
+	if j.all {
+		next := store.List(j.after, 1)
+		if len(next) == 0 || next[0].ID > j.last {
+			return 0, false
+		}
+		j.after = next[0].ID
+		return j.after, true
+	}
+	if len(j.chunks) == 0 {
+		return 0, false
+	}
+	id, j.chunks = j.chunks[0], j.chunks[1:]
+	return id, true
+}
+
+// reread verifies a chunk as the disk has it, and fails like Store.Verify. A segment is dropped
+// from the cache once in each scrub: what is cached of it later has come from the disk since, and
+// reading ahead spares a seek for each small chunk.
+func (s *Scrubs) reread(job *scrub, id dfs.ChunkID) (size int64, err error) {
+	at, err := s.store.Locate(id)
+	if err != nil {
+		return 0, err
+	}
+	if _, done := job.uncached[at.File]; !done {
+		switch err := at.Uncache(); {
+		case dfs.CodeOf(err) == dfs.Unavailable:
+			return 0, err
+		case err != nil: // when the file is gone or cannot be opened, Verify says what that means
+			s.log.Debug("a chunk stays in the page cache", "chunk", id, "error", err)
+		case at.Packed:
+			job.uncached[at.File] = struct{}{}
+		}
+	}
+	return at.Size, s.store.Verify(id)
+}
+
+func (s *Scrubs) count(state *protocol.ScrubReply, id dfs.ChunkID, size int64, err error) {
+	code := dfs.CodeOf(err)
+	switch code {
+	case dfs.NotFound:
+		state.Gone++
+		return
+	case "":
+		state.Good++
+	case dfs.Corrupt: // quarantined and logged by the store
+		state.Damaged++
+		s.metrics.scrubDamaged.Inc()
+	default:
+		size = 0
+		state.Unreadable++
+		s.metrics.scrubUnreadable.Inc()
+	}
+	state.Bytes += size
+	s.metrics.scrubbedChunks.Inc()
+	s.metrics.scrubbedBytes.Add(float64(size))
+	if err != nil && len(state.Findings) < protocol.MaxScrubFindings {
+		state.Findings = append(state.Findings, protocol.ScrubFinding{Chunk: id, Damaged: code == dfs.Corrupt, Problem: dfs.MessageOf(err)})
+		if code != dfs.Corrupt {
+			s.log.Error("a chunk could not be read again", "chunk", id, "error", err)
+		}
+	}
+}

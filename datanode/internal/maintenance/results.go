@@ -1,0 +1,70 @@
+package maintenance
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	maxResults       = protocol.MaxQueuedOrders // in one heartbeat
+	maxKeptResults   = 4 * maxResults           // the leader gives up on a command whose result is dropped
+	maxStripeResults = 1024                     // for a leader of level 12
+	maxExplained     = 1024                     // results that keep their error's text
+	maxFailure       = 400                      // characters of that text
+)
+
+// results keeps the results of commands until the leader has acknowledged them.
+type results struct {
+	mu      sync.Mutex
+	list    []protocol.OrderResult
+	stripes []protocol.OrderResult // of commands without an ID
+}
+
+// add keeps the result of a command, whose status is set. Failure is nil if the command is done.
+func (r *results) add(o *protocol.Order, result protocol.OrderResult, failure error) {
+	if failure != nil {
+		text := []rune(failure.Error())
+		result.Error = string(text[:min(len(text), maxFailure)])
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case o.ID != 0 && len(r.list) < maxKeptResults:
+		result.ID = o.ID
+		if len(r.list) >= maxExplained {
+			result.Error = ""
+		}
+		r.list = append(r.list, result)
+	case o.ID == 0 && isAboutStripe(o.Kind) && len(r.stripes) < maxStripeResults:
+		result.Kind, result.Stripe, result.Chunk = o.Kind, o.Stripe.ID(), o.Chunk
+		r.stripes = append(r.stripes, result)
+	}
+}
+
+// Results returns those for the next heartbeat; stripes is for protocol.HeartbeatRequest.Stripes. They are
+// returned again until acknowledge is called. It is for one goroutine.
+func (u *Worker) Results() (list, stripes []protocol.OrderResult, acknowledge func()) {
+	r := &u.orders.results
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	list = slices.Clone(r.list[:min(len(r.list), maxResults)])
+	stripes = slices.Clone(r.stripes)
+	return list, stripes, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.list = slices.Delete(r.list, 0, len(list))
+		r.stripes = slices.Delete(r.stripes, 0, len(stripes))
+	}
+}
+
+// Decline answers a command with busy.
+func (u *Worker) Decline(o *protocol.Order, why error) { u.orders.reject(o, protocol.ResultBusy, why) }
+
+// reject answers a command that is not taken. A leader of level 12 expects no answer then.
+func (o *orders) reject(item *protocol.Order, status string, why error) {
+	if item.ID != 0 {
+		o.results.add(item, protocol.OrderResult{Status: status}, why)
+	}
+}

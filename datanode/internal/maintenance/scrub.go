@@ -1,0 +1,356 @@
+package maintenance
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// scrubSaveInterval is how often the position is saved at most. What a crash
+	// loses is read twice, which harms nothing.
+	scrubSaveInterval = time.Minute
+
+	// scrubRetry is how long a disk that does not respond is left alone.
+	scrubRetry = 5 * time.Second
+
+	// countsPerInterval is how often a pass counts what is left of it, at most: chunks come
+	// and go.
+	countsPerInterval = 64
+
+	// newDirInterval is how often the scrubber looks for directories that were added.
+	newDirInterval = time.Minute
+
+	// The intervals when none is set. A weekly pass over 20 TB would read twice what a hard disk
+	// is rated for in a year.
+	ssdScrubInterval = 7 * 24 * time.Hour
+	hddScrubInterval = 30 * 24 * time.Hour
+)
+
+// scrubber reads every chunk again, to find those that the disk has changed before all
+// replicas of a chunk are bad. Each data directory has a goroutine and a position of its own.
+type scrubber struct {
+	config  Config
+	store   *chunkstore.Store
+	shared  *fixedPace
+	metrics *metrics
+	log     hclog.Logger
+
+	mu     sync.Mutex      // guards what follows
+	disks  []*diskScrubber // in the order of ScrubDirs; only appended to
+	passes int64           // that all disks have completed
+}
+
+func newScrubber(config Config, store *chunkstore.Store, metrics *metrics, log hclog.Logger) *scrubber {
+	if config.Now == nil {
+		config.Now = time.Now
+	}
+	s := &scrubber{config: config, store: store, shared: &fixedPace{rate: config.ScrubRate}, metrics: metrics, log: log.Named("scrub")}
+	s.current()
+	return s
+}
+
+// current returns a scrubber for each data directory, also for those that were added since the start.
+func (s *scrubber) current() []*diskScrubber {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, dir := range s.store.ScrubDirs()[len(s.disks):] {
+		d := &diskScrubber{
+			store: s.store, dir: dir, pace: s.shared, fixedInterval: s.config.ScrubInterval, now: s.config.Now, metrics: s.metrics,
+			log: s.log.With("dir", dir.Path()), unreadable: make(map[dfs.ChunkID]struct{}),
+		}
+		if s.config.ScrubRate == 0 {
+			d.pace = &intervalPace{requests: dir.Requests}
+		}
+		d.shown.Store(new(chunkstore.ScrubState))
+		d.passes.Store(s.passes)
+		s.disks = append(s.disks, d)
+	}
+	return s.disks
+}
+
+// run scrubs until ctx ends, pass after pass, from where the last run stopped.
+func (s *scrubber) run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	for started := 0; ; {
+		for _, d := range s.current()[started:] {
+			work.Go(func() { d.run(ctx, s.countPasses) })
+			started++
+		}
+		if dfs.Sleep(ctx, newDirInterval) != nil {
+			return
+		}
+	}
+}
+
+// progressIn is the zero state for a directory that is not in service.
+func (s *scrubber) progressIn(dir string) chunkstore.ScrubState {
+	for _, d := range s.current() {
+		if d.dir.Path() == dir && d.dir.Serves() {
+			return *d.shown.Load()
+		}
+	}
+	return chunkstore.ScrubState{}
+}
+
+// countPasses counts a pass of the node when every disk has completed one more.
+func (s *scrubber) countPasses() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	least := int64(math.MaxInt64)
+	for _, d := range s.disks {
+		if d.dir.Serves() {
+			least = min(least, d.passes.Load())
+		}
+	}
+	if least > s.passes && least < math.MaxInt64 {
+		s.metrics.scrubPasses.Add(float64(least - s.passes))
+		s.passes = least
+	}
+}
+
+// progress sums up the disks in service. The pass began when the earliest of theirs did.
+func (s *scrubber) progress() chunkstore.ScrubState {
+	sum := chunkstore.ScrubState{Done: true}
+	for _, d := range s.current() {
+		if !d.dir.Serves() {
+			continue
+		}
+		state := d.shown.Load()
+		if sum.Started.IsZero() || !state.Started.IsZero() && state.Started.Before(sum.Started) {
+			sum.Started = state.Started
+		}
+		if sum.After == 0 || !state.Done && state.After < sum.After {
+			sum.After = state.After
+		}
+		sum.Done = sum.Done && state.Done
+		sum.Chunks, sum.Bytes, sum.Damaged = sum.Chunks+state.Chunks, sum.Bytes+state.Bytes, sum.Damaged+state.Damaged
+	}
+	sum.Done = sum.Done && !sum.Started.IsZero()
+	return sum
+}
+
+// overdue is for how long the latest disk has been scrubbing beyond the interval.
+func (s *scrubber) overdue() (longest time.Duration) {
+	for _, d := range s.current() {
+		if state := d.shown.Load(); d.dir.Serves() && !state.Done && !state.Started.IsZero() {
+			longest = max(longest, d.now().Sub(state.Started)-d.interval())
+		}
+	}
+	return longest
+}
+
+// diskScrubber scrubs one data directory in the order of the IDs. All but its atomic fields
+// belong to one goroutine.
+type diskScrubber struct {
+	store         *chunkstore.Store
+	dir           chunkstore.ScrubDir
+	pace          scrubPace
+	fixedInterval time.Duration    // see Config.ScrubInterval
+	now           func() time.Time // the wall clock
+	metrics       *metrics
+	log           hclog.Logger
+
+	shown  atomic.Pointer[chunkstore.ScrubState] // a copy of state
+	passes atomic.Int64                          // completed since the start
+
+	state chunkstore.ScrubState
+	saved time.Time
+
+	// Chunks that the disk would not read, in this pass and in the one before.
+	unreadable, unreadableBefore map[dfs.ChunkID]struct{}
+}
+
+// interval is the time between the beginnings of two passes.
+func (s *diskScrubber) interval() time.Duration {
+	switch {
+	case s.fixedInterval != 0:
+		return s.fixedInterval
+	case s.dir.Kind() == disk.HDD:
+		return hddScrubInterval
+	}
+	return ssdScrubInterval
+}
+
+// run scrubs until ctx ends or the directory goes out of service.
+func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
+	if !s.dir.Serves() {
+		return
+	}
+	s.resume()
+	for s.dir.Serves() {
+		if s.state.Done {
+			if !sleepUntil(ctx, s.afterStart(s.interval())) {
+				return
+			}
+			s.state = chunkstore.ScrubState{}
+		}
+		if !s.pass(ctx) {
+			s.save()
+			return
+		}
+		s.passes.Add(1)
+		s.store.SweepPairs(false)
+		passEnded()
+	}
+}
+
+// afterStart returns the moment that lies d after the start of the pass, as a deadline for timers.
+func (s *diskScrubber) afterStart(d time.Duration) time.Time {
+	age := max(0, s.now().Sub(s.state.Started)) // the clock may have been set back since
+	return time.Now().Add(d - age)
+}
+
+// resume takes up the saved position.
+func (s *diskScrubber) resume() {
+	var err error
+	if s.state, err = s.dir.Load(); err != nil {
+		s.log.Warn("the position of the scrubber is lost; it starts from the beginning", "error", err)
+	}
+	s.saved = time.Now()
+	if now := s.now(); s.state.Started.After(now) { // the clock was wrong then or is now
+		s.state.Started = now
+	}
+	s.shown.Store(new(s.state))
+}
+
+// pass reads what is left of a pass, and tells whether it came to the end. Chunks that are
+// newer than the pass wait for the next, or a busy disk would never finish one.
+func (s *diskScrubber) pass(ctx context.Context) bool {
+	if s.state.Started.IsZero() {
+		s.state.Started = s.now()
+	}
+	s.shown.Store(new(s.state))
+	deadline := s.afterStart(s.interval() - s.interval()/10) // the rest is for surprises
+	left, last := s.costLeft(math.MaxUint64)
+	counted := time.Now()
+	first := true
+	var read time.Duration // of the previous chunk
+	for chunk := range s.dir.Chunks(s.state.After) {
+		if chunk.ID > last {
+			break
+		}
+		if time.Since(counted) >= max(scrubSaveInterval, s.interval()/countsPerInterval) {
+			left, _ = s.costLeft(last)
+			counted = time.Now()
+		}
+		if !sleepUntil(ctx, s.pace.next(scrubStep{size: chunk.Size, left: left, deadline: deadline, lastRead: read, first: first})) {
+			return false
+		}
+		began := time.Now()
+		for !s.check(chunk) {
+			if !sleepUntil(ctx, time.Now().Add(scrubRetry)) {
+				return false
+			}
+			began = time.Now()
+		}
+		first, read, left = false, time.Since(began), left-scrubCost(chunk.Size)
+		s.shown.Store(new(s.state))
+		if time.Since(s.saved) >= scrubSaveInterval {
+			s.save()
+		}
+	}
+	if !s.dir.Serves() {
+		return false
+	}
+	s.condemnUnreadable()
+	s.state.Done = true
+	s.shown.Store(new(s.state))
+	s.log.Info("all chunks have been read again", "chunks", s.state.Chunks, "bytes", s.state.Bytes, "damaged", s.state.Damaged, "since", s.state.Started)
+	s.save()
+	return true
+}
+
+// costLeft sums up the chunks from the position up to an ID, and returns the last of them.
+func (s *diskScrubber) costLeft(through dfs.ChunkID) (cost int64, last dfs.ChunkID) {
+	for chunk := range s.dir.Chunks(s.state.After) {
+		if chunk.ID > through {
+			break
+		}
+		cost, last = cost+scrubCost(chunk.Size), chunk.ID
+	}
+	return cost, last
+}
+
+// check reads one chunk. It returns false when the disk does not respond: a pass that
+// went on would end without having read anything.
+func (s *diskScrubber) check(chunk chunkstore.Info) bool {
+	err := s.store.Verify(chunk.ID)
+	if dfs.CodeOf(err) == dfs.Unavailable {
+		return false
+	}
+	s.state.After = chunk.ID
+	switch dfs.CodeOf(err) {
+	case dfs.NotFound: // removed meanwhile
+		return true
+	case dfs.Corrupt: // quarantined and logged by the store
+		s.state.Damaged++
+		s.metrics.scrubDamaged.Inc()
+	case dfs.Internal:
+		if disk.IsUnreadable(err) { // and not a want of memory or of a permission, which says nothing of it
+			s.unreadable[chunk.ID] = struct{}{}
+		}
+		s.metrics.scrubUnreadable.Inc()
+		s.log.Error("a chunk could not be read again", "chunk", chunk.ID, "error", err)
+	}
+	s.state.Chunks++
+	s.state.Bytes += chunk.Size
+	s.metrics.scrubbedChunks.Inc()
+	s.metrics.scrubbedBytes.Add(float64(chunk.Size))
+	return true
+}
+
+// condemnUnreadable gives up the chunks that the disk refused to read in two
+// passes on end though it read others: their sectors are bad, and not a cable
+// or the whole disk, which may come back.
+func (s *diskScrubber) condemnUnreadable() {
+	for id := range s.unreadable {
+		_, twice := s.unreadableBefore[id]
+		if !twice || int64(len(s.unreadable)) >= s.state.Chunks {
+			continue
+		}
+		err := s.store.Quarantine(id, "the disk could not read it in two passes of the scrubber")
+		if err != nil && dfs.CodeOf(err) != dfs.NotFound { // removed meanwhile
+			s.log.Error("an unreadable chunk could not be put into quarantine", "chunk", id, "error", err)
+		}
+		s.state.Damaged++
+		s.metrics.scrubDamaged.Inc()
+	}
+	s.unreadable, s.unreadableBefore = make(map[dfs.ChunkID]struct{}), s.unreadable
+}
+
+func (s *diskScrubber) save() {
+	s.saved = time.Now()
+	if err := s.dir.Save(s.state); err != nil && s.dir.Serves() {
+		s.log.Warn("the position of the scrubber could not be saved; a restart will read some chunks twice", "error", err)
+	}
+}
+
+// sleepUntil waits for a moment, and tells whether it has come before the end
+// of ctx.
+func sleepUntil(ctx context.Context, moment time.Time) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	wait := time.Until(moment)
+	if wait <= 0 {
+		return true
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}

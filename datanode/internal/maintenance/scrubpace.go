@@ -1,0 +1,80 @@
+package maintenance
+
+import (
+	"sync"
+	"time"
+)
+
+// scrubPace decides when the scrubber reads its next chunk.
+type scrubPace interface {
+	next(scrubStep) time.Time
+}
+
+// scrubStep is where a pass stands before a chunk.
+type scrubStep struct {
+	size     int64         // of the chunk
+	left     int64         // scrubCost of the chunk and of all that follow
+	deadline time.Time     // of the pass
+	lastRead time.Duration // how long the previous chunk took
+	first    bool          // no chunk was read since the pass began or resumed
+}
+
+// scrubCost weighs a chunk in bytes. A seek costs a spinning disk as much as reading a
+// megabyte, and an SSD next to nothing; this is in between.
+func scrubCost(size int64) int64 { return size + 256<<10 }
+
+func timeFor(bytes, rate int64) time.Duration {
+	return time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
+}
+
+// fixedPace is a rate that all disks of the node share. Time that was not used is not saved
+// up for a burst.
+type fixedPace struct {
+	rate int64 // bytes per second
+
+	mu   sync.Mutex
+	free time.Time // when the rate allows another chunk; guarded by mu
+}
+
+func (p *fixedPace) next(step scrubStep) time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	begin := time.Now()
+	if p.free.After(begin) {
+		begin = p.free
+	}
+	p.free = begin.Add(timeFor(step.size, p.rate))
+	return begin
+}
+
+const (
+	// idleScrubRate is the least that an idle disk is scrubbed at, in bytes per second.
+	// What that gains on the deadline is given back when clients come.
+	idleScrubRate = 10 << 20
+
+	// busyScrubPause is how many times as long as a read the scrubber pauses at least while
+	// clients use the disk: they keep three quarters of its time.
+	busyScrubPause = 3
+)
+
+// intervalPace spreads what is left of one disk's pass over the time until its deadline.
+// Clients come first, even if the pass becomes overdue.
+type intervalPace struct {
+	requests func() uint64 // counts those of clients on the disk
+	seen     uint64
+}
+
+func (p *intervalPace) next(step scrubStep) time.Time {
+	now, requests := time.Now(), p.requests()
+	busy := requests != p.seen
+	p.seen = requests
+	if step.first {
+		return now
+	}
+	cost := scrubCost(step.size)
+	period := time.Duration(float64(step.deadline.Sub(now)) * float64(cost) / float64(max(cost, step.left)))
+	if busy {
+		return now.Add(max(period-step.lastRead, busyScrubPause*step.lastRead))
+	}
+	return now.Add(min(period, timeFor(step.size, idleScrubRate)) - step.lastRead)
+}

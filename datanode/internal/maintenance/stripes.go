@@ -1,0 +1,143 @@
+package maintenance
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+const conversionsAtATime = 2
+
+// isAboutStripe tells whether orders of a kind are carried out by a coder.
+func isAboutStripe(kind string) bool {
+	return kind == protocol.OrderEncode || kind == protocol.OrderAudit || kind == protocol.OrderReconstruct || kind == protocol.OrderTrimShards
+}
+
+func hasPairsToAudit(o protocol.Order) bool {
+	return o.Kind == protocol.OrderAudit && len(o.Keepers) > 0
+}
+
+// coder carries out the orders about stripes.
+type coder struct {
+	node    *stripe.Node
+	trimmer *trimmer
+	confirm func(id dfs.ChunkID, lately bool) (protocol.ChunkInfo, bool) // a replica on this node
+}
+
+// obey carries an order out unless its fence forbids it. An audit puts what it has found into result.
+func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error, result *protocol.OrderResult) error {
+	err := fence()
+	if err == nil {
+		result.Parity, err = c.carryOut(ctx, o, fence)
+	}
+	if err == nil && hasPairsToAudit(o) {
+		err = c.separatePairs(ctx, o)
+		result.Apart = err == nil
+	}
+	return err
+}
+
+func (c *coder) carryOut(ctx context.Context, o protocol.Order, fence func() error) (proved []dfs.Checksum, err error) {
+	if o.Kind == protocol.OrderTrimShards {
+		return nil, c.trim(ctx, o, fence)
+	}
+	session, err := c.node.Open(o.Stripe)
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	session.Reserve = o.Reserve
+	switch o.Kind {
+	case protocol.OrderEncode:
+		return nil, session.Encode(ctx)
+	case protocol.OrderAudit:
+		return session.Audit(ctx)
+	}
+	return nil, session.Reconstruct(ctx, stripe.Index(o.Stripe, o.Chunk))
+}
+
+// trim gives up replicas of shards when the holder of every shard of the stripe has confirmed its
+// own. The argument in keep.go holds for a stripe as for a chunk: of all who trim in it, the one that
+// marked last was confirmed a full set of shards, on distinct disks, none of which is given up.
+func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) error {
+	var trims []*trim
+	defer func() {
+		for _, one := range trims {
+			c.trimmer.keeps.unmark(one.Chunk)
+		}
+	}()
+	for _, id := range o.Chunks {
+		if err := c.trimmer.keeps.mark(id); err != nil {
+			return err
+		}
+		trims = append(trims, &trim{Chunk: id, Size: o.Stripe.Shards[stripe.Index(o.Stripe, id)].Size, fence: fence})
+	}
+	asked := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, c.trimmer.bound)
+	defer cancel()
+	var asking errgroup.Group
+	for _, shard := range o.Stripe.Shards {
+		asking.Go(func() error { return c.confirmShard(ctx, shard, partnerOf(o.Stripe, shard)) })
+	}
+	if err := asking.Wait(); err != nil {
+		return dfs.Errorf(dfs.Conflict, "the replicas of stripe %s stay here: %w", o.Stripe.ID(), err)
+	}
+	c.trimmer.remove(slices.Clone(trims), asked)
+	for _, one := range trims {
+		if one.err != nil {
+			return one.err
+		}
+	}
+	return nil
+}
+
+// confirmShard has the holder of a shard promise to keep it, on another disk than its partner unless that is 0.
+func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner dfs.ChunkID) error {
+	holder := shard.Holders[0]
+	var reply protocol.StatChunksReply
+	if holder.ID != c.node.Self {
+		call := peer.Call{Route: protocol.StatChunks, To: holder, MaxAnswer: maxConfirmation}
+		if err := c.node.Peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true, Partner: partner}, &reply); err != nil {
+			return dfs.Errorf(dfs.Conflict, "%s: %w", holder.ID, err)
+		}
+	} else if info, ok := c.confirm(shard.ID, true); ok {
+		reply.Chunks = append(reply.Chunks, info)
+		reply.Apart = partner != 0 && c.node.Store.ConfirmApart(shard.ID, partner)
+	}
+	if !slices.Contains(reply.Chunks, shard.ChunkInfo) {
+		return dfs.Errorf(dfs.Conflict, "%s does not confirm shard %s, which is missing, damaged, different or about to go", holder.ID, shard.ID)
+	}
+	if partner != 0 && !reply.Apart {
+		return notApart(holder.ID, shard.ID, partner)
+	}
+	return nil
+}
+
+// checkStripeOrder is checkOrder for an order about a stripe.
+func checkStripeOrder(o protocol.Order, self dfs.NodeID) error {
+	if err := stripe.Check(o.Stripe); err != nil {
+		return err
+	}
+	if stripe.Index(o.Stripe, o.Chunk) < 0 {
+		return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the command's stripe", o.Chunk)
+	}
+	if o.Kind != protocol.OrderTrimShards && !hasPairsToAudit(o) {
+		return nil
+	}
+	if err := checkHolders(o.Stripe); err != nil {
+		return err
+	}
+	for _, id := range o.Chunks {
+		if at := stripe.Index(o.Stripe, id); at < 0 || o.Stripe.Shards[at].Holders[0].ID == self {
+			return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the stripe, or its replica here is the one to remain", id)
+		}
+	}
+	return nil
+}

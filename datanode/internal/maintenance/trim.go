@@ -1,0 +1,229 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+const (
+	// trimBound is how long after the first question to its keepers a replica
+	// may be given up; see keeps.
+	trimBound = 5 * time.Second
+
+	maxConfirmation = 64 << 10 // bytes
+)
+
+// trimmer gives up replicas that are too many, when enough of the nodes that
+// are to keep theirs have read them again.
+type trimmer struct {
+	self    dfs.NodeID
+	store   *chunkstore.Store
+	keeps   *keeps
+	peers   *peer.Client
+	bound   time.Duration // from asking the keepers to giving the replica up
+	metrics *metrics
+	log     hclog.Logger
+}
+
+func newTrimmer(config Config, store *chunkstore.Store, keeps *keeps, peers *peer.Client, metrics *metrics, log hclog.Logger) *trimmer {
+	return &trimmer{
+		self: config.Self, store: store, keeps: keeps, peers: peers, bound: trimBound, metrics: metrics, log: log.Named("trim"),
+	}
+}
+
+// trim is an order to trim, and how far it has come.
+type trim struct {
+	protocol.Order
+	fence func() error
+
+	confirmed int
+	refusals  []string
+	err       error
+}
+
+// decided tells whether enough keepers have confirmed, or too many have not.
+func (t *trim) decided() bool {
+	return t.confirmed >= t.Keep || len(t.Keepers)-len(t.refusals) < t.Keep
+}
+
+// trim gives up the replicas of different chunks, and returns the outcome for each. One that
+// is not held is done. A trim fails with Conflict when the replica is not what the order says,
+// is promised to another node, or when too few keepers confirm, Timeout when they took too
+// long, and like its fence, which is asked last; the replica stays then.
+func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
+	var marked []*trim
+	for _, one := range trims {
+		want := infoOf(one.Order)
+		switch held, ok := t.store.Stat(want.ID); {
+		case !ok:
+		case held != want:
+			one.err = dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s were to be removed)",
+				want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
+		default:
+			if one.err = t.keeps.mark(want.ID); one.err == nil {
+				marked = append(marked, one)
+			}
+		}
+	}
+	asked := time.Now()
+	t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })
+	for _, one := range marked {
+		t.keeps.unmark(one.Chunk) // not before it is given up
+	}
+	errs := make([]error, len(trims))
+	for i, one := range trims {
+		errs[i] = one.err
+	}
+	return errs
+}
+
+// remove gives up replicas whose keepers were asked at a time, and have confirmed theirs.
+func (t *trimmer) remove(trims []*trim, asked time.Time) {
+	allowed := func(one *trim) bool {
+		one.err = one.fence()
+		if took := time.Since(asked); one.err == nil && took >= t.bound {
+			one.err = dfs.Errorf(dfs.Timeout, "the remaining replicas of chunk %s were confirmed %s ago, and a confirmation is valid for %s", one.Chunk, took, t.bound)
+		}
+		return one.err == nil
+	}
+	trims = slices.DeleteFunc(trims, func(one *trim) bool { return !allowed(one) })
+	for i, err := range t.store.RemoveTogether(chunksOf(trims)) {
+		one := trims[i]
+		if errors.Is(err, chunkstore.ErrAlone) {
+			if !allowed(one) {
+				continue
+			}
+			err = t.store.Remove(one.Chunk)
+		}
+		switch {
+		case err == nil:
+			t.store.Hurry()
+			t.metrics.trimmed.Inc()
+			t.log.Debug("a replica has been given up", "chunk", one.Chunk, "bytes", one.Size)
+		case dfs.CodeOf(err) != dfs.NotFound: // else it was deleted or quarantined meanwhile
+			one.err = err
+		}
+	}
+}
+
+func chunksOf(trims []*trim) []dfs.ChunkID {
+	ids := make([]dfs.ChunkID, len(trims))
+	for i, one := range trims {
+		ids[i] = one.Chunk
+	}
+	return ids
+}
+
+// verdict is what a keeper has said of some trims.
+type verdict struct {
+	keeper dfs.NodeID
+	trims  []*trim
+	held   []protocol.ChunkInfo
+	err    error
+}
+
+// confirm asks all keepers at once, and hands trims to remove as soon as enough of their keepers
+// have confirmed them: one that hangs holds up only the trims that need it. Those that too few
+// confirm get their error.
+func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*trim)) {
+	byKeeper, questions := make(map[protocol.Target][]*trim), 0
+	for _, one := range trims {
+		for _, keeper := range one.Keepers {
+			byKeeper[keeper] = append(byKeeper[keeper], one)
+			questions++
+		}
+	}
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithTimeout(ctx, t.bound)
+	defer cancel() // before the wait
+	verdicts := make(chan verdict, questions)
+	for keeper, all := range byKeeper {
+		asking.Go(func() {
+			for some := range slices.Chunk(all, protocol.MaxVerifiedChunks) {
+				held, err := t.ask(ctx, keeper, chunksOf(some))
+				verdicts <- verdict{keeper.ID, some, held, err}
+			}
+		})
+	}
+	for open := len(trims); open > 0; {
+		v := <-verdicts
+		var confirmed []*trim
+		for _, one := range v.trims {
+			if one.decided() {
+				continue
+			}
+			if one.note(&v); !one.decided() {
+				continue
+			}
+			open--
+			if one.confirmed >= one.Keep {
+				confirmed = append(confirmed, one)
+				continue
+			}
+			one.err = dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d remaining replicas had to be confirmed, and too few were (%s)",
+				one.Chunk, one.Keep, len(one.Keepers), strings.Join(one.refusals, "; "))
+		}
+		remove(confirmed)
+	}
+}
+
+// note counts what a keeper has said. It confirms only with the size and the checksum that the
+// namespace knows.
+func (t *trim) note(v *verdict) {
+	switch {
+	case v.err != nil:
+		t.refusals = append(t.refusals, string(v.keeper)+": "+v.err.Error())
+	case !slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Order))):
+		t.refusals = append(t.refusals, string(v.keeper)+": it does not confirm its replica, which is missing, damaged, different or about to go")
+	default:
+		t.confirmed++
+	}
+}
+
+// ask lets one keeper read its replicas again, and returns those that it found good.
+func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
+	call := peer.Call{Route: protocol.StatChunks, To: keeper, MaxAnswer: maxConfirmation}
+	var reply protocol.StatChunksReply
+	if err := t.peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: ids, Verify: true}, &reply); err != nil {
+		return nil, err
+	}
+	if len(reply.Chunks) > len(ids) {
+		return nil, dfs.Errorf(dfs.Conflict, "it confirms %d chunks when asked for %d", len(reply.Chunks), len(ids))
+	}
+	return reply.Chunks, nil
+}
+
+// checkKeepers finds out whether an order to trim can be confirmed at all: by
+// different nodes, none of them the one that is to give its replica up.
+func checkKeepers(o protocol.Order, self dfs.NodeID) error {
+	if len(o.Keepers) == 0 || len(o.Keepers) > dfs.MaxReplication {
+		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(o.Keepers), dfs.MaxReplication)
+	}
+	if o.Keep < 1 || o.Keep > len(o.Keepers) {
+		return dfs.Errorf(dfs.Invalid, "the command requires %d confirmations from %d remaining replicas; 1 to %d are allowed", o.Keep, len(o.Keepers), len(o.Keepers))
+	}
+	for i, keeper := range o.Keepers {
+		if _, err := dfs.ParseNodeID(string(keeper.ID)); err != nil {
+			return err
+		}
+		if keeper.ID == self {
+			return dfs.Errorf(dfs.Invalid, "the replica to remove is also listed as a remaining replica")
+		}
+		if slices.ContainsFunc(o.Keepers[:i], func(t protocol.Target) bool { return t.ID == keeper.ID }) {
+			return dfs.Errorf(dfs.Invalid, "%s is listed twice as a remaining replica", keeper.ID)
+		}
+	}
+	return nil
+}
