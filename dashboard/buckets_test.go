@@ -16,10 +16,10 @@ import (
 
 // gateway serves S3, and returns its URL.
 func (s *site) gateway() string {
-	gate := s.cluster.Gate()
-	face, err := s3.New(gate, s3.Config{})
+	gateway := s.cluster.Gateway()
+	face, err := s3.New(gateway, s3.Config{})
 	must(s.t, err)
-	return s.cluster.Serve(gate, "s3", face)
+	return s.cluster.Serve(gateway, "s3", face)
 }
 
 func TestBuckets(t *testing.T) {

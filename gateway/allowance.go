@@ -11,7 +11,7 @@ import (
 )
 
 // Each transfer has leanBytes, so that slow clients take little, and there can be many. It takes the
-// rest of mediumBytes from the gate's reserve, and what it wants beyond that from the shared memory. A
+// rest of mediumBytes from the gateway's reserve, and what it wants beyond that from the shared memory. A
 // file keeps small chunks for good, so the chunks of uploads shrink last:
 //
 //   - Downloads get only the first half of the reserve.
@@ -63,24 +63,24 @@ func (a Allowance) Shape(options *client.UploadOptions) {
 
 // Allowance is AllowanceFor with the gateway's own client.
 func (x *Exchange) Allowance(size, least int64) (Allowance, error) {
-	return x.AllowanceFor(x.gate.Own, size, least)
+	return x.AllowanceFor(x.gateway.Own, size, least)
 }
 
 // AllowanceFor returns the memory for a user's upload of size bytes, -1 for unknown, until the exchange ends.
 // That is one chunk of the cluster's size, or a smaller one when none is left, so nobody waits for slow
 // clients. If least says that chunks must be larger, the upload borrows them. Errors: dfs.OverLimit.
 func (x *Exchange) AllowanceFor(user User, size, least int64) (Allowance, error) {
-	return x.gate.AllowanceFor(x.Context, user, x.Address, size, least, x.Defer)
+	return x.gateway.AllowanceFor(x.Context, user, x.Address, size, least, x.Defer)
 }
 
 // Allowance is AllowanceFor with the gateway's own client.
-func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, later func(undo func())) (Allowance, error) {
+func (g *Gateway) Allowance(ctx context.Context, remote string, size, least int64, later func(undo func())) (Allowance, error) {
 	return g.AllowanceFor(ctx, g.Own, remote, size, least, later)
 }
 
 // AllowanceFor is Exchange.AllowanceFor for a face without HTTP. What later is given must be called when the
 // transfer is over, also after an error.
-func (g *Gate) AllowanceFor(ctx context.Context, user User, remote string, size, least int64, later func(undo func())) (Allowance, error) {
+func (g *Gateway) AllowanceFor(ctx context.Context, user User, remote string, size, least int64, later func(undo func())) (Allowance, error) {
 	chunk := max(dfs.DefaultChunkSize, (least+mediumBytes-1)/mediumBytes*mediumBytes)
 	whole := Allowance{Chunks: 1, ChunkSize: chunk}
 	if size >= 0 && size <= dfs.BlockSize {
@@ -112,7 +112,7 @@ func (g *Gate) AllowanceFor(ctx context.Context, user User, remote string, size,
 }
 
 // ownLargeChunk tells whether an upload of size bytes gets to keep a chunk above the default size.
-func (g *Gate) ownLargeChunk(ctx context.Context, chunk, size int64, later func(undo func())) bool {
+func (g *Gateway) ownLargeChunk(ctx context.Context, chunk, size int64, later func(undo func())) bool {
 	if size >= 0 {
 		chunk = min(chunk, size)
 	}
@@ -125,7 +125,7 @@ func (g *Gate) ownLargeChunk(ctx context.Context, chunk, size int64, later func(
 
 // ownChunk returns how many bytes an upload that wants a buffer gets to keep: all, mediumBytes or leanBytes.
 // It takes nothing for chunks that would be smaller than least.
-func (g *Gate) ownChunk(ctx context.Context, buffer, least int64, later func(undo func())) int64 {
+func (g *Gateway) ownChunk(ctx context.Context, buffer, least int64, later func(undo func())) int64 {
 	medium := min(buffer, mediumBytes)
 	if buffer > dfs.DefaultChunkSize || !g.reserve.takeAny(medium-leanBytes) {
 		return leanBytes
@@ -150,10 +150,10 @@ func (x *Exchange) ReserveCopy(bytes int64) error {
 	if bytes <= dfs.BlockSize {
 		return nil
 	}
-	if err := x.gate.admitTransfer(x.Context, x.Address, x.Defer); err != nil || bytes <= leanBytes {
+	if err := x.gateway.admitTransfer(x.Context, x.Address, x.Defer); err != nil || bytes <= leanBytes {
 		return err
 	}
-	giveBack, err := x.gate.shared.awaitInTurn(x.Context, bytes-leanBytes)
+	giveBack, err := x.gateway.shared.awaitInTurn(x.Context, bytes-leanBytes)
 	if err == nil {
 		x.Defer(giveBack)
 	}
@@ -162,7 +162,7 @@ func (x *Exchange) ReserveCopy(bytes int64) error {
 
 // borrowForDownload returns how many bytes a download of size bytes may hold until giveBack is called.
 // It does not wait.
-func (g *Gate) borrowForDownload(size int64) (memory int64, giveBack func()) {
+func (g *Gateway) borrowForDownload(size int64) (memory int64, giveBack func()) {
 	if size <= leanBytes {
 		return dfs.DefaultChunkSize, func() {} // it holds no more than it has
 	}
@@ -186,7 +186,7 @@ func (g *Gate) borrowForDownload(size int64) (memory int64, giveBack func()) {
 	return mediumBytes, giveReserve
 }
 
-func (g *Gate) admitTransfer(ctx context.Context, remote string, later func(undo func())) error {
+func (g *Gateway) admitTransfer(ctx context.Context, remote string, later func(undo func())) error {
 	address := admission.Address(remote)
 	if err := g.transfers.Wait(ctx, address, allowancePatience); err != nil {
 		return err

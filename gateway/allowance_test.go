@@ -13,16 +13,16 @@ import (
 
 // transfers are uploads and downloads of 1 GiB that last until the test ends, each from another address.
 type transfers struct {
-	*Gate
+	*Gateway
 	t     *testing.T
 	count int
 	undo  []func()
 }
 
 func newTransfers(t *testing.T, memory admission.Memory) *transfers {
-	g := new(Gate)
+	g := new(Gateway)
 	g.divide(memory)
-	all := &transfers{Gate: g, t: t}
+	all := &transfers{Gateway: g, t: t}
 	t.Cleanup(func() {
 		for _, undo := range all.undo {
 			undo()

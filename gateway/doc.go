@@ -2,7 +2,7 @@
 // another protocol into calls of package client. It keeps no state and judges nobody: each call is
 // made with the key of whoever asks, and the NameNodes decide.
 //
-//   - gate.go: the cluster, TLS, metrics and the audit log of one process
+//   - gateway.go: the cluster, TLS, metrics and the audit log of one process
 //   - users.go: from a key to a client
 //   - signers.go: from an access key ID to its secrets, and to calls on its behalf
 //   - lookups.go: the budget for names that are not known yet

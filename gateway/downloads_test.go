@@ -236,7 +236,7 @@ func TestSlowDownloadsHoldLittle(t *testing.T) {
 		for range steps {
 			watch()
 		}
-		if borrowed := s.gate.Borrowed(); borrowed != 0 {
+		if borrowed := s.gateway.Borrowed(); borrowed != 0 {
 			t.Errorf("slow downloads have borrowed %d bytes", borrowed)
 		}
 
@@ -249,7 +249,7 @@ func TestSlowDownloadsHoldLittle(t *testing.T) {
 		} {
 			s.must(a.OK())
 		}
-		if waited := time.Since(began); waited > 5*time.Second || s.gate.TurnedAway() != 0 {
+		if waited := time.Since(began); waited > 5*time.Second || s.gateway.TurnedAway() != 0 {
 			t.Errorf("requests that move no data have waited for %s", waited)
 		}
 
@@ -257,8 +257,8 @@ func TestSlowDownloadsHoldLittle(t *testing.T) {
 		go func() { refused <- all.Do(ctx, "GET", "/data/video", nil).Outcome() }()
 		time.Sleep(15 * time.Second)
 		watch()
-		if got := <-refused; got != "503 SlowDown" || s.gate.TurnedAway() != 1 {
-			t.Errorf("one download too many gets %s, and %d were turned away", got, s.gate.TurnedAway())
+		if got := <-refused; got != "503 SlowDown" || s.gateway.TurnedAway() != 1 {
+			t.Errorf("one download too many gets %s, and %d were turned away", got, s.gateway.TurnedAway())
 		}
 		rest, err := io.ReadAll(viewers[0])
 		if err != nil || !bytes.Equal(rest, content[(steps+1)*step:]) {

@@ -7,10 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// EncryptionRequired tells whether the cluster is known to require encryption at rest. The gate
+// EncryptionRequired tells whether the cluster is known to require encryption at rest. The gateway
 // learns that within quorumInterval. With ask, it asks the leader before it says no.
 // Errors: those of any call.
-func (g *Gate) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
+func (g *Gateway) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
 	if g.encryptionRequired.Load() || !ask {
 		return g.encryptionRequired.Load(), nil
 	}
@@ -32,7 +32,7 @@ func (g *Gate) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
 }
 
 // noteEncryption never forgets: the requirement cannot be undone.
-func (g *Gate) noteEncryption(group admin.Group) {
+func (g *Gateway) noteEncryption(group admin.Group) {
 	if group.EncryptionRequired {
 		g.encryptionRequired.Store(true)
 	}

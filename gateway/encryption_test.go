@@ -29,7 +29,7 @@ func TestAFollowerIsNotBelievedThatEncryptionIsOptional(t *testing.T) {
 			})).URL
 		}
 		leader.URL = nameNode(leader.ID)
-		g := &Gate{Own: User{Client: inproc.NewClient(t, client.Config{NameNodes: []string{nameNode("nn1")}})}}
+		g := &Gateway{Own: User{Client: inproc.NewClient(t, client.Config{NameNodes: []string{nameNode("nn1")}})}}
 		if required, err := g.EncryptionRequired(t.Context(), true); err != nil || !required {
 			t.Errorf("required: %t, %v", required, err)
 		}

@@ -34,7 +34,7 @@ import (
 type site struct {
 	*gateways.Bed
 	t                *testing.T
-	gate             *gateway.Gate
+	gateway          *gateway.Gateway
 	s3Face, davFace  gateway.Face
 	s3, webdav, sftp string
 	keys             map[string]string
@@ -42,22 +42,22 @@ type site struct {
 
 func newSite(t *testing.T, change ...func(*gateway.Config)) *site {
 	s := &site{Bed: gateways.New(t, inproc.Config{}), t: t, keys: make(map[string]string)}
-	s.serve(s.Gate(change...))
+	s.serve(s.Gateway(change...))
 	return s
 }
 
 // serve makes a gateway the one that the site's clients use.
-func (s *site) serve(gate *gateway.Gate) {
-	s.gate = gate
+func (s *site) serve(gw *gateway.Gateway) {
+	s.gateway = gw
 	var err error
-	s.s3Face, err = s3.New(s.gate, s3.Config{})
+	s.s3Face, err = s3.New(s.gateway, s3.Config{})
 	s.must(err)
-	s.davFace, err = webdav.New(s.gate, webdav.Config{})
+	s.davFace, err = webdav.New(s.gateway, webdav.Config{})
 	s.must(err)
-	server, err := sftp.New(s.gate, sftp.Config{HostKeyFile: filepath.Join(s.t.TempDir(), "host-key")})
+	server, err := sftp.New(s.gateway, sftp.Config{HostKeyFile: filepath.Join(s.t.TempDir(), "host-key")})
 	s.must(err)
-	s.s3 = s.Serve(s.gate, "s3", s.s3Face)
-	s.webdav = s.Serve(s.gate, "webdav", s.davFace)
+	s.s3 = s.Serve(s.gateway, "s3", s.s3Face)
+	s.webdav = s.Serve(s.gateway, "webdav", s.davFace)
 	s.sftp = s.Listen(server.Serve)
 }
 
@@ -196,7 +196,7 @@ func TestAGatewayWithoutTheSecretRefusesToo(t *testing.T) {
 		s := newSite(t)
 		s.addKey("stage", "write:/s3/data/stage")
 		s.store("/s3/data/prod/state", []byte("x"), client.UploadOptions{})
-		s.serve(s.Gate(func(config *gateway.Config) { config.Client.Credential = s.Key("gateway", "read:/pub") }))
+		s.serve(s.Gateway(func(config *gateway.Config) { config.Client.Credential = s.Key("gateway", "read:/pub") }))
 		refused := outcome{"", "403", "denied"}
 		for _, c := range []struct {
 			action, path string
@@ -346,8 +346,8 @@ func checkUploads(s *site) {
 func checkCodes(s *site) {
 	var failure error
 	caller := s.overS3("")
-	s3URL := s.Serve(s.gate, "s3", failing{s.s3Face, &failure})
-	davURL := s.Serve(s.gate, "webdav", failing{s.davFace, &failure})
+	s3URL := s.Serve(s.gateway, "s3", failing{s.s3Face, &failure})
+	davURL := s.Serve(s.gateway, "webdav", failing{s.davFace, &failure})
 	coded := func(code dfs.Code) error { return dfs.Errorf(code, "%s", code) }
 	for _, c := range []struct {
 		err    error

@@ -51,11 +51,11 @@ type Face interface {
 }
 
 // Serve serves a face until ctx ends, and gives the requests under way ten seconds more.
-func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
+func (g *Gateway) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		received := r.Host
 		r, err := edge.TrustedProxies(g.config.TrustedProxies).Resolve(w, r)
-		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
+		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gateway: g, w: w}
 		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())
 		defer x.end()
@@ -63,7 +63,7 @@ func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, fa
 	}))
 }
 
-func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
+func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	var serving iolock.Mutex // held for reading by each request
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -106,7 +106,7 @@ type Exchange struct {
 	Context      context.Context
 	Account      admission.Account // for what the face holds in memory
 
-	gate    *Gate
+	gateway *Gateway
 	serving context.Context // ends when the gateway is to stop
 	cleanup []func()
 	objects []audit.Object
@@ -135,7 +135,7 @@ func (x *Exchange) run(face Face, refusal error) {
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	err = cmp.Or(err, refusal)
-	if err == nil && x.gate.LocalOnly() && edge.CheckLocal(x.Request, x.gate.hosts) != nil {
+	if err == nil && x.gateway.LocalOnly() && edge.CheckLocal(x.Request, x.gateway.hosts) != nil {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
 	if err == nil {
@@ -168,12 +168,12 @@ func (x *Exchange) end() {
 		undo()
 	}
 	x.Account.Close()
-	x.gate.note(&x.Record, x.objects)
+	x.gateway.note(&x.Record, x.objects)
 }
 
 // NoteObject adds an object to the request's line in the audit log. The version and the note may be "".
 func (x *Exchange) NoteObject(bucket, key, version, note string) {
-	if x.gate.audit.On() {
+	if x.gateway.audit.On() {
 		x.objects = append(x.objects, audit.Object{Bucket: bucket, Key: fmt.Sprintf("%.1024s", key), VersionID: fmt.Sprintf("%.64s", version), Note: note})
 	}
 }
@@ -184,7 +184,7 @@ func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
 // Admit says who asks. The connection of somebody with a key is not closed to make room for others.
 func (x *Exchange) Admit(user User) {
 	x.Key, x.Person = user.Name, user.Person
-	if x.Key != "" || x.gate.Keyless() {
+	if x.Key != "" || x.gateway.Keyless() {
 		admission.ConnectionOf(x.Context).Busy()
 		x.Expect()
 	}
@@ -195,7 +195,7 @@ func (x *Exchange) Expect() { x.expected = true }
 
 // Private tells whether a password may travel on this connection.
 func (x *Exchange) Private() bool {
-	return x.Request.TLS != nil || x.gate.config.Insecure || edge.CheckLocal(x.Request, x.gate.hosts) == nil
+	return x.Request.TLS != nil || x.gateway.config.Insecure || edge.CheckLocal(x.Request, x.gateway.hosts) == nil
 }
 
 // Stream says that the rest of the body is the content of a file. Until then it is taken for a

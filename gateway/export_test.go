@@ -1,7 +1,7 @@
 package gateway
 
 // Borrowed returns how many bytes all transfers hold beyond their own.
-func (g *Gate) Borrowed() (bytes int64) {
+func (g *Gateway) Borrowed() (bytes int64) {
 	for _, m := range []*sharedMemory{g.reserve, g.shared} {
 		m.mu.Lock()
 		bytes += m.used

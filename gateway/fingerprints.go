@@ -8,14 +8,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (g *Gate) knownFingerprints() []string {
+func (g *Gateway) knownFingerprints() []string {
 	if all := g.fingerprints.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-func (g *Gate) learnFingerprints() error {
+func (g *Gateway) learnFingerprints() error {
 	all, err := admin.New(g.Own.Client).Fingerprints(g.ctx)
 	if err == nil {
 		g.fingerprints.Store(&all)
@@ -25,7 +25,7 @@ func (g *Gate) learnFingerprints() error {
 
 // localForm returns a key as this cluster prints it, if it names another cluster: it may have been
 // restored from that one's off-site archive.
-func (g *Gate) localForm(key credential.Key) string {
+func (g *Gateway) localForm(key credential.Key) string {
 	isLocal := func() bool { return slices.Contains(g.knownFingerprints(), string(key.CA)) }
 	if !isLocal() && g.HasCredential() && g.learnFingerprints() == nil {
 		if all := g.knownFingerprints(); len(all) > 0 && !isLocal() {

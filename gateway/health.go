@@ -27,7 +27,7 @@ type healthCheck struct {
 }
 
 // serveHealth responds with 503 unless the gateway is Ready.
-func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
+func (g *Gateway) serveHealth(w http.ResponseWriter, _ *http.Request) {
 	body, status := map[string]string{"status": "ok"}, http.StatusOK
 	if problem := g.notReady(); problem != "" {
 		body, status = map[string]string{"status": "unavailable", "problem": problem}, http.StatusServiceUnavailable
@@ -39,9 +39,9 @@ func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
 
 // Ready tells whether a leader with a quorum responds, and accepts the gateway's credential,
 // and whether the server of the gateway has finished its start.
-func (g *Gate) Ready() bool { return g.notReady() == "" }
+func (g *Gateway) Ready() bool { return g.notReady() == "" }
 
-func (g *Gate) notReady() string {
+func (g *Gateway) notReady() string {
 	if g.config.Starting != nil && g.config.Starting() {
 		return "the NameNode of this server still loads its namespace; see 'dfs status'"
 	}
@@ -49,9 +49,9 @@ func (g *Gate) notReady() string {
 }
 
 // Problem says why the gateway cannot serve, in a sentence that everybody may read; "" if it can.
-func (g *Gate) Problem() string { return g.currentProblem() }
+func (g *Gateway) Problem() string { return g.currentProblem() }
 
-func (g *Gate) currentProblem() string {
+func (g *Gateway) currentProblem() string {
 	if g.outage.Load() != nil {
 		return noLeader
 	}
@@ -74,7 +74,7 @@ func (g *Gate) currentProblem() string {
 }
 
 // findProblem returns a sentence that everybody may read, and its cause, which names addresses.
-func (g *Gate) findProblem() (problem string, cause error) {
+func (g *Gateway) findProblem() (problem string, cause error) {
 	ctx, cancel := context.WithTimeout(g.ctx, healthTimeout)
 	defer cancel()
 	switch _, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current); {

@@ -25,7 +25,7 @@ var errTooManyLookups = dfs.Errorf(dfs.OverLimit, "this gateway is asked for too
 func newLookupBudget() *rate.Limiter { return rate.NewLimiter(missesPerSec, missesAtFirst) }
 
 // admitLookup waits for the turn of a name. The caller tells done how its lookup has ended.
-func (g *Gate) admitLookup(name string) (done func(error), _ error) {
+func (g *Gateway) admitLookup(name string) (done func(error), _ error) {
 	budget := g.unknownNames
 	if dfs.IsTemporaryID(name) { // new ones come all the time, and must not wait for a program with a wrong key
 		budget = g.unknownTemporary
@@ -50,7 +50,7 @@ func (g *Gate) admitLookup(name string) (done func(error), _ error) {
 // staysMissing tells whether an access key ID that was not found needs no further lookup. Its program
 // may go on trying, and must neither spend the budget nor be told to try again. A temporary credential
 // never comes back. A key may be made at any moment, so it is looked up while the budget is ample.
-func (g *Gate) staysMissing(accessKey string) bool {
+func (g *Gateway) staysMissing(accessKey string) bool {
 	at, missed := g.missed.Get(accessKey)
 	if !missed {
 		return false

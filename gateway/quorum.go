@@ -24,8 +24,8 @@ const (
 
 var errNoQuorum = dfs.Errorf(dfs.Unavailable, "the cluster has no quorum: no NameNode leader responds; see 'dfs status'")
 
-// watchQuorum notes outages until the gate is closed.
-func (g *Gate) watchQuorum() {
+// watchQuorum notes outages until the gateway is closed.
+func (g *Gateway) watchQuorum() {
 	patience := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
 	for {
 		select {
@@ -51,7 +51,7 @@ func (g *Gate) watchQuorum() {
 }
 
 // hearsOfLeader asks in a way that leaves no line in the audit log of a NameNode.
-func (g *Gate) hearsOfLeader() bool {
+func (g *Gateway) hearsOfLeader() bool {
 	ctx, cancel := context.WithTimeout(g.ctx, quorumInterval)
 	defer cancel()
 	group, err := admin.New(g.Own.Client).Leader(ctx)
@@ -63,7 +63,7 @@ func (g *Gate) hearsOfLeader() bool {
 }
 
 // leaderResponds waits for a leader that has a quorum. A refusal is a response.
-func (g *Gate) leaderResponds(patience time.Duration) bool {
+func (g *Gateway) leaderResponds(patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(g.ctx, patience)
 	defer cancel()
 	for ctx.Err() == nil { // the client's own timeout may be shorter
@@ -83,7 +83,7 @@ func isSilence(err error) bool {
 
 // CheckQuorum refuses a request while the cluster is known to have none. Errors: dfs.Unavailable.
 func (x *Exchange) CheckQuorum() error {
-	over := x.gate.outage.Load()
+	over := x.gateway.outage.Load()
 	if over == nil {
 		return nil
 	}

@@ -37,10 +37,10 @@ func isOverload(err error) bool {
 }
 
 // TurnedAway returns how many requests and connections the gateway has refused for being full since it was opened.
-func (g *Gate) TurnedAway() int64 { return g.turnedAway.Load() + int64(g.connections.Refused()) }
+func (g *Gateway) TurnedAway() int64 { return g.turnedAway.Load() + int64(g.connections.Refused()) }
 
 // S3Requests returns what the gateway has answered since it was opened.
-func (g *Gate) S3Requests() health.Requests {
+func (g *Gateway) S3Requests() health.Requests {
 	counts := g.s3.latency.Load()
 	used := counts[:]
 	for len(used) > 0 && used[len(used)-1] == 0 {

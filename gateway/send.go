@@ -51,14 +51,14 @@ func (x *Exchange) Send(status int, file *client.File, offset, length int64) err
 // admitDownload counts the list of chunks as memory of transfers. In the request's account, slow
 // downloads would use up what listings need.
 func (x *Exchange) admitDownload(layout int64) error {
-	if err := x.gate.admitTransfer(x.Context, x.Address, x.Defer); err != nil {
+	if err := x.gateway.admitTransfer(x.Context, x.Address, x.Defer); err != nil {
 		return err
 	}
 	if beyond := layout - freeLayout; beyond > 0 {
-		if !x.gate.reserve.await(x.Context, beyond) {
+		if !x.gateway.reserve.await(x.Context, beyond) {
 			return errNoMemory
 		}
-		x.Defer(func() { x.gate.reserve.release(beyond) })
+		x.Defer(func() { x.gateway.reserve.release(beyond) })
 	}
 	x.Account.Give(layout)
 	return nil
@@ -92,7 +92,7 @@ func (w *download) round(file *client.File, offset, left int64) error {
 	memory := int64(leanBytes)
 	if !w.slow {
 		var giveBack func()
-		memory, giveBack = w.x.gate.borrowForDownload(left)
+		memory, giveBack = w.x.gateway.borrowForDownload(left)
 		defer giveBack()
 	}
 	w.borrowed = memory > leanBytes && left > leanBytes

@@ -47,7 +47,7 @@ type signers struct {
 
 // FindSigner returns the one whose secret signs accepts, of those that an access key ID has.
 // Errors: dfs.NotFound when it has none, and those of any call.
-func (g *Gate) FindSigner(accessKey string, signs func(secret string) bool) (_ Signer, found bool, _ error) {
+func (g *Gateway) FindSigner(accessKey string, signs func(secret string) bool) (_ Signer, found bool, _ error) {
 	for _, age := range []time.Duration{signersFor, revealedFor} { // a key may have been renewed
 		all, err := g.signersOf(accessKey, age)
 		if err != nil {
@@ -63,13 +63,13 @@ func (g *Gate) FindSigner(accessKey string, signs func(secret string) bool) (_ S
 }
 
 // ForgetSigner is for an access key ID that the NameNodes have refused.
-func (g *Gate) ForgetSigner(accessKey string) { g.signers.Remove(accessKey) }
+func (g *Gateway) ForgetSigner(accessKey string) { g.signers.Remove(accessKey) }
 
 // ExpectSigner is for the access key ID of a credential that was just issued. Its first use here
 // then works even if strangers have spent the budget for lookups.
-func (g *Gate) ExpectSigner(accessKey string) { g.signers.Add(accessKey, signers{}) }
+func (g *Gateway) ExpectSigner(accessKey string) { g.signers.Add(accessKey, signers{}) }
 
-func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, error) {
+func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, error) {
 	last, known := g.signers.Get(accessKey)
 	if known && time.Since(last.at) < maxAge {
 		return last.all, nil
@@ -94,7 +94,7 @@ func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, erro
 	return all.([]Signer), err
 }
 
-func (g *Gate) askSigners(accessKey string, known bool) (all []Signer, err error) {
+func (g *Gateway) askSigners(accessKey string, known bool) (all []Signer, err error) {
 	if !known {
 		done, refusal := g.admitLookup(accessKey)
 		if refusal != nil {
@@ -127,7 +127,7 @@ var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()
 // ActFor returns the user for a signer, and the context that each of its calls must have: with any
 // other they may have the rights of the gateway. Facts are what policies may ask of the request, as
 // an iam.Context.
-func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User) {
+func (g *Gateway) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User) {
 	switch {
 	case signer.behalf != "":
 		return dfs.OnBehalf(ctx, signer.behalf+facts), User{Client: g.Own.Client, Name: signer.Key, Person: signer.person}
@@ -140,7 +140,7 @@ func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context
 // Vouch is ActFor for a user whom Login has returned for a password, or for Anonymous: policies then see
 // the remote address, and whether the connection is encrypted. Only a gateway with the secret or an admin
 // key can vouch. Any other goes on with the user's own key, and only says that it is a gateway.
-func (g *Gate) Vouch(ctx context.Context, user User, password, remote string, encrypted bool) (context.Context, User, error) {
+func (g *Gateway) Vouch(ctx context.Context, user User, password, remote string, encrypted bool) (context.Context, User, error) {
 	if g.Keyless() || !g.trusted && user.Name == "" {
 		return ctx, user, nil
 	}

@@ -15,7 +15,7 @@ const maxSubscriptions = 64
 // as the gateway is to stop. Errors: dfs.OverLimit.
 func (x *Exchange) Subscribe() (context.Context, error) {
 	address := admission.Address(x.Address)
-	if err := x.gate.subscriptions.Take(address); err != nil {
+	if err := x.gateway.subscriptions.Take(address); err != nil {
 		return nil, err
 	}
 	ctx, end := context.WithCancel(x.Context)
@@ -23,7 +23,7 @@ func (x *Exchange) Subscribe() (context.Context, error) {
 	x.Defer(func() {
 		stop()
 		end()
-		x.gate.subscriptions.Give(address)
+		x.gateway.subscriptions.Give(address)
 	})
 	x.Header().Set("X-Accel-Buffering", "no") // or nginx holds the parts back
 	return ctx, nil

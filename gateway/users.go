@@ -31,7 +31,7 @@ func (u User) chunkSize() int64 {
 	return u.ChunkSize()
 }
 
-func (g *Gate) newUser(name, proof string) (User, error) {
+func (g *Gateway) newUser(name, proof string) (User, error) {
 	config := g.config.Client
 	config.Credential = proof
 	c, err := client.New(config)
@@ -39,7 +39,7 @@ func (g *Gate) newUser(name, proof string) (User, error) {
 }
 
 // Login returns the user who has a key. Errors: dfs.Unauthenticated, and those of any call.
-func (g *Gate) Login(ctx context.Context, text string) (User, error) {
+func (g *Gateway) Login(ctx context.Context, text string) (User, error) {
 	if g.Keyless() {
 		return g.Anonymous, nil
 	}

@@ -42,9 +42,9 @@ type accessFiles struct {
 // expire has the next round renew them.
 func (a *accessFiles) expire() { a.renewed = time.Time{} }
 
-// renew writes the certificate of the gateway, and looks up the key, when that is due. The gate is
+// renew writes the certificate of the gateway, and looks up the key, when that is due. The gateway is
 // nil until the gateway has started.
-func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gate *gateway.Gate) error {
+func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gw *gateway.Gateway) error {
 	// The age is that by the wall clock, so a certificate of a wrong date is replaced once the clock is set.
 	now := a.plan.dataNode.Now().Round(0)
 	hosts := certificateHosts(of, a.config.Addresses(), a.config.S3().Domain)
@@ -60,10 +60,10 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 			return err
 		}
 		a.certificate.Store(&certificate)
-		if gate == nil || a.plan.gateway.Gate.CertFile != "" {
+		if gw == nil || a.plan.gateway.Gateway.CertFile != "" {
 			return a.renewRelay()
 		}
-		return errors.Join(gate.ReloadCertificate(), a.renewRelay())
+		return errors.Join(gw.ReloadCertificate(), a.renewRelay())
 	}
 	if err := errors.Join(secret.writeCertificates(hosts, now, reload), a.lookUpKey(ctx)); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (a *accessFiles) writeEnv(r *serverdir.Record, members []string) error {
 	if a.key != "" {
 		name = firstKey
 	}
-	if a.plan.gateway.Gate.CertFile == "" {
+	if a.plan.gateway.Gateway.CertFile == "" {
 		bundle = a.dir.File(serverdir.CA)
 	}
 	return a.dir.WriteEnv([]serverdir.Variable{

@@ -66,12 +66,12 @@ func (g *gatewayConfig) values() *clusterconfig.Values {
 
 // prepare gives a gateway that is about to start its settings.
 func (g *gatewayConfig) prepare(faces *roles.Faces) (err error) {
-	if faces.Gate.AuditFile == "" {
-		g.audit = audit.Standby(g.dir.File(serverdir.GatewayAudit), faces.Gate.Logger)
-	} else if g.audit, err = audit.Open(faces.Gate.AuditFile, audit.DefaultSize, faces.Gate.Logger); err != nil {
+	if faces.Gateway.AuditFile == "" {
+		g.audit = audit.Standby(g.dir.File(serverdir.GatewayAudit), faces.Gateway.Logger)
+	} else if g.audit, err = audit.Open(faces.Gateway.AuditFile, audit.DefaultSize, faces.Gateway.Logger); err != nil {
 		return err
 	}
-	faces.Gate.AuditLog, faces.S3Config = g.audit, *g.S3()
+	faces.Gateway.AuditLog, faces.S3Config = g.audit, *g.S3()
 	return g.apply()
 }
 

@@ -73,29 +73,29 @@ func (f *Config) overFront(s *serverdir.Settings) {
 // planFront gives the gateway and the dashboard one certificate and one list of proxies: those of
 // the server's flags, or else those of the gateway's settings. The NameNode may have its own.
 func (s *serverSetup) planFront(p *serverPlan) error {
-	gate, nameNode := &p.gateway.Gate, &p.nameNode
+	gateway, nameNode := &p.gateway.Gateway, &p.nameNode
 	nameNode.DashboardURL = cmp.Or(s.record.DashboardURL, nameNode.DashboardURL)
 	if s.record.TLSCert != "" {
-		gate.CertFile, gate.KeyFile = s.record.TLSCert, s.record.TLSKey
+		gateway.CertFile, gateway.KeyFile = s.record.TLSCert, s.record.TLSKey
 	}
 	if s.record.TLSCert != "" || nameNode.CertFile+nameNode.KeyFile == "" {
-		nameNode.CertFile, nameNode.KeyFile = gate.CertFile, gate.KeyFile
+		nameNode.CertFile, nameNode.KeyFile = gateway.CertFile, gateway.KeyFile
 	}
 	proxies, err := roles.ParseProxies("--"+roles.TrustedProxyFlag, s.record.TrustedProxies...)
 	if err != nil {
 		return err
 	}
 	if len(proxies) > 0 {
-		gate.TrustedProxies = proxies
+		gateway.TrustedProxies = proxies
 	}
 	if len(proxies) > 0 || len(nameNode.TrustedProxies) == 0 {
-		nameNode.TrustedProxies = gate.TrustedProxies
+		nameNode.TrustedProxies = gateway.TrustedProxies
 	}
 	p.s3Endpoint = p.s3URL
-	if gate.CertFile == "" {
+	if gateway.CertFile == "" {
 		return nil
 	}
-	certificate, err := edge.LoadCertFiles(gate.CertFile, gate.KeyFile)
+	certificate, err := edge.LoadCertFiles(gateway.CertFile, gateway.KeyFile)
 	if err != nil && s.record.TLSCert == "" {
 		return p.settings[settings.Gateway].Locate(err)
 	}
@@ -133,6 +133,6 @@ func (s *server) canServeAlone() bool {
 	if !s.record.Welcomed || time.Since(s.began) < leaderGrace || s.lacksHostKey() {
 		return false
 	}
-	_, err := os.Stat(cmp.Or(s.plan.gateway.Gate.CertFile, s.dir.File(serverdir.Certificate)))
+	_, err := os.Stat(cmp.Or(s.plan.gateway.Gateway.CertFile, s.dir.File(serverdir.Certificate)))
 	return err == nil
 }

@@ -117,7 +117,7 @@ func (s *serverSetup) planGateway(p *serverPlan, from roles.Source) error {
 	if err != nil {
 		return err
 	}
-	g.Gate.Memory = p.nameNode.Memory
+	g.Gateway.Memory = p.nameNode.Memory
 	p.s3URL = s.planPort(p, "S3", &g.S3).URL()
 	p.ports[len(p.ports)-1].Dial = "" // only clients need it
 	g.WebDAV, g.SFTP, g.Metrics = bound(g.WebDAV, s.record.Bind), bound(g.SFTP, s.record.Bind), bound(g.Metrics, s.record.Bind)
@@ -176,10 +176,10 @@ func gatewayFaces(loader *roles.Loader, dir *serverdir.Dir, from roles.Source, s
 		return roles.Faces{}, nil, err
 	}
 	logger := loader.GatewayLogger(g)
-	gate := &g.Faces.Gate
-	gate.Logger, gate.Client.Logger, gate.Client.Timeout = logger.Named("gateway"), logger.Named("gateway.client"), GatewayTimeout
+	gateway := &g.Faces.Gateway
+	gateway.Logger, gateway.Client.Logger, gateway.Client.Timeout = logger.Named("gateway"), logger.Named("gateway.client"), GatewayTimeout
 	if timeout := g.Settings.Set.Lookup("timeout"); timeout.Changed {
-		if gate.Client.Timeout, err = arguments.ParseDuration(timeout.Value.String()); err != nil {
+		if gateway.Client.Timeout, err = arguments.ParseDuration(timeout.Value.String()); err != nil {
 			return roles.Faces{}, nil, err
 		}
 	}

@@ -35,8 +35,8 @@ type reporter struct {
 
 	overload overload // belongs to whoever reports
 
-	latest atomic.Pointer[health.Server] // replaced, never changed
-	gate   atomic.Pointer[gateway.Gate]  // nil until the gateway has started
+	latest  atomic.Pointer[health.Server]   // replaced, never changed
+	gateway atomic.Pointer[gateway.Gateway] // nil until the gateway has started
 }
 
 // overload follows the count of the clients that a gateway has turned away.
@@ -62,8 +62,8 @@ func (r *reporter) run(ctx context.Context) {
 	worked := time.Now()
 	for dfs.Sleep(ctx, reportPause) == nil {
 		problem := "it has not started; the log of the server says why"
-		if gate := r.gate.Load(); gate != nil {
-			problem = gate.Problem()
+		if gateway := r.gateway.Load(); gateway != nil {
+			problem = gateway.Problem()
 		}
 		if problem == "" {
 			worked = time.Now()
@@ -93,9 +93,9 @@ func (r *reporter) report(problem string) {
 	if failure := r.voter.problem.Load(); failure != nil {
 		report.NameNodeProblem = *failure
 	}
-	if gate := r.gate.Load(); gate != nil {
-		report.S3 = new(gate.S3Requests())
-		report.TurnedAway = r.overload.recent(gate.TurnedAway())
+	if gateway := r.gateway.Load(); gateway != nil {
+		report.S3 = new(gateway.S3Requests())
+		report.TurnedAway = r.overload.recent(gateway.TurnedAway())
 	}
 	g := &r.plan.gateway
 	report.Gateways = []health.Gateway{{Protocol: "s3", URL: r.plan.s3Endpoint, Region: r.config.S3().Region, Problem: problem}}
@@ -119,7 +119,7 @@ func (r *reporter) urlAt(scheme, listen string) string {
 
 // certificates describes those that users are shown.
 func (r *reporter) certificates() []health.Certificate {
-	certFile, keyFile := r.plan.gateway.Gate.CertFile, r.plan.gateway.Gate.KeyFile
+	certFile, keyFile := r.plan.gateway.Gateway.CertFile, r.plan.gateway.Gateway.KeyFile
 	managed := certFile == ""
 	if managed {
 		certFile, keyFile = r.dir.File(serverdir.Certificate), r.dir.File(serverdir.Certificate)

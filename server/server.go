@@ -83,7 +83,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	tlsNames := s.record.TLSNames
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
 	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
-	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gate.CertFile != ""})
+	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gateway.CertFile != ""})
 	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
 	s.shareAddresses()
 	s.restoreNames()
@@ -335,7 +335,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 		s.followRequirement(group.Group),
 		s.secret.follow(ctx, r, s.voter.current()),
 		configErr,
-		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
+		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gateway.Load()),
 		s.startGateway(ctx, true))
 	if placed || r.Welcomed {
 		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
@@ -363,15 +363,15 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 		}
 	}
 	gateway := s.plan.gateway
-	gateway.Gate.Secured = !hasLeader
-	gateway.Gate.Starting = s.voter.loading.Load
-	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gate.Client.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](s.openReplica)
-	gateway.Gate.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
-	if gateway.Gate.CertFile == "" {
-		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
+	gateway.Gateway.Secured = !hasLeader
+	gateway.Gateway.Starting = s.voter.loading.Load
+	gateway.Gateway.Client.LocalDataNode = string(s.record.DataNodeID)
+	gateway.Gateway.Client.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](s.openReplica)
+	gateway.Gateway.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
+	if gateway.Gateway.CertFile == "" {
+		gateway.Gateway.CertFile, gateway.Gateway.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}
-	if gateway.Gate.Client, err = s.clientConfig(gateway.Gate.Client); err == nil {
+	if gateway.Gateway.Client, err = s.clientConfig(gateway.Gateway.Client); err == nil {
 		err = s.config.prepare(&gateway)
 	}
 	if err == nil {
@@ -379,7 +379,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	}
 	s.serving = err == nil
 	if s.serving {
-		s.reporter.gate.Store(gateway.Opened)
+		s.reporter.gateway.Store(gateway.Opened)
 		s.config.faces = &gateway
 	}
 	if err != nil && !dfs.Unanswered(err) && ctx.Err() == nil {

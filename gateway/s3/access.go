@@ -115,7 +115,7 @@ func (c *call) putBucketPolicy() error {
 		_, lacking := c.bucket.entry()
 		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
 	}
-	if parsed.AsksAnonymousUploads() && !c.face.gate.Keyless() {
+	if parsed.AsksAnonymousUploads() && !c.face.gateway.Keyless() {
 		return s3err.NotImplemented("Uploading without a key")
 	}
 	return c.bucket.setAccess(iam.SettingPolicy, policy)

@@ -196,7 +196,7 @@ func TestBothAuditLogsNameRequestsAndVersions(t *testing.T) {
 			})
 		}
 
-		metrics := newCaller(t, "http://"+b.Listen(b.Gate().ServeMetrics), "", "")
+		metrics := newCaller(t, "http://"+b.Listen(b.Gateway().ServeMetrics), "", "")
 		if a := metrics.want("200", "GET", "/metrics", nil); !bytes.Contains(a.Body, []byte("dfs_gateway_transfers")) {
 			t.Error(a)
 		}

@@ -53,10 +53,10 @@ func (b *bed) gateway(change ...func(*gateway.Config)) string {
 }
 
 func (b *bed) gatewayWith(config Config, change ...func(*gateway.Config)) string {
-	gate := b.Gate(change...)
-	face, err := New(gate, config)
+	gateway := b.Gateway(change...)
+	face, err := New(gateway, config)
 	check(b.t, err)
-	return b.Serve(gate, "s3", face)
+	return b.Serve(gateway, "s3", face)
 }
 
 func (b *bed) user(name string, grants ...string) *caller {

@@ -25,13 +25,13 @@ import (
 // bucket is a bucket as one user may use it during one request. Its errors are those of S3.
 type bucket struct {
 	*gateway.Exchange
-	gate      *gateway.Gate
+	gateway   *gateway.Gateway
 	user      gateway.User
 	name, dir string
 }
 
 func (c *call) bucketNamed(name string) bucket {
-	return bucket{c.Exchange, c.face.gate, c.user, name, path.Join(c.face.root.String(), name)}
+	return bucket{c.Exchange, c.face.gateway, c.user, name, path.Join(c.face.root.String(), name)}
 }
 
 const maxBuckets = 10000 // of a page

@@ -52,7 +52,7 @@ func (c *call) ownCORSRules() ([]s3meta.CORSRule, error) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
 	own := c.bucket
-	own.user = c.face.gate.Own
+	own.user = c.face.gateway.Own
 	text, err := own.setting(dfs.AttrCORS, errNoCORS)
 	return s3meta.DecodeCORS(text), err
 }

@@ -77,7 +77,7 @@ func (c *call) removeItem(o doomed) (client.DeletedObject, error) {
 		item := *c
 		item.header = c.header.Clone()
 		item.header.Set("If-Match", o.ETag)
-		ctx, _ = c.face.gate.ActFor(ctx, c.signed.Signer, string(item.facts()))
+		ctx, _ = c.face.gateway.ActFor(ctx, c.signed.Signer, string(item.facts()))
 	}
 	want := conditions{match: o.ETag, modified: o.LastModifiedTime, size: o.Size, unmodifiedSince: c.header.Get("If-Unmodified-Since")}
 	return c.remove(ctx, o.Key, o.VersionID, want)

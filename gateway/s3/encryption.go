@@ -28,7 +28,7 @@ func (c *call) needEncryption(refusal error) error {
 	if c.face.config.DisksEncrypted {
 		return nil
 	}
-	required, err := c.face.gate.EncryptionRequired(c.Context, true)
+	required, err := c.face.gateway.EncryptionRequired(c.Context, true)
 	if err == nil && !required {
 		return refusal
 	}
@@ -82,7 +82,7 @@ func (c *call) checkCipher(name string) error {
 
 // isEncryptionRequired tells what the gateway has last heard of its cluster.
 func (c *call) isEncryptionRequired() bool {
-	required, _ := c.face.gate.EncryptionRequired(c.Context, false) // it fails only when it asks
+	required, _ := c.face.gateway.EncryptionRequired(c.Context, false) // it fails only when it asks
 	return required
 }
 

@@ -42,11 +42,11 @@ func (c *call) authenticate() (err error) {
 func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anonymous)) }
 
 // anonymous tells whether the request lacks a signature in a cluster that has keys.
-func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.face.gate.Keyless() }
+func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.face.gateway.Keyless() }
 
 // enter has all calls with c.user and c.Context act for the identity.
 func (c *call) enter() {
-	c.Context, c.user = c.face.gate.ActFor(c.Context, c.signed.Signer, string(c.facts()))
+	c.Context, c.user = c.face.gateway.ActFor(c.Context, c.signed.Signer, string(c.facts()))
 	c.bucket = c.bucketNamed(c.bucket.name)
 }
 

@@ -88,7 +88,7 @@ func (f *Face) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 	}
 	ctx, cancel := context.WithTimeout(client.WithoutLinks(ctx), rulesTimeout)
 	defer cancel()
-	if dir, err := f.gate.Own.Stat(ctx, b.dir); err == nil {
+	if dir, err := f.gateway.Own.Stat(ctx, b.dir); err == nil {
 		cached.rules = s3bucket.Lifecycle(dir)
 	}
 	f.lifecycles.Add(strings.Clone(b.name), cachedRules{cached.rules, time.Now()})

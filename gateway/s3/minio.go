@@ -54,7 +54,7 @@ func (c *call) serveHealth() error {
 	if c.query.Get("maintenance") == "true" {
 		return s3err.NotImplemented("Asking here whether a server may be stopped")
 	}
-	if c.key != "health/live" && !c.face.gate.Ready() {
+	if c.key != "health/live" && !c.face.gateway.Ready() {
 		c.WriteHeader(http.StatusServiceUnavailable)
 	}
 	return nil

@@ -77,7 +77,7 @@ func TestHealthTellsWhetherTheGatewayCanServe(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := newBed(t, inproc.Config{})
 		health := func(change func(*client.Config)) func(status int, text string) {
-			c := newCaller(t, "http://"+b.Listen(b.Gate(func(c *gateway.Config) { change(&c.Client) }).ServeMetrics), "", "")
+			c := newCaller(t, "http://"+b.Listen(b.Gateway(func(c *gateway.Config) { change(&c.Client) }).ServeMetrics), "", "")
 			return func(status int, text string) {
 				t.Helper()
 				virtual.Eventually(t, fmt.Sprint("/health says ", status, " ", text), func() bool {

@@ -34,9 +34,9 @@ type Config struct {
 
 // Face is a gateway.Face.
 type Face struct {
-	gate   *gateway.Gate
-	config Config
-	root   dfs.Path
+	gateway *gateway.Gateway
+	config  Config
+	root    dfs.Path
 
 	verifier   *signature.Verifier
 	lifecycles lru.Cache[string, cachedRules] // by bucket
@@ -44,16 +44,16 @@ type Face struct {
 }
 
 // New returns the face. Errors: dfs.Invalid.
-func New(gate *gateway.Gate, config Config) (*Face, error) {
+func New(gw *gateway.Gateway, config Config) (*Face, error) {
 	root, err := dfs.ParsePath(cmp.Or(config.Root, dfs.BucketsDir))
 	if err != nil {
 		return nil, err
 	}
-	if !gate.Keyless() && !gate.HasCredential() {
+	if !gw.Keyless() && !gw.HasCredential() {
 		return nil, dfs.Errorf(dfs.Invalid, "to check signatures of S3 the gateway must look keys up: give it --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
 	lifecycles := lru.New[string, cachedRules](cachedBuckets, nil)
-	return &Face{gate: gate, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gate, config.Region)}, nil
+	return &Face{gateway: gw, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gw, config.Region)}, nil
 }
 
 // region returns the one that responses name.
@@ -70,11 +70,11 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 		c.out.set("Vary", "Origin") // else a cache would give a response without the headers of CORS to a page that needs them
 	}
 	if c.header[dfs.HeaderIdentity] != nil {
-		c.out.set(dfs.HeaderIdentity, f.gate.Own.ClusterID()+" "+f.root.String())
+		c.out.set(dfs.HeaderIdentity, f.gateway.Own.ClusterID()+" "+f.root.String())
 	}
 	err := c.serve()
 	if c.signed.AccessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
-		f.gate.ForgetSigner(c.signed.AccessKey)
+		f.gateway.ForgetSigner(c.signed.AccessKey)
 	}
 	if c.isSTS() {
 		return err

@@ -79,7 +79,7 @@ func (c *call) answerSTS(request sts.Request, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	c.Key, c.Person = issued.Key, gateway.PersonOf(issued.TemporaryCredential, issued.User)
-	c.face.gate.ExpectSigner(issued.ID)
+	c.face.gateway.ExpectSigner(issued.ID)
 	return sts.Credentials(request.Action, issued, c.ID), nil
 }
 
@@ -107,5 +107,5 @@ func (c *call) issue(request sts.Request) (admin.Issued, error) {
 	if request.Action == sts.AssumeRole {
 		return admin.New(c.user.Client).AssumeRole(c.Context, session)
 	}
-	return admin.New(c.face.gate.Own.Client).AssumeRoleWithToken(c.Context, request.Token, session)
+	return admin.New(c.face.gateway.Own.Client).AssumeRoleWithToken(c.Context, request.Token, session)
 }

@@ -358,12 +358,12 @@ func TestAccessLogNamesThePerson(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit")
 		b := newBed(t, inproc.Config{})
-		gate := b.Gate(func(c *gateway.Config) { c.AuditFile = file })
-		objects, err := New(gate, Config{})
+		gw := b.Gateway(func(c *gateway.Config) { c.AuditFile = file })
+		objects, err := New(gw, Config{})
 		check(t, err)
-		dav, err := webdav.New(gate, webdav.Config{})
+		dav, err := webdav.New(gw, webdav.Config{})
 		check(t, err)
-		provider, nobody := b.trust(), newCaller(t, b.Serve(gate, "s3", objects), "", "")
+		provider, nobody := b.trust(), newCaller(t, b.Serve(gw, "s3", objects), "", "")
 		token, refused := provider.Token(idp.Claims{"sub": "job-1"}), provider.Token(idp.Claims{"sub": "stranger"})
 		nobody.wantSTS("403 AccessDenied", webIdentity, "WebIdentityToken", refused)
 		job := nobody.assume(webIdentity, "WebIdentityToken", token, "RoleArn", "arn:aws:iam:::role/any", "RoleSessionName", "run-7")
@@ -373,7 +373,7 @@ func TestAccessLogNamesThePerson(t *testing.T) {
 		marker := job.want("200", "POST", "/box?delete", list, "Content-MD5", sum("md5", list)).Field("DeleteMarkerVersionId")
 		login, err := admin.New(b.Operator).LoginWithToken(t.Context(), token, 0)
 		check(t, err)
-		newCaller(t, strings.Replace(b.Serve(gate, "webdav", dav), "//", "//"+login.Key+":"+login.Text+"@", 1), "", "").want("201", "PUT", "/s3/box/c", nil)
+		newCaller(t, strings.Replace(b.Serve(gw, "webdav", dav), "//", "//"+login.Key+":"+login.Text+"@", 1), "", "").want("201", "PUT", "/s3/box/c", nil)
 
 		var log []byte
 		virtual.Eventually(t, "the log has all requests", func() bool {

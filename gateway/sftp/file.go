@@ -287,7 +287,7 @@ func (f *file) send(p []byte) error {
 		}
 		var err error
 		if u.allowance.Chunks == 0 {
-			u.allowance, err = f.s.gate.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
+			u.allowance, err = f.s.gateway.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
 			if err != nil {
 				return err
 			}
@@ -437,6 +437,6 @@ func (f *file) withdraw() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyPatience)
 	defer cancel()
 	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
-		f.s.gate.Logger.Warn("an abandoned upload may have left a partial file", "face", face, "path", f.path, "error", err)
+		f.s.gateway.Logger.Warn("an abandoned upload may have left a partial file", "face", face, "path", f.path, "error", err)
 	}
 }

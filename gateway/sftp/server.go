@@ -46,7 +46,7 @@ type Config struct {
 
 // Server serves SFTP. It is safe for concurrent use.
 type Server struct {
-	gate    *gateway.Gate
+	gateway *gateway.Gateway
 	root    gateway.Root
 	hostKey ssh.Signer
 
@@ -56,7 +56,7 @@ type Server struct {
 }
 
 // New reads or makes the host key. Errors: dfs.Invalid.
-func New(gate *gateway.Gate, config Config) (*Server, error) {
+func New(gw *gateway.Gateway, config Config) (*Server, error) {
 	root, err := gateway.ParseRoot(config.Root)
 	if err != nil {
 		return nil, err
@@ -65,11 +65,11 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "--host-key must name a private SSH key without a passphrase, or a path where one can be created: %w", err)
 	}
-	gate.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
-	sessions := max(minSessions, gate.TransferCount()/transfersPerSession)
-	handles := max(minHandles, gate.TransferCount())
+	gw.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
+	sessions := max(minSessions, gw.TransferCount()/transfersPerSession)
+	handles := max(minHandles, gw.TransferCount())
 	return &Server{
-		gate: gate, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
+		gateway: gw, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
 		logins: admission.NewPlaces("logins", sessions), connections: admission.NewPlaces("connections", sessions),
 		sessions: admission.NewPlaces("sessions", sessions), handles: admission.NewPlaces("open files and directories", handles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
@@ -96,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default: // out of descriptors, say
-			s.gate.Logger.Warn("a connection could not be accepted", "face", face, "error", err)
+			s.gateway.Logger.Warn("a connection could not be accepted", "face", face, "error", err)
 			time.Sleep(acceptPause)
 		}
 	}
@@ -117,14 +117,14 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	ctx, end := context.WithCancel(serving)
 	defer end()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // it may be closed already
-	c := &connection{Server: s, user: s.gate.Anonymous, remote: conn.RemoteAddr().String()}
+	c := &connection{Server: s, user: s.gateway.Anonymous, remote: conn.RemoteAddr().String()}
 	c.address = admission.Address(c.remote)
 
 	late := time.AfterFunc(loginPatience, end)
 	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
 	late.Stop()
 	if s.logins.Give(c.address); err != nil {
-		s.gate.Logger.Debug("nobody has logged in", "face", face, "address", c.remote, "error", err)
+		s.gateway.Logger.Debug("nobody has logged in", "face", face, "address", c.remote, "error", err)
 		return
 	}
 	tasks.Go(func() { ssh.DiscardRequests(requests) })
@@ -150,7 +150,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 
 // turnAway refuses a session for which there is no room.
 func (c *connection) turnAway(wish ssh.NewChannel, full error) {
-	c.gate.Note(&gateway.Record{Face: face, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
+	c.gateway.Note(&gateway.Record{Face: face, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
 	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
 }
 
@@ -174,13 +174,13 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 		err := c.login(ctx, conn, who.User(), string(password))
 		record.Key, record.Person = c.user.Name, c.user.Person
 		record.Code, record.Err = codeOf(err), err
-		if c.gate.Note(&record); err != nil {
+		if c.gateway.Note(&record); err != nil {
 			return nil, &ssh.BannerError{Err: err, Message: dfs.Printable(dfs.MessageOf(err)) + "\n"}
 		}
 		return nil, nil
 	}
 	config := &ssh.ServerConfig{
-		ServerVersion: "SSH-2.0-dfs", PasswordCallback: admit, NoClientAuth: c.gate.Keyless(),
+		ServerVersion: "SSH-2.0-dfs", PasswordCallback: admit, NoClientAuth: c.gateway.Keyless(),
 		NoClientAuthCallback: func(who ssh.ConnMetadata) (*ssh.Permissions, error) { return admit(who, nil) },
 	}
 	safe := ssh.SupportedAlgorithms() // the defaults still have SHA-1
@@ -190,21 +190,21 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 }
 
 func (c *connection) login(ctx context.Context, conn net.Conn, name, password string) error {
-	if c.gate.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
+	if c.gateway.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
 		return dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
-	user, err := c.gate.Login(ctx, password)
-	if err != nil || c.gate.Keyless() {
+	user, err := c.gateway.Login(ctx, password)
+	if err != nil || c.gateway.Keyless() {
 		return err
 	}
 	if user.Name != name {
 		return dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
 	}
-	// The gate remembers a key that was removed since, which is not to hold a connection.
+	// The gateway remembers a key that was removed since, which is not to hold a connection.
 	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
 		return err
 	}
-	ctx, user, err = c.gate.Vouch(ctx, user, password, c.remote, true)
+	ctx, user, err = c.gateway.Vouch(ctx, user, password, c.remote, true)
 	if err == nil {
 		c.user, c.behalf = user, dfs.BehalfIn(ctx)
 	}

@@ -41,7 +41,7 @@ func (c *connection) serveSession(ctx context.Context, channel ssh.Channel) {
 	var exit struct{ Status uint32 }
 	if err := c.speak(ctx, channel); !errors.Is(err, io.EOF) {
 		exit.Status = 1
-		c.gate.Logger.Debug("a session was cut off", "face", face, "address", c.remote, "error", err)
+		c.gateway.Logger.Debug("a session was cut off", "face", face, "address", c.remote, "error", err)
 	}
 	// They fail only when the client has gone. Without a status, scp says that it has failed.
 	_, _ = channel.SendRequest("exit-status", false, ssh.Marshal(exit))
@@ -125,7 +125,7 @@ func (s *session) begin(operation, subject string) (context.Context, *gateway.Re
 // note returns what the library is to be told.
 func (s *session) note(record *gateway.Record, err error) error {
 	record.Code, record.Err = codeOf(err), err
-	s.gate.Note(record)
+	s.gateway.Note(record)
 	return refusalOf(err)
 }
 

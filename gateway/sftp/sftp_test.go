@@ -45,7 +45,7 @@ func newSite(t *testing.T, cluster inproc.Config, root string) *site {
 		s.key = s.Key("alice", "write:/")
 	}
 	var err error
-	s.server, err = New(s.Gate(), Config{Root: root, HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+	s.server, err = New(s.Gateway(), Config{Root: root, HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
 	s.must(err)
 	s.address = s.Listen(s.server.Serve)
 	return s
@@ -616,7 +616,7 @@ func TestSessionsFollowFromMemory(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t, inproc.Config{}, "")
 		var err error
-		s.server, err = New(s.Gate(func(config *gateway.Config) { config.Memory = 4 << 30 }), Config{HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+		s.server, err = New(s.Gateway(func(config *gateway.Config) { config.Memory = 4 << 30 }), Config{HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
 		s.must(err)
 		s.address = s.Listen(s.server.Serve)
 		conn, err := s.dial("alice", s.key)

@@ -23,17 +23,17 @@ type Config struct {
 
 // Face implements gateway.Face.
 type Face struct {
-	gate *gateway.Gate
-	root gateway.Root
+	gateway *gateway.Gateway
+	root    gateway.Root
 }
 
 // New calls nobody. Errors: dfs.Invalid.
-func New(gate *gateway.Gate, config Config) (*Face, error) {
+func New(gw *gateway.Gateway, config Config) (*Face, error) {
 	root, err := gateway.ParseRoot(config.Root)
 	if err != nil {
 		return nil, err
 	}
-	return &Face{gate, root}, nil
+	return &Face{gw, root}, nil
 }
 
 // call is one request.
@@ -104,7 +104,7 @@ func (f *Face) Serve(x *gateway.Exchange) (err error) {
 		return err
 	}
 	_, password, _ := x.Request.BasicAuth()
-	if x.Context, c.user, err = f.gate.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil); err != nil {
+	if x.Context, c.user, err = f.gateway.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil); err != nil {
 		return err
 	}
 	x.Admit(c.user)
@@ -120,12 +120,12 @@ func (f *Face) Serve(x *gateway.Exchange) (err error) {
 func (f *Face) login(x *gateway.Exchange) (gateway.User, error) {
 	name, password, given := x.Request.BasicAuth()
 	switch {
-	case !given || f.gate.Keyless():
-		return f.gate.Anonymous, nil
+	case !given || f.gateway.Keyless():
+		return f.gateway.Anonymous, nil
 	case !x.Private():
 		return gateway.User{}, dfs.Errorf(dfs.Unauthenticated, "the password has travelled without encryption, so renew the key")
 	}
-	user, err := f.gate.Login(x.Context, password)
+	user, err := f.gateway.Login(x.Context, password)
 	if err == nil && user.Name != name {
 		err = dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
 	}
@@ -165,7 +165,7 @@ func (c *call) demand() error {
 // demandVisible also asks a stranger for a key in a directory that only leads to what is published.
 // Clients send their password only when they are asked, and would never get to see the rest.
 func (c *call) demandVisible() error {
-	if c.entry.IsDir() && c.user.Name == "" && !c.face.gate.Keyless() {
+	if c.entry.IsDir() && c.user.Name == "" && !c.face.gateway.Keyless() {
 		if _, err := c.user.Usage(c.Context, c.path.String()); err != nil && !errors.Is(err, client.ErrInvalid) { // as in a snapshot
 			return err
 		}

@@ -29,10 +29,10 @@ func newSite(t *testing.T) site {
 // another starts one more gateway.
 func (s site) another(config Config, change ...func(*gateway.Config)) site {
 	s.t.Helper()
-	gate := s.Gate(change...)
-	face, err := New(gate, config)
+	gateway := s.Gateway(change...)
+	face, err := New(gateway, config)
 	s.must(err)
-	s.url = s.Serve(gate, "webdav", face)
+	s.url = s.Serve(gateway, "webdav", face)
 	return s
 }
 

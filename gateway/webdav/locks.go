@@ -177,6 +177,6 @@ func (c *call) release(l client.HeldLock) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releasePatience)
 	defer cancel()
 	if err := c.user.Release(ctx, l.Token); err != nil {
-		c.face.gate.Logger.Debug("a lock is left to expire", "path", l.Path, "error", err)
+		c.face.gateway.Logger.Debug("a lock is left to expire", "path", l.Path, "error", err)
 	}
 }

@@ -453,11 +453,11 @@ func TestListingFailsWhenItsKeyIsRemoved(t *testing.T) {
 		s := newSite(t)
 		s.want(201, "PUT", "/file", "")
 		s.must(s.Operator.Symlink(t.Context(), "file", "/link", client.SymlinkOptions{}))
-		gate := s.Gate()
-		face, err := New(gate, Config{})
+		gateway := s.Gateway()
+		face, err := New(gateway, Config{})
 		s.must(err)
 		interrupted := s
-		interrupted.url = s.Serve(gate, "webdav", visiting{face, func(string, client.Entry) error {
+		interrupted.url = s.Serve(gateway, "webdav", visiting{face, func(string, client.Entry) error {
 			_, err := admin.New(s.Operator).RemoveKey(t.Context(), "alice", true)
 			return err
 		}})

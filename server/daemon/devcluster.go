@@ -45,7 +45,7 @@ func (d *devCluster) open(ctx context.Context) error {
 		return err
 	}
 	d.gateway = &roles.Faces{S3: localPort(d.flags.DataPort + 100), WebDAV: localPort(d.flags.DataPort + 101)}
-	d.gateway.Gate.Client.NameNodes, d.gateway.Gate.Logger = d.urls, d.logger
+	d.gateway.Gateway.Client.NameNodes, d.gateway.Gateway.Logger = d.urls, d.logger
 	return d.Start(ctx, "the gateway", d.gateway)
 }
 

@@ -25,10 +25,10 @@ func (c *Console) Gateway(ctx context.Context, g *roles.Gateway) error {
 		return err
 	}
 	logger := c.Loader().GatewayLogger(g)
-	g.Faces.Gate.Logger, g.Faces.Gate.Client.Logger = logger, logger.Named("client")
+	g.Faces.Gateway.Logger, g.Faces.Gateway.Client.Logger = logger, logger.Named("client")
 	defer HeedSignals(ctx, logger, nil, nil)()
 	memory := admission.DefaultMemory()
-	g.Faces.Gate.Memory = memory
+	g.Faces.Gateway.Memory = memory
 	if ownsProcess(ctx) && os.Getenv("GOMEMLIMIT") == "" {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory + memory.AllTransfers() + int64(memory.TransferCount())*transferMemory))
 	}

@@ -111,9 +111,9 @@ func CheckAuditFile(flag, name string, created ...string) error {
 
 // Check returns what Open would refuse without asking the cluster.
 func (f *Faces) Check() error {
-	gate := &f.Gate
-	if gate.CertFile != "" {
-		if _, err := edge.LoadCertFiles(gate.CertFile, gate.KeyFile); err != nil {
+	gateway := &f.Gateway
+	if gateway.CertFile != "" {
+		if _, err := edge.LoadCertFiles(gateway.CertFile, gateway.KeyFile); err != nil {
 			return err
 		}
 	}
@@ -123,9 +123,9 @@ func (f *Faces) Check() error {
 		}
 	}
 	// Only a cluster with a secret serves HTTPS.
-	secured := slices.ContainsFunc(gate.Client.NameNodes, func(url string) bool { return strings.HasPrefix(url, "https:") })
-	if f.S3 != "" && secured && gate.Client.Credential == "" {
+	secured := slices.ContainsFunc(gateway.Client.NameNodes, func(url string) bool { return strings.HasPrefix(url, "https:") })
+	if f.S3 != "" && secured && gateway.Client.Credential == "" {
 		return errors.New("--s3 needs a credential to verify signatures: give the gateway --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
-	return CheckAuditFile("--audit-file", gate.AuditFile)
+	return CheckAuditFile("--audit-file", gateway.AuditFile)
 }

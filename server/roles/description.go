@@ -115,7 +115,7 @@ func (c *Loader) describeGateway(from Source) (Description, error) {
 	}
 	set := g.Settings.Set
 	d := DescribeGateway(&g.Faces, g.Settings, func() error {
-		if err := g.connect(set, &g.Faces.Gate); err != nil {
+		if err := g.connect(set, &g.Faces.Gateway); err != nil {
 			return err
 		}
 		return g.Faces.Check()

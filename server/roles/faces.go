@@ -15,16 +15,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// Faces is the daemon that serves some protocols through one gate.
+// Faces is the daemon that serves some protocols through one gateway.
 type Faces struct {
-	Gate                      gateway.Config
+	Gateway                   gateway.Config
 	S3, WebDAV, SFTP, Metrics string   // addresses, "" for none; Open puts in the ports that it got
 	SharedIPs                 []string // on which the protocols for users listen too, even while another machine holds them
 	S3Config                  s3.Config
 	WebDAVConfig              webdav.Config
 	SFTPConfig                sftp.Config
 
-	Opened  *gateway.Gate
+	Opened  *gateway.Gateway
 	s3      *s3Face
 	serving *errgroup.Group
 	end     context.CancelFunc
@@ -35,7 +35,7 @@ type serveFunc func(context.Context, net.Listener) error
 
 // Open starts to serve.
 func (f *Faces) Open(ctx context.Context) (err error) {
-	if f.Opened, err = gateway.Open(ctx, f.Gate); err != nil {
+	if f.Opened, err = gateway.Open(ctx, f.Gateway); err != nil {
 		return err
 	}
 	ctx, f.end = context.WithCancel(context.WithoutCancel(ctx))

@@ -41,7 +41,7 @@ func (c *Loader) GatewayLogger(g *Gateway) hclog.Logger {
 
 // CommonFlags defines the flags that the commands for a single protocol have too.
 func (g *Gateway) CommonFlags(f *pflag.FlagSet) {
-	config := &g.Faces.Gate
+	config := &g.Faces.Gateway
 	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded when it changes")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`FILE` with the key of that certificate")
 	f.StringVar(&g.proxies, TrustedProxyFlag, "", TrustedProxyUsage)
@@ -98,7 +98,7 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 		return err
 	case f.S3+f.WebDAV+f.SFTP == "":
 		return arguments.Errorf("no protocol is chosen: give --s3 :9100, --webdav :9101 or --sftp :9102")
-	case (f.Gate.CertFile == "") != (f.Gate.KeyFile == ""):
+	case (f.Gateway.CertFile == "") != (f.Gateway.KeyFile == ""):
 		return arguments.Errorf("--tls-cert and --tls-key must be given together")
 	case dfs.CheckLogLevel(g.logLevel) != nil:
 		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", g.logLevel)
@@ -115,7 +115,7 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 		return err
 	}
 	f.S3Config = WithS3Settings(f.S3Config, clusterconfig.LocalValues(givenSettings(flags)))
-	if f.Gate.TrustedProxies, err = ParseProxies("--"+TrustedProxyFlag, g.proxies); err != nil {
+	if f.Gateway.TrustedProxies, err = ParseProxies("--"+TrustedProxyFlag, g.proxies); err != nil {
 		return err
 	}
 	if f.SFTP != "" && f.SFTPConfig.HostKeyFile == "" {
@@ -150,5 +150,5 @@ func (g *Gateway) Connect(set *pflag.FlagSet) error {
 	if err := g.configure(set); err != nil {
 		return err
 	}
-	return g.Settings.Locate(g.connect(set, &g.Faces.Gate))
+	return g.Settings.Locate(g.connect(set, &g.Faces.Gateway))
 }

@@ -46,12 +46,12 @@ const allowAll = `{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"
 
 func newRightsSite(t *testing.T) rightsSite {
 	bed := gateways.New(t, inproc.Config{})
-	gate := bed.Gate()
-	objects, errS3 := s3.New(gate, s3.Config{})
-	dav, errDAV := webdav.New(gate, webdav.Config{})
-	server, errSFTP := sftpgateway.New(gate, sftpgateway.Config{HostKeyFile: filepath.Join(t.TempDir(), "key")})
+	gateway := bed.Gateway()
+	objects, errS3 := s3.New(gateway, s3.Config{})
+	dav, errDAV := webdav.New(gateway, webdav.Config{})
+	server, errSFTP := sftpgateway.New(gateway, sftpgateway.Config{HostKeyFile: filepath.Join(t.TempDir(), "key")})
 	succeed(t, errS3, errDAV, errSFTP)
-	return rightsSite{bed, bed.Serve(gate, "s3", objects), bed.Serve(gate, "webdav", dav), bed.Listen(server.Serve), nil}
+	return rightsSite{bed, bed.Serve(gateway, "s3", objects), bed.Serve(gateway, "webdav", dav), bed.Listen(server.Serve), nil}
 }
 
 // addUser returns the name of a new user, and its key or login.

@@ -13,7 +13,7 @@ func ofFaces() []Mutant {
 			cut{"if-match-is-dropped", "out.ETag, err = b.oneETag", "_, err = b.oneETag"},
 		),
 		in("gateway/s3/call.go", "gateway/s3", "TestNobodyGetsPastTheGrants", "something has changed",
-			cut{"gateway-lends-its-key", "\tc.Admit(c.user)\n", "\tc.Context, c.user = c.Request.Context(), c.face.gate.Own\n\tc.bucket.user = c.user\n"},
+			cut{"gateway-lends-its-key", "\tc.Admit(c.user)\n", "\tc.Context, c.user = c.Request.Context(), c.face.gateway.Own\n\tc.bucket.user = c.user\n"},
 		),
 		in("gateway/s3/internal/signature/v4.go", "gateway/s3", "TestSignatureCoversTheRequest", "want 403",
 			cut{"any-signature-will-do", "hmac.Equal([]byte(signature), hex.AppendEncode(make([]byte, 0, 64), sign(key, text)))", "len(signature) == 2*len(sign(key, text))"},

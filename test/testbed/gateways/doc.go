@@ -1,3 +1,3 @@
 // Package gateways is for the tests of gateways and of the mount: a cluster in the test's process,
-// a gate to it, and keys. The end of the test takes all of it down.
+// a gateway to it, and keys. The end of the test takes all of it down.
 package gateways

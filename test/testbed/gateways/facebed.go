@@ -116,18 +116,18 @@ func (b *Bed) Logger(name string) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Trace, Output: io.MultiWriter(b.t.Output(), b.leaks)})
 }
 
-// Gate opens one with the operator's credential. Change may adapt its configuration.
-func (b *Bed) Gate(change ...func(*gateway.Config)) *gateway.Gate {
+// Gateway opens one with the operator's credential. Change may adapt its configuration.
+func (b *Bed) Gateway(change ...func(*gateway.Config)) *gateway.Gateway {
 	b.t.Helper()
 	config := gateway.Config{Client: b.operatorConfig(), Logger: b.Logger("gateway")}
 	config.Client.Logger = nil
 	for _, f := range change {
 		f(&config)
 	}
-	gate, err := gateway.Open(b.t.Context(), config)
+	gw, err := gateway.Open(b.t.Context(), config)
 	b.must(err)
-	b.t.Cleanup(gate.Close)
-	return gate
+	b.t.Cleanup(gw.Close)
+	return gw
 }
 
 // Listen has serve answer on a port of its own until the test ends, and returns host and port.
@@ -145,7 +145,7 @@ func (b *Bed) Listen(serve func(context.Context, net.Listener) error) string {
 }
 
 // Serve serves a face until the test ends, and returns its base URL without TLS.
-func (b *Bed) Serve(gate *gateway.Gate, name string, face gateway.Face) string {
+func (b *Bed) Serve(gw *gateway.Gateway, name string, face gateway.Face) string {
 	b.t.Helper()
-	return "http://" + b.Listen(func(ctx context.Context, l net.Listener) error { return gate.Serve(ctx, l, name, face) })
+	return "http://" + b.Listen(func(ctx context.Context, l net.Listener) error { return gw.Serve(ctx, l, name, face) })
 }

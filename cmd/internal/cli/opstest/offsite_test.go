@@ -66,10 +66,10 @@ func newSites(t *testing.T) *sites { return nearSite(t).withFar() }
 
 func (s *sites) withFar() *sites {
 	s.far = gateways.New(s.T, inproc.Config{})
-	gate := s.far.Gate()
-	face, err := s3.New(gate, s3.Config{})
+	gateway := s.far.Gateway()
+	face, err := s3.New(gateway, s3.Config{})
 	s.must(err)
-	s.farS3 = s.far.Serve(gate, "s3", face)
+	s.farS3 = s.far.Serve(gateway, "s3", face)
 	s.Setenv("AWS_ENDPOINT_URL", s.farS3)
 	return s
 }

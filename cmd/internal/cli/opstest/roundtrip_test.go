@@ -42,13 +42,13 @@ type served struct {
 
 func (s *sites) serve(t *testing.T) *served {
 	bed := gateways.New(t, inproc.Config{})
-	gate := bed.Gate()
-	face, err := s3.New(gate, s3.Config{})
+	gateway := bed.Gateway()
+	face, err := s3.New(gateway, s3.Config{})
 	own := &sites{T: t, near: bed.Operator, far: s.far, farS3: s.farS3}
 	own.must(err)
 	t.Setenv("DFS_NAMENODES", bed.URLs()[0])
 	t.Setenv("DFS_KEY", bed.Credential())
-	return &served{own, bed, bed.Serve(gate, "s3", face)}
+	return &served{own, bed, bed.Serve(gateway, "s3", face)}
 }
 
 func (s *served) as(name, secret string) *gateways.S3 {
@@ -118,7 +118,7 @@ func (s *served) signIn(provider *idp.Provider, sub string) (admin.Issued, error
 }
 
 func (s *served) expectUsers(provider *idp.Provider, logins []admin.Issued) {
-	if _, err := s.bed.Gate().Login(s.Context(), logins[0].Text); dfs.CodeOf(err) != dfs.Unauthenticated {
+	if _, err := s.bed.Gateway().Login(s.Context(), logins[0].Text); dfs.CodeOf(err) != dfs.Unauthenticated {
 		s.Errorf("a login of the lost site: %v", err)
 	}
 	if again, err := s.signIn(provider, "ann"); err != nil || again.Key != logins[0].Key {
@@ -281,7 +281,7 @@ func TestALostSiteComesBack(t *testing.T) {
 				}
 				s.expectUsers(provider, logins)
 				s.put(s.as("AKIAOLD", "an old secret"), "/locked/new", "")
-				_, err := s.bed.Gate().Login(t.Context(), secret) // as WebDAV and SFTP do
+				_, err := s.bed.Gateway().Login(t.Context(), secret) // as WebDAV and SFTP do
 				s.must(err)
 				s.dfs(0, "", "admin", "key", "renew", "app")
 				if answer := app.Do(t.Context(), http.MethodGet, "/plain", nil); answer.Status != http.StatusForbidden {

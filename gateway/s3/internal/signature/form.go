@@ -149,7 +149,7 @@ func (r *Request) VerifyForm(f *Form) (err error) {
 
 func (r *Request) verifyFormV2(f *Form) error {
 	v, err := f.require("AWSAccessKeyId", "policy", "Signature")
-	if err != nil || r.gate.Keyless() {
+	if err != nil || r.gateway.Keyless() {
 		return err
 	}
 	return r.verifyV2(v[0], v[2], v[1])
@@ -170,7 +170,7 @@ func (r *Request) verifyFormV4(f *Form) error {
 		return s3err.InvalidArgument("X-Amz-Date must be formated via ISO8601 Long format", "X-Amz-Date", stamp)
 	case mistake != "" || r.regionMistake(s.region) != "":
 		return s3err.InvalidArgument(cmp.Or(mistake, r.regionMistake(s.region)), "x-amz-credential", credential)
-	case r.gate.Keyless():
+	case r.gateway.Keyless():
 		return nil
 	}
 	signed, err := r.identify(s.accessKey, func(secret string) bool { return signs(r.signingKey(secret, s.scope), policy, signature) })

@@ -58,7 +58,7 @@ func (r *Request) verifyQueryV2() error {
 		return err
 	}
 	defer r.dropEmptyCRC32()
-	if r.gate.Keyless() {
+	if r.gateway.Keyless() {
 		return nil
 	}
 	return r.verifyV2(accessKey, strings.ReplaceAll(signature, " ", "+"), r.stringsToSignV2(expires)...) // not every client escapes a plus

@@ -66,7 +66,7 @@ const malformedCredential = `the Credential is mal-formed; expecting "<YOUR-AKID
 
 // regionMistake returns what is wrong with the region of a signature, or "".
 func (r *Request) regionMistake(region string) string {
-	anyWillDo := r.region == "" || r.gate.Keyless() || r.stsBody != ""
+	anyWillDo := r.region == "" || r.gateway.Keyless() || r.stsBody != ""
 	if len(region) > maxRegion {
 		return fmt.Sprintf("a region has at most %d characters", maxRegion)
 	}
@@ -177,7 +177,7 @@ func (r *Request) verifyQueryV4() error {
 		return err
 	}
 	defer r.dropEmptyCRC32()
-	if r.gate.Keyless() {
+	if r.gateway.Keyless() {
 		return nil
 	}
 	hashes := []string{unsignedPayload} // some presigners sign the hash that they are given, others never do

@@ -41,15 +41,15 @@ const DefaultRegion = "us-east-1"
 
 // Verifier is safe for concurrent use.
 type Verifier struct {
-	gate        *gateway.Gate
+	gateway     *gateway.Gateway
 	region      string
 	signingKeys lru.Cache[[2]string, []byte] // by secret and scope
 }
 
 // NewVerifier returns one for requests that are signed for a region, or for any if that is "".
-func NewVerifier(gate *gateway.Gate, region string) *Verifier {
+func NewVerifier(gw *gateway.Gateway, region string) *Verifier {
 	keys := lru.New[[2]string, []byte](1024, nil)
-	return &Verifier{gate, region, keys}
+	return &Verifier{gw, region, keys}
 }
 
 // Request is what a signature covers.
@@ -126,7 +126,7 @@ func (r *Request) Verify() (err error) {
 	case isPresignedV2(r.Query):
 		r.AuthType, r.Algorithm = inQuery, "AWS"
 		err = r.verifyQueryV2()
-	case authorization == "" || r.gate.Keyless():
+	case authorization == "" || r.gateway.Keyless():
 	case strings.HasPrefix(authorization, "AWS "):
 		r.AuthType, r.Algorithm = inHeader, "AWS"
 		err = r.verifyHeaderV2(authorization)
@@ -168,7 +168,7 @@ func (r *Request) CheckChunked(streams bool) error {
 	case !r.Payload.Chunked():
 	case !streams:
 		return s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
-	case r.Payload.Hash != unsignedChunks && r.Payload.signer == nil && !r.gate.Keyless():
+	case r.Payload.Hash != unsignedChunks && r.Payload.signer == nil && !r.gateway.Keyless():
 		return s3err.InvalidRequest("Signed chunks need Signature Version 4 in the Authorization header.")
 	}
 	return nil
@@ -264,13 +264,13 @@ func (r *Request) identify(accessKey string, signs func(secret string) bool) (bo
 	if err != nil {
 		return false, err
 	}
-	signer, found, err := r.gate.FindSigner(accessKey, signs)
+	signer, found, err := r.gateway.FindSigner(accessKey, signs)
 	if dfs.CodeOf(err) == dfs.NotFound {
 		err = s3err.InvalidAccessKey(accessKey)
 	}
 	switch {
 	case !found && err == nil:
-		_, cut, err := r.gate.FindSigner(accessKey, func(secret string) bool { return len(secret) > cutLength && signs(secret[:cutLength]) })
+		_, cut, err := r.gateway.FindSigner(accessKey, func(secret string) bool { return len(secret) > cutLength && signs(secret[:cutLength]) })
 		if cut && err == nil {
 			return false, errCutSecret
 		}

@@ -41,7 +41,7 @@ type Config struct {
 	CertFile, KeyFile string // PEM, for TLS on the same ports; "" for none
 	AuditFile         string // "" for none
 	Logger            hclog.Logger
-	// AuditLog replaces AuditFile for a caller that turns the log on and off. The gate runs it.
+	// AuditLog replaces AuditFile for a caller that turns the log on and off. The gateway runs it.
 	AuditLog *audit.Log
 	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.
 	TrustedProxies []netip.Prefix
@@ -54,8 +54,8 @@ type Config struct {
 	Memory admission.Memory
 }
 
-// Gate is the way from the faces of one process to a cluster. It is safe for concurrent use.
-type Gate struct {
+// Gateway is the way from the faces of one process to a cluster. It is safe for concurrent use.
+type Gateway struct {
 	Logger    hclog.Logger
 	Own       User // the gateway itself
 	Anonymous User // whoever shows no key
@@ -101,9 +101,9 @@ type Gate struct {
 }
 
 // Open asks the cluster whether it is secured. The caller must call Close.
-func Open(ctx context.Context, config Config) (*Gate, error) {
+func Open(ctx context.Context, config Config) (*Gateway, error) {
 	config.Client.Notice, config.Client.Relayed = nil, true
-	g := &Gate{
+	g := &Gateway{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
 		strange: semaphore.NewWeighted(maxLookups), auditStrangers: rate.NewLimiter(10, 500),
 		unknownNames: newLookupBudget(), unknownTemporary: newLookupBudget(),
@@ -125,7 +125,7 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 }
 
 // divide sets the bounds that follow from the memory of the process.
-func (g *Gate) divide(memory admission.Memory) {
+func (g *Gateway) divide(memory admission.Memory) {
 	g.connections = admission.NewConnections(max(minConnections, connectionsPerTransfer*memory.TransferCount()))
 	g.budget = admission.NewBudget(budgetBytes)
 	g.transfers = admission.NewPlaces("transfers", memory.TransferCount())
@@ -134,7 +134,7 @@ func (g *Gate) divide(memory admission.Memory) {
 	g.shared = newSharedMemory(memory.Transfers())
 }
 
-func (g *Gate) open(ctx context.Context) (err error) {
+func (g *Gateway) open(ctx context.Context) (err error) {
 	if g.config.CertFile+g.config.KeyFile != "" {
 		g.certificate, err = edge.LoadCertFiles(g.config.CertFile, g.config.KeyFile)
 		if err != nil {
@@ -187,7 +187,7 @@ func (g *Gate) open(ctx context.Context) (err error) {
 }
 
 // Close is called when no face is served any more.
-func (g *Gate) Close() {
+func (g *Gateway) Close() {
 	g.end()
 	g.tasks.Wait()
 	g.users.Purge()
@@ -199,29 +199,29 @@ func (g *Gate) Close() {
 }
 
 // TransferCount returns how many large transfers the gateway serves at a time, which follows from its memory.
-func (g *Gate) TransferCount() int { return g.config.Memory.TransferCount() }
+func (g *Gateway) TransferCount() int { return g.config.Memory.TransferCount() }
 
 // Keyless tells whether the cluster has no secret. Then everybody is Anonymous, and may do everything.
-func (g *Gate) Keyless() bool { return !g.mode.HasSecret() }
+func (g *Gateway) Keyless() bool { return !g.mode.HasSecret() }
 
 // LocalOnly tells whether only this machine may be answered.
-func (g *Gate) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.config.Insecure }
+func (g *Gateway) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.config.Insecure }
 
 // HasCredential tells whether the gateway has a key or the secret.
-func (g *Gate) HasCredential() bool {
+func (g *Gateway) HasCredential() bool {
 	party, err := credential.ParseParty(g.config.Client.Credential)
 	return err == nil && (party.Certificate != nil || len(party.Bearer) > 0)
 }
 
 // ReloadCertificate reads the certificate and its key at once. After an error the earlier ones stay in use.
-func (g *Gate) ReloadCertificate() error {
+func (g *Gateway) ReloadCertificate() error {
 	if g.certificate == nil {
 		return nil
 	}
 	return g.certificate.Replace()
 }
 
-func (g *Gate) register() {
+func (g *Gateway) register() {
 	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests served."}, []string{"face", "operation", "code"})
 	g.bytes = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_bytes_total", Help: "Bytes of bodies, in and out."}, []string{"face", "direction"})
 	g.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -234,7 +234,7 @@ func (g *Gate) register() {
 }
 
 // ServeMetrics answers GET /metrics and /health to everybody, until ctx ends.
-func (g *Gate) ServeMetrics(ctx context.Context, listener net.Listener) error {
+func (g *Gateway) ServeMetrics(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(g.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	mux.HandleFunc("GET /health", g.serveHealth)
@@ -257,9 +257,9 @@ type Record struct {
 }
 
 // Note counts and logs a request that is over. A failure that is not the caller's is a warning.
-func (g *Gate) Note(r *Record) { g.note(r, nil) }
+func (g *Gateway) Note(r *Record) { g.note(r, nil) }
 
-func (g *Gate) note(r *Record, objects []audit.Object) {
+func (g *Gateway) note(r *Record, objects []audit.Object) {
 	g.s3.note(r)
 	if isOverload(r.Err) {
 		g.turnedAway.Add(1)
