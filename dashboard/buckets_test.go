@@ -17,9 +17,9 @@ import (
 // gateway serves S3, and returns its URL.
 func (s *site) gateway() string {
 	gateway := s.cluster.Gateway()
-	face, err := s3.New(gateway, s3.Config{})
+	protocol, err := s3.New(gateway, s3.Config{})
 	must(s.t, err)
-	return s.cluster.Serve(gateway, "s3", face)
+	return s.cluster.Serve(gateway, "s3", protocol)
 }
 
 func TestBuckets(t *testing.T) {

@@ -35,7 +35,7 @@ func refusedFrom6(level uint64, code dfs.Code) dfs.Code {
 }
 
 func atBothLevels(t *testing.T, name string, test func(t *testing.T, level uint64)) {
-	for _, level := range []uint64{FacesLevel, GrantsLevel} {
+	for _, level := range []uint64{ProtocolsLevel, GrantsLevel} {
 		t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) { test(t, level) })
 	}
 }

@@ -177,12 +177,12 @@ func goldenState(t *testing.T, level uint64) *State {
 	case 4:
 		return crowdedRig(t).m.Freeze()
 	case 5:
-		r := facesRig(t)
+		r := protocolsRig(t)
 		r.must(&Mkdir{r.path("/bucket/implicit/marker"), true, &MkdirTerms{Attributes: attributes(t, "etag", "0"), Anchor: new(uint8(2))}})
 		r.must(&BeginUpload{r.path("/bucket/open"), 2, testChunkSize, true, nil, &dfs.Terms{Anchor: 1}})
 		return r.m.Freeze()
 	case 6:
-		r := facesRig(t)
+		r := protocolsRig(t)
 		r.raiseTo(GrantsLevel)
 		return r.m.Freeze()
 	case 7:

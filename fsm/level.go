@@ -84,7 +84,7 @@ func levelOf(n number, command Command) uint64 {
 func levelOfTail(terms, anchor bool) uint64 {
 	switch {
 	case anchor:
-		return FacesLevel
+		return ProtocolsLevel
 	case terms:
 		return NamespaceLevel
 	}
@@ -109,8 +109,8 @@ const AccessLevel uint64 = dfs.AccessLevel
 // NamespaceLevel is the level from which the namespace has more than plain files and directories.
 const NamespaceLevel uint64 = dfs.NamespaceLevel
 
-// FacesLevel is the level that gateways and mounts need.
-const FacesLevel uint64 = dfs.FacesLevel
+// ProtocolsLevel is the level that gateways and mounts need.
+const ProtocolsLevel uint64 = dfs.ProtocolsLevel
 
 // GrantsLevel is the level from which copies and restores are checked against stricter grants.
 // Every other change that 0.6.0 makes to the state machine begins there, too.

@@ -25,7 +25,7 @@ type MkdirTerms struct {
 func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
 	x.Condition(&t.If)
 	x.Attributes(&t.Attributes)
-	codec.Tail(x, FacesLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
+	codec.Tail(x, ProtocolsLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
 }
 
 // Mkdir makes a directory; with Parents also those above it, and then a
@@ -55,7 +55,7 @@ func (c *Mkdir) permit(v View) error {
 		}
 	}
 	_, expires := attributes.Get(dfs.AttrLifecycle)
-	if expires && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
+	if expires && v.state.level >= ProtocolsLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
 		return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
 	}
 	return v.Demand(dfs.RightAdd, c.Path)
@@ -165,7 +165,7 @@ func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
 func (c *Delete) apply(tx *transaction) (Result, error) {
 	terms := orZero(c.Terms)
 	n, err := c.check(tx)
-	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= FacesLevel {
+	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= ProtocolsLevel {
 		return Result{}, tx.pruneLater(c.Path, &terms.If)
 	}
 	if err == nil && tx.emptyFolder(c.Path) != nil {

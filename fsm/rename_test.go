@@ -55,7 +55,7 @@ func TestRenameWithTrashKeepsWhatItReplaces(t *testing.T) {
 }
 
 func TestRenameWithTrashRefusals(t *testing.T) {
-	r, k := detourRig(t, FacesLevel)
+	r, k := detourRig(t, ProtocolsLevel)
 	for _, name := range []string{"/shared/f", "/shared/q/f", "/shared/q/new", "/backup/f", "/locked"} {
 		r.must(r.empty(name, false))
 	}

@@ -307,7 +307,7 @@ func TestAListingSurvivesTheDeletionOfItsCursor(t *testing.T) {
 
 func TestBucketsOfLevel5KeepTheirKeysAndETags(t *testing.T) {
 	r := newRig(t)
-	r.must(&RaiseLevel{Level: FacesLevel, Needs: "0.5.0"})
+	r.must(&RaiseLevel{Level: ProtocolsLevel, Needs: "0.5.0"})
 	m := &modelBucket{keys: make(map[string][]modelVersion)}
 	for _, key := range []string{"a/b", "a.b", "~s3~a", "~s3~dir/x", "100%", "folder/"} {
 		terms := &dfs.Terms{Implicit: true, Attributes: attributes(t, "etag", key)}

@@ -78,7 +78,7 @@ func (g *Gateway) Allowance(ctx context.Context, remote string, size, least int6
 	return g.AllowanceFor(ctx, g.Own, remote, size, least, later)
 }
 
-// AllowanceFor is Exchange.AllowanceFor for a face without HTTP. What later is given must be called when the
+// AllowanceFor is Exchange.AllowanceFor for a protocol without HTTP. What later is given must be called when the
 // transfer is over, also after an error.
 func (g *Gateway) AllowanceFor(ctx context.Context, user User, remote string, size, least int64, later func(undo func())) (Allowance, error) {
 	chunk := max(dfs.DefaultChunkSize, (least+mediumBytes-1)/mediumBytes*mediumBytes)

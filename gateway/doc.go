@@ -1,4 +1,4 @@
-// Package gateway is what the faces in the packages below it have in common. A face translates
+// Package gateway is what the protocols in the packages below it have in common. A protocol translates
 // another protocol into calls of package client. It keeps no state and judges nobody: each call is
 // made with the key of whoever asks, and the NameNodes decide.
 //
@@ -15,7 +15,7 @@
 //   - allowance.go: how transfers share the memory
 //   - send.go: downloads, which hold little while their client is slow
 //   - subscribe.go: responses that never end
-//   - root.go: the directory that a face shows, and the room in it
+//   - root.go: the directory that a protocol shows, and the room in it
 //
 // Lock order: Exchange.reading, then Exchange.writing. Both are held while waiting for the client,
 // and the first also while waiting for the memory budget.

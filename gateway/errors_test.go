@@ -33,11 +33,11 @@ import (
 // site is a cluster with a gateway that serves all three protocols.
 type site struct {
 	*gateways.Bed
-	t                *testing.T
-	gateway          *gateway.Gateway
-	s3Face, davFace  gateway.Face
-	s3, webdav, sftp string
-	keys             map[string]string
+	t                       *testing.T
+	gateway                 *gateway.Gateway
+	s3Protocol, davProtocol gateway.Protocol
+	s3, webdav, sftp        string
+	keys                    map[string]string
 }
 
 func newSite(t *testing.T, change ...func(*gateway.Config)) *site {
@@ -50,14 +50,14 @@ func newSite(t *testing.T, change ...func(*gateway.Config)) *site {
 func (s *site) serve(gw *gateway.Gateway) {
 	s.gateway = gw
 	var err error
-	s.s3Face, err = s3.New(s.gateway, s3.Config{})
+	s.s3Protocol, err = s3.New(s.gateway, s3.Config{})
 	s.must(err)
-	s.davFace, err = webdav.New(s.gateway, webdav.Config{})
+	s.davProtocol, err = webdav.New(s.gateway, webdav.Config{})
 	s.must(err)
 	server, err := sftp.New(s.gateway, sftp.Config{HostKeyFile: filepath.Join(s.t.TempDir(), "host-key")})
 	s.must(err)
-	s.s3 = s.Serve(s.gateway, "s3", s.s3Face)
-	s.webdav = s.Serve(s.gateway, "webdav", s.davFace)
+	s.s3 = s.Serve(s.gateway, "s3", s.s3Protocol)
+	s.webdav = s.Serve(s.gateway, "webdav", s.davProtocol)
 	s.sftp = s.Listen(server.Serve)
 }
 
@@ -163,9 +163,9 @@ func (s *site) trySFTP(c *pkgsftp.Client, action, path string) string {
 	return "failure"
 }
 
-// failing is a face that fails with one error, which the real face words.
+// failing is a protocol that fails with one error, which the real face words.
 type failing struct {
-	gateway.Face
+	gateway.Protocol
 	err *error
 }
 
@@ -346,8 +346,8 @@ func checkUploads(s *site) {
 func checkCodes(s *site) {
 	var failure error
 	caller := s.overS3("")
-	s3URL := s.Serve(s.gateway, "s3", failing{s.s3Face, &failure})
-	davURL := s.Serve(s.gateway, "webdav", failing{s.davFace, &failure})
+	s3URL := s.Serve(s.gateway, "s3", failing{s.s3Protocol, &failure})
+	davURL := s.Serve(s.gateway, "webdav", failing{s.davProtocol, &failure})
 	coded := func(code dfs.Code) error { return dfs.Errorf(code, "%s", code) }
 	for _, c := range []struct {
 		err    error

@@ -42,24 +42,24 @@ const (
 // pace is lenient, because the time also runs while the cluster is what is slow.
 var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10, Wide: true}
 
-// Face speaks a protocol on top of HTTP.
-type Face interface {
+// Protocol speaks a protocol on top of HTTP.
+type Protocol interface {
 	// Serve answers, or returns why it cannot. An error cuts off an answer that has begun.
 	Serve(x *Exchange) error
 	// Refuse answers with an error.
 	Refuse(x *Exchange, err error)
 }
 
-// Serve serves a face until ctx ends, and gives the requests under way ten seconds more.
-func (g *Gateway) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
+// Serve serves a protocol until ctx ends, and gives the requests under way ten seconds more.
+func (g *Gateway) Serve(ctx context.Context, listener net.Listener, name string, protocol Protocol) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		received := r.Host
 		r, err := edge.TrustedProxies(g.config.TrustedProxies).Resolve(w, r)
 		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gateway: g, w: w}
-		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
+		x.Record = Record{Protocol: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())
 		defer x.end()
-		x.run(face, err)
+		x.run(protocol, err)
 	}))
 }
 
@@ -99,12 +99,12 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 // http.ResponseWriter, and holds both to a pace. A transfer that fails may leave a Read or a Write
 // behind; that does no harm.
 type Exchange struct {
-	Record  // the face says Operation
+	Record  // the protocol says Operation
 	Request *http.Request
 	// ReceivedHost is the header Host. The Host of Request differs if a trusted proxy has named another.
 	ReceivedHost string
 	Context      context.Context
-	Account      admission.Account // for what the face holds in memory
+	Account      admission.Account // for what the protocol holds in memory
 
 	gateway *Gateway
 	serving context.Context // ends when the gateway is to stop
@@ -125,7 +125,7 @@ type Exchange struct {
 }
 
 // run serves the request, unless there is a reason to refuse it already.
-func (x *Exchange) run(face Face, refusal error) {
+func (x *Exchange) run(protocol Protocol, refusal error) {
 	var err error
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
@@ -139,7 +139,7 @@ func (x *Exchange) run(face Face, refusal error) {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
 	if err == nil {
-		err = face.Serve(x)
+		err = protocol.Serve(x)
 	}
 	if err != nil && x.stalled.Load() { // whatever a parser or an upload has made of it
 		err = x.BodyErr()
@@ -151,7 +151,7 @@ func (x *Exchange) run(face Face, refusal error) {
 		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool {
 			return name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
 		})
-		face.Refuse(x, err)
+		protocol.Refuse(x, err)
 	}
 	if x.WriteHeader(http.StatusOK); !x.whole.Load() {
 		admission.Linger(x.w, x.Request)

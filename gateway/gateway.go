@@ -54,7 +54,7 @@ type Config struct {
 	Memory admission.Memory
 }
 
-// Gateway is the way from the faces of one process to a cluster. It is safe for concurrent use.
+// Gateway is the way from the protocols of one process to a cluster. It is safe for concurrent use.
 type Gateway struct {
 	Logger    hclog.Logger
 	Own       User // the gateway itself
@@ -243,14 +243,14 @@ func (g *Gateway) ServeMetrics(ctx context.Context, listener net.Listener) error
 
 // Record is one request, for the metrics and the audit log.
 type Record struct {
-	Face, Operation  string // from small sets
-	Code             string // of the answer; likewise
-	ID               string // the trace ID
-	Key              string // name of the one that was proved
-	Address, Subject string
-	Began            time.Time
-	In, Out          int64 // bytes
-	Err              error
+	Protocol, Operation string // from small sets
+	Code                string // of the answer; likewise
+	ID                  string // the trace ID
+	Key                 string // name of the one that was proved
+	Address, Subject    string
+	Began               time.Time
+	In, Out             int64 // bytes
+	Err                 error
 
 	Person          audit.Person // behind Key
 	RoleARN, Reason string       // of STS: the role that was asked for, and why the request was refused
@@ -264,20 +264,20 @@ func (g *Gateway) note(r *Record, objects []audit.Object) {
 	if isOverload(r.Err) {
 		g.turnedAway.Add(1)
 	}
-	g.requests.WithLabelValues(r.Face, r.Operation, r.Code).Inc()
-	g.seconds.WithLabelValues(r.Face, r.Operation).Observe(time.Since(r.Began).Seconds())
-	g.bytes.WithLabelValues(r.Face, "in").Add(float64(r.In))
-	g.bytes.WithLabelValues(r.Face, "out").Add(float64(r.Out))
+	g.requests.WithLabelValues(r.Protocol, r.Operation, r.Code).Inc()
+	g.seconds.WithLabelValues(r.Protocol, r.Operation).Observe(time.Since(r.Began).Seconds())
+	g.bytes.WithLabelValues(r.Protocol, "in").Add(float64(r.In))
+	g.bytes.WithLabelValues(r.Protocol, "out").Add(float64(r.Out))
 	subject := r.Subject[:min(len(r.Subject), dfs.MaxPathLength)]
 	switch {
 	case r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled) && r.Err != errNoQuorum:
-		g.Logger.Warn("a request failed", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "trace", r.ID, "error", r.Err)
+		g.Logger.Warn("a request failed", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "trace", r.ID, "error", r.Err)
 	case g.Logger.IsDebug():
-		g.Logger.Debug("request answered", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)
+		g.Logger.Debug("request answered", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)
 	}
 	if g.audit.On() && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
 		g.audit.Add(audit.Record{
-			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Face + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
+			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Protocol + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
 			Person: r.Person, RoleARN: r.RoleARN, Reason: r.Reason,
 		})
 	}

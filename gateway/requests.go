@@ -18,7 +18,7 @@ type s3Meter struct {
 }
 
 func (m *s3Meter) note(r *Record) {
-	if r.Face != "s3" || r.Operation == "Health" || strings.HasPrefix(r.Operation, "Listen") { // probes and streams of events would hide the latency of users
+	if r.Protocol != "s3" || r.Operation == "Health" || strings.HasPrefix(r.Operation, "Listen") { // probes and streams of events would hide the latency of users
 		return
 	}
 	m.latency.Add(time.Since(r.Began))

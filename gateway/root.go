@@ -19,7 +19,7 @@ const plenty = 1 << 50
 // ChunkRecord is about how many bytes of memory an open file takes for each of its chunks.
 const ChunkRecord = 256
 
-// Root is the directory that a face shows as "/".
+// Root is the directory that a protocol shows as "/".
 type Root struct{ dir dfs.Path }
 
 // ParseRoot takes "" for "/". Errors: dfs.Invalid.
@@ -35,7 +35,7 @@ func (r Root) join(name string) (dfs.Path, error) {
 	return dfs.ParsePath(path.Join(r.dir.String(), path.Clean("/"+name)))
 }
 
-// Resolve returns the path in the cluster for one of the face. Neither ".." nor a symbolic link
+// Resolve returns the path in the cluster for one of the protocol. Neither ".." nor a symbolic link
 // leads out of the root; last says whether a link at the end will be followed. A link that is made
 // just after this call is not seen, so what binds a user is the grants of the key.
 func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
@@ -49,7 +49,7 @@ func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (d
 	return full, err
 }
 
-// Reach is Resolve for a face that compares paths: also without a root, the result has no link on
+// Reach is Resolve for a protocol that compares paths: also without a root, the result has no link on
 // the way, unless the user may not look at the directories there.
 func (r Root) Reach(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
 	full, err := r.Resolve(ctx, user, name, last)

@@ -38,7 +38,7 @@ func (b bed) runPair(name string, test func(pair), first ...func(*setup)) {
 }
 
 // TestPromises has those of docs/connect/mount-semantics.md that TestSharing and TestTwoMounts lack. The promises about
-// mappings and killed processes are tested in test/faces.
+// mappings and killed processes are tested in test/protocols.
 func TestPromises(t *testing.T) {
 	b := newBed(t, 1)
 	b.runPair("commit-points", commitPoints)

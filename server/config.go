@@ -38,8 +38,8 @@ type gatewayConfig struct {
 	version   string           // of cluster, as the leader names it; "" if it is not known
 	s3        atomic.Pointer[s3.Config]
 	addresses atomic.Pointer[[]string]
-	audit     *audit.Log   // nil until the gateway starts
-	faces     *roles.Faces // nil until it has
+	audit     *audit.Log       // nil until the gateway starts
+	protocols *roles.Protocols // nil until it has
 }
 
 func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger hclog.Logger) *gatewayConfig {
@@ -65,13 +65,13 @@ func (g *gatewayConfig) values() *clusterconfig.Values {
 }
 
 // prepare gives a gateway that is about to start its settings.
-func (g *gatewayConfig) prepare(faces *roles.Faces) (err error) {
-	if faces.Gateway.AuditFile == "" {
-		g.audit = audit.Standby(g.dir.File(serverdir.GatewayAudit), faces.Gateway.Logger)
-	} else if g.audit, err = audit.Open(faces.Gateway.AuditFile, audit.DefaultSize, faces.Gateway.Logger); err != nil {
+func (g *gatewayConfig) prepare(protocols *roles.Protocols) (err error) {
+	if protocols.Gateway.AuditFile == "" {
+		g.audit = audit.Standby(g.dir.File(serverdir.GatewayAudit), protocols.Gateway.Logger)
+	} else if g.audit, err = audit.Open(protocols.Gateway.AuditFile, audit.DefaultSize, protocols.Gateway.Logger); err != nil {
 		return err
 	}
-	faces.Gateway.AuditLog, faces.S3Config = g.audit, *g.S3()
+	protocols.Gateway.AuditLog, protocols.S3Config = g.audit, *g.S3()
 	return g.apply()
 }
 
@@ -109,8 +109,8 @@ func (g *gatewayConfig) apply() error {
 	if wanted == *g.S3() {
 		return nil
 	}
-	if g.faces != nil {
-		if err := g.faces.ReconfigureS3(wanted); err != nil {
+	if g.protocols != nil {
+		if err := g.protocols.ReconfigureS3(wanted); err != nil {
 			return fmt.Errorf("the settings of S3 cannot be changed: %w", err)
 		}
 		g.logger.Info("the settings of S3 have changed", "root", wanted.Root, "region", wanted.Region, "domain", wanted.Domain, "acls", wanted.ACLs,
@@ -131,7 +131,7 @@ func (s *server) rereadLocal() error {
 	if err != nil {
 		return err
 	}
-	_, gateway, err := gatewayFaces(s.console.Loader(), s.dir, from, s.plan.gateway.S3)
+	_, gateway, err := gatewayProtocols(s.console.Loader(), s.dir, from, s.plan.gateway.S3)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ const GatewayTimeout = 20 * time.Second
 type serverPlan struct {
 	nameNode   namenode.Config
 	dataNode   datanode.Config
-	gateway    roles.Faces
+	gateway    roles.Protocols
 	self       entry.Peer
 	s3URL      string
 	s3Endpoint string // s3URL under a name that the certificate has
@@ -113,7 +113,7 @@ func (s *serverSetup) planDataNode(p *serverPlan, from roles.Source) error {
 }
 
 func (s *serverSetup) planGateway(p *serverPlan, from roles.Source) error {
-	g, flags, err := gatewayFaces(s.console.Loader(), s.dir, from, s.defaultAddress(entry.PortsAt(s.record.PortBase).S3))
+	g, flags, err := gatewayProtocols(s.console.Loader(), s.dir, from, s.defaultAddress(entry.PortsAt(s.record.PortBase).S3))
 	if err != nil {
 		return err
 	}
@@ -168,22 +168,22 @@ func roleSource(dir *serverdir.Dir, config string, logger hclog.Logger) (from ro
 	return from, err
 }
 
-func gatewayFaces(loader *roles.Loader, dir *serverdir.Dir, from roles.Source, s3Address string) (roles.Faces, *settings.Flags, error) {
-	defaults := roles.Faces{S3: s3Address}
+func gatewayProtocols(loader *roles.Loader, dir *serverdir.Dir, from roles.Source, s3Address string) (roles.Protocols, *settings.Flags, error) {
+	defaults := roles.Protocols{S3: s3Address}
 	defaults.SFTPConfig.HostKeyFile = dir.File("gateway/sftp_host_key")
 	g, err := loader.LoadGateway(from, defaults)
 	if err != nil {
-		return roles.Faces{}, nil, err
+		return roles.Protocols{}, nil, err
 	}
 	logger := loader.GatewayLogger(g)
-	gateway := &g.Faces.Gateway
+	gateway := &g.Protocols.Gateway
 	gateway.Logger, gateway.Client.Logger, gateway.Client.Timeout = logger.Named("gateway"), logger.Named("gateway.client"), GatewayTimeout
 	if timeout := g.Settings.Set.Lookup("timeout"); timeout.Changed {
 		if gateway.Client.Timeout, err = arguments.ParseDuration(timeout.Value.String()); err != nil {
-			return roles.Faces{}, nil, err
+			return roles.Protocols{}, nil, err
 		}
 	}
-	return g.Faces, g.Settings, nil
+	return g.Protocols, g.Settings, nil
 }
 
 func (s *serverSetup) secretFile() string {

@@ -380,7 +380,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	s.serving = err == nil
 	if s.serving {
 		s.reporter.gateway.Store(gateway.Opened)
-		s.config.faces = &gateway
+		s.config.protocols = &gateway
 	}
 	if err != nil && !dfs.Unanswered(err) && ctx.Err() == nil {
 		s.end(err)

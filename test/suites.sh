@@ -61,11 +61,11 @@ run_earlier_releases() { process_test ./test/faults -run='^TestEarlierReleasesBu
 suite arm64 all root qemu-user-static
 run_arm64() {
   CGO_ENABLED=0 GOARCH=arm64 "$GO" build -o bin/dfs-arm64 ./cmd/dfs
-  process_test ./test/faces -run='^TestArm64ServerBesideAmd64$' -arm64="$PWD/bin/dfs-arm64"
+  process_test ./test/protocols -run='^TestArm64ServerBesideAmd64$' -arm64="$PWD/bin/dfs-arm64"
 }
 
 suite mount-programs all root inotify-tools openssh-client postgresql python3 python3-lmdb rsync sqlite3
-run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -programs; }
+run_mount_programs() { process_test ./test/protocols -parallel=1 -run=TestProgram -programs; }
 
 suite race rotation any gcc libc6-dev
 run_race() {
@@ -99,7 +99,7 @@ run_sim_daemons() { go_test ./test/sim -run=TestSimulation -seeds=50; }
 
 suite import-stores all root awscli ceph-mon ceph-osd nginx radosgw conda:garage conda:minio-client conda:minio-server conda:seaweedfs
 run_import_stores() {
-  process_test ./test/faces -run='ImportFromOtherStores|SameResponsesAsMinIO|NobodyGainsARightByTheMove' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
+  process_test ./test/protocols -run='ImportFromOtherStores|SameResponsesAsMinIO|NobodyGainsARightByTheMove' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
 }
 
 suite address all root keepalived samba samba-vfs-modules smbclient rclone openssh-client python3-boto3 systemd
@@ -200,7 +200,7 @@ run_quickstart() {
 }
 
 suite mount-kernel always root
-run_mount_kernel() { process_test ./test/faces -timeout=0 -run='^TestThroughTheKernel(WithRefusals|NoAcceptedWriteIsLost)?$' -kernel -faults="${TIME:-30s}"; }
+run_mount_kernel() { process_test ./test/protocols -timeout=0 -run='^TestThroughTheKernel(WithRefusals|NoAcceptedWriteIsLost)?$' -kernel -faults="${TIME:-30s}"; }
 
 suite posix always root
 run_posix() { go_test ./mount -run=Posix -long-posix; }
@@ -212,7 +212,7 @@ suite testbed all root
 run_testbed() { process_test ./test/testbed/faults -parallel=6; }
 
 suite s3-clients all root awscli docker-registry skopeo pgbackrest postgresql conda:minio-client conda:opentofu
-run_s3_clients() { process_test ./test/faces -run=RealClients -s3-clients; }
+run_s3_clients() { process_test ./test/protocols -run=RealClients -s3-clients; }
 
 suite modules always any
 run_modules() {
@@ -240,10 +240,10 @@ run_encryption() {
 }
 
 suite faces rotation root awscli davfs2 fio openssh-client prometheus python3 python3-boto3 rclone restic rsync s3cmd s3fs samba samba-vfs-modules smbclient sshfs conda:etcd conda:kubernetes-client conda:kubernetes-server
-run_faces() { process_test ./test/faces -parallel=3 -rounds=20; }
+run_faces() { process_test ./test/protocols -parallel=3 -rounds=20; }
 
 suite desktops rotation root ca-certificates dbus-daemon gvfs-backends libreoffice-writer-nogui openssh-client python3-gi python3-uno
-run_desktops() { process_test ./test/faces -run='^TestDesktops$' -desktops; }
+run_desktops() { process_test ./test/protocols -run='^TestDesktops$' -desktops; }
 
 suite browser rotation root chromium curl fonts-dejavu-core nginx npm prometheus quota sysstat
 run_browser() {
@@ -260,13 +260,13 @@ run_attack() { process_test ./test/attack -timeout=3h -faults=4s -fuzz-time=5s; 
 suite s3-tests manual any python3-pytest python3-pytest-timeout python3-boto3 python3-gevent python3-httplib2 python3-isodate python3-lxml python3-munch python3-tz
 run_s3_tests() {
   : "${S3_TESTS:?must name a checkout of ceph/s3-tests}"
-  process_test ./test/faces -run=SuiteOfCeph -s3-tests="$(absolute "$S3_TESTS")" -only="${ONLY:-}"
+  process_test ./test/protocols -run=SuiteOfCeph -s3-tests="$(absolute "$S3_TESTS")" -only="${ONLY:-}"
 }
 
 suite mount-suites manual root gawk perl xfsprogs
 run_mount_suites() {
   : "${PJDFSTEST:-${FSX:-${XFSTESTS:?or PJDFSTEST or FSX must name a checkout}}}"
-  process_test ./test/faces -timeout=3h -run='Pjdfstest|Fsx|Xfstests' -only="${ONLY:-}" \
+  process_test ./test/protocols -timeout=3h -run='Pjdfstest|Fsx|Xfstests' -only="${ONLY:-}" \
     -pjdfstest="$(absolute "${PJDFSTEST:-}")" -fsx="$(absolute "${FSX:-}")" -xfstests="$(absolute "${XFSTESTS:-}")"
 }
 

@@ -67,7 +67,7 @@ func (c *call) makeBucket(attributes client.Attributes) error {
 	if ownership != "" && !slices.Contains(ownerships, ownership) {
 		return s3err.InvalidArgument("Invalid x-amz-object-ownership header: "+ownership, "x-amz-object-ownership", "")
 	}
-	if ownership == "" && c.face.config.ACLs {
+	if ownership == "" && c.protocol.config.ACLs {
 		ownership = iam.ObjectWriter
 	}
 	acl := ""
@@ -115,7 +115,7 @@ func (c *call) putBucketPolicy() error {
 		_, lacking := c.bucket.entry()
 		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
 	}
-	if parsed.AsksAnonymousUploads() && !c.face.gateway.Keyless() {
+	if parsed.AsksAnonymousUploads() && !c.protocol.gateway.Keyless() {
 		return s3err.NotImplemented("Uploading without a key")
 	}
 	return c.bucket.setAccess(iam.SettingPolicy, policy)

@@ -54,9 +54,9 @@ func (b *bed) gateway(change ...func(*gateway.Config)) string {
 
 func (b *bed) gatewayWith(config Config, change ...func(*gateway.Config)) string {
 	gateway := b.Gateway(change...)
-	face, err := New(gateway, config)
+	protocol, err := New(gateway, config)
 	check(b.t, err)
-	return b.Serve(gateway, "s3", face)
+	return b.Serve(gateway, "s3", protocol)
 }
 
 func (b *bed) user(name string, grants ...string) *caller {

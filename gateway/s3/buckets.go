@@ -31,7 +31,7 @@ type bucket struct {
 }
 
 func (c *call) bucketNamed(name string) bucket {
-	return bucket{c.Exchange, c.face.gateway, c.user, name, path.Join(c.face.root.String(), name)}
+	return bucket{c.Exchange, c.protocol.gateway, c.user, name, path.Join(c.protocol.root.String(), name)}
 }
 
 const maxBuckets = 10000 // of a page
@@ -50,7 +50,7 @@ func (c *call) listBuckets() error {
 		if err != nil && !missing(err) {
 			return err
 		}
-		region := c.face.regionOf(e)
+		region := c.protocol.regionOf(e)
 		wanted := cmp.Or(c.query.Get("bucket-region"), region) == region
 		if !wanted || !e.IsDir() || !s3meta.IsBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
 			continue
@@ -91,7 +91,7 @@ func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 		err = s3xml.Decode(text, &document)
 	}
 	region := document.Region
-	served := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.face.config.Region, region) == region
+	served := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.protocol.config.Region, region) == region
 	if err == nil && region != "" && !served {
 		err = s3err.New(http.StatusBadRequest, "InvalidLocationConstraint", "The specified location-constraint is not valid").With("LocationConstraint", region)
 	}
@@ -103,7 +103,7 @@ func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 func (c *call) mayRecreate(document bucketConfiguration) bool {
 	_, hasACL, _ := headerACL(c.header) // one that is wrong counts too
 	asksForSettings := hasACL || document.Tags != nil || c.header.Get("X-Amz-Object-Ownership") != "" || c.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != ""
-	if asksForSettings || cmp.Or(document.Region, c.face.region()) != signature.DefaultRegion {
+	if asksForSettings || cmp.Or(document.Region, c.protocol.region()) != signature.DefaultRegion {
 		return false
 	}
 	found, err := c.bucket.access(iam.SettingACL)
@@ -160,12 +160,12 @@ func (c *call) deleteBucket() error {
 	return notEmpty
 }
 
-func (f *Face) regionOf(bucket client.Entry) string {
+func (f *Protocol) regionOf(bucket client.Entry) string {
 	return cmp.Or(f.config.Region, attribute(bucket, s3meta.AttrRegion), signature.DefaultRegion)
 }
 
 func (c *call) headBucket(bucket client.Entry) error {
-	c.out.set("x-amz-bucket-region", c.face.regionOf(bucket))
+	c.out.set("x-amz-bucket-region", c.protocol.regionOf(bucket))
 	c.out.set("x-amz-access-point-alias", "false")
 	return nil
 }
@@ -175,7 +175,7 @@ func (c *call) getBucketLocation(bucket client.Entry) error {
 		XMLName xml.Name `xml:"LocationConstraint"`
 		Region  string   `xml:",chardata"`
 	}
-	if region := c.face.regionOf(bucket); region != signature.DefaultRegion || region == attribute(bucket, s3meta.AttrRegion) {
+	if region := c.protocol.regionOf(bucket); region != signature.DefaultRegion || region == attribute(bucket, s3meta.AttrRegion) {
 		document.Region = region
 	}
 	return c.out.replyXML(document)

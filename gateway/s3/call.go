@@ -30,8 +30,8 @@ const (
 // call is one request. Its handler runs when the signature is verified.
 type call struct {
 	*gateway.Exchange
-	face *Face
-	op   *operation
+	protocol *Protocol
+	op       *operation
 
 	bucket    bucket
 	key       string // never cleaned
@@ -116,12 +116,12 @@ func (c *call) parse() (err error) {
 		return s3err.New(http.StatusBadRequest, "RequestHeaderSectionTooLarge", "Your request header section exceeds the maximum allowed size.").With("MaxSizeAllowed", maxHeaders)
 	}
 	rest := strings.TrimPrefix(c.Request.URL.Path, "/")
-	if c.bucket.name, c.hostStyle = c.face.bucketOf(c.Request.Host); c.hostStyle {
+	if c.bucket.name, c.hostStyle = c.protocol.bucketOf(c.Request.Host); c.hostStyle {
 		c.key = rest
 	} else {
 		c.bucket.name, c.key, _ = strings.Cut(rest, "/")
 	}
-	c.key = c.face.objectKey(c.key)
+	c.key = c.protocol.objectKey(c.key)
 	c.bucket = c.bucketNamed(c.bucket.name)
 	if c.hostStyle {
 		c.Subject = "/" + c.bucket.name + c.Request.URL.Path
@@ -131,7 +131,7 @@ func (c *call) parse() (err error) {
 }
 
 // bucketOf returns the bucket that a host names.
-func (f *Face) bucketOf(host string) (bucket string, named bool) {
+func (f *Protocol) bucketOf(host string) (bucket string, named bool) {
 	if f.config.Domain == "" {
 		return "", false
 	}

@@ -22,7 +22,7 @@ import (
 // copySource is what x-amz-copy-source names.
 type copySource struct{ bucket, key, version string }
 
-func (f *Face) parseCopySource(header string) (s copySource, _ error) {
+func (f *Protocol) parseCopySource(header string) (s copySource, _ error) {
 	name, version, _ := strings.Cut(header, "?versionId=") // a question mark in the key is escaped
 	name, bad := url.QueryUnescape(name)
 	version, worse := url.QueryUnescape(version)
@@ -41,7 +41,7 @@ func (f *Face) parseCopySource(header string) (s copySource, _ error) {
 
 // parseCopy reads what CopyObject and UploadPartCopy have in common.
 func (c *call) parseCopy() (copySource, error) {
-	s, err := c.face.parseCopySource(c.header.Get("X-Amz-Copy-Source"))
+	s, err := c.protocol.parseCopySource(c.header.Get("X-Amz-Copy-Source"))
 	if err == nil && c.Request.ContentLength > 0 {
 		err = s3err.InvalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
 	}

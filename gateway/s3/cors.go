@@ -40,7 +40,7 @@ func (c *call) getBucketCors() error {
 // corsRules returns those of the bucket, or else the rule for the origins of the gateway's settings.
 func (c *call) corsRules() ([]s3meta.CORSRule, error) {
 	rules, err := c.ownCORSRules()
-	if origins := c.face.config.CORSOrigins; err != nil && origins != "" && s3err.From(err).Status < http.StatusInternalServerError {
+	if origins := c.protocol.config.CORSOrigins; err != nil && origins != "" && s3err.From(err).Status < http.StatusInternalServerError {
 		return []s3meta.CORSRule{s3doc.AllowOrigins(strings.Split(origins, ","), s3doc.CORSMethods)}, nil
 	}
 	return rules, err
@@ -52,7 +52,7 @@ func (c *call) ownCORSRules() ([]s3meta.CORSRule, error) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
 	own := c.bucket
-	own.user = c.face.gateway.Own
+	own.user = c.protocol.gateway.Own
 	text, err := own.setting(dfs.AttrCORS, errNoCORS)
 	return s3meta.DecodeCORS(text), err
 }

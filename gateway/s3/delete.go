@@ -26,7 +26,7 @@ type doomed struct {
 }
 
 func (c *call) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
-	key = c.face.objectKey(key)
+	key = c.protocol.objectKey(key)
 	if err := cmp.Or(checkKeyText(key), checkVersionID("versionId", version)); err != nil {
 		return out, err
 	}
@@ -77,7 +77,7 @@ func (c *call) removeItem(o doomed) (client.DeletedObject, error) {
 		item := *c
 		item.header = c.header.Clone()
 		item.header.Set("If-Match", o.ETag)
-		ctx, _ = c.face.gateway.ActFor(ctx, c.signed.Signer, string(item.facts()))
+		ctx, _ = c.protocol.gateway.ActFor(ctx, c.signed.Signer, string(item.facts()))
 	}
 	want := conditions{match: o.ETag, modified: o.LastModifiedTime, size: o.Size, unmodifiedSince: c.header.Get("If-Unmodified-Since")}
 	return c.remove(ctx, o.Key, o.VersionID, want)

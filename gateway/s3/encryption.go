@@ -25,10 +25,10 @@ var errNotEncrypted = s3err.New(http.StatusNotImplemented, "NotImplemented",
 
 // needEncryption is for a request that asks for encryption. It returns refusal if there is none.
 func (c *call) needEncryption(refusal error) error {
-	if c.face.config.DisksEncrypted {
+	if c.protocol.config.DisksEncrypted {
 		return nil
 	}
-	required, err := c.face.gateway.EncryptionRequired(c.Context, true)
+	required, err := c.protocol.gateway.EncryptionRequired(c.Context, true)
 	if err == nil && !required {
 		return refusal
 	}
@@ -82,13 +82,13 @@ func (c *call) checkCipher(name string) error {
 
 // isEncryptionRequired tells what the gateway has last heard of its cluster.
 func (c *call) isEncryptionRequired() bool {
-	required, _ := c.face.gateway.EncryptionRequired(c.Context, false) // it fails only when it asks
+	required, _ := c.protocol.gateway.EncryptionRequired(c.Context, false) // it fails only when it asks
 	return required
 }
 
 // tellEncryption is for the responses that describe an object or a part.
 func (c *call) tellEncryption() {
-	if c.isEncryptionRequired() || c.face.config.DisksEncrypted {
+	if c.isEncryptionRequired() || c.protocol.config.DisksEncrypted {
 		c.out.set("x-amz-server-side-encryption", aes256)
 	}
 }

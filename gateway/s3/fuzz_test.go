@@ -89,7 +89,7 @@ func FuzzText(f *testing.F) {
 		if back, err := url.QueryUnescape(signature.EscapePath(text)); err != nil || back != text {
 			t.Errorf("%q, %v", back, err)
 		}
-		if s, err := new(Face).parseCopySource("/box/" + signature.EscapePath(text) + "?versionId=1"); (err == nil) != (text != "" && checkKeyText(text) == nil) || err == nil && s != (copySource{"box", text, "1"}) {
+		if s, err := new(Protocol).parseCopySource("/box/" + signature.EscapePath(text) + "?versionId=1"); (err == nil) != (text != "" && checkKeyText(text) == nil) || err == nil && s != (copySource{"box", text, "1"}) {
 			t.Errorf("%+v, %v", s, err)
 		}
 		var w s3xml.Writer
@@ -127,8 +127,8 @@ func FuzzHeaders(f *testing.F) {
 				t.Errorf("the tags %q, then %q, %v", tags, again, err)
 			}
 		}
-		if s, err := new(Face).parseCopySource(text); err == nil {
-			if again, err := new(Face).parseCopySource(url.QueryEscape(s.bucket+"/"+s.key) + "?versionId=" + url.QueryEscape(s.version)); err != nil || again != s {
+		if s, err := new(Protocol).parseCopySource(text); err == nil {
+			if again, err := new(Protocol).parseCopySource(url.QueryEscape(s.bucket+"/"+s.key) + "?versionId=" + url.QueryEscape(s.version)); err != nil || again != s {
 				t.Errorf("the source %q, then %q, %v", s, again, err)
 			}
 		}

@@ -18,14 +18,14 @@ import (
 // authenticate verifies the signature, whichever kind it is.
 func (c *call) authenticate() (err error) {
 	c.signed = signature.Request{
-		Verifier: c.face.verifier, HTTP: c.Request, Query: c.query, Bucket: c.bucket.name, Subresource: c.op.sub,
+		Verifier: c.protocol.verifier, HTTP: c.Request, Query: c.query, Bucket: c.bucket.name, Subresource: c.op.sub,
 		ReceivedHost: c.ReceivedHost, HostStyle: c.hostStyle, OnBucket: c.op.on == onBucket, AnyRegion: c.op.flags&anyRegion != 0,
 	}
 	if c.op.name == "PostObject" {
 		if c.form, err = signature.ReadForm(rawBody{c.Exchange}, c.header.Get("Content-Type")); err != nil {
 			return err
 		}
-		c.key = c.face.objectKey(c.form.Fields["key"])
+		c.key = c.protocol.objectKey(c.form.Fields["key"])
 		c.Subject = "/" + c.bucket.name + "/" + c.key
 		err = c.signed.VerifyForm(c.form)
 	} else {
@@ -42,11 +42,11 @@ func (c *call) authenticate() (err error) {
 func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anonymous)) }
 
 // anonymous tells whether the request lacks a signature in a cluster that has keys.
-func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.face.gateway.Keyless() }
+func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.protocol.gateway.Keyless() }
 
 // enter has all calls with c.user and c.Context act for the identity.
 func (c *call) enter() {
-	c.Context, c.user = c.face.gateway.ActFor(c.Context, c.signed.Signer, string(c.facts()))
+	c.Context, c.user = c.protocol.gateway.ActFor(c.Context, c.signed.Signer, string(c.facts()))
 	c.bucket = c.bucketNamed(c.bucket.name)
 }
 
@@ -87,7 +87,7 @@ func (c *call) facts() iam.Context {
 		value := strings.Join(c.header[header], ",")
 		switch {
 		case header == "X-Amz-Copy-Source" && value != "": // it has many spellings
-			source, _ := c.face.parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
+			source, _ := c.protocol.parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
 			value = source.bucket + "/" + source.key
 		case header == "If-None-Match" && c.op.method != http.MethodGet && c.op.method != http.MethodHead:
 			// Policies take this header for a promise to replace nothing, which a list of ETags is not.

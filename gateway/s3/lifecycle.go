@@ -64,7 +64,7 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 	if minimum != transitionDefault && minimum != transitionOther {
 		return s3err.InvalidHeader(transitionHeader)
 	}
-	defer c.face.lifecycles.Remove(c.bucket.name)
+	defer c.protocol.lifecycles.Remove(c.bucket.name)
 	if minimum != transitionMinimum(bucket) {
 		if err := c.bucket.annotate(bucket, s3meta.AttrTransitionMinimum, strings.TrimPrefix(minimum, transitionDefault)); err != nil {
 			return c.bucket.denied(err)
@@ -75,13 +75,13 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 }
 
 func (c *call) deleteBucketLifecycle() error {
-	defer c.face.lifecycles.Remove(c.bucket.name)
+	defer c.protocol.lifecycles.Remove(c.bucket.name)
 	return c.bucket.configure(dfs.AttrLifecycle, "")
 }
 
 // rulesOf looks with the gateway's own key: a reader of objects need not see the bucket. The header
 // is only advice, so after a failure the last known rules stay.
-func (f *Face) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
+func (f *Protocol) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 	cached, _ := f.lifecycles.Get(b.name)
 	if time.Since(cached.read) < rulesTTL {
 		return cached.rules
@@ -97,7 +97,7 @@ func (f *Face) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 
 // tellExpiration names the rule that expires the current version of the key first.
 func (c *call) tellExpiration(e client.Entry) {
-	rules := c.face.rulesOf(c.Request.Context(), c.bucket)
+	rules := c.protocol.rulesOf(c.Request.Context(), c.bucket)
 	if len(rules) == 0 || e.IsDir() {
 		return
 	}

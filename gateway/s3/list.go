@@ -25,7 +25,7 @@ type listing struct {
 	encoded           bool // keys are to be escaped as in a URL
 }
 
-func (f *Face) parseListing(query url.Values, limitName string) (l listing, err error) {
+func (f *Protocol) parseListing(query url.Values, limitName string) (l listing, err error) {
 	l.prefix, l.delimiter = f.keyPrefix(query.Get("prefix")), query.Get("delimiter")
 	encoding := query.Get("encoding-type")
 	if l.encoded = encoding == "url"; encoding != "" && !l.encoded {
@@ -132,7 +132,7 @@ func writeObject(w *s3xml.Writer, e client.Entry, owner string) {
 
 // listObjects serves both versions.
 func (c *call) listObjects() error {
-	l, err := c.face.parseListing(c.query, "max-keys")
+	l, err := c.protocol.parseListing(c.query, "max-keys")
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (c *call) listObjects() error {
 		c.Operation = "ListObjectsV2"
 		marker = c.query.Get("start-after")
 	}
-	after, err := c.face.marker(l, marker, c.bucket.hasAny(client.ListObjectsOptions{}))
+	after, err := c.protocol.marker(l, marker, c.bucket.hasAny(client.ListObjectsOptions{}))
 	if err != nil {
 		return err
 	}
@@ -183,6 +183,6 @@ func (c *call) listObjects() error {
 		w.End("Contents")
 	}
 	l.writePrefixes(&w, p.prefixes)
-	c.out.set("x-amz-bucket-region", c.face.region())
+	c.out.set("x-amz-bucket-region", c.protocol.region())
 	return c.out.reply(w, "ListBucketResult")
 }

@@ -20,7 +20,7 @@ const pingInterval = 10 * time.Second
 // a reason to go on as if nothing had happened.
 func (c *call) listen() error {
 	options := admin.ListenOptions{
-		Buckets: c.face.root.String(), Prefix: c.face.keyPrefix(c.query.Get("prefix")), Suffix: c.query.Get("suffix"), Events: c.query["events"],
+		Buckets: c.protocol.root.String(), Prefix: c.protocol.keyPrefix(c.query.Get("prefix")), Suffix: c.query.Get("suffix"), Events: c.query["events"],
 	}
 	if c.op.on == onBucket {
 		if _, err := c.bucket.entry(); err != nil {

@@ -14,7 +14,7 @@ import (
 // This file has what clients of MinIO expect beyond S3; listen.go has their stream of events.
 
 // keyPrefix returns the prefix of keys that a request means by one.
-func (f *Face) keyPrefix(given string) string {
+func (f *Protocol) keyPrefix(given string) string {
 	if f.config.TrimLeadingSlash {
 		return strings.TrimLeft(given, "/")
 	}
@@ -22,12 +22,12 @@ func (f *Face) keyPrefix(given string) string {
 }
 
 // objectKey is keyPrefix for a key. One of only slashes stays: without it, the request would be for the bucket.
-func (f *Face) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
+func (f *Protocol) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
 
 // marker is objectKey for the key after which a listing begins. A listing without a prefix also shows keys
 // that were stored with a slash at their start. If hasAny finds one, the marker may be such a key, and
 // stays as it is: trimmed, it would skip the keys in between.
-func (f *Face) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
+func (f *Protocol) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
 	trimmed := f.objectKey(given)
 	if trimmed == given || l.prefix != "" {
 		return trimmed, nil
@@ -54,7 +54,7 @@ func (c *call) serveHealth() error {
 	if c.query.Get("maintenance") == "true" {
 		return s3err.NotImplemented("Asking here whether a server may be stopped")
 	}
-	if c.key != "health/live" && !c.face.gateway.Ready() {
+	if c.key != "health/live" && !c.protocol.gateway.Ready() {
 		c.WriteHeader(http.StatusServiceUnavailable)
 	}
 	return nil

@@ -234,7 +234,7 @@ type listedUpload struct {
 }
 
 func (c *call) listUploads() error {
-	l, err := c.face.parseListing(c.query, "max-uploads")
+	l, err := c.protocol.parseListing(c.query, "max-uploads")
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (c *call) listUploads() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
-	after, err := c.face.marker(l, marker.key, func(l listing) (bool, error) {
+	after, err := c.protocol.marker(l, marker.key, func(l listing) (bool, error) {
 		first, err := c.bucket.firstUploads(l, listedUpload{})
 		return len(first) > 0, err
 	})

@@ -32,9 +32,9 @@ func TestOnePolicyBindsEveryProtocol(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := newBed(t, inproc.Config{})
 		ctx, bob := t.Context(), b.user("bob", "write:/s3")
-		face, err := webdav.New(b.Gateway(), webdav.Config{})
+		protocol, err := webdav.New(b.Gateway(), webdav.Config{})
 		check(t, err)
-		davURL, native := b.Serve(b.Gateway(), "webdav", face), inproc.ClientWith(t, b.Cluster, bob.Key)
+		davURL, native := b.Serve(b.Gateway(), "webdav", protocol), inproc.ClientWith(t, b.Cluster, bob.Key)
 		dav := func(method, key string) bool {
 			r, err := bob.Request(ctx, method, "", nil)
 			check(t, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/lru"
 )
 
-// Config says how the face looks.
+// Config says how the protocol looks.
 type Config struct {
 	Root   string // the directory that holds the buckets; "" for /s3
 	Region string // that requests are signed for; "" for any
@@ -32,8 +32,8 @@ type Config struct {
 	TrimLeadingSlash bool
 }
 
-// Face is a gateway.Face.
-type Face struct {
+// Protocol is a gateway.Protocol.
+type Protocol struct {
 	gateway *gateway.Gateway
 	config  Config
 	root    dfs.Path
@@ -43,8 +43,8 @@ type Face struct {
 	streams    atomic.Int32                   // large bodies that are being received
 }
 
-// New returns the face. Errors: dfs.Invalid.
-func New(gw *gateway.Gateway, config Config) (*Face, error) {
+// New returns the protocol. Errors: dfs.Invalid.
+func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 	root, err := dfs.ParsePath(cmp.Or(config.Root, dfs.BucketsDir))
 	if err != nil {
 		return nil, err
@@ -53,16 +53,16 @@ func New(gw *gateway.Gateway, config Config) (*Face, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "to check signatures of S3 the gateway must look keys up: give it --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
 	lifecycles := lru.New[string, cachedRules](cachedBuckets, nil)
-	return &Face{gateway: gw, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gw, config.Region)}, nil
+	return &Protocol{gateway: gw, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gw, config.Region)}, nil
 }
 
 // region returns the one that responses name.
-func (f *Face) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
+func (f *Protocol) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
 
-// Serve implements gateway.Face.
-func (f *Face) Serve(x *gateway.Exchange) error {
+// Serve implements gateway.Protocol.
+func (f *Protocol) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
-	c := &call{Exchange: x, face: f, header: x.Request.Header, out: response{Exchange: x}}
+	c := &call{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
 	c.out.values = c.out.firstValues[:0]
 	c.out.set("X-Amz-Request-Id", x.ID)
 	c.out.set("X-Amz-Id-2", x.ID)
@@ -82,8 +82,8 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 	return c.signed.ExplainRefusal(err)
 }
 
-// Refuse implements gateway.Face.
-func (f *Face) Refuse(x *gateway.Exchange, err error) {
+// Refuse implements gateway.Protocol.
+func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 	x.Header().Set("X-Amz-Request-Id", x.ID)
 	x.Header().Set("X-Amz-Id-2", x.ID)
 	if refusal, ok := errors.AsType[*sts.Error](err); ok {

@@ -79,13 +79,13 @@ func (c *call) answerSTS(request sts.Request, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	c.Key, c.Person = issued.Key, gateway.PersonOf(issued.TemporaryCredential, issued.User)
-	c.face.gateway.ExpectSigner(issued.ID)
+	c.protocol.gateway.ExpectSigner(issued.ID)
 	return sts.Credentials(request.Action, issued, c.ID), nil
 }
 
 // authenticateSTS has all calls with c.user and c.Context act for the signer.
 func (c *call) authenticateSTS(body []byte) error {
-	c.signed = signature.Request{Verifier: c.face.verifier, HTTP: c.Request, Query: c.query}
+	c.signed = signature.Request{Verifier: c.protocol.verifier, HTTP: c.Request, Query: c.query}
 	hash := sha256.Sum256(body)
 	if err := c.signed.VerifySTS(hex.EncodeToString(hash[:])); err != nil {
 		return err
@@ -103,9 +103,9 @@ func (c *call) issue(request sts.Request) (admin.Issued, error) {
 	if !c.Private() {
 		return admin.Issued{}, dfs.Errorf(dfs.Forbidden, "tokens and credentials must not travel without encryption: use https://, or give the gateway --insecure")
 	}
-	session := admin.Session{TTL: request.Duration, Policy: request.Policy, Buckets: c.face.root.String(), Name: request.SessionName}
+	session := admin.Session{TTL: request.Duration, Policy: request.Policy, Buckets: c.protocol.root.String(), Name: request.SessionName}
 	if request.Action == sts.AssumeRole {
 		return admin.New(c.user.Client).AssumeRole(c.Context, session)
 	}
-	return admin.New(c.face.gateway.Own.Client).AssumeRoleWithToken(c.Context, request.Token, session)
+	return admin.New(c.protocol.gateway.Own.Client).AssumeRoleWithToken(c.Context, request.Token, session)
 }

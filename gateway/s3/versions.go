@@ -34,7 +34,7 @@ func (c *call) listObjectVersions() error {
 	if limit := c.query.Get("max-keys"); strings.HasPrefix(limit, "-") {
 		return s3err.InvalidArgument("max-keys cannot be negative", "max-keys", limit)
 	}
-	l, err := c.face.parseListing(c.query, "max-keys")
+	l, err := c.protocol.parseListing(c.query, "max-keys")
 	key, version := c.query.Get("key-marker"), c.query.Get("version-id-marker")
 	if err := cmp.Or(err, checkVersionID("version-id-marker", version)); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (c *call) listObjectVersions() error {
 	if key == "" && version != "" {
 		return s3err.InvalidArgument("A version-id marker cannot be specified without a key marker.", "version-id-marker", version)
 	}
-	after, err := c.face.marker(l, key, c.bucket.hasAny(client.ListObjectsOptions{Versions: true}))
+	after, err := c.protocol.marker(l, key, c.bucket.hasAny(client.ListObjectsOptions{Versions: true}))
 	if err != nil {
 		return err
 	}

@@ -140,8 +140,8 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 		}
 		source, to.Size = whole, body.count
 	} else {
-		streams := c.face.streams.Add(1)
-		defer c.face.streams.Add(-1)
+		streams := c.protocol.streams.Add(1)
+		defer c.protocol.streams.Add(-1)
 		if int(streams) < runtime.GOMAXPROCS(0) { // else no processor is left for it
 			body.md5 = hashBeside(body.md5)
 		}

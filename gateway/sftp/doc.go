@@ -1,4 +1,4 @@
-// Package sftp is the face that speaks SFTP, version 3, with OpenSSH's extensions posix-rename,
+// Package sftp is the protocol that speaks SFTP, version 3, with OpenSSH's extensions posix-rename,
 // statvfs and fsync. golang.org/x/crypto/ssh carries it, and the request server of
 // github.com/pkg/sftp reads and writes the packets. docs/connect/sshfs.md has the mapping.
 //

@@ -437,6 +437,6 @@ func (f *file) withdraw() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyPatience)
 	defer cancel()
 	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
-		f.s.gateway.Logger.Warn("an abandoned upload may have left a partial file", "face", face, "path", f.path, "error", err)
+		f.s.gateway.Logger.Warn("an abandoned upload may have left a partial file", "face", protocolName, "path", f.path, "error", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	face = "sftp"
+	protocolName = "sftp"
 
 	// The bounds follow from that of the gateway's transfers. A session counts as several of those, because
 	// it can have 2 MiB waiting, which is the window of SSH. There are as many connections, and as many more
@@ -96,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default: // out of descriptors, say
-			s.gateway.Logger.Warn("a connection could not be accepted", "face", face, "error", err)
+			s.gateway.Logger.Warn("a connection could not be accepted", "face", protocolName, "error", err)
 			time.Sleep(acceptPause)
 		}
 	}
@@ -124,7 +124,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
 	late.Stop()
 	if s.logins.Give(c.address); err != nil {
-		s.gateway.Logger.Debug("nobody has logged in", "face", face, "address", c.remote, "error", err)
+		s.gateway.Logger.Debug("nobody has logged in", "face", protocolName, "address", c.remote, "error", err)
 		return
 	}
 	tasks.Go(func() { ssh.DiscardRequests(requests) })
@@ -150,7 +150,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 
 // turnAway refuses a session for which there is no room.
 func (c *connection) turnAway(wish ssh.NewChannel, full error) {
-	c.gateway.Note(&gateway.Record{Face: face, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
+	c.gateway.Note(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
 	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
 }
 
@@ -170,7 +170,7 @@ func watch(ctx context.Context, conn ssh.Conn, end func()) {
 
 func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfig {
 	admit := func(who ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
-		record := gateway.Record{Face: face, Operation: "login", Address: c.remote, Began: time.Now()}
+		record := gateway.Record{Protocol: protocolName, Operation: "login", Address: c.remote, Began: time.Now()}
 		err := c.login(ctx, conn, who.User(), string(password))
 		record.Key, record.Person = c.user.Name, c.user.Person
 		record.Code, record.Err = codeOf(err), err

@@ -41,7 +41,7 @@ func (c *connection) serveSession(ctx context.Context, channel ssh.Channel) {
 	var exit struct{ Status uint32 }
 	if err := c.speak(ctx, channel); !errors.Is(err, io.EOF) {
 		exit.Status = 1
-		c.gateway.Logger.Debug("a session was cut off", "face", face, "address", c.remote, "error", err)
+		c.gateway.Logger.Debug("a session was cut off", "face", protocolName, "address", c.remote, "error", err)
 	}
 	// They fail only when the client has gone. Without a status, scp says that it has failed.
 	_, _ = channel.SendRequest("exit-status", false, ssh.Marshal(exit))
@@ -119,7 +119,7 @@ func do[T any](s *session, operation, subject string, serve func(context.Context
 
 func (s *session) begin(operation, subject string) (context.Context, *gateway.Record) {
 	ctx, id := dfs.WithTrace(s.ctx)
-	return ctx, &gateway.Record{Face: face, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
+	return ctx, &gateway.Record{Protocol: protocolName, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
 }
 
 // note returns what the library is to be told.

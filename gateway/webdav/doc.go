@@ -1,8 +1,8 @@
-// Package webdav is the face that speaks WebDAV, class 2 (RFC 4918). Each change is one command at
+// Package webdav is the protocol that speaks WebDAV, class 2 (RFC 4918). Each change is one command at
 // the NameNodes, which also judge its locks and conditions; so gateways share nothing.
 // docs/connect/webdav.md has the mapping.
 //
-//   - face.go: who asks, for what, and how it is refused
+//   - protocol.go: who asks, for what, and how it is refused
 //   - conditions.go, ifheader.go: what must hold for a change
 //   - read.go: GET, and the listing for browsers
 //   - write.go: PUT, MKCOL, DELETE, COPY, MOVE

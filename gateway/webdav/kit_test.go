@@ -30,9 +30,9 @@ func newSite(t *testing.T) site {
 func (s site) another(config Config, change ...func(*gateway.Config)) site {
 	s.t.Helper()
 	gateway := s.Gateway(change...)
-	face, err := New(gateway, config)
+	protocol, err := New(gateway, config)
 	s.must(err)
-	s.url = s.Serve(gateway, "webdav", face)
+	s.url = s.Serve(gateway, "webdav", protocol)
 	return s
 }
 

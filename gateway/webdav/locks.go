@@ -121,7 +121,7 @@ func (c *call) discovery(locks []client.HeldLock, e client.Entry) string {
 		if l.Deep {
 			depth = "infinity"
 		}
-		root := href(c.face.root.Name(l.Path), e.IsDir() || below(cmp.Or(e.Path, c.path.String()), l.Path))
+		root := href(c.protocol.root.Name(l.Path), e.IsDir() || below(cmp.Or(e.Path, c.path.String()), l.Path))
 		b.WriteString(tag("activelock", tag("locktype", "<D:write/>")+tag("lockscope", scope)+tag("depth", depth)+ownerOf(l)+
 			tag("timeout", "Second-"+strconv.Itoa(l.Seconds))+tag("locktoken", tag("href", tokenOf(l)))+tag("lockroot", tag("href", root))))
 	}
@@ -177,6 +177,6 @@ func (c *call) release(l client.HeldLock) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releasePatience)
 	defer cancel()
 	if err := c.user.Release(ctx, l.Token); err != nil {
-		c.face.gateway.Logger.Debug("a lock is left to expire", "path", l.Path, "error", err)
+		c.protocol.gateway.Logger.Debug("a lock is left to expire", "path", l.Path, "error", err)
 	}
 }

@@ -129,7 +129,7 @@ func typeOf(e client.Entry) string {
 	return cmp.Or(stored, mime.TypeByExtension(path.Ext(e.Path)), "application/octet-stream")
 }
 
-// name returns the path of the request as the face shows it.
+// name returns the path of the request as the protocol shows it.
 func (c *call) name() string { return path.Clean("/" + c.Request.URL.Path) }
 
 // members goes through the directory of the request. WebDAV knows no symbolic links, so each is

@@ -434,12 +434,12 @@ func TestRootAndLinks(t *testing.T) {
 
 // visiting lists the root, and calls a function for each entry.
 type visiting struct {
-	*Face
+	*Protocol
 	visit func(string, client.Entry) error
 }
 
 func (v visiting) Serve(x *gateway.Exchange) (err error) {
-	c := &call{Exchange: x, face: v.Face, path: dfs.Root}
+	c := &call{Exchange: x, protocol: v.Protocol, path: dfs.Root}
 	if c.user, err = v.login(x); err != nil {
 		return err
 	}
@@ -454,10 +454,10 @@ func TestListingFailsWhenItsKeyIsRemoved(t *testing.T) {
 		s.want(201, "PUT", "/file", "")
 		s.must(s.Operator.Symlink(t.Context(), "file", "/link", client.SymlinkOptions{}))
 		gateway := s.Gateway()
-		face, err := New(gateway, Config{})
+		protocol, err := New(gateway, Config{})
 		s.must(err)
 		interrupted := s
-		interrupted.url = s.Serve(gateway, "webdav", visiting{face, func(string, client.Entry) error {
+		interrupted.url = s.Serve(gateway, "webdav", visiting{protocol, func(string, client.Entry) error {
 			_, err := admin.New(s.Operator).RemoveKey(t.Context(), "alice", true)
 			return err
 		}})

@@ -146,7 +146,7 @@ func (c *call) mkcol() error {
 
 // checkRemoval judges a request that takes something away from its path.
 func (c *call) checkRemoval() error {
-	if c.face.root.Is(c.path) {
+	if c.protocol.root.Is(c.path) {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be deleted or moved; name something in it")
 	}
 	if whole, err := c.deep(); c.entry.IsDir() && (err != nil || !whole) {

@@ -5,7 +5,7 @@ const (
 	AskedLevel     = 2 // entries may say what was asked
 	AccessLevel    = 3 // the state says who may do what
 	NamespaceLevel = 4 // the namespace has more than plain files and directories
-	FacesLevel     = 5 // gateways and mounts work
+	ProtocolsLevel = 5 // gateways and mounts work
 	GrantsLevel    = 6 // copies and restores are checked against stricter grants
 	ExtentsLevel   = 6 // files are edited in place, and have holes and hard links
 	ObjectsLevel   = 6 // requests name files by bucket and key; versions and object lock

@@ -31,7 +31,7 @@ make_files() {
   licenses "$dist/dfs-linux-amd64" >"$dist/LICENSES.txt"
   COMPRESSION=0 deb "$dist" amd64 "$dist/dfs-linux-amd64"
   : >"$dist/dfs-csi-linux-amd64" # the suite packages runs the driver of the image
-  "$GO" test -c -vet=off -o "$work/files/faces.test" ./test/faces
+  "$GO" test -c -vet=off -o "$work/files/faces.test" ./test/protocols
   cp -r --parents .dockerignore packaging/container "$work/files"
   ssh-keygen -q -t ed25519 -N '' -f "$work/key"
   install -D -m 600 "$work/key.pub" "$work/files/.ssh/authorized_keys"

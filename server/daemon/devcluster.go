@@ -29,7 +29,7 @@ type devCluster struct {
 
 	urls      []string // of the NameNodes
 	dataNodes []*datanode.DataNode
-	gateway   *roles.Faces
+	gateway   *roles.Protocols
 }
 
 // open starts every role and returns when files can be stored. The caller stops the roles,
@@ -44,7 +44,7 @@ func (d *devCluster) open(ctx context.Context) error {
 	if err := d.awaitDataNodes(ctx); err != nil {
 		return err
 	}
-	d.gateway = &roles.Faces{S3: localPort(d.flags.DataPort + 100), WebDAV: localPort(d.flags.DataPort + 101)}
+	d.gateway = &roles.Protocols{S3: localPort(d.flags.DataPort + 100), WebDAV: localPort(d.flags.DataPort + 101)}
 	d.gateway.Gateway.Client.NameNodes, d.gateway.Gateway.Logger = d.urls, d.logger
 	return d.Start(ctx, "the gateway", d.gateway)
 }

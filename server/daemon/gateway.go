@@ -25,12 +25,12 @@ func (c *Console) Gateway(ctx context.Context, g *roles.Gateway) error {
 		return err
 	}
 	logger := c.Loader().GatewayLogger(g)
-	g.Faces.Gateway.Logger, g.Faces.Gateway.Client.Logger = logger, logger.Named("client")
+	g.Protocols.Gateway.Logger, g.Protocols.Gateway.Client.Logger = logger, logger.Named("client")
 	defer HeedSignals(ctx, logger, nil, nil)()
 	memory := admission.DefaultMemory()
-	g.Faces.Gateway.Memory = memory
+	g.Protocols.Gateway.Memory = memory
 	if ownsProcess(ctx) && os.Getenv("GOMEMLIMIT") == "" {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory + memory.AllTransfers() + int64(memory.TransferCount())*transferMemory))
 	}
-	return Serve(ctx, &g.Faces, logger)
+	return Serve(ctx, &g.Protocols, logger)
 }

@@ -110,7 +110,7 @@ func CheckAuditFile(flag, name string, created ...string) error {
 }
 
 // Check returns what Open would refuse without asking the cluster.
-func (f *Faces) Check() error {
+func (f *Protocols) Check() error {
 	gateway := &f.Gateway
 	if gateway.CertFile != "" {
 		if _, err := edge.LoadCertFiles(gateway.CertFile, gateway.KeyFile); err != nil {

@@ -79,8 +79,8 @@ func DescribeDataNode(config datanode.Config, flags *settings.Flags, check func(
 }
 
 // DescribeGateway is DescribeNameNode for a gateway. The caller adds how it finds its cluster.
-func DescribeGateway(faces *Faces, flags *settings.Flags, check func() error) Description {
-	return Description{Role: settings.Gateway, Listen: faces.Addresses(), Flags: flags, CheckRole: check}
+func DescribeGateway(protocols *Protocols, flags *settings.Flags, check func() error) Description {
+	return Description{Role: settings.Gateway, Listen: protocols.Addresses(), Flags: flags, CheckRole: check}
 }
 
 func (c *Loader) describeNameNode(from Source) (Description, error) {
@@ -109,16 +109,16 @@ func (c *Loader) describeDataNode(from Source) (Description, error) {
 }
 
 func (c *Loader) describeGateway(from Source) (Description, error) {
-	g, err := c.LoadGateway(from, Faces{})
+	g, err := c.LoadGateway(from, Protocols{})
 	if err != nil {
 		return Description{}, err
 	}
 	set := g.Settings.Set
-	d := DescribeGateway(&g.Faces, g.Settings, func() error {
-		if err := g.connect(set, &g.Faces.Gateway); err != nil {
+	d := DescribeGateway(&g.Protocols, g.Settings, func() error {
+		if err := g.connect(set, &g.Protocols.Gateway); err != nil {
 			return err
 		}
-		return g.Faces.Check()
+		return g.Protocols.Check()
 	})
 	d.NameNodes = arguments.SplitList(set.Lookup("namenodes").Value.String())
 	d.SecretFile = cmp.Or(set.Lookup("secret-file").Value.String(), arguments.EnvOr(arguments.SecretFileVariable, ""))
@@ -126,6 +126,6 @@ func (c *Loader) describeGateway(from Source) (Description, error) {
 }
 
 // Addresses are those that a gateway listens on.
-func (f *Faces) Addresses() []string {
+func (f *Protocols) Addresses() []string {
 	return slices.DeleteFunc([]string{f.S3, f.WebDAV, f.SFTP, f.Metrics}, func(address string) bool { return address == "" })
 }

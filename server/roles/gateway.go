@@ -25,7 +25,7 @@ type Gateway struct {
 	connect   Connect
 	from      Source
 	Settings  *settings.Flags // set by configure
-	Faces     Faces
+	Protocols Protocols
 	proxies   string
 	logLevel  string
 	logFormat string
@@ -41,13 +41,13 @@ func (c *Loader) GatewayLogger(g *Gateway) hclog.Logger {
 
 // CommonFlags defines the flags that the commands for a single protocol have too.
 func (g *Gateway) CommonFlags(f *pflag.FlagSet) {
-	config := &g.Faces.Gateway
+	config := &g.Protocols.Gateway
 	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded when it changes")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`FILE` with the key of that certificate")
 	f.StringVar(&g.proxies, TrustedProxyFlag, "", TrustedProxyUsage)
 	f.BoolVar(&config.Insecure, "insecure", false, "accept passwords without TLS, and serve an unsecured cluster to other machines")
 	f.StringVar(&config.AuditFile, "audit-file", "", "`FILE` that gets a line of JSON for each request")
-	f.StringVar(&g.Faces.Metrics, "metrics", "", "`ADDRESS` that serves /metrics and /health without authentication")
+	f.StringVar(&g.Protocols.Metrics, "metrics", "", "`ADDRESS` that serves /metrics and /health without authentication")
 	f.StringVar(&g.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&g.logFormat, "log-format", "text", LogFormatUsage)
 }
@@ -55,9 +55,9 @@ func (g *Gateway) CommonFlags(f *pflag.FlagSet) {
 // ProtocolFlags defines the flags of a gateway for several protocols.
 func (g *Gateway) ProtocolFlags(f *pflag.FlagSet) {
 	f.String(settings.ConfigFlag, "", ConfigUsage)
-	f.StringVar(&g.Faces.S3, "s3", g.Faces.S3, "`ADDRESS` for S3, like :9100")
-	f.StringVar(&g.Faces.WebDAV, "webdav", "", "`ADDRESS` for WebDAV, like :9101")
-	f.StringVar(&g.Faces.SFTP, "sftp", "", "`ADDRESS` for SFTP, like :9102")
+	f.StringVar(&g.Protocols.S3, "s3", g.Protocols.S3, "`ADDRESS` for S3, like :9100")
+	f.StringVar(&g.Protocols.WebDAV, "webdav", "", "`ADDRESS` for WebDAV, like :9101")
+	f.StringVar(&g.Protocols.SFTP, "sftp", "", "`ADDRESS` for SFTP, like :9102")
 	g.S3Flags(f, "s3-")
 	g.WebDAVFlags(f, "webdav-")
 	g.SFTPFlags(f, "sftp-")
@@ -72,18 +72,18 @@ func (g *Gateway) S3Flags(f *pflag.FlagSet, prefix string) {
 			flag.NoOptDefVal = "true"
 		}
 	}
-	f.BoolVar(&g.Faces.S3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")
+	f.BoolVar(&g.Protocols.S3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")
 }
 
 // WebDAVFlags defines the flags of WebDAV, each with a prefix.
 func (g *Gateway) WebDAVFlags(f *pflag.FlagSet, prefix string) {
-	f.StringVar(&g.Faces.WebDAVConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that WebDAV serves")
+	f.StringVar(&g.Protocols.WebDAVConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that WebDAV serves")
 }
 
 // SFTPFlags defines the flags of SFTP, each with a prefix.
 func (g *Gateway) SFTPFlags(f *pflag.FlagSet, prefix string) {
-	f.StringVar(&g.Faces.SFTPConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP serves")
-	f.StringVar(&g.Faces.SFTPConfig.HostKeyFile, prefix+"host-key", g.Faces.SFTPConfig.HostKeyFile, "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
+	f.StringVar(&g.Protocols.SFTPConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP serves")
+	f.StringVar(&g.Protocols.SFTPConfig.HostKeyFile, prefix+"host-key", g.Protocols.SFTPConfig.HostKeyFile, "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
 }
 
 func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
@@ -92,7 +92,7 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 			err = arguments.Empty("--" + f.Name)
 		}
 	})
-	f := &g.Faces
+	f := &g.Protocols
 	switch err = cmp.Or(err, CheckLogFormat("--log-format", g.logFormat)); {
 	case err != nil:
 		return err
@@ -150,5 +150,5 @@ func (g *Gateway) Connect(set *pflag.FlagSet) error {
 	if err := g.configure(set); err != nil {
 		return err
 	}
-	return g.Settings.Locate(g.connect(set, &g.Faces.Gateway))
+	return g.Settings.Locate(g.connect(set, &g.Protocols.Gateway))
 }

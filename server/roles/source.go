@@ -84,9 +84,9 @@ func (c *Loader) roleLogger(from Source, flags *settings.Flags, name, level, for
 
 // LoadGateway reads and checks the settings of a gateway that has no command line. Defaults are
 // those of its host.
-func (c *Loader) LoadGateway(from Source, defaults Faces) (*Gateway, error) {
+func (c *Loader) LoadGateway(from Source, defaults Protocols) (*Gateway, error) {
 	set := pflag.NewFlagSet("gateway", pflag.ContinueOnError)
-	g := &Gateway{connect: c.ClientFlags(set), from: from, Faces: defaults}
+	g := &Gateway{connect: c.ClientFlags(set), from: from, Protocols: defaults}
 	g.CommonFlags(set)
 	g.ProtocolFlags(set)
 	set.VisitAll(arguments.AdaptFlag)

@@ -1,4 +1,4 @@
-// Other projects' test suites for S3, which test/faces runs. A module of its own,
+// Other projects' test suites for S3, which test/protocols runs. A module of its own,
 // so that DFS-Go does not depend on what they need.
 module github.com/dfs-go/suites
 

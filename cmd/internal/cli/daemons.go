@@ -91,9 +91,9 @@ The subcommands for a single protocol take flags only.`,
 	g.CommonFlags(all.PersistentFlags())
 	g.ProtocolFlags(all.Flags())
 	all.AddCommand(
-		single("s3", "S3", ":9100", &g.Faces.S3, g.S3Flags),
-		single("webdav", "WebDAV", ":9101", &g.Faces.WebDAV, g.WebDAVFlags),
-		single("sftp", "SFTP", ":9102", &g.Faces.SFTP, g.SFTPFlags))
+		single("s3", "S3", ":9100", &g.Protocols.S3, g.S3Flags),
+		single("webdav", "WebDAV", ":9101", &g.Protocols.WebDAV, g.WebDAVFlags),
+		single("sftp", "SFTP", ":9102", &g.Protocols.SFTP, g.SFTPFlags))
 	return all
 }
 

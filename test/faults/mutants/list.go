@@ -47,7 +47,7 @@ func All() []Mutant {
 		ofBatches(),
 		ofNamespace(),
 		ofReduction(),
-		ofFaces(),
+		ofProtocols(),
 		ofCoding(),
 		ofPairs(),
 		ofSimulation(),

@@ -30,13 +30,13 @@ func TestBackupsInABucket(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		safe := gateways.New(t, inproc.Config{})
 		gateway := safe.Gateway()
-		face, err := s3.New(gateway, s3.Config{})
+		protocol, err := s3.New(gateway, s3.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, key := port.Context(t), safe.Key("keeper", "write:/")
 		inproc.Put(t, safe.Operator, "/s3/safe/dfs/not-ours", []byte("stays"))
-		t.Setenv("AWS_ENDPOINT_URL", safe.Serve(gateway, "s3", face))
+		t.Setenv("AWS_ENDPOINT_URL", safe.Serve(gateway, "s3", protocol))
 		t.Setenv("AWS_REGION", "us-east-1")
 		t.Setenv("AWS_ACCESS_KEY_ID", "keeper")
 		t.Setenv("AWS_SECRET_ACCESS_KEY", key)

@@ -67,9 +67,9 @@ func newSites(t *testing.T) *sites { return nearSite(t).withFar() }
 func (s *sites) withFar() *sites {
 	s.far = gateways.New(s.T, inproc.Config{})
 	gateway := s.far.Gateway()
-	face, err := s3.New(gateway, s3.Config{})
+	protocol, err := s3.New(gateway, s3.Config{})
 	s.must(err)
-	s.farS3 = s.far.Serve(gateway, "s3", face)
+	s.farS3 = s.far.Serve(gateway, "s3", protocol)
 	s.Setenv("AWS_ENDPOINT_URL", s.farS3)
 	return s
 }

@@ -43,12 +43,12 @@ type served struct {
 func (s *sites) serve(t *testing.T) *served {
 	bed := gateways.New(t, inproc.Config{})
 	gateway := bed.Gateway()
-	face, err := s3.New(gateway, s3.Config{})
+	protocol, err := s3.New(gateway, s3.Config{})
 	own := &sites{T: t, near: bed.Operator, far: s.far, farS3: s.farS3}
 	own.must(err)
 	t.Setenv("DFS_NAMENODES", bed.URLs()[0])
 	t.Setenv("DFS_KEY", bed.Credential())
-	return &served{own, bed, bed.Serve(gateway, "s3", face)}
+	return &served{own, bed, bed.Serve(gateway, "s3", protocol)}
 }
 
 func (s *served) as(name, secret string) *gateways.S3 {

@@ -1,0 +1,230 @@
+package webdav
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	allowed   = "OPTIONS, GET, HEAD, PUT, DELETE, MKCOL, COPY, MOVE, PROPFIND, PROPPATCH, LOCK, UNLOCK"
+	plainText = "text/plain; charset=utf-8"
+)
+
+// Config says what is served.
+type Config struct {
+	Root string // the directory that is shown as "/"; "" for the whole cluster
+}
+
+// Protocol implements gateway.Protocol.
+type Protocol struct {
+	gateway *gateway.Gateway
+	root    gateway.Root
+}
+
+// New calls nobody. Errors: dfs.Invalid.
+func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
+	root, err := gateway.ParseRoot(config.Root)
+	if err != nil {
+		return nil, err
+	}
+	return &Protocol{gw, root}, nil
+}
+
+// call is one request.
+type call struct {
+	*gateway.Exchange
+	protocol *Protocol
+	user     gateway.User
+	resource
+
+	condition client.Condition  // of the change
+	submitted []client.HeldLock // that the If header names and the user holds
+}
+
+// resource is what a URL stands for.
+type resource struct {
+	path   dfs.Path // in the cluster
+	entry  client.Entry
+	exists bool
+}
+
+// method returns what serves one, and whether it means a symbolic link itself.
+func method(name string) (serve func(*call) error, ofLink bool) {
+	switch name {
+	case http.MethodGet, http.MethodHead:
+		serve = (*call).get
+	case http.MethodPut:
+		serve = (*call).put
+	case http.MethodDelete:
+		serve, ofLink = (*call).delete, true
+	case "MKCOL":
+		serve, ofLink = (*call).mkcol, true
+	case "COPY":
+		serve = (*call).copy
+	case "MOVE":
+		serve, ofLink = (*call).move, true
+	case "PROPFIND":
+		serve = (*call).propfind
+	case "PROPPATCH":
+		serve = (*call).proppatch
+	case "LOCK":
+		serve = (*call).lock
+	case "UNLOCK":
+		serve = (*call).unlock
+	}
+	return serve, ofLink
+}
+
+// Serve implements gateway.Protocol.
+func (f *Protocol) Serve(x *gateway.Exchange) (err error) {
+	x.Header().Set("X-Request-Id", x.ID)
+	if x.Request.Method == http.MethodOptions { // Explorer asks before it logs in
+		x.Operation = http.MethodOptions
+		x.Header().Set("Allow", allowed)
+		x.Header().Set("DAV", "1, 2")
+		x.Header().Set("MS-Author-Via", "DAV")
+		return nil
+	}
+	serve, ofLink := method(x.Request.Method)
+	if serve == nil {
+		return refuse(http.StatusMethodNotAllowed, "this is WebDAV; use one of %s", allowed)
+	}
+	x.Operation = x.Request.Method
+	if err := x.CheckQuorum(); err != nil {
+		return err
+	}
+	c := &call{Exchange: x, protocol: f, condition: client.Condition{Unlocked: true}}
+	if c.user, err = f.login(x); err != nil {
+		return err
+	}
+	_, password, _ := x.Request.BasicAuth()
+	if x.Context, c.user, err = f.gateway.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil); err != nil {
+		return err
+	}
+	x.Admit(c.user)
+	if c.resource, err = c.find(x.Request.URL.Path, !ofLink); err != nil {
+		return err
+	}
+	if err := c.checkIf(); err != nil {
+		return err
+	}
+	return serve(c)
+}
+
+func (f *Protocol) login(x *gateway.Exchange) (gateway.User, error) {
+	name, password, given := x.Request.BasicAuth()
+	switch {
+	case !given || f.gateway.Keyless():
+		return f.gateway.Anonymous, nil
+	case !x.Private():
+		return gateway.User{}, dfs.Errorf(dfs.Unauthenticated, "the password has travelled without encryption, so renew the key")
+	}
+	user, err := f.gateway.Login(x.Context, password)
+	if err == nil && user.Name != name {
+		err = dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
+	}
+	return user, err
+}
+
+// find looks at the path of a URL. That nothing is there is no error.
+func (c *call) find(name string, follow bool) (r resource, err error) {
+	if r.path, err = c.protocol.root.Resolve(c.Context, c.user, name, follow); err != nil {
+		return r, err
+	}
+	if follow {
+		r.entry, err = c.user.Stat(c.Context, r.path.String())
+	} else {
+		r.entry, err = c.user.Lstat(c.Context, r.path.String())
+	}
+	if r.exists = err == nil; r.exists {
+		r.path, err = dfs.ParsePath(r.entry.Path) // locks are on the path that links lead to
+	} else if missing(err) {
+		err = nil
+	}
+	return r, err
+}
+
+func missing(err error) bool {
+	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
+}
+
+// demand refuses a request for what is not there.
+func (c *call) demand() error {
+	if !c.exists {
+		return dfs.Errorf(dfs.NotFound, "there is no %.200q", c.Request.URL.Path)
+	}
+	return nil
+}
+
+// demandVisible also asks a stranger for a key in a directory that only leads to what is published.
+// Clients send their password only when they are asked, and would never get to see the rest.
+func (c *call) demandVisible() error {
+	if c.entry.IsDir() && c.user.Name == "" && !c.protocol.gateway.Keyless() {
+		if _, err := c.user.Usage(c.Context, c.path.String()); err != nil && !errors.Is(err, client.ErrInvalid) { // as in a snapshot
+			return err
+		}
+	}
+	return c.demand()
+}
+
+func (c *call) header(name string) string { return c.Request.Header.Get(name) }
+
+// local returns the path of a URL in a header.
+func (c *call) local(text string) (string, error) {
+	u, err := url.Parse(text)
+	if err != nil || !strings.HasPrefix(u.Path, "/") && (u.Path != "" || u.Host == "") {
+		return "", dfs.Errorf(dfs.Invalid, "%.200q is neither a URL nor a path that begins with a slash", text)
+	}
+	// A proxy in front may have another port, or tell of another name. It need not be trusted for
+	// that: the client could have named the path without a host.
+	for _, host := range []string{c.Request.Host, c.header("X-Forwarded-Host")} {
+		if u.Host == "" || strings.EqualFold(u.Hostname(), (&url.URL{Host: host}).Hostname()) {
+			return u.Path, nil
+		}
+	}
+	return "", refuse(http.StatusBadGateway, "%.200q is on another server; name a path on this one", text)
+}
+
+// href returns the URL of a path of the protocol. Nothing in it needs to be escaped in XML or HTML.
+func href(name string, directory bool) string {
+	if directory && name != "/" {
+		name += "/"
+	}
+	return strings.ReplaceAll((&url.URL{Path: name}).EscapedPath(), "&", "%26")
+}
+
+// refusal is an error for which WebDAV has a status of its own.
+type refusal struct {
+	error
+	status int
+}
+
+func (r refusal) Unwrap() error { return r.error }
+
+func refuse(status int, format string, args ...any) error {
+	return refusal{dfs.Errorf(dfs.Invalid, format, args...), status}
+}
+
+// Refuse implements gateway.Protocol.
+func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
+	status, message := gateway.Status(err), dfs.MessageOf(err)
+	if r, ok := errors.AsType[refusal](err); ok {
+		status = r.status
+	}
+	switch {
+	case status == http.StatusMethodNotAllowed:
+		x.Header().Set("Allow", allowed)
+	case status == http.StatusUnauthorized && x.Private():
+		x.Header().Set("WWW-Authenticate", `Basic realm="dfs", charset="UTF-8"`)
+	case status == http.StatusUnauthorized: // to ask would make the client send the key for all to read
+		status, message = http.StatusForbidden, message+"; this gateway takes passwords only over https, so give it --tls-cert and --tls-key, or --insecure"
+	}
+	x.Header().Set("X-Request-Id", x.ID)
+	x.Reply(status, plainText, []byte(dfs.Printable(message)+"\n"))
+}

@@ -1,3 +1,0 @@
-// Package faces tests gateways and the mount as processes of their own, with other people's tools
-// and suites, and kills them. 'make suite NAME=faces' runs it.
-package faces

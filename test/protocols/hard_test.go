@@ -1,0 +1,91 @@
+//go:build linux
+
+package protocols
+
+import (
+	"bufio"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+)
+
+// TestHardMountWaitsThroughAnOutage measures the outage by a mount with the same timeout, which gives up.
+func TestHardMountWaitsThroughAnOutage(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	hard, soft := site.mount("--hard", "--timeout", "3s"), site.mount("--timeout", "3s")
+	// Each program has its own directory: Linux may not let one be killed that waits for the directory's lock.
+	check(t, errors.Join(os.WriteFile(hard.dir+"/old", []byte("old"), 0o644), os.Mkdir(hard.dir+"/a", 0o755), os.Mkdir(hard.dir+"/b", 0o755)))
+	start := func(script string) *exec.Cmd {
+		program := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", hard.dir)
+		check(t, program.Start())
+		return program
+	}
+	site.Pause("nn1")
+	patient := start(`mkdir "$1/a/dir" && cat "$1/old" > "$1/a/dir/copy"`)
+	killed := start(`exec cat "$1/b/missing"`)
+	for range 2 {
+		if _, err := os.Stat(soft.dir + "/missing"); err == nil || os.IsNotExist(err) {
+			t.Errorf("a lookup without a NameNode: %v", err)
+		}
+	}
+	check(t, killed.Process.Kill())
+	if err := killed.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
+		t.Errorf("the program that was killed while it waited: %v", err)
+	}
+	site.Continue("nn1")
+	check(t, patient.Wait())
+	hard.shows("/a/dir/copy", "old")
+}
+
+// TestOnlyASignalThatKillsEndsAWait has programs sync while the cluster pauses.
+func TestOnlyASignalThatKillsEndsAWait(t *testing.T) {
+	need(t, "python3")
+	const script = `
+import ctypes, os, resource, signal, sys
+resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+for number in sys.argv[2:]: signal.signal(int(number), lambda *_: None)
+libc = ctypes.CDLL(None, use_errno=True) # os.fsync would hide EINTR
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+os.write(file, b'record'); print('written'); input(); print('syncing')
+print(os.strerror(ctypes.get_errno()) if libc.fsync(file) else 'stored')`
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount("--hard", "--commit-interval", "0s")
+	start := func(args ...string) (_ *exec.Cmd, said *bufio.Scanner, sync func()) {
+		program := exec.CommandContext(t.Context(), "python3", append([]string{"-uc", script}, args...)...)
+		input, err := program.StdinPipe()
+		output, other := program.StdoutPipe()
+		check(t, errors.Join(err, other, program.Start()))
+		said = bufio.NewScanner(output)
+		said.Scan()
+		return program, said, func() {
+			_, err := input.Write([]byte("\n"))
+			check(t, err)
+			said.Scan()
+		}
+	}
+	daemon, said, syncDaemon := start(m.dir+"/daemon", "1", "2", "3", "6", "15")
+	plain, _, syncPlain := start(m.dir + "/plain")
+	site.Pause("nn1")
+	syncDaemon()
+	syncPlain()
+	time.Sleep(200 * time.Millisecond) // if the signals come before the calls, the test shows nothing
+	for _, signal := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGTERM} {
+		check(t, daemon.Process.Signal(signal))
+	}
+	check(t, plain.Process.Signal(syscall.SIGQUIT))
+	if err := plain.Wait(); err == nil || !strings.Contains(err.Error(), "quit") {
+		t.Errorf("the program without a handler: %v", err)
+	}
+	site.Continue("nn1")
+	if said.Scan(); said.Text() != "stored" {
+		t.Errorf("the fsync of the program with handlers: %q", said.Text())
+	}
+	check(t, daemon.Wait())
+}
