@@ -135,12 +135,12 @@ func newClient(config Config) (*Client, error) {
 		config.Notice = func(string) {}
 	}
 	timeout := orDefault(config.Timeout, defaultTimeout)
-	party, err := credential.FollowParty(config.Credential, config.SecretFile)
+	tlsIdentity, err := credential.FollowTLSIdentity(config.Credential, config.SecretFile)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
 	var told sync.Once
-	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
+	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", TLSIdentity: tlsIdentity, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
 		told.Do(func() {
 			config.Notice(waiting.Notice("no NameNode responds yet ("+reason+")", timeout, ", see --timeout"))
 		})
@@ -148,7 +148,7 @@ func newClient(config Config) (*Client, error) {
 	var logins *namenodes.LoginFollower
 	if config.LatestLogin != nil && namenodes.IsLogin(config.Credential) {
 		logins = namenodes.FollowLogins(namenodes.LoginConfig{Latest: config.LatestLogin, NameNodes: nameNodes, Logger: config.Logger})
-		party, nameNodes.Party = logins.Party, logins.Party
+		tlsIdentity, nameNodes.TLSIdentity = logins.TLSIdentity, logins.TLSIdentity
 	}
 	names, err := leader.New(nameNodes)
 	if err != nil {
@@ -161,7 +161,7 @@ func newClient(config Config) (*Client, error) {
 	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
 	c.internalsHandle = clientcore.NewHandle(internals{c.session, c})
 	c.names = namenodes.New(c.session, c.crew, log)
-	c.data = datanodes.New(config.Network, names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
+	c.data = datanodes.New(config.Network, names, tlsIdentity, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
 	longRunning := config.LongRunning || config.Relayed
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))

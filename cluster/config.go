@@ -170,9 +170,9 @@ type Config struct {
 	freeBytes      func(dir string) (int64, error) // for tests; default: what the disk says
 	beforeHandOver func() error                    // for tests; an error is that of the attempt
 
-	// Party returns what this node shows and whom it believes. Without it the port talks
+	// TLSIdentity returns what this node shows and whom it believes. Without it the port talks
 	// to everybody, without TLS.
-	Party func() *credential.Party
+	TLSIdentity func() *credential.TLSIdentity
 }
 
 // prepared returns the configuration with defaults filled in, or the first

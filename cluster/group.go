@@ -98,7 +98,7 @@ func (g *Group) open(ctx context.Context) error {
 	}
 	g.port = raftport.New(raftport.Config{
 		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,
-		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, Party: g.cfg.Party,
+		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, TLSIdentity: g.cfg.TLSIdentity,
 	})
 	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))
 	g.timeouts = &electionTimeouts{
@@ -288,7 +288,7 @@ func (g *Group) Probe(ctx context.Context, raftAddr string) (member.Info, error)
 // was let into a group has not, nor one that was started again.
 func (g *Group) Founded() bool { return g.formation.founded.Load() }
 
-// CheckPeers hangs up on those whom Config.Party does not believe any more.
+// CheckPeers hangs up on those whom Config.TLSIdentity does not believe any more.
 func (g *Group) CheckPeers() { g.port.CheckPeers() }
 
 // HasState tells whether this node has ever been a member of a group from this

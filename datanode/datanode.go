@@ -123,7 +123,7 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 		return errors.Join(err, d.store.Close())
 	}
 	d.caller, err = leader.New(leader.Config{
-		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, Party: d.enrolment.Party, Logger: d.log,
+		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, TLSIdentity: d.enrolment.TLSIdentity, Logger: d.log,
 		Network: d.config.Network,
 	})
 	if err != nil {
@@ -216,10 +216,10 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 // tlsConfig shows the certificate of the DataNode to daemons and clients, which check its ID. It names
 // no host, so other programs get the HostCertificate.
 func (d *DataNode) tlsConfig() *tls.Config {
-	config := credential.ServerConfig(d.enrolment.Party, "http/1.1")
+	config := credential.ServerConfig(d.enrolment.TLSIdentity, "http/1.1")
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		own := d.enrolment.Party().Certificate
-		if d.config.HostCertificate == nil || credential.IsOfParty(hello) {
+		own := d.enrolment.TLSIdentity().Certificate
+		if d.config.HostCertificate == nil || credential.IsOfTLSIdentity(hello) {
 			return own, nil
 		}
 		return cmp.Or(d.config.HostCertificate(), own), nil

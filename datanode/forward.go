@@ -37,7 +37,7 @@ func newForwarder(n node, nodes *directory) *forwarder {
 		IdlePerHost: forwardConnections,
 		MaxHead:     maxHeaderBytes,
 		ClusterID:   func() dfs.ClusterID { return n.store.Identity().ClusterID },
-		Party:       n.enrolment.Party, RefuseLinkLocal: !n.config.AllowLinkLocal,
+		TLSIdentity: n.enrolment.TLSIdentity, RefuseLinkLocal: !n.config.AllowLinkLocal,
 		Wrap: func(next http.RoundTripper) http.RoundTripper { return &noting{next, nodes} },
 	})
 	return &forwarder{nodes: nodes, timeout: n.config.Limits.ForwardTimeout, peers: peers, log: n.log.Named("forward")}

@@ -152,13 +152,13 @@ func (g *Gateway) open(ctx context.Context) (err error) {
 	if g.audit != nil {
 		g.tasks.Go(func() { g.audit.Run(g.ctx) })
 	}
-	party, err := credential.ParseParty(g.config.Client.Credential)
+	tlsIdentity, err := credential.ParseTLSIdentity(g.config.Client.Credential)
 	if err != nil {
 		return err
 	}
 	fingerprint := ""
-	if len(party.Believed) > 0 {
-		fingerprint = string(party.Believed[0])
+	if len(tlsIdentity.Believed) > 0 {
+		fingerprint = string(tlsIdentity.Believed[0])
 	}
 	g.Own, err = g.newUser("", g.config.Client.Credential)
 	if err != nil {
@@ -209,8 +209,8 @@ func (g *Gateway) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.conf
 
 // HasCredential tells whether the gateway has a key or the secret.
 func (g *Gateway) HasCredential() bool {
-	party, err := credential.ParseParty(g.config.Client.Credential)
-	return err == nil && (party.Certificate != nil || len(party.Bearer) > 0)
+	tlsIdentity, err := credential.ParseTLSIdentity(g.config.Client.Credential)
+	return err == nil && (tlsIdentity.Certificate != nil || len(tlsIdentity.Bearer) > 0)
 }
 
 // ReloadCertificate reads the certificate and its key at once. After an error the earlier ones stay in use.

@@ -13,7 +13,7 @@ import (
 // tlsConfig shows the operator's certificate to whoever asks for one of its names, and the
 // cluster's to all others. Daemons and the client library ask for no name.
 func (n *NameNode) tlsConfig() *tls.Config {
-	native := credential.ServerConfig(n.guard.Party, "h2", "http/1.1")
+	native := credential.ServerConfig(n.guard.TLSIdentity, "h2", "http/1.1")
 	forProxies := native.Clone()
 	forProxies.MinVersion = tls.VersionTLS12 // nginx before 1.23.4 offers no more by default
 	forBrowsers := forProxies.Clone()
@@ -51,7 +51,7 @@ func (n *NameNode) behindProxies(next http.Handler) http.Handler {
 // and proves that it has the secret.
 func (n *NameNode) servePage(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		_, err := n.guard.Party().Verify(r.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
+		_, err := n.guard.TLSIdentity().Verify(r.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
 		if err == nil {
 			r, err = n.proxies().Apply(w, r)
 		}

@@ -28,7 +28,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	caller, err := leader.New(leader.Config{Endpoints: n.others(), ClusterID: group, Party: n.guard.Party, Network: n.config.Network, Logger: n.logger})
+	caller, err := leader.New(leader.Config{Endpoints: n.others(), ClusterID: group, TLSIdentity: n.guard.TLSIdentity, Network: n.config.Network, Logger: n.logger})
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 
 // caller reaches the other NameNodes this one knows of.
 func (n *self) caller() (*leader.Caller, error) {
-	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.member.ClusterID(), Party: n.guard.Party, Network: n.config.Network, Logger: n.logger})
+	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.member.ClusterID(), TLSIdentity: n.guard.TLSIdentity, Network: n.config.Network, Logger: n.logger})
 }
 
 // others returns the base URLs of the other NameNodes.

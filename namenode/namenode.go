@@ -110,7 +110,7 @@ func New(config Config) (*NameNode, error) {
 	}
 	n.member.Peers = peer.New(peer.Config{
 		DialTimeout: time.Second, IdlePerHost: 32, ClusterID: n.member.ClusterID, Wrap: config.carry, Network: config.Network,
-		Party: n.guard.Party, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
+		TLSIdentity: n.guard.TLSIdentity, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
 	})
 	n.member.Dialer = &probe.Dialer{Peers: n.member.Peers, Now: config.Now}
 	n.dataNodes = &dataNodeClient{ctx: n.ctx, peers: n.member.Peers, guard: n.guard}
@@ -178,7 +178,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.member.ListenURL = guessedURL(listener.Addr(), n.guard.Party().Mode)
+	n.member.ListenURL = guessedURL(listener.Addr(), n.guard.TLSIdentity().Mode)
 	load := newLoading(n.self, n.progress.steps)
 	n.serveHTTP(listener, load)
 	watching, endWatch := context.WithCancel(n.ctx)
@@ -261,7 +261,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Peers:             n.config.Peers,
 		BootstrapWithAll:  n.config.Server,
 		MovedTo:           n.config.MovedTo,
-		Party:             n.guard.Party,
+		TLSIdentity:       n.guard.TLSIdentity,
 		Incarnation:       n.member.Incarnation,
 		Version:           dfs.Version,
 		Levels:            cluster.Levels{Min: fsm.MinLevel, Max: cmp.Or(n.config.maxLevel, fsm.MaxLevel)},

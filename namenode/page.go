@@ -20,7 +20,7 @@ type Page interface {
 type Site struct{ n *self }
 
 // Mode says whom the NameNode answers.
-func (s Site) Mode() dfs.Mode { return s.n.guard.Party().Mode }
+func (s Site) Mode() dfs.Mode { return s.n.guard.TLSIdentity().Mode }
 
 // Members returns the base URLs of the group as far as they are known, the NameNode's own first.
 func (s Site) Members() []string {
@@ -42,7 +42,7 @@ func (s Site) CA() (string, error) { return s.n.guard.Keyring().Issuer.Roots() }
 
 // Fingerprint names the CA of the cluster; "" if it has no secret.
 func (s Site) Fingerprint() dfs.Fingerprint {
-	if believed := s.n.guard.Party().Believed; len(believed) > 0 {
+	if believed := s.n.guard.TLSIdentity().Believed; len(believed) > 0 {
 		return believed[0]
 	}
 	return ""

@@ -57,7 +57,7 @@ func (p *portRelay) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	party, err := credential.FollowParty(secret, p.plan.secretFile)
+	tlsIdentity, err := credential.FollowTLSIdentity(secret, p.plan.secretFile)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (p *portRelay) open(ctx context.Context) error {
 	}
 	p.running, err = relay.Open(listener, relay.Config{
 		Certificate: p.certificate.Load, CertFile: n.CertFile, KeyFile: n.KeyFile, Proxies: n.TrustedProxies,
-		Members: others, Leader: p.leader, Party: party, Network: n.Network, Logger: p.logger,
+		Members: others, Leader: p.leader, TLSIdentity: tlsIdentity, Network: n.Network, Logger: p.logger,
 	})
 	return err
 }

@@ -72,8 +72,8 @@ func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, r
 
 // takeOut claims what can be removed together, and takes it out of what is held. The
 // removals are those of the IDs; where one is nil, its error is set.
-func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*leaving, map[uint8]*party) {
-	removals, parties := make([]*leaving, len(ids)), make(map[uint8]*party)
+func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*leaving, map[uint8]*removalBatch) {
+	removals, batches := make([]*leaving, len(ids)), make(map[uint8]*removalBatch)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	volumes := set.volumes() // under the lock, so that it has the volume of every entry
@@ -91,21 +91,21 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 			errs[i] = notHeld(id)
 			continue
 		}
-		p := parties[e.Volume]
+		p := batches[e.Volume]
 		if p == nil {
-			p = &party{volume: volumes[e.Volume], claim: make(chan struct{})}
-			parties[e.Volume] = p
+			p = &removalBatch{volume: volumes[e.Volume], claim: make(chan struct{})}
+			batches[e.Volume] = p
 		}
 		c.claims[id] = p.claim
 		c.inventory.Remove(id)
 		removals[i] = &leaving{id: id, entry: e}
 		p.removals = append(p.removals, removals[i])
 	}
-	return removals, parties
+	return removals, batches
 }
 
 // letGo lets the claims of a party go.
-func (c *catalog) letGo(p *party) {
+func (c *catalog) letGo(p *removalBatch) {
 	c.mu.Lock()
 	for _, r := range p.removals {
 		delete(c.claims, r.id)

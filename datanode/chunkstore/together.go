@@ -14,8 +14,8 @@ import (
 // ErrAlone is of a chunk that RemoveTogether leaves to Remove, or PutTogether to Put.
 var ErrAlone = errors.New("the chunk is to be handled by itself")
 
-// party is packed chunks of one volume that are removed together.
-type party struct {
+// removalBatch is packed chunks of one volume that are removed together.
+type removalBatch struct {
 	volume   *volume
 	claim    chan struct{} // of all of them; closed when it is let go
 	removals []*leaving    // by place
@@ -37,16 +37,16 @@ type leaving struct {
 // disk.
 func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 	errs := make([]error, len(ids))
-	removals, parties := s.takeOut(ids, errs, s.volumeSet)
-	for _, p := range parties {
+	removals, batches := s.takeOut(ids, errs, s.volumeSet)
+	for _, p := range batches {
 		slices.SortFunc(p.removals, func(a, b *leaving) int {
 			return cmp.Or(cmp.Compare(a.entry.Segment, b.entry.Segment), cmp.Compare(a.entry.At, b.entry.At))
 		})
 		p.task = p.volume.NewTask("remove small chunks")
 		p.begun = p.task.Begin(func(t *disk.Task) error { return s.throwAway(p, t) }, nil)
 	}
-	outcomes := make(map[*volume]error, len(parties))
-	for _, p := range parties {
+	outcomes := make(map[*volume]error, len(batches))
+	for _, p := range batches {
 		if p.begun {
 			outcomes[p.volume] = p.task.Wait(disk.HangTimeout)
 		} else {
@@ -71,7 +71,7 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 }
 
 // throwAway removes the records of a party, or has them held again.
-func (s *Store) throwAway(p *party, t *disk.Task) error {
+func (s *Store) throwAway(p *removalBatch, t *disk.Task) error {
 	defer s.letGo(p)
 	records := make([]*segment.Removal, len(p.removals))
 	for i, r := range p.removals {

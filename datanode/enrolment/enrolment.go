@@ -49,11 +49,11 @@ type Config struct {
 // Enrolment is that of one DataNode. Party and Admit may be called concurrently; the other
 // methods belong to the goroutine that sends heartbeats.
 type Enrolment struct {
-	config   Config
-	key      *ecdsa.PrivateKey // nil without a secret
-	failures *prometheus.CounterVec
-	party    atomic.Pointer[credential.Party]
-	keys     atomic.Pointer[keys]
+	config      Config
+	key         *ecdsa.PrivateKey // nil without a secret
+	failures    *prometheus.CounterVec
+	tlsIdentity atomic.Pointer[credential.TLSIdentity]
+	keys        atomic.Pointer[keys]
 	// tlsFrom is when plain requests end; nil unless the cluster encrypts its chunk traffic. It need
 	// not be kept: no access token counts before the enrolment that tells it.
 	tlsFrom atomic.Pointer[time.Time]
@@ -79,7 +79,7 @@ func Open(config Config) (*Enrolment, error) {
 		Name: "dfs_datanode_authentication_failures_total",
 		Help: "Requests refused by authentication or authorization, by reason.",
 	}, []string{"reason"})}
-	e.party.Store(&credential.Party{Mode: mode})
+	e.tlsIdentity.Store(&credential.TLSIdentity{Mode: mode})
 	e.keys.Store(new(keys))
 	edge.LogMode(config.Logger, mode)
 	if !mode.HasSecret() {
@@ -108,19 +108,19 @@ func Open(config Config) (*Enrolment, error) {
 
 // show has new connections use a chain of certificates, and the present trust.
 func (e *Enrolment) show(chain [][]byte) {
-	party := &credential.Party{Mode: e.Party().Mode, Certificate: &tls.Certificate{Certificate: chain, PrivateKey: e.key}}
-	if e.trust.Required && party.Mode != dfs.ModeSecured {
-		party.Mode = dfs.ModeSecured
-		edge.LogMode(e.config.Logger, party.Mode)
+	tlsIdentity := &credential.TLSIdentity{Mode: e.TLSIdentity().Mode, Certificate: &tls.Certificate{Certificate: chain, PrivateKey: e.key}}
+	if e.trust.Required && tlsIdentity.Mode != dfs.ModeSecured {
+		tlsIdentity.Mode = dfs.ModeSecured
+		edge.LogMode(e.config.Logger, tlsIdentity.Mode)
 	}
-	party.Believed = slices.DeleteFunc(slices.Concat(e.trust.Believed, e.config.Secrets.Fingerprints()), func(f dfs.Fingerprint) bool {
+	tlsIdentity.Believed = slices.DeleteFunc(slices.Concat(e.trust.Believed, e.config.Secrets.Fingerprints()), func(f dfs.Fingerprint) bool {
 		return slices.Contains(e.trust.Dropped, f)
 	})
-	e.party.Store(party)
+	e.tlsIdentity.Store(tlsIdentity)
 }
 
-// Party returns what this DataNode shows and whom it believes.
-func (e *Enrolment) Party() *credential.Party { return e.party.Load() }
+// TLSIdentity returns what this DataNode shows and whom it believes.
+func (e *Enrolment) TLSIdentity() *credential.TLSIdentity { return e.tlsIdentity.Load() }
 
 // Key returns the fingerprint of this DataNode's key, "" if it has none. It may be called concurrently.
 func (e *Enrolment) Key() dfs.Fingerprint {
@@ -153,7 +153,7 @@ func (e *Enrolment) Ensure(ctx context.Context, nameNodes Caller) (stamp string,
 	if err = nameNodes.Do(ctx, protocol.Enroll, leader.Call{Body: request, Out: &reply}); err == nil {
 		err = e.take(reply)
 	}
-	if err == nil || e.Party().Mode == dfs.ModeSecured && e.keys.Load().Keys == nil {
+	if err == nil || e.TLSIdentity().Mode == dfs.ModeSecured && e.keys.Load().Keys == nil {
 		return e.stamp, err
 	}
 	if e.problem != err.Error() {
@@ -235,7 +235,7 @@ type Pass struct {
 // Admit judges a request by its head. Errors: dfs.Unauthenticated, and dfs.Forbidden
 // without a secret.
 func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) {
-	mode := e.Party().Mode
+	mode := e.TLSIdentity().Mode
 	switch mode {
 	case dfs.ModeOpen:
 		return Pass{}, e.admitOpenly(r, route)
@@ -276,7 +276,7 @@ func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
 // AdmitItem judges one chunk of a batch whose head Admit has let in. Errors:
 // dfs.Unauthenticated.
 func (e *Enrolment) AdmitItem(proof string, operation accesstoken.Operation, chunk dfs.ChunkID, data []byte) error {
-	if mode := e.Party().Mode; !mode.HasSecret() || mode == dfs.ModeMixed && proof == "" {
+	if mode := e.TLSIdentity().Mode; !mode.HasSecret() || mode == dfs.ModeMixed && proof == "" {
 		return nil
 	}
 	err := e.ring().CheckItem(proof, operation, chunk, data)

@@ -46,7 +46,7 @@ func TestLifeOfAnEnrolment(t *testing.T) {
 		for _, dropped := range [][]dfs.Fingerprint{{join.CA}, nil} {
 			e.Heard("another")
 			reply := protocol.EnrollReply{Stamp: "stamp", Keys: []string{base64.StdEncoding.EncodeToString(mint.Keys("dn1")[0])}, Dropped: dropped}
-			if _, err := e.Ensure(t.Context(), nameNodes{reply: reply}); err != nil || len(e.Party().Believed) > 0 {
+			if _, err := e.Ensure(t.Context(), nameNodes{reply: reply}); err != nil || len(e.TLSIdentity().Believed) > 0 {
 				t.Errorf("it believes a secret that was dropped: %v", err)
 			}
 		}

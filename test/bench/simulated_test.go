@@ -58,7 +58,7 @@ func (c *cluster) simulateNodes() (nodes []*simulatedNode) {
 		n.held.Store(new(holding))
 		n.enrolment, err = enrolment.Open(enrolment.Config{ID: n.id, Secrets: secrets, Keep: func(dfs.Trust) error { return nil }, Logger: hclog.NewNullLogger()})
 		c.t.must(err)
-		caller, err := leader.New(leader.Config{Endpoints: c.urls(), Party: n.enrolment.Party, Logger: hclog.NewNullLogger()})
+		caller, err := leader.New(leader.Config{Endpoints: c.urls(), TLSIdentity: n.enrolment.TLSIdentity, Logger: hclog.NewNullLogger()})
 		c.t.must(err)
 		listener, err := net.Listen("tcp", net.JoinHostPort(c.Address("s1"), "0"))
 		c.t.must(err)
@@ -66,7 +66,7 @@ func (c *cluster) simulateNodes() (nodes []*simulatedNode) {
 		mux.HandleFunc(protocol.Identity.Pattern, n.identify)
 		server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 		running.Go(func() {
-			_ = server.Serve(edge.Listen(listener, credential.ServerConfig(n.enrolment.Party, "http/1.1"))) // until Close
+			_ = server.Serve(edge.Listen(listener, credential.ServerConfig(n.enrolment.TLSIdentity, "http/1.1"))) // until Close
 		})
 		running.Go(func() {
 			defer server.Close()

@@ -26,18 +26,18 @@ const (
 // talks raft with a stranger, with a member of another cluster or with whoever
 // took over the address of a member.
 type Port struct {
-	network  network.Network
-	listener net.Listener
-	party    func() *credential.Party
-	address  advertisedAddr
-	view     *View
-	contact  func(dfs.ClusterID)            // told when a cluster wants to talk raft to a node that is not ready
-	outcast  func(error)                    // told when this process may not act as the member it is
-	learn    func(dfs.ClusterID)            // told when the member at its address says to which cluster it belongs, and this node does not know
-	carry    func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
-	Seats    *seat.Table
-	vouching vouching
-	logger   hclog.Logger
+	network     network.Network
+	listener    net.Listener
+	tlsIdentity func() *credential.TLSIdentity
+	address     advertisedAddr
+	view        *View
+	contact     func(dfs.ClusterID)            // told when a cluster wants to talk raft to a node that is not ready
+	outcast     func(error)                    // told when this process may not act as the member it is
+	learn       func(dfs.ClusterID)            // told when the member at its address says to which cluster it belongs, and this node does not know
+	carry       func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
+	Seats       *seat.Table
+	vouching    vouching
+	logger      hclog.Logger
 
 	accepted chan net.Conn // welcomed, for Accept
 	ctx      context.Context
@@ -67,30 +67,30 @@ type Config struct {
 	Outcast func(error)         // told when this process may not act as the member it is
 	Learn   func(dfs.ClusterID) // told when the member at its address says to which cluster it belongs, and this node does not know
 
-	// Party returns what this node shows and whom it believes. Without it the port talks
+	// TLSIdentity returns what this node shows and whom it believes. Without it the port talks
 	// to everybody, without TLS.
-	Party func() *credential.Party
+	TLSIdentity func() *credential.TLSIdentity
 }
 
 // New makes a port that serves nobody yet.
 func New(c Config) *Port {
 	p := &Port{
-		network:  c.Network,
-		listener: c.Listener,
-		party:    c.Party,
-		address:  advertisedAddr(c.Address),
-		view:     c.View,
-		contact:  c.Contact,
-		outcast:  c.Outcast,
-		learn:    c.Learn,
-		logger:   c.Logger,
-		accepted: make(chan net.Conn),
+		network:     c.Network,
+		listener:    c.Listener,
+		tlsIdentity: c.TLSIdentity,
+		address:     advertisedAddr(c.Address),
+		view:        c.View,
+		contact:     c.Contact,
+		outcast:     c.Outcast,
+		learn:       c.Learn,
+		logger:      c.Logger,
+		accepted:    make(chan net.Conn),
 
 		connections: newConnections(),
 		addresses:   newAddresses(),
 	}
-	if p.party == nil {
-		p.party = func() *credential.Party { return &credential.Party{Mode: dfs.ModeOpen} }
+	if p.tlsIdentity == nil {
+		p.tlsIdentity = func() *credential.TLSIdentity { return &credential.TLSIdentity{Mode: dfs.ModeOpen} }
 	}
 	if p.contact == nil {
 		p.contact = func(dfs.ClusterID) {}

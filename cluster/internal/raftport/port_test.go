@@ -143,7 +143,7 @@ func FuzzGreet(f *testing.F) {
 		v := noView()
 		v.ID, v.Self = me.ID, func() member.Info { return me }
 		s := &Port{logger: hclog.NewNullLogger(), view: v, contact: func(dfs.ClusterID) { contacted = true }, outcast: func(error) {}, Seats: seat.New(seat.Config{Address: v.AddressOf}), ctx: t.Context(), connections: newConnections()}
-		s.party = func() *credential.Party { return &credential.Party{Mode: dfs.ModeOpen} }
+		s.tlsIdentity = func() *credential.TLSIdentity { return &credential.TLSIdentity{Mode: dfs.ModeOpen} }
 		conn := &scriptedConn{in: bytes.NewReader(data)}
 		_, through := s.greet(&trackedConn{Conn: conn, socket: conn, owner: s.connections})
 		body, err := wire.ReadFrame(bytes.NewReader(data))

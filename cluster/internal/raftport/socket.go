@@ -43,19 +43,19 @@ func (p *Port) dialSocket(ctx context.Context, addr string) (net.Conn, error) {
 // connect opens a connection, with TLS when this node has a secret. While the cluster is
 // being secured, a node that speaks no TLS is dialled again without.
 func (p *Port) connect(ctx context.Context, addr string) (*trackedConn, error) {
-	party := p.party()
+	tlsIdentity := p.tlsIdentity()
 	conn, err := p.connectPlain(ctx, addr)
-	if err != nil || !party.Mode.HasSecret() {
+	if err != nil || !tlsIdentity.Mode.HasSecret() {
 		return conn, err
 	}
-	secured, err := party.Connect(ctx, conn.socket, credential.Identity{Role: dfs.RoleNameNode})
+	secured, err := tlsIdentity.Connect(ctx, conn.socket, credential.Identity{Role: dfs.RoleNameNode})
 	if err == nil {
 		conn.secure(secured)
 		return conn, nil
 	}
 	conn.Close()
 	switch hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); {
-	case hungUp && party.Mode == dfs.ModeMixed:
+	case hungUp && tlsIdentity.Mode == dfs.ModeMixed:
 		return p.connectPlain(ctx, addr)
 	case hungUp:
 		return nil, dfs.Errorf(dfs.Unavailable, "%s closes the connection during the TLS handshake: it is shutting down, or it runs without -secret-file", addr)
@@ -79,13 +79,13 @@ func (p *Port) connectPlain(ctx context.Context, addr string) (*trackedConn, err
 
 // answerTLS makes the handshake that a dialler begins, if any, within the deadline of conn.
 func (p *Port) answerTLS(conn *trackedConn) error {
-	if !p.party().Mode.HasSecret() {
+	if !p.tlsIdentity().Mode.HasSecret() {
 		return nil
 	}
 	if begins, err := edge.BeginsTLS(conn.socket); err != nil || !begins {
 		return err
 	}
-	secured := tls.Server(conn.socket, credential.ServerConfig(p.party))
+	secured := tls.Server(conn.socket, credential.ServerConfig(p.tlsIdentity))
 	if err := secured.Handshake(); err != nil {
 		return err
 	}
@@ -96,21 +96,21 @@ func (p *Port) answerTLS(conn *trackedConn) error {
 // checkPeer refuses the other side of a connection unless it may talk to this node as the
 // NameNode id; "" is any NameNode.
 func (p *Port) checkPeer(conn *trackedConn, id dfs.NodeID) error {
-	party := p.party()
+	tlsIdentity := p.tlsIdentity()
 	switch {
-	case party.Mode == dfs.ModeLocal && !edge.SameMachine(conn.RemoteAddr().String(), conn.LocalAddr()):
+	case tlsIdentity.Mode == dfs.ModeLocal && !edge.SameMachine(conn.RemoteAddr().String(), conn.LocalAddr()):
 		return edge.ErrNotLocal
 	case conn.tls != nil:
-		_, err := party.Verify(conn.tls.PeerCertificates, credential.Identity{Role: dfs.RoleNameNode, ID: id})
+		_, err := tlsIdentity.Verify(conn.tls.PeerCertificates, credential.Identity{Role: dfs.RoleNameNode, ID: id})
 		return err
-	case party.Mode == dfs.ModeSecured:
+	case tlsIdentity.Mode == dfs.ModeSecured:
 		return dfs.Errorf(dfs.Unauthenticated, "this Raft port takes only TLS: start every NameNode with the same -secret-file")
 	}
 	return nil
 }
 
 // CheckPeers closes the connections that would not be made any more. It is called when
-// Config.Party has changed.
+// Config.TLSIdentity has changed.
 func (p *Port) CheckPeers() {
 	for _, conn := range p.connections.ofMembers() {
 		if p.checkPeer(conn, "") != nil {

@@ -64,7 +64,7 @@ func TestBadSecretFiles(t *testing.T) {
 func TestSecretsPrintAsWords(t *testing.T) {
 	s := NewSecret()
 	for _, format := range []string{"%v", "%+v", "%#v", "%x", "%d", "%s"} {
-		for _, value := range []any{s, &s, s.Join(), Key{Secret: NewKeySecret()}, NewKeySecret(), &Party{Bearer: "1"}, Secrets{All: []Secret{s}}} {
+		for _, value := range []any{s, &s, s.Join(), Key{Secret: NewKeySecret()}, NewKeySecret(), &TLSIdentity{Bearer: "1"}, Secrets{All: []Secret{s}}} {
 			if text := fmt.Sprintf(format, value); strings.ContainsAny(text, "0123456789") {
 				t.Errorf("%s of %T: %s", format, value, text)
 			}
@@ -125,8 +125,8 @@ func TestWhoIsBelieved(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		party := Party{Believed: []dfs.Fingerprint{first.Fingerprint()}}
-		if _, err := party.Verify(parsed, nn1); (err == nil) != test.want {
+		tlsIdentity := TLSIdentity{Believed: []dfs.Fingerprint{first.Fingerprint()}}
+		if _, err := tlsIdentity.Verify(parsed, nn1); (err == nil) != test.want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -149,7 +149,7 @@ func FuzzTexts(f *testing.F) {
 			check(ParseJoin(text))
 			check(ParseKey(text))
 		}
-		if _, err := ParseParty(given); err != nil && dfs.CodeOf(err) != dfs.Invalid {
+		if _, err := ParseTLSIdentity(given); err != nil && dfs.CodeOf(err) != dfs.Invalid {
 			t.Fatal(err)
 		}
 	})

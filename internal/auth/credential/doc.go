@@ -6,7 +6,7 @@
 //   - text.go, file.go: how secrets are written down and read
 //   - token.go: the token with which a machine joins as a server
 //   - authority.go: the CA that follows from a secret, and what it certifies
-//   - party.go: one side of a connection: what it shows, and whom it believes
+//   - tlsidentity.go: one side of a connection: what it shows, and whom it believes
 //   - follow.go: the operator's side, which follows the secret file through rotations
 //   - seal.go: how the secrets of users lie in the replicated state
 //

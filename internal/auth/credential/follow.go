@@ -10,20 +10,20 @@ import (
 // longer than that from the new line in the file to the drop of the old secret.
 const rereadAfter = 20 * time.Millisecond
 
-// FollowParty is ParseParty for a user who runs for long. When text holds secrets, and was read
+// FollowTLSIdentity is ParseTLSIdentity for a user who runs for long. When text holds secrets, and was read
 // from file, the function that is returned reads the file again as it is called, so the operator
-// outlives a rotation. Any other text, or no file, gives a Party that stays.
-func FollowParty(text, file string) (func() *Party, error) {
-	party, err := ParseParty(text)
+// outlives a rotation. Any other text, or no file, gives a TLSIdentity that stays.
+func FollowTLSIdentity(text, file string) (func() *TLSIdentity, error) {
+	tlsIdentity, err := ParseTLSIdentity(text)
 	if err != nil {
 		return nil, err
 	}
-	if file == "" || party.Certificate == nil {
-		return func() *Party { return party }, nil
+	if file == "" || tlsIdentity.Certificate == nil {
+		return func() *TLSIdentity { return tlsIdentity }, nil
 	}
 	f := &follower{file: file}
-	f.last.Store(&reading{text, party, time.Now()})
-	return f.party, nil
+	f.last.Store(&reading{text, tlsIdentity, time.Now()})
+	return f.tlsIdentity, nil
 }
 
 type follower struct {
@@ -33,28 +33,28 @@ type follower struct {
 }
 
 type reading struct {
-	text  string
-	party *Party
-	at    time.Time
+	text        string
+	tlsIdentity *TLSIdentity
+	at          time.Time
 }
 
-func (f *follower) party() *Party {
+func (f *follower) tlsIdentity() *TLSIdentity {
 	if last := f.last.Load(); time.Since(last.at) < rereadAfter {
-		return last.party
+		return last.tlsIdentity
 	}
-	f.rereading.Lock() // all wait: after a pause, the last Party may have been dropped
+	f.rereading.Lock() // all wait: after a pause, the last TLSIdentity may have been dropped
 	defer f.rereading.Unlock()
 	next := *f.last.Load()
 	if time.Since(next.at) < rereadAfter {
-		return next.party
+		return next.tlsIdentity
 	}
-	// A file that is missing or has no secret is being replaced, so the last Party stays.
+	// A file that is missing or has no secret is being replaced, so the last TLSIdentity stays.
 	if text, err := ReadPrivate(f.file); err == nil && text != next.text {
-		if party, err := ParseParty(text); err == nil && party.Certificate != nil {
-			next.text, next.party = text, party
+		if tlsIdentity, err := ParseTLSIdentity(text); err == nil && tlsIdentity.Certificate != nil {
+			next.text, next.tlsIdentity = text, tlsIdentity
 		}
 	}
 	next.at = time.Now()
 	f.last.Store(&next)
-	return next.party
+	return next.tlsIdentity
 }

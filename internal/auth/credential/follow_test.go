@@ -15,12 +15,12 @@ func TestFollowParty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file, first, second := filepath.Join(t.TempDir(), "secret"), NewSecret(), NewSecret()
 		key := Key{ID: "alice", Secret: NewKeySecret(), CA: first.Fingerprint()}.Text()
-		follow := func(text string) func() *Party {
-			party, err := FollowParty(text, file)
+		follow := func(text string) func() *TLSIdentity {
+			tlsIdentity, err := FollowTLSIdentity(text, file)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return party
+			return tlsIdentity
 		}
 		operator, user, stranger := follow(first.Text()), follow(key), follow(string(first.Fingerprint()))
 		both := []dfs.Fingerprint{first.Fingerprint(), second.Fingerprint()}
@@ -36,11 +36,11 @@ func TestFollowParty(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(rereadAfter)
-			party := operator()
-			if !slices.Equal(party.Believed, step.want) || party.Certificate == nil {
-				t.Errorf("step %d: the operator trusts %v; want %v", i, party.Believed, step.want)
+			tlsIdentity := operator()
+			if !slices.Equal(tlsIdentity.Believed, step.want) || tlsIdentity.Certificate == nil {
+				t.Errorf("step %d: the operator trusts %v; want %v", i, tlsIdentity.Believed, step.want)
 			}
-			if time.Sleep(rereadAfter); operator() != party {
+			if time.Sleep(rereadAfter); operator() != tlsIdentity {
 				t.Errorf("step %d: an unchanged file gives another Party, which costs all connections", i)
 			}
 			if user().Certificate != nil || stranger().Certificate != nil {

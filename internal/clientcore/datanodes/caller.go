@@ -55,8 +55,8 @@ type Caller struct {
 
 // New returns a Caller for the cluster of some NameNodes, which it tells of DataNodes that cannot
 // be reached. The crew carries its batches. The caller must call Close.
-func New(over network.Network, names *leader.Caller, party func() *credential.Party, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
-	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, Party: party, Network: over})
+func New(over network.Network, names *leader.Caller, tlsIdentity func() *credential.TLSIdentity, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
+	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, TLSIdentity: tlsIdentity, Network: over})
 	d := &Caller{peers: peers, sightings: newSightings(names, log), stall: stallTimeout, crew: crew}
 	d.Slow, d.hedges = newSlowNodes(stallTimeout), make(chan struct{}, maxHedges)
 	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}).to

@@ -24,16 +24,16 @@ const (
 // LoginConfig says where newer logins come from.
 type LoginConfig struct {
 	Latest    func() string // returns the newest login; "" for none
-	NameNodes leader.Config // with the Party of the first login
+	NameNodes leader.Config // with the TLSIdentity of the first login
 	Logger    hclog.Logger
 }
 
 // LoginFollower holds the login that a client shows. It is safe for concurrent use.
 type LoginFollower struct {
-	config LoginConfig
-	party  atomic.Pointer[credential.Party]
-	cancel context.CancelFunc
-	ended  sync.WaitGroup
+	config      LoginConfig
+	tlsIdentity atomic.Pointer[credential.TLSIdentity]
+	cancel      context.CancelFunc
+	ended       sync.WaitGroup
 
 	// These belong to run.
 	user      *protocol.WhoamiReply // of the first login; nil until it is known
@@ -51,13 +51,13 @@ func IsLogin(text string) bool {
 func FollowLogins(config LoginConfig) *LoginFollower {
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &LoginFollower{config: config, cancel: cancel}
-	f.party.Store(config.NameNodes.Party())
+	f.tlsIdentity.Store(config.NameNodes.TLSIdentity())
 	f.ended.Go(func() { f.run(ctx) })
 	return f
 }
 
-// Party returns the login to use now.
-func (f *LoginFollower) Party() *credential.Party { return f.party.Load() }
+// TLSIdentity returns the login to use now.
+func (f *LoginFollower) TLSIdentity() *credential.TLSIdentity { return f.tlsIdentity.Load() }
 
 // Close waits until nothing runs any more. The LoginFollower may be nil.
 func (f *LoginFollower) Close() {
@@ -82,7 +82,7 @@ func (f *LoginFollower) run(ctx context.Context) {
 			continue
 		}
 		// The text of a login does not say whose it is, and the cluster tells only while it is valid.
-		user, err := f.whoami(ctx, f.Party())
+		user, err := f.whoami(ctx, f.TLSIdentity())
 		if err == nil {
 			f.user = &user
 		} else if dfs.CodeOf(err) == dfs.Unauthenticated {
@@ -97,8 +97,8 @@ func (f *LoginFollower) look(ctx context.Context) {
 	if !IsLogin(text) || text == f.refused && time.Since(f.refusedAt) < loginRetryInterval {
 		return
 	}
-	next, err := credential.ParseParty(text)
-	if err != nil || next.Bearer == f.Party().Bearer {
+	next, err := credential.ParseTLSIdentity(text)
+	if err != nil || next.Bearer == f.TLSIdentity().Bearer {
 		return
 	}
 	who, err := f.whoami(ctx, next)
@@ -107,7 +107,7 @@ func (f *LoginFollower) look(ctx context.Context) {
 	}
 	switch {
 	case err == nil:
-		f.party.Store(next)
+		f.tlsIdentity.Store(next)
 		f.config.Logger.Info("going on with a new login", "credential", who.Temporary.ID, "expires", who.Temporary.Expires)
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		if text != f.refused {
@@ -128,9 +128,9 @@ func sameUser(a, b *protocol.WhoamiReply) bool {
 	return !b.User.Workload || slices.Equal(a.User.Groups, b.User.Groups)
 }
 
-func (f *LoginFollower) whoami(ctx context.Context, party *credential.Party) (who protocol.WhoamiReply, _ error) {
+func (f *LoginFollower) whoami(ctx context.Context, tlsIdentity *credential.TLSIdentity) (who protocol.WhoamiReply, _ error) {
 	config := f.config.NameNodes
-	config.Party = func() *credential.Party { return party }
+	config.TLSIdentity = func() *credential.TLSIdentity { return tlsIdentity }
 	config.Notice = func(string) {} // the client's own calls tell of an outage
 	nameNodes, err := leader.New(config)
 	if err != nil {

@@ -39,10 +39,10 @@ type Config struct {
 	Endpoints []string // base URLs of some NameNodes of one cluster; at least one
 	// Remembered, when set, returns base URLs at which NameNodes of the cluster were seen. They count
 	// like learnt ones, and are asked for again when nobody has responded. It must not block.
-	Remembered func() []string
-	ClusterID  dfs.ClusterID            // what the caller knows already; "" to learn it from the first answer
-	Logger     hclog.Logger             // nil logs nothing
-	Party      func() *credential.Party // as in peer.Config
+	Remembered  func() []string
+	ClusterID   dfs.ClusterID                  // what the caller knows already; "" to learn it from the first answer
+	Logger      hclog.Logger                   // nil logs nothing
+	TLSIdentity func() *credential.TLSIdentity // as in peer.Config
 	// TryTimeout is how long one NameNode may be silent before the next is
 	// tried; 0 means 3 s. Routes that work for long get at least 30 s.
 	// A try ends earlier when another NameNode has become the leader.
@@ -112,7 +112,7 @@ func New(config Config) (*Caller, error) {
 	}
 	var known *endpoints
 	peers := peer.New(peer.Config{
-		DialTimeout: dialTimeout, IdlePerHost: maxConnections, Party: config.Party, Network: config.Network,
+		DialTimeout: dialTimeout, IdlePerHost: maxConnections, TLSIdentity: config.TLSIdentity, Network: config.Network,
 		ClusterID: func() dfs.ClusterID { return known.clusterID() },
 	})
 	known, err := newEndpoints(config, peers.ParseURL)

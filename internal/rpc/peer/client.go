@@ -27,9 +27,9 @@ type Config struct {
 	// ClusterID says whose daemons are meant, "" as long as that is not known. nil
 	// says nothing.
 	ClusterID func() dfs.ClusterID
-	// Party returns what the caller shows and whom it believes. nil is a caller without
+	// TLSIdentity returns what the caller shows and whom it believes. nil is a caller without
 	// credentials.
-	Party func() *credential.Party
+	TLSIdentity func() *credential.TLSIdentity
 	// Mint, of a NameNode, makes the access tokens for its own calls to DataNodes.
 	Mint func() *accesstoken.Mint
 	// RefuseLinkLocal never dials the addresses at which clouds hand out credentials.
@@ -46,9 +46,9 @@ type Client struct {
 	own    *way // to the daemon in this process; nil without one
 	parsed addresses
 
-	mu      sync.Mutex
-	party   *credential.Party            // that the ways with TLS were made for; guarded by mu
-	secured map[credential.Identity]*way // by who must answer; guarded by mu
+	mu          sync.Mutex
+	tlsIdentity *credential.TLSIdentity      // that the ways with TLS were made for; guarded by mu
+	secured     map[credential.Identity]*way // by who must answer; guarded by mu
 }
 
 // New makes a Client. It connects to nobody yet.
@@ -56,9 +56,9 @@ func New(config Config) *Client {
 	if config.ClusterID == nil {
 		config.ClusterID = func() dfs.ClusterID { return "" }
 	}
-	if config.Party == nil {
-		nobody := new(credential.Party)
-		config.Party = func() *credential.Party { return nobody }
+	if config.TLSIdentity == nil {
+		nobody := new(credential.TLSIdentity)
+		config.TLSIdentity = func() *credential.TLSIdentity { return nobody }
 	}
 	c := &Client{config: config}
 	overTCP := c.newCarrier(nil)

@@ -48,21 +48,23 @@ func (c *Client) newWay(under *transport.Transport, single http.RoundTripper) *w
 // credentials always tries TLS with a NameNode: a cluster that was secured while it ran
 // still knows its NameNodes by http://.
 func (c *Client) wayTo(scheme string, want credential.Identity) *way {
-	party := c.config.Party()
-	if scheme == "http" && (want.Role != dfs.RoleNameNode || party.Anonymous()) {
+	tlsIdentity := c.config.TLSIdentity()
+	if scheme == "http" && (want.Role != dfs.RoleNameNode || tlsIdentity.Anonymous()) {
 		return c.plain
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if party != c.party || len(c.secured) >= maxParsed {
+	if tlsIdentity != c.tlsIdentity || len(c.secured) >= maxParsed {
 		c.hangUpSecured()
-		c.party, c.secured = party, make(map[credential.Identity]*way)
+		c.tlsIdentity, c.secured = tlsIdentity, make(map[credential.Identity]*way)
 	}
 	if c.secured[want] == nil {
-		s := &secured{party: party, plain: c.plain.carrier}
-		s.tls = c.newCarrier(func(ctx context.Context, conn net.Conn) (net.Conn, error) { return party.Connect(ctx, conn, want) })
-		if want.Role == dfs.RoleNameNode && len(party.Bearer) > 0 {
-			s.authorization = []string{"Bearer " + party.Bearer}
+		s := &secured{tlsIdentity: tlsIdentity, plain: c.plain.carrier}
+		s.tls = c.newCarrier(func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+			return tlsIdentity.Connect(ctx, conn, want)
+		})
+		if want.Role == dfs.RoleNameNode && len(tlsIdentity.Bearer) > 0 {
+			s.authorization = []string{"Bearer " + tlsIdentity.Bearer}
 		}
 		c.secured[want] = c.newWay(s.tls, s)
 	}
@@ -83,8 +85,8 @@ func (n inProcess) Dial(ctx context.Context, _ *net.Dialer, _ string) (net.Conn,
 // Verifies tells whether a NameNode on another machine has to prove that it is one before
 // it is sent anything.
 func (c *Client) Verifies() bool {
-	party := c.config.Party()
-	return !party.Anonymous() && party.Mode != dfs.ModeMixed
+	tlsIdentity := c.config.TLSIdentity()
+	return !tlsIdentity.Anonymous() && tlsIdentity.Mode != dfs.ModeMixed
 }
 
 // hangUpSecured is called with mu held.
@@ -97,7 +99,7 @@ func (c *Client) hangUpSecured() {
 // secured carries requests over TLS. It is the only place where the key of a user gets
 // into a request, so the key goes to nobody who has not proved to be a NameNode.
 type secured struct {
-	party         *credential.Party
+	tlsIdentity   *credential.TLSIdentity
 	authorization []string // nil for none
 	tls, plain    *transport.Transport
 }
@@ -116,7 +118,7 @@ func (s *secured) RoundTrip(request *http.Request) (*http.Response, error) {
 // mayGoPlain tells whether a NameNode without TLS is called all the same, without
 // credentials: by a daemon while the cluster is being secured, and by a user on loopback.
 func (s *secured) mayGoPlain(to *url.URL) bool {
-	return to.Scheme == "http" && (s.party.Mode == dfs.ModeMixed || s.party.Mode == "" && dfs.IsLoopback(to.Host))
+	return to.Scheme == "http" && (s.tlsIdentity.Mode == dfs.ModeMixed || s.tlsIdentity.Mode == "" && dfs.IsLoopback(to.Host))
 }
 
 // RefuseLinkLocal is a Control of a net.Dialer. It judges an address after its name was resolved,

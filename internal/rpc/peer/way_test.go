@@ -63,8 +63,8 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 			"downgrade of a daemon":      {dfs.ModeSecured, protocol.Mkdir, protocol.Target{URL: plain.URL}, ""},
 			"daemon while being secured": {dfs.ModeMixed, protocol.Mkdir, protocol.Target{URL: plain.URL}, "call "},
 		} {
-			party := &credential.Party{Mode: test.mode, Believed: []dfs.Fingerprint{secret.Fingerprint()}, Bearer: "key"}
-			c := client(t, peer.Config{Party: func() *credential.Party { return party }})
+			tlsIdentity := &credential.TLSIdentity{Mode: test.mode, Believed: []dfs.Fingerprint{secret.Fingerprint()}, Bearer: "key"}
+			c := client(t, peer.Config{TLSIdentity: func() *credential.TLSIdentity { return tlsIdentity }})
 			err := c.Ask(t.Context(), peer.Call{Route: test.route, To: test.to}, protocol.Empty{}, nil)
 			seen := ""
 			if len(got) > 0 {

@@ -29,13 +29,13 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: own} }))
+	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.TLSIdentity { return &credential.TLSIdentity{Certificate: own} }))
 	defer l.Close()
 	dialled := port.Dial(t, l.Addr().String())
 	connected := make(chan error, 1)
 	go func() {
 		var err error
-		caller, err = new(credential.Party).Connect(t.Context(), dialled, credential.Identity{})
+		caller, err = new(credential.TLSIdentity).Connect(t.Context(), dialled, credential.Identity{})
 		connected <- err
 	}()
 	accepted, err := l.Accept()

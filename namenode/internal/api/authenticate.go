@@ -34,7 +34,7 @@ const (
 // the route. It returns what it has found out also then.
 func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
 	k := g.Keyring()
-	caller := Caller{Mode: k.Party.Mode, AccessTokens: k.Mint}
+	caller := Caller{Mode: k.TLSIdentity.Mode, AccessTokens: k.Mint}
 	reason, err := g.judge(k, r, route, &caller)
 	if code := dfs.CodeOf(err); code != dfs.Unauthenticated && code != dfs.Forbidden {
 		return caller, err
@@ -197,8 +197,8 @@ func permits(needed protocol.Permission, caller *Caller, rights fsm.View) bool {
 // signatures or to unseal a key takes longer than most calls do. Whether the key still
 // counts, the state says for each call.
 type proof struct {
-	party         *credential.Party // that has checked
-	authorization []byte            // of a key
+	tlsIdentity   *credential.TLSIdentity // that has checked
+	authorization []byte                  // of a key
 	by            access.Caller
 	root          dfs.Path
 	peer          credential.Identity // of a certificate
@@ -216,8 +216,8 @@ func (g *Guard) Connected(ctx context.Context) context.Context {
 func prove(k *Keyring, r *http.Request, caller *Caller, authorization string, check func(*proof) error) error {
 	last := r.Context().Value(proofKey{}).(*atomic.Pointer[proof])
 	p := last.Load()
-	if p == nil || p.party != k.Party || subtle.ConstantTimeCompare(p.authorization, []byte(authorization)) != 1 {
-		p = &proof{party: k.Party, authorization: []byte(authorization)}
+	if p == nil || p.tlsIdentity != k.TLSIdentity || subtle.ConstantTimeCompare(p.authorization, []byte(authorization)) != 1 {
+		p = &proof{tlsIdentity: k.TLSIdentity, authorization: []byte(authorization)}
 		if err := check(p); err != nil {
 			return err
 		}
@@ -235,7 +235,7 @@ func (g *Guard) byCertificate(k *Keyring, r *http.Request, route *protocol.Route
 			p.by.Key = dfs.Anonymous
 			return nil
 		}
-		p.peer, err = k.Party.Verify(chain, credential.Identity{})
+		p.peer, err = k.TLSIdentity.Verify(chain, credential.Identity{})
 		return err
 	})
 	if err != nil || caller.Peer.Role != dfs.RoleDataNode {
@@ -247,7 +247,7 @@ func (g *Guard) byCertificate(k *Keyring, r *http.Request, route *protocol.Route
 	}
 	// A NameNode that waits to join has no state, and DataNodes are asked whether they reach it.
 	if _, known := k.Policy.Node(who.ID); !known && *route == protocol.Identity {
-		if _, err := k.Party.Verify(chain, who); err == nil {
+		if _, err := k.TLSIdentity.Verify(chain, who); err == nil {
 			return nil
 		}
 	}

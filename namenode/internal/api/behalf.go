@@ -103,7 +103,7 @@ func (g *Guard) Vouch(r *http.Request, key dfs.KeyID) (string, error) {
 	behalf := protocol.Behalf{Key: key}
 	needed := false
 	g.Machine.Read(func(s *fsm.State) { needed = s.NeedsContext() })
-	if !needed || g.Party().Mode != dfs.ModeSecured {
+	if !needed || g.TLSIdentity().Mode != dfs.ModeSecured {
 		return "", nil
 	}
 	sealed, err := g.Keyring().SealText(contextLabel(key), string(contextOf(r)))

@@ -57,7 +57,7 @@ func NewGuard(config GuardConfig) (*Guard, error) {
 	if err != nil {
 		return nil, err
 	}
-	g.keyring.Store(&Keyring{File: file, Policy: g.Machine.Policy(), Party: &credential.Party{Mode: dfs.ModeSecured}})
+	g.keyring.Store(&Keyring{File: file, Policy: g.Machine.Policy(), TLSIdentity: &credential.TLSIdentity{Mode: dfs.ModeSecured}})
 	return g, nil
 }
 
@@ -79,7 +79,7 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	if err != nil {
 		return err
 	}
-	mode := last.Party.Mode
+	mode := last.TLSIdentity.Mode
 	first, err := g.follow(last, last.File)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
-	last := &Keyring{File: g.keyring.Load().File, Party: &credential.Party{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
+	last := &Keyring{File: g.keyring.Load().File, TLSIdentity: &credential.TLSIdentity{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
 	if err := g.checkFile(last, last.File); err != nil && !g.AdoptSecret {
 		return nil, err
 	}
@@ -144,14 +144,14 @@ func (g *Guard) refresh() *Keyring {
 	if err != nil {
 		g.Fatal(err)
 		// Until the process has ended it believes nobody.
-		return &Keyring{Policy: new(access.Policy), Trust: last.Trust, Party: &credential.Party{Mode: dfs.ModeSecured, Certificate: last.Party.Certificate}}
+		return &Keyring{Policy: new(access.Policy), Trust: last.Trust, TLSIdentity: &credential.TLSIdentity{Mode: dfs.ModeSecured, Certificate: last.TLSIdentity.Certificate}}
 	}
 	g.keyring.Store(next)
 	return next
 }
 
-// Party returns what this NameNode shows and whom it believes.
-func (g *Guard) Party() *credential.Party { return g.Keyring().Party }
+// TLSIdentity returns what this NameNode shows and whom it believes.
+func (g *Guard) TLSIdentity() *credential.TLSIdentity { return g.Keyring().TLSIdentity }
 
 // Mint returns what makes access tokens, nil without a secret.
 func (g *Guard) Mint() *accesstoken.Mint { return g.Keyring().Mint }
@@ -184,7 +184,7 @@ func (g *Guard) Settle() error {
 	defer g.settling.Unlock()
 	g.noteClusterTime()
 	k := g.refresh()
-	if k.Party != g.settled.Party {
+	if k.TLSIdentity != g.settled.TLSIdentity {
 		g.Raft.CheckPeers()
 	}
 	if !reflect.DeepEqual(k.Trust, g.settled.Trust) {
@@ -192,8 +192,8 @@ func (g *Guard) Settle() error {
 			return err
 		}
 	}
-	if k.Party.Mode != g.settled.Party.Mode {
-		edge.LogMode(g.Logger, k.Party.Mode)
+	if k.TLSIdentity.Mode != g.settled.TLSIdentity.Mode {
+		edge.LogMode(g.Logger, k.TLSIdentity.Mode)
 	}
 	g.settled = k
 	return nil

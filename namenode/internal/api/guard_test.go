@@ -92,7 +92,7 @@ func (r *rig) start(t *testing.T, file string, commands ...fsm.Command) *api.Gua
 }
 
 func chainOf(t *testing.T, g *api.Guard) []*x509.Certificate {
-	chain, err := x509.ParseCertificates(bytes.Join(g.Party().Certificate.Certificate, nil))
+	chain, err := x509.ParseCertificates(bytes.Join(g.TLSIdentity().Certificate.Certificate, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,16 +114,16 @@ func TestRestartAfterARotation(t *testing.T) {
 	file := first.Text() + "\n" + second.Text()
 	log := []fsm.Command{use(t, first, first, ""), use(t, first, second, first.Fingerprint()), &fsm.DropSecret{Fingerprint: first.Fingerprint()}}
 	r.start(t, file, log...)
-	user := credential.Party{Believed: []dfs.Fingerprint{first.Fingerprint()}}
+	user := credential.TLSIdentity{Believed: []dfs.Fingerprint{first.Fingerprint()}}
 	for applied := range log {
 		g := r.start(t, file, log[:applied]...)
-		if _, err := user.Verify(chainOf(t, g), credential.Identity{}); err != nil || slices.Contains(g.Party().Believed, first.Fingerprint()) {
-			t.Errorf("after %d entries it believes %v, and the user says %v", applied, g.Party().Believed, err)
+		if _, err := user.Verify(chainOf(t, g), credential.Identity{}); err != nil || slices.Contains(g.TLSIdentity().Believed, first.Fingerprint()) {
+			t.Errorf("after %d entries it believes %v, and the user says %v", applied, g.TLSIdentity().Believed, err)
 		}
 		if err := os.WriteFile(r.SecretFile, []byte(credential.NewSecret().Text()), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if g.Reload() == nil || g.Party().Believed[0] != second.Fingerprint() {
+		if g.Reload() == nil || g.TLSIdentity().Believed[0] != second.Fingerprint() {
 			t.Error("a file without the secret in use was taken")
 		}
 	}
@@ -132,9 +132,9 @@ func TestRestartAfterARotation(t *testing.T) {
 // To forget -insecure once decides nothing; the log does, for good.
 func TestOnlyTheLogEndsInsecure(t *testing.T) {
 	r, file := newRig(t), credential.NewSecret().Text()
-	modes := []dfs.Mode{r.start(t, file).Party().Mode}
+	modes := []dfs.Mode{r.start(t, file).TLSIdentity().Mode}
 	r.Insecure = true
-	modes = append(modes, r.start(t, file).Party().Mode, r.start(t, file, new(fsm.RequireCredentials)).Party().Mode, r.start(t, file).Party().Mode)
+	modes = append(modes, r.start(t, file).TLSIdentity().Mode, r.start(t, file, new(fsm.RequireCredentials)).TLSIdentity().Mode, r.start(t, file).TLSIdentity().Mode)
 	if !slices.Equal(modes, []dfs.Mode{dfs.ModeSecured, dfs.ModeMixed, dfs.ModeSecured, dfs.ModeSecured}) {
 		t.Error(modes)
 	}

@@ -16,22 +16,22 @@ import (
 )
 
 // Keyring is all that follows from the secret file and the policy at one moment. It never
-// changes. Without a secret it has only Policy and Party.
+// changes. Without a secret it has only Policy and TLSIdentity.
 type Keyring struct {
-	Policy *access.Policy
-	Party  *credential.Party
-	File   credential.Secrets // as it was read, with the lines that were dropped
-	Issuer credential.Issuer  // its secrets are in the order of Party.Believed
-	Trust  dfs.Trust          // to be kept for the next start
-	Mint   *accesstoken.Mint
-	Stamp  string // changes with what DataNodes have to know
+	Policy      *access.Policy
+	TLSIdentity *credential.TLSIdentity
+	File        credential.Secrets // as it was read, with the lines that were dropped
+	Issuer      credential.Issuer  // its secrets are in the order of TLSIdentity.Believed
+	Trust       dfs.Trust          // to be kept for the next start
+	Mint        *accesstoken.Mint
+	Stamp       string // changes with what DataNodes have to know
 
 	hosts []string // in the certificate
 }
 
 // Secret finds a secret that is believed.
 func (k *Keyring) Secret(f dfs.Fingerprint) (credential.Secret, bool) {
-	if i := slices.Index(k.Party.Believed, f); i >= 0 {
+	if i := slices.Index(k.TLSIdentity.Believed, f); i >= 0 {
 		return k.Issuer.Secrets[i], true
 	}
 	return credential.Secret{}, false
@@ -45,7 +45,7 @@ func (k *Keyring) Open(key *access.Key) (credential.Key, error) {
 		return credential.Key{}, access.Unknown(key.ID)
 	}
 	secret, err := sealer.Open(key.ID, key.Secret.Text)
-	return credential.Key{ID: key.ID, Secret: secret, CA: k.Party.Believed[0], Generation: key.Generation}, err
+	return credential.Key{ID: key.ID, Secret: secret, CA: k.TLSIdentity.Believed[0], Generation: key.Generation}, err
 }
 
 // noSecret refuses to seal. While a cluster is being secured, a NameNode without the secret can lead.
@@ -59,7 +59,7 @@ func (k *Keyring) Seal(id dfs.KeyID, secret credential.KeySecret) (access.Sealed
 		return access.Sealed{}, noSecret()
 	}
 	text, err := k.Issuer.Secrets[0].Seal(id, secret)
-	return access.Sealed{Text: text, By: k.Party.Believed[0]}, err
+	return access.Sealed{Text: text, By: k.TLSIdentity.Believed[0]}, err
 }
 
 // Enrolled tells whether a key speaks for a DataNode.
@@ -72,7 +72,7 @@ func (k *Keyring) Enrolled(node dfs.NodeID, key dfs.Fingerprint) bool {
 // and shows policies that are long over: so nothing is taken back that last has required
 // or dropped.
 func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error) {
-	k := &Keyring{Policy: g.Machine.Policy(), Party: last.Party, File: file}
+	k := &Keyring{Policy: g.Machine.Policy(), TLSIdentity: last.TLSIdentity, File: file}
 	if len(file.All) == 0 {
 		if k.Policy.Required {
 			return nil, dfs.Errorf(dfs.Invalid, "this cluster is secured and never runs open: give -secret-file; if the secret is lost, docs/security.md says what to do")
@@ -129,8 +129,8 @@ func (k *Keyring) chooseSecrets(before *dfs.Trust) (believed []dfs.Fingerprint, 
 	return believed, nil
 }
 
-// certify gives k a new Party, unless that of last is still right: connections last as
-// long as their Party does.
+// certify gives k a new TLSIdentity, unless that of last is still right: connections last as
+// long as their TLSIdentity does.
 func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
 	mode, err := dfs.ModeOf(true, g.Insecure, &k.Trust)
 	if err != nil {
@@ -138,13 +138,13 @@ func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
 	}
 	k.Issuer.Now, k.Issuer.ClusterTime = last.Issuer.Now, last.Issuer.ClusterTime
 	k.hosts = last.hosts
-	if mode == last.Party.Mode && slices.Equal(believed, last.Party.Believed) && len(k.Issuer.Lineage) == len(last.Issuer.Lineage) && !g.aged(last) {
+	if mode == last.TLSIdentity.Mode && slices.Equal(believed, last.TLSIdentity.Believed) && len(k.Issuer.Lineage) == len(last.Issuer.Lineage) && !g.aged(last) {
 		return nil
 	}
 	k.Issuer.Now, k.Issuer.ClusterTime = g.WallClock().Round(0), g.clusterTime
 	k.hosts = g.certifiedHosts()
 	own, err := k.Issuer.Issue(credential.Identity{Role: dfs.RoleNameNode, ID: g.ID}, k.hosts...)
-	k.Party = &credential.Party{Mode: mode, Believed: believed, Certificate: own}
+	k.TLSIdentity = &credential.TLSIdentity{Mode: mode, Believed: believed, Certificate: own}
 	return err
 }
 
@@ -164,7 +164,7 @@ func (g *Guard) certifiedHosts() []string {
 // aged tells whether the dates or the names of the certificate no longer fit.
 func (g *Guard) aged(k *Keyring) bool {
 	present := credential.Issuer{Now: g.WallClock().Round(0), ClusterTime: g.clusterTime}
-	return k.Party.Certificate != nil && (present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts()))
+	return k.TLSIdentity.Certificate != nil && (present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts()))
 }
 
 // noteClusterTime keeps the time of the state for certificates, which are made without its lock.
@@ -193,7 +193,7 @@ func (k *Keyring) newMint() *accesstoken.Mint {
 			enrolled[node.ID] = node.Key
 		}
 	}
-	return accesstoken.NewMint(roots, k.Policy.Epoch, enrolled, k.Party.Mode == dfs.ModeSecured)
+	return accesstoken.NewMint(roots, k.Policy.Epoch, enrolled, k.TLSIdentity.Mode == dfs.ModeSecured)
 }
 
 // SealText is Seal for any text. The label says whose it is, and must be the same for OpenText.
@@ -202,7 +202,7 @@ func (k *Keyring) SealText(label, text string) (access.Sealed, error) {
 		return access.Sealed{}, noSecret()
 	}
 	sealed, err := k.Issuer.Secrets[0].SealText(label, text)
-	return access.Sealed{Text: sealed, By: k.Party.Believed[0]}, err
+	return access.Sealed{Text: sealed, By: k.TLSIdentity.Believed[0]}, err
 }
 
 // OpenText undoes SealText. What no secret has sealed is returned as it is. Errors: dfs.Corrupt.

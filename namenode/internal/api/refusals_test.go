@@ -29,7 +29,7 @@ func (r *rig) apply(t *testing.T, command fsm.Command) uint64 {
 
 func (r *rig) addKey(t *testing.T, g *api.Guard, id dfs.KeyID, grant string) credential.Key {
 	t.Helper()
-	key := credential.Key{ID: id, Secret: credential.NewKeySecret(), CA: g.Party().Believed[0]}
+	key := credential.Key{ID: id, Secret: credential.NewKeySecret(), CA: g.TLSIdentity().Believed[0]}
 	sealed, err := g.Keyring().Seal(id, key.Secret)
 	grants, bad := dfs.ParseGrants([]string{grant})
 	if err := errors.Join(err, bad); err != nil {
@@ -140,8 +140,8 @@ func TestSecuredNameNodeNeedsTheSecretItself(t *testing.T) {
 	if err := os.WriteFile(r.SecretFile, []byte(secret.Join().Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Reload(); err == nil || !strings.Contains(err.Error(), "has a DataNode token") || len(g.Party().Believed) != 1 {
-		t.Errorf("a DataNode token for the secret: %v; it believes %v", err, g.Party().Believed)
+	if err := g.Reload(); err == nil || !strings.Contains(err.Error(), "has a DataNode token") || len(g.TLSIdentity().Believed) != 1 {
+		t.Errorf("a DataNode token for the secret: %v; it believes %v", err, g.TLSIdentity().Believed)
 	}
 	r.SecretFile = ""
 	r.Insecure = true

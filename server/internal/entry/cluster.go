@@ -31,8 +31,8 @@ func URLs(token credential.Token) (urls []string) {
 
 // Redeem returns the secret of the cluster. The token is shown only to a NameNode of its CA.
 func Redeem(ctx context.Context, token credential.Token) (credential.Secret, error) {
-	pinned := &credential.Party{Believed: []dfs.Fingerprint{token.CA}}
-	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx), Party: func() *credential.Party { return pinned }})
+	pinned := &credential.TLSIdentity{Believed: []dfs.Fingerprint{token.CA}}
+	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx), TLSIdentity: func() *credential.TLSIdentity { return pinned }})
 	if err != nil {
 		return credential.Secret{}, err
 	}

@@ -67,8 +67,8 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 	if err != nil {
 		return err
 	}
-	party := func() *credential.Party {
-		return &credential.Party{Mode: dfs.ModeSecured, Believed: secrets.Fingerprints(), Certificate: certificate}
+	tlsIdentity := func() *credential.TLSIdentity {
+		return &credential.TLSIdentity{Mode: dfs.ModeSecured, Believed: secrets.Fingerprints(), Certificate: certificate}
 	}
 	listeners, err := listen(ctx, ports)
 	if err != nil {
@@ -86,10 +86,10 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 			_ = listener.Close() // it has shown that the port is free
 			continue
 		}
-		serving.Go(func() { _ = server.Serve(tls.NewListener(listener, credential.ServerConfig(party, "http/1.1"))) })
+		serving.Go(func() { _ = server.Serve(tls.NewListener(listener, credential.ServerConfig(tlsIdentity, "http/1.1"))) })
 	}
-	own := party()
-	peers := peer.New(peer.Config{Party: func() *credential.Party { return own }, RefuseLinkLocal: true, Network: network.FromContext(ctx)})
+	own := tlsIdentity()
+	peers := peer.New(peer.Config{TLSIdentity: func() *credential.TLSIdentity { return own }, RefuseLinkLocal: true, Network: network.FromContext(ctx)})
 	defer peers.Close()
 	for _, port := range ports {
 		if err := checkPort(ctx, &probe.Dialer{Peers: peers}, port, self, members); err != nil {

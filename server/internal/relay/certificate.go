@@ -42,7 +42,7 @@ func Issue(secrets []credential.Secret, gateway *tls.Certificate, now time.Time)
 // tlsConfig shows the operator's certificate to whoever asks for one of its names, and the
 // cluster's to all others, as a NameNode does.
 func (r *Relay) tlsConfig() *tls.Config {
-	native := credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: r.config.Certificate()} }, "http/1.1")
+	native := credential.ServerConfig(func() *credential.TLSIdentity { return &credential.TLSIdentity{Certificate: r.config.Certificate()} }, "http/1.1")
 	native.MinVersion = tls.VersionTLS12 // nginx before 1.23.4 offers no more by default
 	if r.operators == nil {
 		return native

@@ -30,10 +30,10 @@ type Config struct {
 	Certificate       func() *tls.Certificate // from Issue
 	CertFile, KeyFile string                  // the operator's; "" for none
 	Proxies           edge.TrustedProxies
-	Members           func() []string          // base URLs of the NameNodes
-	Leader            func() string            // one of them; "" while none is known
-	Party             func() *credential.Party // of the operator
-	Network           network.Network          // nil is TCP
+	Members           func() []string                // base URLs of the NameNodes
+	Leader            func() string                  // one of them; "" while none is known
+	TLSIdentity       func() *credential.TLSIdentity // of the operator
+	Network           network.Network                // nil is TCP
 	Logger            hclog.Logger
 }
 

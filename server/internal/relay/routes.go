@@ -58,7 +58,7 @@ func (r *Relay) routes() http.Handler {
 }
 
 func (r *Relay) isOperator(request *http.Request) bool {
-	_, err := r.config.Party().Verify(request.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
+	_, err := r.config.TLSIdentity().Verify(request.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
 	return err == nil
 }
 

@@ -85,10 +85,10 @@ type leaderLine struct {
 	way      way
 	fallback http.RoundTripper
 
-	mu     sync.Mutex // guards what follows
-	leader string
-	party  *credential.Party
-	kept   *http.Transport // to that leader, as that party; may be nil
+	mu          sync.Mutex // guards what follows
+	leader      string
+	tlsIdentity *credential.TLSIdentity
+	kept        *http.Transport // to that leader, as that TLS identity; may be nil
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -104,16 +104,16 @@ func (l *leaderLine) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // to returns the connections to a leader, and closes those to an earlier one. For "" it returns nil.
 func (l *leaderLine) to(leader string) *http.Transport {
-	party := l.relay.config.Party()
+	tlsIdentity := l.relay.config.TLSIdentity()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if leader == l.leader && party == l.party {
+	if leader == l.leader && tlsIdentity == l.tlsIdentity {
 		return l.kept
 	}
 	if l.kept != nil {
 		l.kept.CloseIdleConnections()
 	}
-	l.leader, l.party, l.kept = leader, party, nil
+	l.leader, l.tlsIdentity, l.kept = leader, tlsIdentity, nil
 	if leader != "" {
 		l.kept = &http.Transport{DisableCompression: true, ResponseHeaderTimeout: responseTimeout, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 8}
 		l.kept.DialTLSContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return l.relay.connect(ctx, l.way, leader) }
@@ -141,9 +141,9 @@ func (r *Relay) dial(ctx context.Context, w way) (net.Conn, error) {
 }
 
 func (r *Relay) connect(ctx context.Context, w way, baseURL string) (net.Conn, error) {
-	party := r.config.Party()
+	tlsIdentity := r.config.TLSIdentity()
 	if !w.operator {
-		party = &credential.Party{Believed: party.Believed}
+		tlsIdentity = &credential.TLSIdentity{Believed: tlsIdentity.Believed}
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -153,7 +153,7 @@ func (r *Relay) connect(ctx context.Context, w way, baseURL string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	secured, err := party.Connect(ctx, conn, credential.Identity{Role: dfs.RoleNameNode})
+	secured, err := tlsIdentity.Connect(ctx, conn, credential.Identity{Role: dfs.RoleNameNode})
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}

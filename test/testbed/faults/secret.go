@@ -136,16 +136,16 @@ func (b *Bed) Transport() *http.Transport {
 }
 
 func (b *Bed) transport() *http.Transport {
-	party, err := credential.ParseParty(b.credential())
+	tlsIdentity, err := credential.ParseTLSIdentity(b.credential())
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	return &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		if err != nil || party.Anonymous() {
+		if err != nil || tlsIdentity.Anonymous() {
 			return conn, err
 		}
-		secured, err := party.Connect(ctx, conn, credential.Identity{Role: dfs.RoleNameNode})
+		secured, err := tlsIdentity.Connect(ctx, conn, credential.Identity{Role: dfs.RoleNameNode})
 		if err != nil {
 			return nil, errors.Join(err, conn.Close())
 		}

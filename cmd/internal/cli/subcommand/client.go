@@ -124,12 +124,12 @@ func (r *Run) destination() (config client.Config, err error) {
 	if err != nil {
 		return config, err
 	}
-	party, err := credential.ParseParty(proof)
+	tlsIdentity, err := credential.ParseTLSIdentity(proof)
 	if err != nil {
 		return config, fmt.Errorf("%s cannot be used: %w", source, err)
 	}
 	config = client.Config{NameNodes: nameNodes, Credential: proof, Network: r.Network}
-	r.recall(&config, party)
+	r.recall(&config, tlsIdentity)
 	if isFile {
 		config.SecretFile, err = filepath.Abs(source) // a mount leaves its working directory
 		config.LatestLogin = loginInFile(config.SecretFile)
@@ -166,14 +166,14 @@ func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
 	if err != nil {
 		return "", arguments.Errorf("%s", err)
 	}
-	party, err := credential.ParseParty(proof)
+	tlsIdentity, err := credential.ParseTLSIdentity(proof)
 	if err != nil {
 		return "", arguments.Errorf("%s cannot be used: %s", source, err)
 	}
-	if len(party.Believed) == 0 {
+	if len(tlsIdentity.Believed) == 0 {
 		return "", nil
 	}
-	return party.Believed[0], nil
+	return tlsIdentity.Believed[0], nil
 }
 
 // credential returns the text of the credential, "" for none, and where it comes from. The first

@@ -22,11 +22,11 @@ const (
 // recall adds the NameNodes that earlier runs have seen, and those that a server on this machine
 // lists. It does so only where they must prove to be of the cluster, and not when the flag
 // --namenodes says exactly whom to ask.
-func (r *Run) recall(config *client.Config, party *credential.Party) {
-	if party.Anonymous() || r.namesGiven() {
+func (r *Run) recall(config *client.Config, tlsIdentity *credential.TLSIdentity) {
+	if tlsIdentity.Anonymous() || r.namesGiven() {
 		return
 	}
-	r.membersFile = members.CacheFile(party.Believed[0], config.NameNodes)
+	r.membersFile = members.CacheFile(tlsIdentity.Believed[0], config.NameNodes)
 	seen := slices.Concat(members.Read(arguments.EnvOr(arguments.MembersFileVariable, "")), members.Read(r.membersFile))
 	config.Remembered = func() []string { return seen }
 }

@@ -102,8 +102,8 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	if subtle.ConstantTimeCompare([]byte(token.Nonce), []byte(code.Nonce)) != 1 {
 		return Verified{}, invalid("its nonce is that of another login")
 	}
-	if party := claims.text("azp"); party != "" && party != r.settings.ClientID {
-		return Verified{}, invalid("it was issued to the client %.80q", party)
+	if tlsIdentity := claims.text("azp"); tlsIdentity != "" && tlsIdentity != r.settings.ClientID {
+		return Verified{}, invalid("it was issued to the client %.80q", tlsIdentity)
 	}
 	forPolicies := r.forPolicies(claims) // before UserInfo, which not every login asks
 	if found.UserInfoURL != "" {

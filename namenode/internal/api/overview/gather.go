@@ -64,7 +64,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		return nil, err
 	}
 	guard := o.Server.Guard
-	s := &health.Status{AnsweredBy: string(o.ID), Open: guard.Party().Mode.IsOpen(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
+	s := &health.Status{AnsweredBy: string(o.ID), Open: guard.TLSIdentity().Mode.IsOpen(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
 	s.Time = o.timeOfDay()
 	ownOffset := o.WallClock().Sub(s.Time)
 	s.Rotating = len(guard.Keyring().Issuer.Secrets) > 1

@@ -38,7 +38,7 @@ func (s *Security) enroll(c *api.Call) (api.Reply, error) {
 	certificates, err := issuer.Certify(who, chain[0].PublicKey)
 	return api.OK(protocol.EnrollReply{
 		Stamp: k.Stamp, Chain: inBase64(certificates), Keys: inBase64(k.Mint.Keys(who.ID)), Epoch: k.Policy.Epoch,
-		Required: k.Policy.Required, Believed: k.Party.Believed, Dropped: k.Trust.Dropped, EncryptTraffic: k.Policy.Encrypted,
+		Required: k.Policy.Required, Believed: k.TLSIdentity.Believed, Dropped: k.Trust.Dropped, EncryptTraffic: k.Policy.Encrypted,
 	}), err
 }
 

@@ -123,11 +123,11 @@ func (s *Security) Establish(ctx context.Context) error {
 	var commands []fsm.Command
 	// A cluster that got its secret while it was open is closed by its operator, not by
 	// one NameNode whose -insecure was forgotten.
-	if k.Party.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
+	if k.TLSIdentity.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
 		commands = append(commands, new(fsm.RequireCredentials))
 	}
-	if inUse := k.Policy.InUse(); inUse != k.Party.Believed[0] {
-		unused := slices.IndexFunc(k.Party.Believed, k.Policy.NeverUsed)
+	if inUse := k.Policy.InUse(); inUse != k.TLSIdentity.Believed[0] {
+		unused := slices.IndexFunc(k.TLSIdentity.Believed, k.Policy.NeverUsed)
 		if unused < 0 || inUse != "" && !s.Guard.AdoptSecret {
 			err := s.Guard.Lacks(inUse)
 			s.Guard.Fatal(err)

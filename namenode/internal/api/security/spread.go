@@ -118,9 +118,9 @@ func (s *Security) memberSecurity(c *api.Call) (api.Reply, error) {
 
 // describeSelf says only what holds for all connections, and after a restart.
 func (s *Security) describeSelf() (protocol.GuardedMember, error) {
-	party := s.Guard.Party()
-	self := protocol.GuardedMember{ID: s.Guard.ID, Mode: party.Mode, Believed: party.Believed}
-	if party.Mode == dfs.ModeMixed {
+	tlsIdentity := s.Guard.TLSIdentity()
+	self := protocol.GuardedMember{ID: s.Guard.ID, Mode: tlsIdentity.Mode, Believed: tlsIdentity.Believed}
+	if tlsIdentity.Mode == dfs.ModeMixed {
 		self.Unchecked = s.Guard.Unchecked()
 	}
 	return self, s.Guard.Settle()

@@ -18,9 +18,9 @@ import (
 // maxChain is the longest chain that an Issuer makes.
 const maxChain = 2*MaxSecrets + MaxLineage
 
-// Party is one side of the connections of a cluster: what it shows, and whom it believes.
-// A Party never changes. A daemon makes a new one when its secrets do.
-type Party struct {
+// TLSIdentity is one side of the connections of a cluster: what it shows, and whom it believes.
+// A TLSIdentity never changes. A daemon makes a new one when its secrets do.
+type TLSIdentity struct {
 	Mode        dfs.Mode          // of a daemon; "" for a user
 	Believed    []dfs.Fingerprint // CAs
 	Certificate *tls.Certificate  // of a daemon or of the operator
@@ -28,23 +28,23 @@ type Party struct {
 }
 
 // Format implements fmt.Formatter.
-func (*Party) Format(f fmt.State, _ rune) { conceal(f, "credentials") }
+func (*TLSIdentity) Format(f fmt.State, _ rune) { conceal(f, "credentials") }
 
-// ParseParty reads what a user has: a key, the lines of a secret file (the operator), the
+// ParseTLSIdentity reads what a user has: a key, the lines of a secret file (the operator), the
 // fingerprint of a cluster (no key), or "" for nothing. Errors: dfs.Invalid.
-func ParseParty(text string) (*Party, error) {
+func ParseTLSIdentity(text string) (*TLSIdentity, error) {
 	text = strings.ToLower(Clean(text))
 	switch {
 	case text == "":
-		return new(Party), nil
+		return new(TLSIdentity), nil
 	case len(text) == dfs.FingerprintLength && strings.Trim(text, "0123456789abcdef") == "":
-		return &Party{Believed: []dfs.Fingerprint{dfs.Fingerprint(text)}}, nil
+		return &TLSIdentity{Believed: []dfs.Fingerprint{dfs.Fingerprint(text)}}, nil
 	case !strings.Contains(text, secretPrefix):
 		key, err := ParseKey(text)
 		if err != nil {
 			return nil, err
 		}
-		return &Party{Believed: []dfs.Fingerprint{key.CA}, Bearer: text}, nil
+		return &TLSIdentity{Believed: []dfs.Fingerprint{key.CA}, Bearer: text}, nil
 	}
 	secrets, err := ParseSecrets(text)
 	if err != nil {
@@ -54,11 +54,11 @@ func ParseParty(text string) (*Party, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Party{Believed: secrets.Fingerprints(), Certificate: own}, nil
+	return &TLSIdentity{Believed: secrets.Fingerprints(), Certificate: own}, nil
 }
 
-// Anonymous tells whether the party knows no cluster, and has nothing to show to one.
-func (p *Party) Anonymous() bool {
+// Anonymous tells whether the TLS identity knows no cluster, and has nothing to show to one.
+func (p *TLSIdentity) Anonymous() bool {
 	return len(p.Believed) == 0 && p.Certificate == nil && len(p.Bearer) == 0
 }
 
@@ -66,11 +66,11 @@ func (p *Party) Anonymous() bool {
 var ErrNoTLS = dfs.Errorf(dfs.Unauthenticated, "it does not speak TLS: it runs without -secret-file, so connect with http:// and without a key or a secret")
 
 // Connect begins TLS on conn and makes sure that want answers; an empty field of want
-// matches any. Nothing is shown or sent before that. An Anonymous party has nothing to
+// matches any. Nothing is shown or sent before that. An Anonymous TLS identity has nothing to
 // check with: it gets encryption, and no proof of who answers.
 //
 // Errors: ErrNoTLS, dfs.Unauthenticated when somebody else answers, or one of conn.
-func (p *Party) Connect(ctx context.Context, conn net.Conn, want Identity) (*tls.Conn, error) {
+func (p *TLSIdentity) Connect(ctx context.Context, conn net.Conn, want Identity) (*tls.Conn, error) {
 	secured := tls.Client(conn, &tls.Config{
 		MinVersion:                  tls.VersionTLS13,
 		DynamicRecordSizingDisabled: true,
@@ -93,29 +93,29 @@ func (p *Party) Connect(ctx context.Context, conn net.Conn, want Identity) (*tls
 	return secured, err
 }
 
-// IsOfParty tells whether a handshake is like that of Connect, which asks for no host and no protocol,
+// IsOfTLSIdentity tells whether a handshake is like that of Connect, which asks for no host and no protocol,
 // and offers only TLS 1.3. It proves nothing.
-func IsOfParty(hello *tls.ClientHelloInfo) bool {
+func IsOfTLSIdentity(hello *tls.ClientHelloInfo) bool {
 	return hello.ServerName == "" && len(hello.SupportedProtos) == 0 && len(hello.SupportedVersions) == 1
 }
 
 // ServerConfig is for connections that others open. The handshake proves only that the
 // caller has the key of the certificate that it shows, if any. The server judges that with
 // Verify afterwards, when it can answer with a sentence.
-func ServerConfig(party func() *Party, protocols ...string) *tls.Config {
+func ServerConfig(tlsIdentity func() *TLSIdentity, protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion:                  tls.VersionTLS13,
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
 		NextProtos:                  protocols,
 		ClientAuth:                  tls.RequestClientCert,
-		GetCertificate:              func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return party().Certificate, nil },
+		GetCertificate:              func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return tlsIdentity().Certificate, nil },
 	}
 }
 
 // Verify returns whom the chain of a handshake names, if a CA that is believed says so and
 // it is want. Errors: dfs.Unauthenticated.
-func (p *Party) Verify(chain []*x509.Certificate, want Identity) (Identity, error) {
+func (p *TLSIdentity) Verify(chain []*x509.Certificate, want Identity) (Identity, error) {
 	who, key := Claimed(chain)
 	certified := false
 	for i := 0; i < len(chain) && len(chain) <= maxChain && !certified; i++ {
@@ -132,7 +132,7 @@ func (p *Party) Verify(chain []*x509.Certificate, want Identity) (Identity, erro
 }
 
 // believes tells whether the CAs behind the first certificate lead to one that is believed.
-func (p *Party) believes(chain []*x509.Certificate) bool {
+func (p *TLSIdentity) believes(chain []*x509.Certificate) bool {
 	for end := 1; end < len(chain) && chain[end].IsCA; end++ {
 		if !slices.Contains(p.Believed, fingerprint(chain[end].RawSubjectPublicKeyInfo)) {
 			continue
