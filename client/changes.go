@@ -113,7 +113,7 @@ func (c *Client) RenameWithTrash(ctx context.Context, from, to string, how Placi
 
 func (c *Client) rename(ctx context.Context, from, to string, how Placing, trash bool) error {
 	err := c.names.Between(ctx, from, to, func(from, to string) error {
-		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: protocol.MoveRequest{RenameRequest: how.request(from, to), Trash: trash}})
+		return c.names.Call(ctx, protocol.Rename, leader.Request{Body: protocol.MoveRequest{RenameRequest: how.request(from, to), Trash: trash}})
 	})
 	if goesFileByFile(ctx, err) {
 		return c.placeFileByFile(ctx, from, to, how, true, func(from, to string, how Placing) error { return c.rename(ctx, from, to, how, trash) })
@@ -149,9 +149,9 @@ func (c *Client) copyInOneStep(ctx context.Context, from, to string, how Placing
 	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
 		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {
 			var reply protocol.CopyReply
-			err := c.names.Call(ctx, protocol.Copy, leader.Call{Body: request, Out: &reply})
+			err := c.names.Call(ctx, protocol.Copy, leader.Request{Body: request, Out: &reply})
 			if err != nil && request.Job != 0 {
-				c.names.Tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: request.Job}})
+				c.names.Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: request.Job}})
 			}
 			if request.Job = reply.Job; err != nil || reply.Job == 0 {
 				return err

@@ -71,7 +71,7 @@ func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length 
 	if edit.Offset >= 0 {
 		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
 			request := protocol.WriteRequest{Path: path.String(), Inode: file.Inode, Edits: []dfs.Edit{edit}}
-			return outcome(c.names.Call(ctx, protocol.WriteFile, leader.Call{Body: request}))
+			return outcome(c.names.Call(ctx, protocol.WriteFile, leader.Request{Body: request}))
 		}
 	}
 	_, err := c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))

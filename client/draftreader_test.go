@@ -288,7 +288,7 @@ func TestAKeptLayoutSurvivesCompactionAndReplacement(t *testing.T) {
 		root, err := c.Stat(t.Context(), "/")
 		succeeds(t, err)
 		pin := protocol.KeepOpenRequest{Session: session.Token, Pin: []dfs.Ref{{Dir: root.Inode, Name: "f"}}} // Draft.Pin would put compaction off
-		succeeds(t, clientcore.Of(c).Call(t.Context(), protocol.KeepOpen, leader.Call{Body: pin}))
+		succeeds(t, clientcore.Of(c).Call(t.Context(), protocol.KeepOpen, leader.Request{Body: pin}))
 		r := readerAt{t, d.Buffer().NewReader()}
 		wantAt(t, r, content, 1, page)
 		flipByte(t, d, content, 9)

@@ -50,24 +50,24 @@ func (c *Client) NewSession(ctx context.Context, ttl time.Duration) (Lease, erro
 func (c *Client) lease(ctx context.Context, ttl time.Duration, request protocol.LeaseRequest) (Lease, error) {
 	request.Seconds = int(math.Ceil(orDefault(ttl, defaultTTL).Seconds()))
 	var reply protocol.Token
-	err := c.names.Call(ctx, protocol.TakeLease, leader.Call{Body: request, Out: &reply})
+	err := c.names.Call(ctx, protocol.TakeLease, leader.Request{Body: request, Out: &reply})
 	return Lease{reply.Token, time.Duration(request.Seconds) * time.Second}, outcome(err)
 }
 
 // Renew begins the time of a lease anew. Errors: ErrConflict when it is over.
 func (c *Client) Renew(ctx context.Context, token uint64) error {
-	return outcome(c.names.Call(ctx, protocol.RenewLease, leader.Call{Body: protocol.Token{Token: token}}))
+	return outcome(c.names.Call(ctx, protocol.RenewLease, leader.Request{Body: protocol.Token{Token: token}}))
 }
 
 // Release ends a lease. An admin can end anybody's. Errors: ErrConflict when it is over.
 func (c *Client) Release(ctx context.Context, token uint64) error {
-	return outcome(c.names.Call(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: token}}))
+	return outcome(c.names.Call(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: token}}))
 }
 
 // Hold renews a lease while work runs, and releases it afterwards. The context of work ends a
 // sixth of the TTL before the lease may be lost, and the error then says so.
 func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) error) error {
-	defer c.names.Tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: l.Token}})
+	defer c.names.Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: l.Token}})
 	// Renewals go on when ctx ends: work may take its time to stop.
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -125,10 +125,10 @@ func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*F
 	var v *download.Version
 	err := c.names.At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
 		var pin protocol.Pinned
-		if err := c.names.Call(ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
+		if err := c.names.Call(ctx, protocol.Pin, leader.Request{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
 			return err
 		}
-		unpin := func() { c.names.Tidy(ctx, protocol.Unpin, leader.Call{Body: pin}) }
+		unpin := func() { c.names.Tidy(ctx, protocol.Unpin, leader.Request{Body: pin}) }
 		file, err := c.names.File(ctx, path, pin.Inode)
 		if err == nil {
 			v, err = c.downloads.NewVersion(ctx, path, file)

@@ -51,6 +51,6 @@ type LinkOptions struct {
 // both. Errors: ErrExists, ErrIsDirectory, and ErrTooLarge beyond 1,024 names.
 func (c *Client) Link(ctx context.Context, existing, name string, options LinkOptions) error {
 	return outcome(c.names.Between(ctx, existing, name, func(from, to string) error {
-		return c.names.Call(ctx, protocol.Link, leader.Call{Body: protocol.LinkRequest{FileRef: protocol.FileRef{Path: from, Inode: options.Inode}, To: to}})
+		return c.names.Call(ctx, protocol.Link, leader.Request{Body: protocol.LinkRequest{FileRef: protocol.FileRef{Path: from, Inode: options.Inode}, To: to}})
 	}))
 }

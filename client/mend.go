@@ -13,7 +13,7 @@ import (
 func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored []byte) error {
 	chunk := datanodes.Chunk{ID: offer.ID, Data: stored, Sum: offer.CRC32C}
 	var reply protocol.MendReply
-	if err := c.session.Call(ctx, protocol.MendChunk, leader.Call{Body: offer, Out: &reply}); err != nil || len(reply.Targets) == 0 {
+	if err := c.session.Call(ctx, protocol.MendChunk, leader.Request{Body: offer, Out: &reply}); err != nil || len(reply.Targets) == 0 {
 		return outcome(err)
 	}
 	failures := make(datanodes.Failures)

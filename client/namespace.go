@@ -20,14 +20,14 @@ func (c *Client) about(ctx context.Context, route protocol.Route, name string, l
 	return outcome(c.names.At(ctx, name, last, func(path dfs.Path) error {
 		query := namenodes.PathQuery(path)
 		maps.Copy(query, more)
-		return c.names.Call(ctx, route, leader.Call{Query: query, Out: out})
+		return c.names.Call(ctx, route, leader.Request{Query: query, Out: out})
 	}))
 }
 
 // post makes a call whose body has a path.
 func (c *Client) post(ctx context.Context, route protocol.Route, name string, last bool, out any, body func(path string) any) error {
 	return outcome(c.names.At(ctx, name, last, func(path dfs.Path) error {
-		return c.names.Call(ctx, route, leader.Call{Body: body(path.String()), Out: out})
+		return c.names.Call(ctx, route, leader.Request{Body: body(path.String()), Out: out})
 	}))
 }
 

@@ -44,7 +44,7 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 
 func (p *Preflight) send(changes []dfs.Planned) []error {
 	var reply protocol.PreflightReply
-	err := p.c.names.Call(p.ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Changes: changes, Pending: p.pending}, Out: &reply})
+	err := p.c.names.Call(p.ctx, protocol.Preflight, leader.Request{Body: protocol.PreflightRequest{Changes: changes, Pending: p.pending}, Out: &reply})
 	if err == nil && len(reply.Refusals) != len(changes) {
 		err = dfs.Errorf(dfs.Internal, "the NameNode has checked %d of %d changes", len(reply.Refusals), len(changes))
 	}

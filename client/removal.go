@@ -18,7 +18,7 @@ const removalPause = 500 * time.Millisecond
 func (c *Client) removeMember(ctx context.Context, request protocol.MemberRequest) error {
 	deadline := time.Now().Add(c.session.Timeout)
 	remove := func() error {
-		return c.session.Call(ctx, protocol.RemoveMember, leader.Call{Body: request})
+		return c.session.Call(ctx, protocol.RemoveMember, leader.Request{Body: request})
 	}
 	err := remove()
 	if dfs.CodeOf(err) != dfs.Conflict || c.hasOneVoter(ctx) {
@@ -37,7 +37,7 @@ func (c *Client) removeMember(ctx context.Context, request protocol.MemberReques
 // hasOneVoter tells whether it is known that there is no other voter to wait for.
 func (c *Client) hasOneVoter(ctx context.Context) bool {
 	var group protocol.LeaderReply
-	if err := c.session.Call(ctx, protocol.GetLeader, leader.Call{Out: &group}); err != nil {
+	if err := c.session.Call(ctx, protocol.GetLeader, leader.Request{Out: &group}); err != nil {
 		return false
 	}
 	voters := 0

@@ -27,7 +27,7 @@ type Room struct {
 func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 	var reply protocol.PreflightReply
 	err := c.names.At(ctx, dir, namenodes.KeepLast, func(path dfs.Path) error {
-		err := c.names.Call(ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Room: path.String()}, Out: &reply})
+		err := c.names.Call(ctx, protocol.Preflight, leader.Request{Body: protocol.PreflightRequest{Room: path.String()}, Out: &reply})
 		if dfs.Hidden(err) { // the caller may not read the directory
 			reply.Room, err = c.roomFromUsage(ctx, path)
 		}
@@ -56,7 +56,7 @@ func roomOf(r *dfs.Room) *Room {
 func (c *Client) roomFromUsage(ctx context.Context, top dfs.Path) (dfs.Room, error) {
 	room := dfs.Unbounded()
 	var nodes protocol.NodesReply
-	if c.names.Call(ctx, protocol.ListNodes, leader.Call{Out: &nodes}) == nil { // it needs the grant metrics
+	if c.names.Call(ctx, protocol.ListNodes, leader.Request{Out: &nodes}) == nil { // it needs the grant metrics
 		room.ClusterBytes = nodes.UsableRoom()
 	}
 	for dir := top; ; dir = dir.Parent() {

@@ -53,7 +53,7 @@ func (c *Client) probe(ctx context.Context, baseURL string, route protocol.Route
 	if slices.Contains(c.session.NameNodes.Endpoints(), baseURL) {
 		role = dfs.RoleNameNode // which gets the key, once it has proved to be one
 	}
-	x, err := c.data.Peers().Begin(ctx, peer.Call{Route: route, Role: role, To: protocol.Target{URL: baseURL}, Anybody: true})
+	x, err := c.data.Peers().Begin(ctx, peer.Request{Route: route, Role: role, To: protocol.Target{URL: baseURL}, Anybody: true})
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (c *Client) Restore(ctx context.Context, id, to string) error {
 // EmptyTrash deletes things in the trash for good, with the snapshots that they hold.
 func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
 	for some := range slices.Chunk(ids, protocol.MaxEmpty) {
-		if err := c.names.Call(ctx, protocol.EmptyTrash, leader.Call{Body: protocol.EmptyTrashRequest{IDs: some}}); err != nil {
+		if err := c.names.Call(ctx, protocol.EmptyTrash, leader.Request{Body: protocol.EmptyTrashRequest{IDs: some}}); err != nil {
 			return outcome(err)
 		}
 	}

@@ -4,17 +4,17 @@ import (
 	"context"
 )
 
-// AskLoop returns when raft's main loop has taken a question and answered it, or
+// AskLoop returns when raft's main loop has taken a request and answered it, or
 // when ctx ends, or when this node has left the group. Whether this node leads,
 // follows or looks for votes, a loop that goes on answers at once, or, as a
 // leader whom nobody hears, when it steps down.
 func (g *Group) AskLoop(ctx context.Context) {
 	answered := make(chan struct{})
-	asked := g.spawn(func() {
+	requested := g.spawn(func() {
 		_ = g.raft.VerifyLeader().Error() // whatever it says, it was the loop that said it
 		close(answered)
 	})
-	if !asked {
+	if !requested {
 		return
 	}
 	select {

@@ -66,11 +66,11 @@ func (x *readIndex) confirmLeadership() error {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 	}
 	heard := x.transport.Heard()
-	asked := make(chan error, 1)
-	if !x.life.spawn(func() { asked <- x.raft.VerifyLeader().Error() }) {
+	requested := make(chan error, 1)
+	if !x.life.spawn(func() { requested <- x.raft.VerifyLeader().Error() }) {
 		return errShuttingDown()
 	}
-	for answer := asked; ; {
+	for answer := requested; ; {
 		var err error
 		select {
 		case <-heard:

@@ -29,7 +29,7 @@ type selection struct {
 
 // offerArchive takes a selection as the body, and offers it as one ZIP file. That is all or nothing:
 // an archive that lacks objects would pass for complete.
-func (d *Dashboard) offerArchive(c *call) (any, error) {
+func (d *Dashboard) offerArchive(c *request) (any, error) {
 	body, err := c.body(maxSelection)
 	if err != nil {
 		return nil, err
@@ -68,10 +68,10 @@ func (d *Dashboard) offerArchive(c *call) (any, error) {
 	if failed := slices.DeleteFunc(rows, func(row objectError) bool { return row.Message == "" }); len(failed) > 0 {
 		return offer{Failed: failed[:min(len(failed), pageSize)]}, nil
 	}
-	return d.issueDownloadToken(c, func(c *call) error { return c.sendArchive(name, dir, selected) }), nil
+	return d.issueDownloadToken(c, func(c *request) error { return c.sendArchive(name, dir, selected) }), nil
 }
 
-func (c *call) keysOf(dir string, selected selection) ([]string, error) {
+func (c *request) keysOf(dir string, selected selection) ([]string, error) {
 	keys := slices.Clone(selected.Keys)
 	for _, prefix := range selected.Prefixes {
 		for o, err := range c.client.Bucket(dir).List(c.ctx, client.ListObjectsOptions{Prefix: prefix}) {
@@ -88,7 +88,7 @@ func (c *call) keysOf(dir string, selected selection) ([]string, error) {
 }
 
 // sendArchive lists the selection again, because a download token is too cheap to hold all its keys.
-func (c *call) sendArchive(name, dir string, selected selection) error {
+func (c *request) sendArchive(name, dir string, selected selection) error {
 	keys, err := c.keysOf(dir, selected)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (c *call) sendArchive(name, dir string, selected selection) error {
 	return archive.Close()
 }
 
-func (c *call) addToArchive(archive *zip.Writer, bucket client.Bucket, key string) error {
+func (c *request) addToArchive(archive *zip.Writer, bucket client.Bucket, key string) error {
 	if err := c.modestObject(bucket, key, ""); err != nil {
 		return err
 	}
@@ -131,16 +131,16 @@ func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, 
 // offerDirectory offers what the viewer sees below a directory as one ZIP file, with the empty
 // directories and the symbolic links. A file that cannot be read breaks the download off.
 // If some of it is private to others, it returns those names, or leaves them out with "partial".
-func (d *Dashboard) offerDirectory(c *call) (any, error) {
+func (d *Dashboard) offerDirectory(c *request) (any, error) {
 	dir, partial := c.path(), c.query.Has("partial")
 	_, private, err := c.entriesBelow(dir)
 	if err != nil || len(private) > 0 && !partial {
 		return map[string][]string{"private": private}, err
 	}
-	return d.issueDownloadToken(c, func(c *call) error { return c.sendDirectory(dir, partial) }), nil
+	return d.issueDownloadToken(c, func(c *request) error { return c.sendDirectory(dir, partial) }), nil
 }
 
-func (c *call) entriesBelow(dir string) (entries []entry, private []string, _ error) {
+func (c *request) entriesBelow(dir string) (entries []entry, private []string, _ error) {
 	var names []string
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
 		if err != nil {
@@ -159,7 +159,7 @@ func (c *call) entriesBelow(dir string) (entries []entry, private []string, _ er
 	return entries, private, checkDistinct(names)
 }
 
-func (c *call) sendDirectory(dir string, partial bool) error {
+func (c *request) sendDirectory(dir string, partial bool) error {
 	entries, private, err := c.entriesBelow(dir)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (c *call) sendDirectory(dir string, partial bool) error {
 	return archive.Close()
 }
 
-func (c *call) archiveEntry(archive *zip.Writer, source, name string, e entry) error {
+func (c *request) archiveEntry(archive *zip.Writer, source, name string, e entry) error {
 	header := &zip.FileHeader{Name: archivedName(name, e.Size), Modified: e.MTime}
 	switch e.Type {
 	case client.TypeDirectory:

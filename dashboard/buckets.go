@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-func (c *call) bucket() client.Bucket { return c.client.Bucket(c.path()) }
+func (c *request) bucket() client.Bucket { return c.client.Bucket(c.path()) }
 
 // refused tells whether an error only says that the viewer may not know.
 func refused(err error) bool {
@@ -36,7 +36,7 @@ type bucketRow struct {
 
 // listBuckets returns a page of the buckets in a directory, which need not exist yet. The default
 // is the cluster's s3-root.
-func listBuckets(c *call) (any, error) {
+func listBuckets(c *request) (any, error) {
 	if c.path() == "" {
 		settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
 		if err != nil {
@@ -79,7 +79,7 @@ func listBuckets(c *call) (any, error) {
 }
 
 // isPublic returns false if the viewer may not know.
-func (c *call) isPublic(dir string) (bool, error) {
+func (c *request) isPublic(dir string) (bool, error) {
 	access, err := c.admin.BucketAccess(c.ctx, dir, "")
 	if refused(err) {
 		return false, nil
@@ -88,7 +88,7 @@ func (c *call) isPublic(dir string) (bool, error) {
 }
 
 // sizeOf returns the bytes in a directory, earlier versions included; nil if the viewer may not know.
-func (c *call) sizeOf(dir string) (*int64, error) {
+func (c *request) sizeOf(dir string) (*int64, error) {
 	used, err := c.client.Usage(c.ctx, dir)
 	if refused(err) {
 		return nil, nil
@@ -96,12 +96,12 @@ func (c *call) sizeOf(dir string) (*int64, error) {
 	return &used.Bytes, err
 }
 
-func createBucket(c *call) (any, error) {
+func createBucket(c *request) (any, error) {
 	return nil, s3bucket.Create(c.ctx, c.client, c.path(), c.query.Get("name"))
 }
 
 // bucketSettings returns all that the page of a bucket shows besides its objects.
-func bucketSettings(c *call) (any, error) {
+func bucketSettings(c *request) (any, error) {
 	var settings struct {
 		Config    client.BucketConfig          `json:"config"`
 		Lifecycle []dfs.LifecycleRule          `json:"lifecycle"`
@@ -148,13 +148,13 @@ func bucketSettings(c *call) (any, error) {
 }
 
 // bucketKeys returns the keys whose grants would open the next bucket of the same name.
-func bucketKeys(c *call) (any, error) {
+func bucketKeys(c *request) (any, error) {
 	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	return slices.Sorted(maps.Keys(grants)), err
 }
 
 // removeBucket removes only an empty one.
-func removeBucket(c *call) (any, error) {
+func removeBucket(c *request) (any, error) {
 	if _, err := s3bucket.Stat(c.ctx, c.client, c.path()); err != nil {
 		return nil, err
 	}
@@ -166,13 +166,13 @@ func removeBucket(c *call) (any, error) {
 }
 
 // makePublic adds one statement to the policy, as 'dfs bucket policy --public' does.
-func makePublic(c *call) (any, error) {
+func makePublic(c *request) (any, error) {
 	return nil, c.changePolicy(func(policy string) (string, error) {
 		return s3bucket.WithPublicRead(policy, path.Base(c.path()), "", true, true)
 	})
 }
 
-func (c *call) changePolicy(change func(string) (string, error)) error {
+func (c *request) changePolicy(change func(string) (string, error)) error {
 	policy, err := s3bucket.Policy(c.ctx, c.client, c.path())
 	if err != nil {
 		return err
@@ -184,19 +184,19 @@ func (c *call) changePolicy(change func(string) (string, error)) error {
 }
 
 // makePrivate closes each way by which a bucket can be public. It goes on after one that fails.
-func makePrivate(c *call) (any, error) {
+func makePrivate(c *request) (any, error) {
 	return nil, cmp.Or(c.changePolicy(s3bucket.WithoutPublic), c.ignorePublicACLs(), c.revokeFromEverybody())
 }
 
 // publicAccessBlock returns that of the bucket itself, and the ownership of its objects.
-func (c *call) publicAccessBlock() (_ iam.Block, ownership string, _ error) {
+func (c *request) publicAccessBlock() (_ iam.Block, ownership string, _ error) {
 	access, err := c.admin.BucketAccess(c.ctx, c.path(), string(iam.SettingBlock))
 	block, badBlock := iam.ParseBlock(access.Value)
 	return block, access.Ownership, cmp.Or(err, badBlock)
 }
 
 // ignorePublicACLs uses the public access block, which also reaches the ACLs of all objects.
-func (c *call) ignorePublicACLs() error {
+func (c *request) ignorePublicACLs() error {
 	block, ownership, err := c.publicAccessBlock()
 	if err != nil || ownership == "" || ownership == iam.OwnerEnforced { // ACLs are off
 		return err
@@ -206,7 +206,7 @@ func (c *call) ignorePublicACLs() error {
 }
 
 // revokeFromEverybody takes back the grants to anonymous within the bucket, if the viewer manages that key.
-func (c *call) revokeFromEverybody() error {
+func (c *request) revokeFromEverybody() error {
 	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	if public := grants[admin.Anonymous]; len(public) > 0 {
 		_, err = c.admin.Revoke(c.ctx, admin.Anonymous, false, public...)
@@ -214,11 +214,11 @@ func (c *call) revokeFromEverybody() error {
 	return err
 }
 
-func setVersioning(c *call) (any, error) {
+func setVersioning(c *request) (any, error) {
 	return nil, c.bucket().SetVersioning(c.ctx, c.query.Has("enabled"))
 }
 
-func setObjectLock(c *call) (any, error) {
+func setObjectLock(c *request) (any, error) {
 	days, err := c.days("days")
 	retention := client.DefaultRetention{Mode: c.query.Get("mode"), Days: int(days)}
 	if err == nil && (retention.Mode == "") != (days == 0) {
@@ -230,7 +230,7 @@ func setObjectLock(c *call) (any, error) {
 	return nil, c.bucket().SetObjectLock(c.ctx, retention)
 }
 
-func (c *call) days(name string) (uint16, error) {
+func (c *request) days(name string) (uint16, error) {
 	n, err := c.number(name)
 	if err == nil && n > math.MaxUint16 {
 		err = dfs.Errorf(dfs.Invalid, "%s must be %d at most", name, math.MaxUint16)
@@ -239,7 +239,7 @@ func (c *call) days(name string) (uint16, error) {
 }
 
 // setBucketPolicy takes the policy as the body; an empty one removes it.
-func setBucketPolicy(c *call) (any, error) {
+func setBucketPolicy(c *request) (any, error) {
 	policy, err := c.body(iam.MaxBucketPolicy)
 	if err != nil {
 		return nil, err
@@ -248,12 +248,12 @@ func setBucketPolicy(c *call) (any, error) {
 }
 
 // changeLifecycle changes one rule, and leaves the others as S3 has set them.
-func (c *call) changeLifecycle(change func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error)) error {
+func (c *request) changeLifecycle(change func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error)) error {
 	_, err := s3bucket.ChangeLifecycle(c.ctx, c.client, c.path(), change)
 	return err
 }
 
-func addRule(c *call) (any, error) {
+func addRule(c *request) (any, error) {
 	days, badDays := c.days("days")
 	noncurrent, badNoncurrent := c.days("noncurrent_days")
 	uploads, badUploads := c.days("upload_days")
@@ -273,7 +273,7 @@ func addRule(c *call) (any, error) {
 }
 
 // removeRule takes the whole rule as JSON, since S3 lets rules go without IDs.
-func removeRule(c *call) (any, error) {
+func removeRule(c *request) (any, error) {
 	var rule dfs.LifecycleRule
 	if err := json.Unmarshal([]byte(c.query.Get("rule")), &rule); err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the rule cannot be read: %w", err)

@@ -23,7 +23,7 @@ type checks struct {
 	failed error
 }
 
-func (c *call) checks() *checks { return &checks{Preflight: c.client.Preflight(c.ctx)} }
+func (c *request) checks() *checks { return &checks{Preflight: c.client.Preflight(c.ctx)} }
 
 // pass takes the result of a check. An error that is no refusal is kept for failure: an outage
 // must not look like a lack of rights.

@@ -28,16 +28,16 @@ import (
 
 // What all viewers of one NameNode may have at once. It runs the cluster; they only look.
 const (
-	maxCalls          = 32
+	maxRequests       = 32
 	maxSignIns        = 16 // apart from calls, which a slow provider must not hold up
 	maxStreams        = 64
 	maxTransfers      = 6   // of transferBytes each, or of one chunk where the cluster's are larger
 	maxClients        = 64  // keys that keep their connections
 	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
 
-	placePatience = 5 * time.Second  // that a request waits for its turn
-	retryTimeout  = 15 * time.Second // of one call to the leader: longer than an election
-	callTimeout   = time.Minute      // of a request that is no stream and no transfer
+	placePatience  = 5 * time.Second  // that a request waits for its turn
+	retryTimeout   = 15 * time.Second // of one call to the leader: longer than an election
+	requestTimeout = time.Minute      // of a request that is no stream and no transfer
 )
 
 const apiPrefix = "/ui/api/"
@@ -75,7 +75,7 @@ type Dashboard struct {
 	clients        lru.Cache[[sha256.Size]byte, *client.Client]
 	downloadTokens lru.Cache[string, *downloadToken]
 
-	calls, signIns, streams, transfers *admission.Places
+	requests, signIns, streams, transfers *admission.Places
 
 	serving iolock.Mutex // held for reading by each request
 }
@@ -83,7 +83,7 @@ type Dashboard struct {
 // route answers with what it returns, as JSON, unless it has begun an answer itself.
 type route struct {
 	places *admission.Places
-	serve  func(*call) (any, error)
+	serve  func(*request) (any, error)
 }
 
 // New returns a Dashboard whose streams and transfers end with ctx. After that the caller
@@ -91,7 +91,7 @@ type route struct {
 func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	d := &Dashboard{
 		host: host, logger: logger, ctx: ctx,
-		calls:     admission.NewPlaces("dashboard requests", maxCalls),
+		requests:  admission.NewPlaces("dashboard requests", maxRequests),
 		signIns:   admission.NewPlaces("sign-ins", maxSignIns),
 		streams:   admission.NewPlaces("open dashboards", maxStreams),
 		transfers: admission.NewPlaces("dashboard transfers", maxTransfers),
@@ -106,95 +106,95 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 // mainRoutes returns the handlers of most of the page's requests, by method and path.
 func (d *Dashboard) mainRoutes() map[string]route {
 	return map[string]route{
-		"GET session": {d.calls, d.session},
+		"GET session": {d.requests, d.session},
 		"GET live":    {d.streams, d.live},
-		"GET fsck":    {d.calls, func(c *call) (any, error) { return c.admin.Fsck(c.ctx) }},
+		"GET fsck":    {d.requests, func(c *request) (any, error) { return c.admin.Fsck(c.ctx) }},
 
-		"GET protection": {d.calls, showProtection},
+		"GET protection": {d.requests, showProtection},
 
 		"POST server/remove":          {d.streams, removeServer},
-		"POST server/keep":            {d.calls, keepServer},
-		"POST server/maintenance":     {d.calls, startMaintenance},
-		"POST server/maintenance/end": {d.calls, endMaintenance},
-		"POST disks/add":              {d.calls, addDisk},
-		"POST disks/remove":           {d.calls, removeDisk},
+		"POST server/keep":            {d.requests, keepServer},
+		"POST server/maintenance":     {d.requests, startMaintenance},
+		"POST server/maintenance/end": {d.requests, endMaintenance},
+		"POST disks/add":              {d.requests, addDisk},
+		"POST disks/remove":           {d.requests, removeDisk},
 
-		"GET settings":        {d.calls, listSettings},
-		"GET settings/effect": {d.calls, settingEffect},
-		"POST settings":       {d.calls, setSetting},
-		"POST settings/unset": {d.calls, unsetSetting},
-		"GET tokens":          {d.calls, listTokens},
-		"PUT tokens":          {d.calls, d.addToken},
-		"POST tokens/revoke":  {d.calls, revokeToken},
+		"GET settings":        {d.requests, listSettings},
+		"GET settings/effect": {d.requests, settingEffect},
+		"POST settings":       {d.requests, setSetting},
+		"POST settings/unset": {d.requests, unsetSetting},
+		"GET tokens":          {d.requests, listTokens},
+		"PUT tokens":          {d.requests, d.addToken},
+		"POST tokens/revoke":  {d.requests, revokeToken},
 
 		"GET signin/providers": {d.signIns, listProviders},
 		"PUT signin/authorize": {d.signIns, d.authorize},
 		"PUT signin/redeem":    {d.signIns, d.redeem},
-		"POST logout":          {d.calls, d.logOut},
+		"POST logout":          {d.requests, d.logOut},
 		"GET temporary":        {d.transfers, listTemporary}, // the whole list takes as much memory
-		"POST temporary/end":   {d.calls, endTemporary},
+		"POST temporary/end":   {d.requests, endTemporary},
 
-		"GET directory": {d.calls, mayAdd},
-		"GET list":      {d.calls, list},
-		"GET search":    {d.calls, search},
-		"POST mkdir":    {d.calls, mkdir},
-		"POST rename":   {d.calls, rename},
-		"POST delete":   {d.calls, moveToTrash},
+		"GET directory": {d.requests, mayAdd},
+		"GET list":      {d.requests, list},
+		"GET search":    {d.requests, search},
+		"POST mkdir":    {d.requests, mkdir},
+		"POST rename":   {d.requests, rename},
+		"POST delete":   {d.requests, moveToTrash},
 
 		"GET layout":           {d.transfers, layout}, // that of a large file takes as much memory
 		"GET content":          {d.transfers, preview},
-		"GET content/upload":   {d.calls, planFileUpload},
-		"POST download/folder": {d.calls, d.offerDirectory},
+		"GET content/upload":   {d.requests, planFileUpload},
+		"POST download/folder": {d.requests, d.offerDirectory},
 		"PUT content":          {d.transfers, withWholeNeed(upload)},
-		"POST download":        {d.calls, d.offerFile},
-		"GET download/outcome": {d.calls, d.downloadOutcome},
+		"POST download":        {d.requests, d.offerFile},
+		"GET download/outcome": {d.requests, d.downloadOutcome},
 
-		"GET usage":  {d.calls, usage},
-		"POST quota": {d.calls, setQuota},
+		"GET usage":  {d.requests, usage},
+		"POST quota": {d.requests, setQuota},
 
-		"GET storage":  {d.calls, storagePolicy},
+		"GET storage":  {d.requests, storagePolicy},
 		"POST storage": {d.transfers, d.setStoragePolicy},
 
-		"GET buckets":              {d.calls, listBuckets},
-		"POST buckets":             {d.calls, createBucket},
-		"GET bucket":               {d.calls, bucketSettings},
-		"POST bucket/versioning":   {d.calls, setVersioning},
-		"POST bucket/lock":         {d.calls, setObjectLock},
-		"PUT bucket/policy":        {d.calls, setBucketPolicy},
-		"POST bucket/public":       {d.calls, makePublic},
-		"POST bucket/private":      {d.calls, makePrivate},
-		"GET bucket/of":            {d.calls, findBucket},
-		"GET bucket/keys":          {d.calls, bucketKeys},
-		"POST bucket/remove":       {d.calls, removeBucket},
-		"POST bucket/rules":        {d.calls, addRule},
-		"POST bucket/rules/remove": {d.calls, removeRule},
+		"GET buckets":              {d.requests, listBuckets},
+		"POST buckets":             {d.requests, createBucket},
+		"GET bucket":               {d.requests, bucketSettings},
+		"POST bucket/versioning":   {d.requests, setVersioning},
+		"POST bucket/lock":         {d.requests, setObjectLock},
+		"PUT bucket/policy":        {d.requests, setBucketPolicy},
+		"POST bucket/public":       {d.requests, makePublic},
+		"POST bucket/private":      {d.requests, makePrivate},
+		"GET bucket/of":            {d.requests, findBucket},
+		"GET bucket/keys":          {d.requests, bucketKeys},
+		"POST bucket/remove":       {d.requests, removeBucket},
+		"POST bucket/rules":        {d.requests, addRule},
+		"POST bucket/rules/remove": {d.requests, removeRule},
 
-		"GET folder":            {d.calls, describeFolder},
-		"GET objects":           {d.calls, listObjects},
-		"GET objects/keys":      {d.calls, listObjectKeys},
-		"GET object/upload":     {d.calls, planUpload},
+		"GET folder":            {d.requests, describeFolder},
+		"GET objects":           {d.requests, listObjects},
+		"GET objects/keys":      {d.requests, listObjectKeys},
+		"GET object/upload":     {d.requests, planUpload},
 		"PUT object":            {d.transfers, withWholeNeed(uploadObject)},
-		"POST object/delete":    {d.calls, deleteObject},
-		"POST object/download":  {d.calls, d.offerObject},
-		"PUT objects/download":  {d.calls, d.offerArchive},
-		"GET versions":          {d.calls, listVersions},
-		"GET versions/restore":  {d.calls, planRestore},
+		"POST object/delete":    {d.requests, deleteObject},
+		"POST object/download":  {d.requests, d.offerObject},
+		"PUT objects/download":  {d.requests, d.offerArchive},
+		"GET versions":          {d.requests, listVersions},
+		"GET versions/restore":  {d.requests, planRestore},
 		"POST versions/restore": {d.transfers, restoreVersion},
-		"GET s3":                {d.calls, d.describeS3},
-		"POST presign":          {d.calls, presign},
+		"GET s3":                {d.requests, d.describeS3},
+		"POST presign":          {d.requests, presign},
 
-		"GET credentials":         {d.calls, listCredentials},
-		"POST credentials/remove": {d.calls, removeCredential},
-		"POST keys/reveal":        {d.calls, revealKey},
-		"GET keys":                {d.calls, listKeys},
-		"POST keys":               {d.calls, addKey},
-		"POST keys/application":   {d.calls, addApplicationKey},
-		"POST keys/renew":         {d.calls, renewKey},
-		"POST keys/remove":        {d.calls, removeKey},
-		"POST keys/disable":       {d.calls, disableKey},
-		"POST keys/enable":        {d.calls, enableKey},
-		"POST keys/grant":         {d.calls, grant},
-		"POST keys/revoke":        {d.calls, revoke},
+		"GET credentials":         {d.requests, listCredentials},
+		"POST credentials/remove": {d.requests, removeCredential},
+		"POST keys/reveal":        {d.requests, revealKey},
+		"GET keys":                {d.requests, listKeys},
+		"POST keys":               {d.requests, addKey},
+		"POST keys/application":   {d.requests, addApplicationKey},
+		"POST keys/renew":         {d.requests, renewKey},
+		"POST keys/remove":        {d.requests, removeKey},
+		"POST keys/disable":       {d.requests, disableKey},
+		"POST keys/enable":        {d.requests, enableKey},
+		"POST keys/grant":         {d.requests, grant},
+		"POST keys/revoke":        {d.requests, revoke},
 	}
 }
 
@@ -202,17 +202,17 @@ func (d *Dashboard) mainRoutes() map[string]route {
 func (d *Dashboard) recoveryRoutes() map[string]route {
 	return map[string]route{
 		"GET trash":               {d.transfers, listTrash}, // it holds up to maxTrashBytes
-		"GET history":             {d.calls, listHistory},
+		"GET history":             {d.requests, listHistory},
 		"PUT trash/restore":       {d.transfers, d.restoreTrashRows},
 		"PUT trash/empty":         {d.transfers, emptyTrashRows},
-		"POST trash/restore":      {d.calls, restoreTrash},
-		"POST trash/empty":        {d.calls, emptyTrash},
-		"GET snapshots":           {d.calls, listSnapshots},
-		"POST snapshots":          {d.calls, takeSnapshot},
+		"POST trash/restore":      {d.requests, restoreTrash},
+		"POST trash/empty":        {d.requests, emptyTrash},
+		"GET snapshots":           {d.requests, listSnapshots},
+		"POST snapshots":          {d.requests, takeSnapshot},
 		"POST snapshots/copy":     {d.transfers, d.copyFromSnapshot},
-		"POST snapshots/schedule": {d.calls, setSchedule},
+		"POST snapshots/schedule": {d.requests, setSchedule},
 		"POST snapshots/restore":  {d.transfers, d.restoreSnapshot},
-		"POST snapshots/remove":   {d.calls, removeSnapshot},
+		"POST snapshots/remove":   {d.requests, removeSnapshot},
 		"GET objects/deleted":     {d.transfers, countDeleted},
 		"POST objects/undelete":   {d.transfers, d.undeleteObjects},
 	}
@@ -225,8 +225,8 @@ func (d *Dashboard) Close() {
 	d.clients.Purge()
 }
 
-// call is one request of a viewer.
-type call struct {
+// request is one request of a viewer.
+type request struct {
 	ctx      context.Context
 	w        http.ResponseWriter
 	r        *http.Request
@@ -238,10 +238,10 @@ type call struct {
 	answered bool // the status has been sent
 }
 
-func (c *call) path() string { return c.query.Get("path") }
+func (c *request) path() string { return c.query.Get("path") }
 
 // body returns all of a small body.
-func (c *call) body(limit int64) ([]byte, error) {
+func (c *request) body(limit int64) ([]byte, error) {
 	body, err := pace.Body(c.w, c.r, limit, nil, 0)
 	if err != nil {
 		return nil, err
@@ -255,7 +255,7 @@ func (c *call) body(limit int64) ([]byte, error) {
 }
 
 // begin sends the status, and returns the writer of a body that has to be taken at a pace.
-func (c *call) begin(contentType string) *admission.Answer {
+func (c *request) begin(contentType string) *admission.Answer {
 	c.answered = true
 	c.w.Header().Set("Content-Type", contentType)
 	c.allowWriting(time.Now().Add(pace.Idle))
@@ -263,7 +263,7 @@ func (c *call) begin(contentType string) *admission.Answer {
 	return pace.Answer(edge.Gathering(c.w, c.r))
 }
 
-func (c *call) allowWriting(until time.Time) {
+func (c *request) allowWriting(until time.Time) {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(until) // fails only when the viewer is gone
 }
 
@@ -271,7 +271,7 @@ func (c *call) allowWriting(until time.Time) {
 func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.serving.RLock()
 	defer d.serving.RUnlock()
-	c := &call{w: w, r: r, unread: r.ContentLength != 0}
+	c := &request{w: w, r: r, unread: r.ContentLength != 0}
 	defer d.bind(c)()
 	answer, err := d.serve(c)
 	if c.answered {
@@ -300,7 +300,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // bind has a call end when the host stops, also one that waits for its viewer.
-func (d *Dashboard) bind(c *call) (release func()) {
+func (d *Dashboard) bind(c *request) (release func()) {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	c.ctx = ctx
 	interrupted := make(chan struct{})
@@ -317,7 +317,7 @@ func (d *Dashboard) bind(c *call) (release func()) {
 	}
 }
 
-func (d *Dashboard) serve(c *call) (any, error) {
+func (d *Dashboard) serve(c *request) (any, error) {
 	if c.unread && c.r.Method != http.MethodPut {
 		return nil, dfs.Errorf(dfs.Invalid, "%.20s %.200q takes no body; send none", c.r.Method, c.r.URL.Path)
 	}
@@ -355,7 +355,7 @@ func (d *Dashboard) serve(c *call) (any, error) {
 	return d.serveInPlace(c, route)
 }
 
-func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
+func (d *Dashboard) serveInPlace(c *request, route route) (any, error) {
 	// HTTP/2 ends a request at the server's deadline for writing, even while nothing is written.
 	c.allowWriting(time.Time{})
 	who := admission.Address(c.r.RemoteAddr)
@@ -370,8 +370,8 @@ func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
 	if err := d.connect(c); err != nil {
 		return nil, err
 	}
-	if route.places == d.calls || route.places == d.signIns {
-		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+	if route.places == d.requests || route.places == d.signIns {
+		ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
 		defer cancel()
 		c.ctx = ctx
 	}
@@ -382,7 +382,7 @@ func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
 }
 
 // serveFile answers with a part of the page, which is the same for everybody.
-func (d *Dashboard) serveFile(c *call) error {
+func (d *Dashboard) serveFile(c *request) error {
 	if c.r.TLS == nil && (d.host.Mode() == dfs.ModeLocal || d.host.Mode() == dfs.ModeSecured) {
 		// A link from elsewhere may lead to the page: only its calls can do anything.
 		if err := d.host.CheckLocal(without(c.r, "Sec-Fetch-Site")); err != nil {

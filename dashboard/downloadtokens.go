@@ -21,7 +21,7 @@ type downloadToken struct {
 	expires time.Time
 
 	mu      sync.Mutex
-	send    func(*call) error // nil once it is redeemed
+	send    func(*request) error // nil once it is redeemed
 	outcome outcome
 }
 
@@ -51,14 +51,14 @@ type offer struct {
 }
 
 // issueDownloadToken keeps send for a later call, so send must not hold on to this one.
-func (d *Dashboard) issueDownloadToken(c *call, send func(*call) error) offer {
+func (d *Dashboard) issueDownloadToken(c *request, send func(*request) error) offer {
 	id := rand.Text()
 	d.downloadTokens.Add(id, &downloadToken{key: c.key, address: admission.Address(c.r.RemoteAddr), expires: time.Now().Add(tokenLife), send: send})
 	return offer{URL: apiPrefix + "download?ticket=" + id, Ticket: id}
 }
 
 // redeem returns nil for a download token that is not valid. Its URL stays in the history of the browser, so it works once.
-func (t *downloadToken) redeem(address string) func(*call) error {
+func (t *downloadToken) redeem(address string) func(*request) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	send := t.send
@@ -71,8 +71,8 @@ func (t *downloadToken) redeem(address string) func(*call) error {
 }
 
 // download serves a call as that of whoever got the download token.
-func (d *Dashboard) download(c *call) error {
-	var send func(*call) error
+func (d *Dashboard) download(c *request) error {
+	var send func(*request) error
 	t, known := d.downloadTokens.Peek(c.query.Get("ticket"))
 	if known {
 		send = t.redeem(admission.Address(c.r.RemoteAddr))
@@ -81,7 +81,7 @@ func (d *Dashboard) download(c *call) error {
 		return dfs.Errorf(dfs.Forbidden, "this link works once, for %s, and for the browser that asked for it; download the file again from the dashboard", tokenLife)
 	}
 	c.key = t.key
-	_, err := d.serveInPlace(c, route{d.transfers, func(c *call) (any, error) { return nil, send(c) }})
+	_, err := d.serveInPlace(c, route{d.transfers, func(c *request) (any, error) { return nil, send(c) }})
 
 	result := outcome{Done: true}
 	var failed objectError
@@ -100,7 +100,7 @@ func (d *Dashboard) download(c *call) error {
 	return err
 }
 
-func (d *Dashboard) downloadOutcome(c *call) (any, error) {
+func (d *Dashboard) downloadOutcome(c *request) (any, error) {
 	t, known := d.downloadTokens.Get(c.query.Get("ticket"))
 	if !known || subtle.ConstantTimeCompare([]byte(t.key), []byte(c.key)) != 1 {
 		return failedWith("this NameNode does not know how the download has ended; see the browser's list of downloads"), nil

@@ -75,7 +75,7 @@ type changes struct {
 	Delete bool `json:"delete,omitempty"`
 }
 
-func (c *call) changesOf(checks *checks, name string) changes {
+func (c *request) changesOf(checks *checks, name string) changes {
 	if checks.pass(checks.Stage(name)) {
 		return changes{Rename: true, Delete: true}
 	}
@@ -84,7 +84,7 @@ func (c *call) changesOf(checks *checks, name string) changes {
 }
 
 // withChanges completes a page of entries, if the query asks for that.
-func (c *call) withChanges(listed page[entry], err error) (any, error) {
+func (c *request) withChanges(listed page[entry], err error) (any, error) {
 	if err != nil || !c.query.Has("changes") {
 		return listed, err
 	}
@@ -97,7 +97,7 @@ func (c *call) withChanges(listed page[entry], err error) (any, error) {
 }
 
 // mayAdd tells whether the viewer may add to a directory. It also serves a key that may not list it.
-func mayAdd(c *call) (any, error) {
+func mayAdd(c *request) (any, error) {
 	checks := c.checks()
 	may := checks.pass(checks.Mkdir(path.Join(c.path(), anyName)))
 	return map[string]bool{"may_add": may}, checks.failure()
@@ -110,11 +110,11 @@ func entryOf(e client.Entry) (entry, bool) {
 func nameOf(e client.Entry) string { return e.Name }
 
 // children goes through the directory of a call, from "after" on, as far as names have the "prefix".
-func (c *call) children(page int) iter.Seq2[client.Entry, error] {
+func (c *request) children(page int) iter.Seq2[client.Entry, error] {
 	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: page, GrantedOnly: true})
 }
 
-func list(c *call) (any, error) {
+func list(c *request) (any, error) {
 	if !c.query.Has("directories") {
 		return c.withChanges(collect(c.children(pageSize+1), pageSize, nameOf, entryOf))
 	}
@@ -125,7 +125,7 @@ func list(c *call) (any, error) {
 }
 
 // search finds the names below a directory that hold a text, in either case.
-func search(c *call) (any, error) {
+func search(c *request) (any, error) {
 	text := strings.ToLower(c.query.Get("text"))
 	names := c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after"), GrantedOnly: true})
 	return c.withChanges(collect(names, searchNames, nameOf, func(e client.Entry) (entry, bool) {
@@ -134,16 +134,16 @@ func search(c *call) (any, error) {
 	}))
 }
 
-func mkdir(c *call) (any, error) { return nil, c.client.Mkdir(c.ctx, c.path()) }
+func mkdir(c *request) (any, error) { return nil, c.client.Mkdir(c.ctx, c.path()) }
 
-func rename(c *call) (any, error) { return nil, c.client.Rename(c.ctx, c.path(), c.query.Get("to")) }
+func rename(c *request) (any, error) { return nil, c.client.Rename(c.ctx, c.path(), c.query.Get("to")) }
 
-func moveToTrash(c *call) (any, error) {
+func moveToTrash(c *request) (any, error) {
 	return nil, c.client.Delete(c.ctx, c.path(), client.DeleteOptions{Recursive: true})
 }
 
 // modestFile refuses a file whose list of chunks is too long for the memory of a NameNode.
-func (c *call) modestFile(name string) (client.Entry, error) {
+func (c *request) modestFile(name string) (client.Entry, error) {
 	file, err := c.client.Stat(c.ctx, name)
 	if err == nil && file.Chunks > maxChunks {
 		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d chunks, too many for the dashboard; use 'dfs get' and 'dfs admin locate'", file.Path, maxChunks)
@@ -152,7 +152,7 @@ func (c *call) modestFile(name string) (client.Entry, error) {
 }
 
 // layout tells of a file, and of a page of its chunks from the one numbered "first" on.
-func layout(c *call) (any, error) {
+func layout(c *request) (any, error) {
 	first, err := c.number("first")
 	if err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func layout(c *call) (any, error) {
 }
 
 // number reads one from the query, 0 when there is none.
-func (c *call) number(name string) (int64, error) {
+func (c *request) number(name string) (int64, error) {
 	text := cmp.Or(c.query.Get(name), "0")
 	n, err := strconv.ParseUint(text, 10, 62)
 	if err != nil {

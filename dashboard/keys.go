@@ -21,7 +21,7 @@ type keyRow struct {
 	LastAdmin bool      `json:"last_admin,omitempty"` // it cannot lock itself out
 }
 
-func listKeys(c *call) (any, error) {
+func listKeys(c *request) (any, error) {
 	keys, err := c.admin.Keys(c.ctx)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func pageOf[T any](all []T, after string, name func(T) string) (page[T], error) 
 
 // checkFullPaths refuses a grant like write:app. The cluster would make the directory /app for it,
 // although the bucket app may be meant.
-func (c *call) checkFullPaths() error {
+func (c *request) checkFullPaths() error {
 	for _, grant := range c.query["grant"] {
 		right, name, _ := strings.Cut(grant, ":")
 		if _, err := dfs.ParseGrant(grant); err != nil || name == "" || name[0] == '/' {
@@ -78,7 +78,7 @@ func (c *call) checkFullPaths() error {
 	return nil
 }
 
-func addKey(c *call) (any, error) {
+func addKey(c *request) (any, error) {
 	if err := c.checkFullPaths(); err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func addKey(c *call) (any, error) {
 }
 
 // renewKey gives a key that expires a new access key pair: for so many "days", or else until the same time.
-func renewKey(c *call) (any, error) {
+func renewKey(c *request) (any, error) {
 	id := c.query.Get("id")
 	days, badDays := c.days("days")
 	pairs, err := c.expiringPairs()
@@ -112,24 +112,24 @@ func renewKey(c *call) (any, error) {
 	return pair, nil
 }
 
-func removeKey(c *call) (any, error) { return c.admin.RemoveKey(c.ctx, c.query.Get("id"), false) }
+func removeKey(c *request) (any, error) { return c.admin.RemoveKey(c.ctx, c.query.Get("id"), false) }
 
-func disableKey(c *call) (any, error) { return c.admin.DisableKey(c.ctx, c.query.Get("id"), false) }
+func disableKey(c *request) (any, error) { return c.admin.DisableKey(c.ctx, c.query.Get("id"), false) }
 
-func enableKey(c *call) (any, error) { return c.admin.EnableKey(c.ctx, c.query.Get("id")) }
+func enableKey(c *request) (any, error) { return c.admin.EnableKey(c.ctx, c.query.Get("id")) }
 
-func grant(c *call) (any, error) {
+func grant(c *request) (any, error) {
 	if err := c.checkFullPaths(); err != nil {
 		return nil, err
 	}
 	return c.admin.Grant(c.ctx, c.query.Get("id"), c.query["grant"]...)
 }
 
-func revoke(c *call) (any, error) {
+func revoke(c *request) (any, error) {
 	return c.admin.Revoke(c.ctx, c.query.Get("id"), false, c.query["grant"]...)
 }
 
-func revealKey(c *call) (any, error) {
+func revealKey(c *request) (any, error) {
 	id := c.query.Get("id")
 	pairs, err := c.expiringPairs()
 	if err != nil {
@@ -147,7 +147,7 @@ func revealKey(c *call) (any, error) {
 
 // listCredentials returns a page of the imported access keys of S3. It leaves out expiringPairs: they are
 // managed through their keys, which would lose their expiry with them.
-func listCredentials(c *call) (any, error) {
+func listCredentials(c *request) (any, error) {
 	all, err := c.admin.Credentials(c.ctx)
 	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
@@ -155,6 +155,6 @@ func listCredentials(c *call) (any, error) {
 	return pageOf(slices.DeleteFunc(all, isExpiringPair), c.query.Get("after"), func(c admin.Credential) string { return c.ID })
 }
 
-func removeCredential(c *call) (any, error) {
+func removeCredential(c *request) (any, error) {
 	return c.admin.RemoveCredential(c.ctx, c.query.Get("id"))
 }

@@ -31,7 +31,7 @@ type session struct {
 }
 
 // session needs no leader: people come to look when there is none.
-func (d *Dashboard) session(c *call) (any, error) {
+func (d *Dashboard) session(c *request) (any, error) {
 	who, err := c.admin.Whoami(c.ctx, admin.Stale)
 	return session{Identity: who, Members: d.origins(c.r), SignInURL: d.signInURL()}, err
 }
@@ -74,7 +74,7 @@ func serversOf(status *health.Status) (servers []server) {
 }
 
 // beginEvents starts a stream of server-sent events, and returns the function that sends one as JSON.
-func (c *call) beginEvents() (send func(event any) error) {
+func (c *request) beginEvents() (send func(event any) error) {
 	edge.MarkStream(c.w.Header())
 	w := c.begin("text/event-stream")
 	return func(event any) error {
@@ -90,7 +90,7 @@ func (c *call) beginEvents() (send func(event any) error) {
 
 // live sends news until the viewer leaves. All of it is asked for with the viewer's key each
 // time, so a key that is removed sees no more.
-func (d *Dashboard) live(c *call) (any, error) {
+func (d *Dashboard) live(c *request) (any, error) {
 	send := c.beginEvents()
 	ticker := time.NewTicker(newsInterval)
 	defer ticker.Stop()
@@ -122,12 +122,12 @@ func (d *Dashboard) live(c *call) (any, error) {
 type reporter struct {
 	denied bool // the status; each refusal goes into the audit log, so it is not asked for again
 
-	leader string       // whose history it was
-	state  health.State // at that time
-	asked  time.Time    // by the leader's clock
+	leader      string       // whose history it was
+	state       health.State // at that time
+	requestedAt time.Time    // by the leader's clock
 }
 
-func (r *reporter) gather(c *call, n *news) error {
+func (r *reporter) gather(c *request, n *news) error {
 	ctx, cancel := context.WithTimeout(c.ctx, newsTimeout)
 	defer cancel()
 	if !r.denied {
@@ -155,15 +155,15 @@ func (r *reporter) history(ctx context.Context, cluster *admin.Client, status *h
 	case status.Leader == "":
 		return nil
 	case status.Leader != r.leader:
-	case status.State == r.state && status.Time.Sub(r.asked).Abs() < health.TrafficInterval:
+	case status.State == r.state && status.Time.Sub(r.requestedAt).Abs() < health.TrafficInterval:
 		return nil
 	default:
-		since = r.asked.Add(-health.TrafficInterval)
+		since = r.requestedAt.Add(-health.TrafficInterval)
 	}
 	history, err := cluster.History(ctx, since)
 	if err != nil {
 		return nil // the status counts for more, and the next news try again
 	}
-	r.leader, r.state, r.asked = status.Leader, status.State, status.Time
+	r.leader, r.state, r.requestedAt = status.Leader, status.State, status.Time
 	return &history
 }

@@ -38,7 +38,7 @@ func objectOf(o client.Object) object {
 func keyOf(o client.Object) string { return o.Key }
 
 // describeFolder tells what the page of a prefix shows besides its objects. It also serves a key that may not list them.
-func describeFolder(c *call) (any, error) {
+func describeFolder(c *request) (any, error) {
 	var folder struct {
 		Size       *int64  `json:"size"`
 		Versioning *string `json:"versioning"`
@@ -57,7 +57,7 @@ func describeFolder(c *call) (any, error) {
 }
 
 // versioning returns that of the bucket; nil if the viewer may not know.
-func (c *call) versioning() (*string, error) {
+func (c *request) versioning() (*string, error) {
 	config, err := c.bucket().Config(c.ctx)
 	if refused(err) {
 		return nil, nil
@@ -66,7 +66,7 @@ func (c *call) versioning() (*string, error) {
 }
 
 // sizeBelow is sizeOf for a prefix. The cluster keeps no totals for one that is no directory, like "a//".
-func (c *call) sizeBelow(prefix string) (*int64, error) {
+func (c *request) sizeBelow(prefix string) (*int64, error) {
 	bucket, err := dfs.ParsePath(c.path())
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (c *call) sizeBelow(prefix string) (*int64, error) {
 
 // listObjects returns a page of what is directly below a prefix; with "deleted", also the keys
 // that have only earlier versions.
-func listObjects(c *call) (any, error) {
+func listObjects(c *request) (any, error) {
 	deleted := c.query.Has("deleted")
 	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), Delimiter: "/", After: c.query.Get("after"), Versions: deleted})
 	listed, err := collect(objects, searchNames, keyOf, func(o client.Object) (object, bool) {
@@ -121,7 +121,7 @@ func listObjects(c *call) (any, error) {
 }
 
 // firstKey returns the first key with a prefix; "" if there is none, or if the viewer may not list them.
-func (c *call) firstKey(prefix string) (string, error) {
+func (c *request) firstKey(prefix string) (string, error) {
 	for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: prefix, Page: 1}) {
 		if refused(err) {
 			break
@@ -132,20 +132,20 @@ func (c *call) firstKey(prefix string) (string, error) {
 }
 
 // listObjectKeys is listObjects without sizes and checks.
-func listObjectKeys(c *call) (any, error) {
+func listObjectKeys(c *request) (any, error) {
 	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), Delimiter: "/", After: c.query.Get("after"), Page: pageSize + 1})
 	return collect(objects, pageSize, keyOf, func(o client.Object) (object, bool) { return objectOf(o), true })
 }
 
 // deleteObject destroys a version. Without one it adds a delete marker, or else uses the trash.
-func deleteObject(c *call) (any, error) {
+func deleteObject(c *request) (any, error) {
 	version := c.query.Get("version")
 	options := client.DeleteObjectOptions{VersionID: version, BypassGovernance: c.query.Has("bypass"), Trash: version == ""}
 	return c.bucket().Delete(c.ctx, c.query.Get("key"), options)
 }
 
 // listVersions returns a page of the versions of a key, the newest first.
-func listVersions(c *call) (any, error) {
+func listVersions(c *request) (any, error) {
 	key := c.query.Get("key")
 	if err := dfs.CheckKey(key); err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func listVersions(c *call) (any, error) {
 }
 
 // modestObject is modestFile for a version of an object.
-func (c *call) modestObject(bucket client.Bucket, key, version string) error {
+func (c *request) modestObject(bucket client.Bucket, key, version string) error {
 	o, err := bucket.Stat(c.ctx, key, version)
 	if err == nil && o.Chunks > maxChunks {
 		return dfs.Errorf(dfs.TooLarge, "this version has more than %d chunks, too many for the dashboard; use 'dfs versions' or an S3 client", maxChunks)
@@ -200,7 +200,7 @@ func (c *call) modestObject(bucket client.Bucket, key, version string) error {
 }
 
 // planRestore returns the version that the restore would destroy, or null.
-func planRestore(c *call) (any, error) {
+func planRestore(c *request) (any, error) {
 	lost, err := s3bucket.LostByRestore(c.ctx, c.bucket(), c.query.Get("key"), c.query.Get("version"))
 	if err != nil || lost == nil {
 		return nil, err
@@ -209,7 +209,7 @@ func planRestore(c *call) (any, error) {
 }
 
 // restoreVersion destroys another version only with "replace".
-func restoreVersion(c *call) (any, error) {
+func restoreVersion(c *request) (any, error) {
 	key, version := c.query.Get("key"), c.query.Get("version")
 	if err := c.modestObject(c.bucket(), key, version); err != nil {
 		return nil, err

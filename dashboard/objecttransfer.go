@@ -16,7 +16,7 @@ import (
 )
 
 // planUpload returns the uploadPlan of an object.
-func planUpload(c *call) (any, error) {
+func planUpload(c *request) (any, error) {
 	key := c.query.Get("key")
 	if err := dfs.CheckKey(key); err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func planUpload(c *call) (any, error) {
 }
 
 // uploadObject stores the body as S3's PutObject would: with its MD5 as the ETag, and with a type.
-func uploadObject(c *call) (any, error) {
+func uploadObject(c *request) (any, error) {
 	metadata := s3meta.Metadata{}
 	if contentType := c.query.Get("type"); contentType != "" {
 		parsed, _, err := mime.ParseMediaType(contentType)
@@ -83,12 +83,12 @@ func uploadObject(c *call) (any, error) {
 }
 
 // offerObject is offerFile for a version of an object.
-func (d *Dashboard) offerObject(c *call) (any, error) {
+func (d *Dashboard) offerObject(c *request) (any, error) {
 	dir, key, version := c.path(), c.query.Get("key"), c.query.Get("version")
 	if err := c.modestObject(c.bucket(), key, version); err != nil {
 		return nil, err
 	}
-	return d.issueDownloadToken(c, func(c *call) error {
+	return d.issueDownloadToken(c, func(c *request) error {
 		file, _, err := c.client.Bucket(dir).Open(c.ctx, key, version)
 		if err != nil {
 			return err

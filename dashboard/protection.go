@@ -53,7 +53,7 @@ type gap struct {
 
 func (g gap) isOpen() bool { return min(g.Snapshots, g.Copy) < coverWhole }
 
-func showProtection(c *call) (any, error) {
+func showProtection(c *request) (any, error) {
 	status, err := c.admin.Status(c.ctx)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (p *protection) coverBySchedule(dir string) (best cover) {
 }
 
 // heldBySnapshots returns, by inode, what the newest scheduled snapshots hold of the names in a directory.
-func (c *call) heldBySnapshots(p *protection, parent string) (map[uint64]cover, error) {
+func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cover, error) {
 	held := make(map[uint64]cover)
 	for _, s := range p.Schedules {
 		if !within(parent, s.Path) || s.Newest.IsZero() {
@@ -160,7 +160,7 @@ func coverByCopies(dir string, copies []health.Offsite) (best cover) {
 }
 
 // completeGap adds the size and the commands, and lets versioning stand in for snapshots.
-func (c *call) completeGap(row *gap) error {
+func (c *request) completeGap(row *gap) error {
 	config, err := c.client.Bucket(row.Path).Config(c.ctx)
 	if err != nil && !refused(err) {
 		return err

@@ -26,7 +26,7 @@ type s3Access struct {
 
 // describeS3 finds the gateway as 'dfs bucket presign' does. A viewer who may not see the status gets
 // the gateway of this server. A path, if there is one, is a bucket that the gateway has to serve.
-func (d *Dashboard) describeS3(c *call) (any, error) {
+func (d *Dashboard) describeS3(c *request) (any, error) {
 	settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (d *Dashboard) describeS3(c *call) (any, error) {
 
 // findBucket returns the bucket that has the path as an object or a folder, and the key of that path.
 // It returns neither for a path that is in none.
-func findBucket(c *call) (any, error) {
+func findBucket(c *request) (any, error) {
 	settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func findBucket(c *call) (any, error) {
 }
 
 // presign returns a link that downloads an object with the viewer's rights.
-func presign(c *call) (any, error) {
+func presign(c *request) (any, error) {
 	seconds, err := c.number("seconds")
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func withS3Secret(change admin.Change) (s3Key, error) {
 
 // addApplicationKey makes a key with one "right" on each "bucket". With "days", it returns an access
 // key pair that expires in the place of the key's own secrets, because a key itself cannot expire.
-func addApplicationKey(c *call) (any, error) {
+func addApplicationKey(c *request) (any, error) {
 	days, err := c.days("days")
 	if err != nil {
 		return nil, err
@@ -143,14 +143,14 @@ func expiringID(key string, expires time.Time) string {
 
 func isExpiringPair(pair admin.Credential) bool { return pair.ID == expiringID(pair.Key, pair.Expires) }
 
-func (c *call) addExpiringPair(key string, expires time.Time) (s3Key, error) {
+func (c *request) addExpiringPair(key string, expires time.Time) (s3Key, error) {
 	pair := admin.SecretCredential{ID: expiringID(key, expires), Secret: (rand.Text() + rand.Text())[:40], Expires: expires}
 	change, err := c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key, Credentials: []admin.SecretCredential{pair}})
 	return s3Key{admin.Change{ID: key, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, err
 }
 
 // expiringPairs returns those of addExpiringPair, by key. Only admins manage such keys.
-func (c *call) expiringPairs() (map[string]admin.Credential, error) {
+func (c *request) expiringPairs() (map[string]admin.Credential, error) {
 	all, err := c.admin.Credentials(c.ctx)
 	if refused(err) {
 		return nil, nil
@@ -166,7 +166,7 @@ func (c *call) expiringPairs() (map[string]admin.Credential, error) {
 
 // applicationKey returns the key that the query asks for. Its buckets must exist: the cluster would
 // make a directory for each that does not.
-func (c *call) applicationKey() (admin.Key, error) {
+func (c *request) applicationKey() (admin.Key, error) {
 	key, right := admin.Key{ID: c.query.Get("id")}, c.query.Get("right")
 	if !slices.Contains([]string{"read", "add", "write"}, right) {
 		return key, dfs.Errorf(dfs.Invalid, "the right must be read, add or write, not %.40q", right)

@@ -12,7 +12,7 @@ import (
 )
 
 // server returns the name of the server that a call is about.
-func (c *call) server() (string, error) {
+func (c *request) server() (string, error) {
 	name, err := dfs.ParseNodeID(c.query.Get("name"))
 	return string(name), err
 }
@@ -25,14 +25,14 @@ type progress struct {
 }
 
 // removeServer goes on while the viewer listens. Like the command, it can be taken up again at any step.
-func removeServer(c *call) (any, error) {
+func removeServer(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
 		return nil, err
 	}
 	var mu sync.Mutex // guards step
 	step := "starting"
-	r := removal.Removal{Client: c.admin, Name: name, Timeout: callTimeout, Tell: func(text string) {
+	r := removal.Removal{Client: c.admin, Name: name, Timeout: requestTimeout, Tell: func(text string) {
 		mu.Lock()
 		defer mu.Unlock()
 		step = text
@@ -76,7 +76,7 @@ func removeServer(c *call) (any, error) {
 }
 
 // keepServer cancels a removal whose drain has not ended.
-func keepServer(c *call) (any, error) {
+func keepServer(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func keepServer(c *call) (any, error) {
 	return c.admin.Undrain(c.ctx, name)
 }
 
-func startMaintenance(c *call) (any, error) {
+func startMaintenance(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func startMaintenance(c *call) (any, error) {
 	return c.admin.StartMaintenance(c.ctx, name, time.Duration(seconds)*time.Second)
 }
 
-func endMaintenance(c *call) (any, error) {
+func endMaintenance(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func endMaintenance(c *call) (any, error) {
 }
 
 // addDisk also cancels the drain of a disk.
-func addDisk(c *call) (any, error) {
+func addDisk(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func addDisk(c *call) (any, error) {
 
 // removeDisk does not wait for a drain, which the server finishes by itself. For a failed disk it
 // waits until the NameNodes know what that held.
-func removeDisk(c *call) (any, error) {
+func removeDisk(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
 		return nil, err

@@ -6,10 +6,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 )
 
-func listSettings(c *call) (any, error) { return c.admin.Config(c.ctx) }
+func listSettings(c *request) (any, error) { return c.admin.Config(c.ctx) }
 
 // settingEffect says of a value what 'dfs admin config set' says before it asks. Without one, it is the default.
-func settingEffect(c *call) (any, error) {
+func settingEffect(c *request) (any, error) {
 	key, err := clusterconfig.Lookup(c.query.Get("key"))
 	if err != nil {
 		return nil, err
@@ -31,8 +31,8 @@ func settingEffect(c *call) (any, error) {
 	return effect, err
 }
 
-func setSetting(c *call) (any, error) {
+func setSetting(c *request) (any, error) {
 	return c.admin.SetConfig(c.ctx, c.query.Get("key"), c.query.Get("value"), c.query.Get("override") == "true")
 }
 
-func unsetSetting(c *call) (any, error) { return c.admin.UnsetConfig(c.ctx, c.query.Get("key")) }
+func unsetSetting(c *request) (any, error) { return c.admin.UnsetConfig(c.ctx, c.query.Get("key")) }

@@ -31,7 +31,7 @@ func (d *Dashboard) signInURL() string {
 }
 
 // admitStranger is admit for the steps of a sign-in, which are made without a key.
-func (d *Dashboard) admitStranger(c *call) error {
+func (d *Dashboard) admitStranger(c *request) error {
 	if d.signInURL() == "" {
 		return dfs.Errorf(dfs.Conflict, "nobody can sign in with a provider here: that needs a secured cluster, and servers with --dashboard-url")
 	}
@@ -57,7 +57,7 @@ type signInStep struct {
 }
 
 // signInStep comes in a body, because proxies log queries.
-func (c *call) signInStep() (step signInStep, err error) {
+func (c *request) signInStep() (step signInStep, err error) {
 	body, err := c.body(maxSignInBody)
 	if err == nil {
 		err = protocol.Decode(body, true, &step)
@@ -65,10 +65,10 @@ func (c *call) signInStep() (step signInStep, err error) {
 	return step, err
 }
 
-func listProviders(c *call) (any, error) { return c.admin.LoginOptions(c.ctx) }
+func listProviders(c *request) (any, error) { return c.admin.LoginOptions(c.ctx) }
 
 // authorize returns the URL at the provider that the page goes to. Nothing is kept of it.
-func (d *Dashboard) authorize(c *call) (any, error) {
+func (d *Dashboard) authorize(c *request) (any, error) {
 	step, err := c.signInStep()
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (d *Dashboard) authorize(c *call) (any, error) {
 }
 
 // redeem turns the code that the browser has brought back into a credential.
-func (d *Dashboard) redeem(c *call) (any, error) {
+func (d *Dashboard) redeem(c *request) (any, error) {
 	step, err := c.signInStep()
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (d *Dashboard) redeem(c *call) (any, error) {
 }
 
 // logOut ends the viewer's credential, also when the tab is closed meanwhile. A key stays valid.
-func (d *Dashboard) logOut(c *call) (any, error) {
+func (d *Dashboard) logOut(c *request) (any, error) {
 	own, err := credential.ParseKey(c.key)
 	if err != nil || !dfs.IsTemporaryID(string(own.ID)) {
 		return nil, dfs.Errorf(dfs.Invalid, "only a temporary credential can be ended, and this is none")
@@ -103,7 +103,7 @@ func (d *Dashboard) logOut(c *call) (any, error) {
 }
 
 // listTemporary returns a page of the temporary credentials that the viewer may end, or of those of one "key".
-func listTemporary(c *call) (any, error) {
+func listTemporary(c *request) (any, error) {
 	all, err := c.admin.TemporaryCredentials(c.ctx, c.query.Get("key"))
 	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
@@ -111,6 +111,6 @@ func listTemporary(c *call) (any, error) {
 	return pageOf(all, c.query.Get("after"), func(c admin.TemporaryCredential) string { return c.ID })
 }
 
-func endTemporary(c *call) (any, error) {
+func endTemporary(c *request) (any, error) {
 	return c.admin.EndTemporaryCredential(c.ctx, c.query.Get("id"))
 }

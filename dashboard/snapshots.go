@@ -25,7 +25,7 @@ type snapshotsPage struct {
 	Schedule *client.Schedule `json:"schedule"`
 }
 
-func listSnapshots(c *call) (any, error) {
+func listSnapshots(c *request) (any, error) {
 	first, err := c.number("after")
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func listSnapshots(c *call) (any, error) {
 	return p, checks.failure()
 }
 
-func (c *call) snapshotsOf(dir string) ([]client.Snapshot, error) {
+func (c *request) snapshotsOf(dir string) ([]client.Snapshot, error) {
 	all := []client.Snapshot{}
 	for e, err := range c.client.List(c.ctx, client.SnapshotPath(dir, "")) {
 		if refused(err) { // the directory only leads to the viewer's grants
@@ -83,7 +83,7 @@ func (c *call) snapshotsOf(dir string) ([]client.Snapshot, error) {
 	return all, nil
 }
 
-func (c *call) scheduleOf(dir string) (*client.Schedule, error) {
+func (c *request) scheduleOf(dir string) (*client.Schedule, error) {
 	all, _, err := c.client.Schedules(c.ctx, dir)
 	if refused(err) {
 		return nil, nil
@@ -94,16 +94,16 @@ func (c *call) scheduleOf(dir string) (*client.Schedule, error) {
 	return &all[0].Schedule, nil
 }
 
-func takeSnapshot(c *call) (any, error) {
+func takeSnapshot(c *request) (any, error) {
 	return nil, c.client.TakeSnapshot(c.ctx, c.path(), c.query.Get("name"))
 }
 
-func removeSnapshot(c *call) (any, error) {
+func removeSnapshot(c *request) (any, error) {
 	return nil, c.client.DeleteSnapshot(c.ctx, c.path(), c.query.Get("name"))
 }
 
 // setSchedule ends the schedule if the query has no numbers.
-func setSchedule(c *call) (any, error) {
+func setSchedule(c *request) (any, error) {
 	seconds, badSeconds := c.number("every_seconds")
 	keep, badKeep := c.number("keep")
 	daily, badDaily := c.number("keep_daily")
@@ -114,7 +114,7 @@ func setSchedule(c *call) (any, error) {
 }
 
 // copyFromSnapshot copies "source" to the path if that is free, and says whether it was.
-func (d *Dashboard) copyFromSnapshot(c *call) (any, error) {
+func (d *Dashboard) copyFromSnapshot(c *request) (any, error) {
 	defer d.toTheEnd(c)()
 	err := c.client.RestoreTo(client.WithoutLinks(c.ctx), c.query.Get("source"), c.path())
 	if client.CodeOf(err) == client.ErrExists {
@@ -125,7 +125,7 @@ func (d *Dashboard) copyFromSnapshot(c *call) (any, error) {
 
 // restoreSnapshot returns the path to what a snapshot has at "source", or to its own snapshot with a
 // "name". That takes a step for each difference, so it counts them before it changes anything.
-func (d *Dashboard) restoreSnapshot(c *call) (any, error) {
+func (d *Dashboard) restoreSnapshot(c *request) (any, error) {
 	source := c.query.Get("source")
 	if source == "" {
 		if err := dfs.CheckName(c.query.Get("name")); err != nil { // it becomes part of a path
@@ -144,7 +144,7 @@ func (d *Dashboard) restoreSnapshot(c *call) (any, error) {
 
 // checkNoLink keeps a symbolic link that has taken a name since the snapshot from leading the restore
 // into another directory, whose files it would replace.
-func (c *call) checkNoLink() error {
+func (c *request) checkNoLink() error {
 	target, err := c.client.RealPath(c.ctx, c.path())
 	if err == nil && target != c.path() {
 		return dfs.Errorf(dfs.IsSymlink, "a symbolic link leads from %s to %s now; remove the link, or restore to another path", c.path(), target)
@@ -152,7 +152,7 @@ func (c *call) checkNoLink() error {
 	return err
 }
 
-func (c *call) checkDifferences(source string) error {
+func (c *request) checkDifferences(source string) error {
 	for _, name := range []string{source, c.path()} {
 		e, err := c.client.Stat(c.ctx, name)
 		if isAbsent(err) || err == nil && !e.IsDir() {

@@ -10,7 +10,7 @@ import (
 // maxPolicyFiles bounds a directory whose policy is set here: each of its files may get a request.
 const maxPolicyFiles = 100_000
 
-func storagePolicy(c *call) (any, error) {
+func storagePolicy(c *request) (any, error) {
 	policy, err := c.client.Policy(c.ctx, c.path())
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func storagePolicy(c *call) (any, error) {
 
 // setStoragePolicy takes each setting as NAME=VALUE. It goes on to the end, also when the viewer leaves.
 // Without "weaker", it sets no policy that would weaken files, and says so.
-func (d *Dashboard) setStoragePolicy(c *call) (any, error) {
+func (d *Dashboard) setStoragePolicy(c *request) (any, error) {
 	change := client.PolicyChange{Set: make(map[string]string), Inherit: c.query.Has("inherit"), AllowWeaker: c.query.Has("weaker")}
 	for _, setting := range c.query["set"] {
 		name, value, _ := strings.Cut(setting, "=")

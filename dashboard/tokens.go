@@ -13,13 +13,13 @@ import (
 
 const maxSecret = 4 << 10
 
-func listTokens(c *call) (any, error) { return c.admin.Tokens(c.ctx) }
+func listTokens(c *request) (any, error) { return c.admin.Tokens(c.ctx) }
 
-func revokeToken(c *call) (any, error) { return nil, c.admin.RevokeToken(c.ctx, c.query.Get("id")) }
+func revokeToken(c *request) (any, error) { return nil, c.admin.RevokeToken(c.ctx, c.query.Get("id")) }
 
 // addToken takes the secret of the cluster as the body, and keeps nothing of it. A token yields that
 // secret, so no key may make one.
-func (d *Dashboard) addToken(c *call) (any, error) {
+func (d *Dashboard) addToken(c *request) (any, error) {
 	text, err := c.body(maxSecret)
 	if err != nil {
 		return nil, err

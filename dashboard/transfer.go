@@ -22,7 +22,7 @@ const (
 	maxPreview     = 8 << 20
 )
 
-func (c *call) uploadOptions() client.UploadOptions {
+func (c *request) uploadOptions() client.UploadOptions {
 	chunk := c.client.ChunkSize()
 	return client.UploadOptions{Size: c.r.ContentLength, ExactSize: true, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
 }
@@ -39,7 +39,7 @@ type uploadPlan struct {
 }
 
 // planFileUpload is planUpload for a file. A key that may not read the path just tries.
-func planFileUpload(c *call) (any, error) {
+func planFileUpload(c *request) (any, error) {
 	e, err := c.client.Lstat(c.ctx, c.path())
 	if err != nil && !refused(err) {
 		return nil, err
@@ -48,7 +48,7 @@ func planFileUpload(c *call) (any, error) {
 }
 
 // upload stores the body as a file, which appears only when all of it has come.
-func upload(c *call) (any, error) {
+func upload(c *request) (any, error) {
 	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0)
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func upload(c *call) (any, error) {
 }
 
 // preview sends the first "length" bytes of a file.
-func preview(c *call) (any, error) {
+func preview(c *request) (any, error) {
 	length, err := c.number("length")
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func preview(c *call) (any, error) {
 }
 
 // offerFile returns the link of a download. What can be refused now is, since a link shows no cause.
-func (d *Dashboard) offerFile(c *call) (any, error) {
+func (d *Dashboard) offerFile(c *request) (any, error) {
 	name := c.path()
 	file, err := c.modestFile(name)
 	if err != nil {
@@ -91,10 +91,10 @@ func (d *Dashboard) offerFile(c *call) (any, error) {
 	if file.IsDir() {
 		return nil, dfs.Errorf(dfs.IsDirectory, "%s is a directory; 'dfs get -r' downloads those", file.Path)
 	}
-	return d.issueDownloadToken(c, func(c *call) error { return c.sendFile(name, client.ToTheEnd) }), nil
+	return d.issueDownloadToken(c, func(c *request) error { return c.sendFile(name, client.ToTheEnd) }), nil
 }
 
-func (c *call) sendFile(name string, length int64) error {
+func (c *request) sendFile(name string, length int64) error {
 	if _, err := c.modestFile(name); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (c *call) sendFile(name string, length int64) error {
 
 // send answers with the first bytes of a file. The status waits for some, so that a file that
 // cannot be read gets a refusal.
-func (c *call) send(file *client.File, name string, length int64) error {
+func (c *request) send(file *client.File, name string, length int64) error {
 	source, stop := read(file, length)
 	defer stop()
 	content := bufio.NewReaderSize(source, admission.TransferBuffer)
@@ -143,7 +143,7 @@ func read(file *client.File, length int64) (content io.Reader, stop func()) {
 }
 
 // beginAttachment begins a body that no browser shows or runs.
-func (c *call) beginAttachment(name string) io.Writer {
+func (c *request) beginAttachment(name string) io.Writer {
 	h := c.w.Header()
 	h.Set("Content-Security-Policy", "sandbox; default-src 'none'; frame-ancestors 'none'")
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))

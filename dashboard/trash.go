@@ -125,7 +125,7 @@ func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) 
 
 // newestInTrash returns the items below a path that match, oldest first. If they take more than
 // maxTrashBytes, it drops the oldest, and sets cut.
-func (c *call) newestInTrash(below string, match func(client.Trashed) bool) (items []client.Trashed, cut bool, _ error) {
+func (c *request) newestInTrash(below string, match func(client.Trashed) bool) (items []client.Trashed, cut bool, _ error) {
 	size := 0
 	for item, err := range c.client.Trash(c.ctx, below, true) {
 		if err != nil {
@@ -144,7 +144,7 @@ func (c *call) newestInTrash(below string, match func(client.Trashed) bool) (ite
 }
 
 // listTrash returns a page of the rows below "path" whose paths have a "text", the newest first.
-func listTrash(c *call) (any, error) {
+func listTrash(c *request) (any, error) {
 	top, text, after := path.Join("/", c.path()), strings.ToLower(c.query.Get("text")), c.query.Get("after")
 	hasText := func(name string) bool { return strings.Contains(strings.ToLower(name), text) }
 	items, cut, err := c.newestInTrash(top, func(item client.Trashed) bool { return hasText(item.Path) })
@@ -181,7 +181,7 @@ func listTrash(c *call) (any, error) {
 }
 
 // hasFiles is true for a directory whose content the viewer may not count.
-func (c *call) hasFiles(dir string) (bool, error) {
+func (c *request) hasFiles(dir string) (bool, error) {
 	ctx := client.WithoutLinks(c.ctx)
 	e, err := c.client.Lstat(ctx, dir)
 	if isAbsent(err) || err == nil && !e.IsDir() {
@@ -203,7 +203,7 @@ func isAbsent(err error) bool {
 }
 
 // findBucket is for a row of directories without files: in a versioned bucket those got delete markers.
-func (c *call) findBucket(row *trashRow) error {
+func (c *request) findBucket(row *trashRow) error {
 	if !undelete.IsEmptyDirectory(row.Trashed) {
 		return nil
 	}
@@ -233,7 +233,7 @@ func (s *trashSpan) has(item client.Trashed) bool {
 
 // selectedTrash reads spans from the body, and finds the items that are left of them. It also counts
 // the other items below their paths.
-func (c *call) selectedTrash() (spans []trashSpan, others int, _ error) {
+func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
 	body, err := c.body(pageSize * 2 * dfs.MaxPathLength)
 	if err != nil {
 		return nil, 0, err
@@ -299,7 +299,7 @@ func (r *restored) stopped(err error) error {
 }
 
 // toTheEnd has a call go on when its viewer leaves, until the NameNode stops.
-func (d *Dashboard) toTheEnd(c *call) (release func()) {
+func (d *Dashboard) toTheEnd(c *request) (release func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
 	stop := context.AfterFunc(d.ctx, cancel)
 	c.ctx = ctx
@@ -311,7 +311,7 @@ func (d *Dashboard) toTheEnd(c *call) (release func()) {
 
 // restoreTrashRows restores rows in their order, so that of two with one path the newer gets it. A
 // single row may go "to" another path.
-func (d *Dashboard) restoreTrashRows(c *call) (any, error) {
+func (d *Dashboard) restoreTrashRows(c *request) (any, error) {
 	spans, others, err := c.selectedTrash()
 	if err != nil {
 		return nil, err
@@ -337,7 +337,7 @@ func (d *Dashboard) restoreTrashRows(c *call) (any, error) {
 	return outcome, nil
 }
 
-func emptyTrashRows(c *call) (any, error) {
+func emptyTrashRows(c *request) (any, error) {
 	spans, _, err := c.selectedTrash()
 	if err != nil {
 		return nil, err
@@ -351,14 +351,14 @@ func emptyTrashRows(c *call) (any, error) {
 	return nil, c.client.EmptyTrash(c.ctx, ids...)
 }
 
-func restoreTrash(c *call) (any, error) {
+func restoreTrash(c *request) (any, error) {
 	return nil, c.client.Restore(c.ctx, c.query.Get("id"), c.query.Get("to"))
 }
 
-func emptyTrash(c *call) (any, error) { return nil, c.client.EmptyTrash(c.ctx, c.query.Get("id")) }
+func emptyTrash(c *request) (any, error) { return nil, c.client.EmptyTrash(c.ctx, c.query.Get("id")) }
 
 // listHistory returns the newest deletions and moves at "path". A viewer who may not know them gets none.
-func listHistory(c *call) (any, error) {
+func listHistory(c *request) (any, error) {
 	const shown = 10
 	history, err := c.client.History(c.ctx, c.path())
 	if isAbsent(err) || client.CodeOf(err) == client.ErrConflict { // the latter until an upgrade is finalized

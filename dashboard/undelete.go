@@ -15,7 +15,7 @@ import (
 const maxCountedVersions = 1_000_000
 
 // versionsAt lists the versions of the "key" or, if that is a prefix, of all keys below it.
-func (c *call) versionsAt() iter.Seq2[client.Object, error] {
+func (c *request) versionsAt() iter.Seq2[client.Object, error] {
 	key := c.query.Get("key")
 	isPrefix := key == "" || strings.HasSuffix(key, "/")
 	return func(yield func(client.Object, error) bool) {
@@ -45,7 +45,7 @@ func (d *deletedObjects) add(o undelete.Object) {
 }
 
 // countDeleted tells what an undelete would bring back: of the last deletion, and of all.
-func countDeleted(c *call) (any, error) {
+func countDeleted(c *request) (any, error) {
 	var objects []undelete.Object
 	for o, err := range undelete.Objects(c.versionsAt(), time.Time{}) {
 		if err != nil {
@@ -65,7 +65,7 @@ func countDeleted(c *call) (any, error) {
 }
 
 // undeleteObjects brings back what was deleted "since" a time.
-func (d *Dashboard) undeleteObjects(c *call) (any, error) {
+func (d *Dashboard) undeleteObjects(c *request) (any, error) {
 	since, err := time.Parse(time.RFC3339, c.query.Get("since"))
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
@@ -79,7 +79,7 @@ func (d *Dashboard) undeleteObjects(c *call) (any, error) {
 
 // offerUndelete completes a row without a current object: a delete marker, or a prefix, for which
 // its first version stands.
-func (c *call) offerUndelete(row *object, checks *checks) error {
+func (c *request) offerUndelete(row *object, checks *checks) error {
 	for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: row.Key, Versions: true, Page: 1}) {
 		if refused(err) {
 			return nil

@@ -32,7 +32,7 @@ func (s space) together() int64 {
 	return s.Bytes + s.Trashed + s.SnapshotBytes
 }
 
-func (c *call) measure(s *space) error {
+func (c *request) measure(s *space) error {
 	used, err := c.client.Usage(c.ctx, s.Path)
 	if err == nil {
 		s.Usage, s.Trashed = &used, used.Trash.Bytes
@@ -56,7 +56,7 @@ type usagePage struct {
 
 // usage sorts usageNames names at a time. So its cursor is "ROW/NAME": the first row to return, of
 // the names after NAME. Without a path it begins at the top, or where the viewer's only grant leads.
-func usage(c *call) (any, error) {
+func usage(c *request) (any, error) {
 	row, after, _ := strings.Cut(cmp.Or(c.query.Get("after"), "0"), "/")
 	first, err := strconv.ParseUint(row, 10, 16)
 	if err != nil {
@@ -103,7 +103,7 @@ func usage(c *call) (any, error) {
 
 // addTrash adds up the items that the viewer may see, by their original paths. The cluster keeps such
 // a sum only for the root and for directories with a quota; it also has the items of other keys.
-func (c *call) addTrash(answer *usagePage, rows []space) error {
+func (c *request) addTrash(answer *usagePage, rows []space) error {
 	top := path.Join("/", answer.Total.Path)
 	byName, items := make(map[string]int64), 0
 	for item, err := range c.client.Trash(c.ctx, top, true) {
@@ -134,7 +134,7 @@ func (c *call) addTrash(answer *usagePage, rows []space) error {
 }
 
 // directoriesIn measures those among usageNames names. If there are more, it returns the last name, too.
-func (c *call) directoriesIn(dir, after string) (_ []space, more string, _ error) {
+func (c *request) directoriesIn(dir, after string) (_ []space, more string, _ error) {
 	found, seen, last := []space{}, 0, ""
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{Shallow: true, After: after, GrantedOnly: true}) {
 		if err != nil {
@@ -152,7 +152,7 @@ func (c *call) directoriesIn(dir, after string) (_ []space, more string, _ error
 	return found, more, eachRow(found, c.measure)
 }
 
-func setQuota(c *call) (any, error) {
+func setQuota(c *request) (any, error) {
 	bytes, badBytes := c.number("bytes")
 	raw, badRaw := c.number("raw_bytes")
 	files, badFiles := c.number("files")
@@ -164,8 +164,8 @@ func setQuota(c *call) (any, error) {
 
 // withWholeNeed has the refusal of an upload by a quota count all of the file. The cluster refuses it at
 // the first chunk that does not fit, and knows of no later ones.
-func withWholeNeed(upload func(*call) (any, error)) func(*call) (any, error) {
-	return func(c *call) (any, error) {
+func withWholeNeed(upload func(*request) (any, error)) func(*request) (any, error) {
+	return func(c *request) (any, error) {
 		result, err := upload(c)
 		if part := dfs.QuotaExcessOf(err); part != nil && c.r.ContentLength > 0 {
 			size := client.Amount{Bytes: c.r.ContentLength, Files: 1}

@@ -19,7 +19,7 @@ import (
 )
 
 // checkOrigin refuses what a web page asks, unless a member of the group has served it.
-func (d *Dashboard) checkOrigin(c *call) error {
+func (d *Dashboard) checkOrigin(c *request) error {
 	origin, site := c.r.Header.Get("Origin"), c.r.Header.Get("Sec-Fetch-Site")
 	switch {
 	case origin == ownOrigin(c.r), origin == "" && (site == "" || site == "none" || site == "same-origin"):
@@ -62,7 +62,7 @@ func portOf(baseURL string) string {
 }
 
 // preflight tells a browser that the page of another member may call. It is asked without the key.
-func preflight(c *call) error {
+func preflight(c *request) error {
 	h := c.w.Header()
 	h.Set("Access-Control-Allow-Methods", "GET, POST, PUT")
 	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type")
@@ -121,7 +121,7 @@ func (d *Dashboard) lacksKey(r *http.Request) bool {
 
 // admit finds the key of a viewer whose origin has been checked. The host judges it first, so
 // that a stranger gets no client, and failures count against the stranger's address.
-func (d *Dashboard) admit(c *call) error {
+func (d *Dashboard) admit(c *request) error {
 	if d.lacksKey(c.r) {
 		return dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with a key")
 	}
@@ -143,7 +143,7 @@ func (d *Dashboard) admit(c *call) error {
 }
 
 // connect gives a call the client of its key.
-func (d *Dashboard) connect(c *call) error {
+func (d *Dashboard) connect(c *request) error {
 	if d.ctx.Err() != nil {
 		return dfs.Errorf(dfs.Unavailable, "this NameNode is stopping; use another one")
 	}
@@ -168,7 +168,7 @@ func (d *Dashboard) connect(c *call) error {
 }
 
 // vouch has policies see the address and the encryption of the viewer, if the host can attest them.
-func (d *Dashboard) vouch(c *call) error {
+func (d *Dashboard) vouch(c *request) error {
 	host, ok := d.host.(interface {
 		Vouch(*http.Request, dfs.KeyID) (string, error)
 	})

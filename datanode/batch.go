@@ -78,7 +78,7 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	if err != nil {
 		return err
 	}
-	questions, err := kind.Decode(content)
+	queries, err := kind.Decode(content)
 	if err != nil {
 		return err
 	}
@@ -88,14 +88,14 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	}
 	release := sync.OnceFunc(place.release)
 	defer release()
-	outcomes := make([]frame.Outcome[A], len(questions))
-	if err := serve(questions, outcomes, &account); err != nil {
+	outcomes := make([]frame.Outcome[A], len(queries))
+	if err := serve(queries, outcomes, &account); err != nil {
 		return err
 	}
 	release()
 	took := time.Since(started)
 	for i := range outcomes {
-		outcomes[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&questions[i]), Took: took, Err: outcomes[i].Err})
+		outcomes[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&queries[i]), Took: took, Err: outcomes[i].Err})
 	}
 	answer := kind.EncodeOutcomes(outcomes)
 	if signer, ok := w.(protocol.Signer); ok && kind.Route.Is(protocol.Proven) {
@@ -120,13 +120,13 @@ func (s *server) itemEnded(route *protocol.Route, item inspect.Ended) error {
 		item.Status = http.StatusCreated
 	}
 	s.metrics.answered(route.Pattern, item.Status, item.Took)
-	s.calls.Note(route, item)
+	s.requestLog.Note(route, item)
 	return item.Err
 }
 
 // chunkOf returns the chunk that an item of a batch is about.
-func chunkOf(question any) dfs.ChunkID {
-	switch q := question.(type) {
+func chunkOf(request any) dfs.ChunkID {
+	switch q := request.(type) {
 	case *frame.Chunk:
 		return q.ID
 	case *frame.Wanted:

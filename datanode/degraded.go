@@ -50,7 +50,7 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	ctx, cancel := context.WithTimeout(ctx, minPatience)
 	defer cancel()
 	found = new(protocol.Stripe)
-	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Call{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {
+	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Request{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {
 		if code := dfs.CodeOf(err); code == dfs.NotFound || code == dfs.Unauthenticated {
 			return nil, err
 		}

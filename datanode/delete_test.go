@@ -107,7 +107,7 @@ func TestDeletesAndCopiesDoNotWaitForEachOther(t *testing.T) {
 			sends(data, data)(w, r)
 		})
 		n.order(t, "dn1", copyOrder(10, data, hangs.target()), deleteOrder(1, 2), deleteOrder(3))
-		virtual.Eventually(t, "the copy to hang", func() bool { return len(hangs.questions()) > 0 })
+		virtual.Eventually(t, "the copy to hang", func() bool { return len(hangs.queries()) > 0 })
 		n.reported(t, "dn1", 1, false)
 		n.reported(t, "dn1", 2, false)
 		came(t, d, "delete", "done", 1) // and the other hangs now

@@ -20,7 +20,7 @@ const (
 
 // caller is the part of leader.Caller that is needed here.
 type caller interface {
-	Do(ctx context.Context, route protocol.Route, call leader.Call) error
+	Do(ctx context.Context, route protocol.Route, request leader.Request) error
 }
 
 // directory knows the addresses of the other DataNodes. They come from the
@@ -34,8 +34,8 @@ type directory struct {
 
 	failed map[dfs.NodeID]time.Time // when nodes could not be reached last; guarded by mu
 
-	asking iolock.Mutex
-	asked  time.Time // guarded by asking
+	asking      iolock.Mutex
+	requestedAt time.Time // guarded by asking
 }
 
 func newDirectory(caller caller) *directory {
@@ -140,16 +140,16 @@ func (d *directory) unreachable() (ids []dfs.NodeID) {
 func (d *directory) refresh(ctx context.Context, id dfs.NodeID) error {
 	d.asking.Lock()
 	defer d.asking.Unlock()
-	if time.Since(d.asked) < askInterval {
+	if time.Since(d.requestedAt) < askInterval {
 		return nil // somebody has asked while we waited, or shortly before
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var reply protocol.NodesReply
-	err := d.caller.Do(ctx, protocol.ListNodes, leader.Call{
+	err := d.caller.Do(ctx, protocol.ListNodes, leader.Request{
 		Query: url.Values{protocol.QueryConsistency: {protocol.Stale}}, Out: &reply,
 	})
-	d.asked = time.Now()
+	d.requestedAt = time.Now()
 	if err != nil {
 		return dfs.Errorf(dfs.Unavailable, "the address of DataNode %s is not known, and no NameNode provides it%w", id, dfs.Private(err, ""))
 	}

@@ -20,10 +20,10 @@ const maxDirLength = 1024
 func (s *server) diskEndpoints() []endpoint {
 	return []endpoint{
 		{protocol.AddDisk, func(w http.ResponseWriter, r *http.Request) error {
-			return asked(s, protocol.AddDisk, func(q protocol.AddDiskRequest) (protocol.DiskReply, error) { return s.addDisk(r.Context(), q) })(w, r)
+			return jsonHandler(s, protocol.AddDisk, func(q protocol.AddDiskRequest) (protocol.DiskReply, error) { return s.addDisk(r.Context(), q) })(w, r)
 		}},
 		{protocol.RemoveDisk, func(w http.ResponseWriter, r *http.Request) error {
-			return asked(s, protocol.RemoveDisk, func(q protocol.RemoveDiskRequest) (protocol.DiskReply, error) { return s.removeDisk(r.Context(), q) })(w, r)
+			return jsonHandler(s, protocol.RemoveDisk, func(q protocol.RemoveDiskRequest) (protocol.DiskReply, error) { return s.removeDisk(r.Context(), q) })(w, r)
 		}},
 	}
 }

@@ -265,7 +265,7 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 		return reply, err
 	}
 	limit := t.f.patience(len(behind))
-	x, err := t.f.peers.Begin(ctx, peer.Call{
+	x, err := t.f.peers.Begin(ctx, peer.Request{
 		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL}, Target: protocol.PutChunk.Path(t.up.id.String()), Patience: limit,
 	})
 	if err != nil {

@@ -173,7 +173,7 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 		if h.enrolment.Encrypts() {
 			request.URL = peer.WithTLS(request.URL)
 		}
-		err = h.caller.Do(patience, protocol.Heartbeat, leader.Call{Body: request, Out: &reply})
+		err = h.caller.Do(patience, protocol.Heartbeat, leader.Request{Body: request, Out: &reply})
 	}
 	h.steps.Begin()
 	defer h.steps.End()

@@ -30,22 +30,22 @@ type script struct {
 	results    []protocol.OrderResult
 	taken      []orderOf
 	heartbeats []protocol.HeartbeatRequest
-	questions  int // for the nodes
+	queries    int // for the nodes
 	answer     responder
 	nodes      []protocol.NodeInfo
 	nodesErr   error
 }
 
-func (s *script) Do(_ context.Context, route protocol.Route, call leader.Call) error {
+func (s *script) Do(_ context.Context, route protocol.Route, request leader.Request) error {
 	if route == protocol.ListNodes {
-		s.questions++
-		call.Out.(*protocol.NodesReply).Nodes = s.nodes
+		s.queries++
+		request.Out.(*protocol.NodesReply).Nodes = s.nodes
 		return s.nodesErr
 	}
-	h := call.Body.(protocol.HeartbeatRequest)
+	h := request.Body.(protocol.HeartbeatRequest)
 	s.heartbeats = append(s.heartbeats, h)
 	reply, err := s.answer(len(s.heartbeats), h)
-	*call.Out.(*protocol.HeartbeatReply) = reply
+	*request.Out.(*protocol.HeartbeatReply) = reply
 	return err
 }
 
@@ -374,11 +374,11 @@ func TestDirectory(t *testing.T) {
 	s := &script{nodes: []protocol.NodeInfo{{ID: "dn2", URL: "http://b:9000"}, {ID: "dn3", URL: "file:///etc/passwd"}}}
 	d := newDirectory(s)
 	synctest.Test(t, func(t *testing.T) {
-		lookup := func(id dfs.NodeID, url string, code dfs.Code, questions int) {
+		lookup := func(id dfs.NodeID, url string, code dfs.Code, queries int) {
 			t.Helper()
 			got, err := d.lookup(t.Context(), id)
-			if got != url || dfs.CodeOf(err) != code || s.questions != questions {
-				t.Errorf("%s: %q, %v after %d questions", id, got, err, s.questions)
+			if got != url || dfs.CodeOf(err) != code || s.queries != queries {
+				t.Errorf("%s: %q, %v after %d questions", id, got, err, s.queries)
 			}
 		}
 		d.learn([]protocol.Target{{ID: "dn1", URL: "http://a:9000"}})

@@ -17,14 +17,14 @@ func (s *server) inspection() []endpoint {
 	scrubs := s.maintenance.Scrubs()
 	return []endpoint{
 		{protocol.GetLogLevel, told(func(*http.Request) (any, error) { return s.inspector.LogLevel(), nil })},
-		{protocol.SetLogLevel, asked(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},
+		{protocol.SetLogLevel, jsonHandler(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},
 		{protocol.About, told(func(*http.Request) (any, error) { return s.inspector.About(), nil })},
 		{protocol.RecentLog, s.recentLog},
 		{protocol.Profile, s.profile},
-		{protocol.BeginScrub, asked(s, protocol.BeginScrub, scrubs.Begin)},
+		{protocol.BeginScrub, jsonHandler(s, protocol.BeginScrub, scrubs.Begin)},
 		{protocol.GetScrub, told(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
 		{protocol.StopScrubs, told(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
-		{protocol.FindPlaces, asked(s, protocol.FindPlaces, s.places)},
+		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.places)},
 	}
 }
 
@@ -56,16 +56,16 @@ func told(answer func(*http.Request) (any, error)) handler {
 	}
 }
 
-// asked makes the handler of a call whose body and answer are JSON.
-func asked[Q, A any](s *server, route protocol.Route, answer func(Q) (A, error)) handler {
+// jsonHandler makes the handler of a call whose body and answer are JSON.
+func jsonHandler[Q, A any](s *server, route protocol.Route, answer func(Q) (A, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		var question Q
+		var request Q
 		account := s.budget.Open(admission.Address(r.RemoteAddr))
 		defer account.Close()
-		if err := s.decode(w, r, route, &account, &question); err != nil {
+		if err := s.decode(w, r, route, &account, &request); err != nil {
 			return err
 		}
-		return told(func(*http.Request) (any, error) { return answer(question) })(w, r)
+		return told(func(*http.Request) (any, error) { return answer(request) })(w, r)
 	}
 }
 

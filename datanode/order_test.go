@@ -46,7 +46,7 @@ func newSource(t *testing.T, serve http.HandlerFunc) *source {
 
 func (s *source) target() protocol.Target { return protocol.Target{ID: "dn9", URL: s.URL} }
 
-func (s *source) questions() []dfs.ChunkID {
+func (s *source) queries() []dfs.ChunkID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.asked)
@@ -208,7 +208,7 @@ func TestCopyIsRefusedWhereItWouldHarm(t *testing.T) {
 		})
 		checkHolds(t, d, 1, data)
 		checkHoldsNot(t, d, 2)
-		if asked := origin.questions(); len(asked) > 0 {
+		if asked := origin.queries(); len(asked) > 0 {
 			t.Errorf("the source was asked for %v", asked)
 		}
 	})
@@ -267,7 +267,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 			checkHolds(t, d, 1, data)
 			checkHolds(t, d, 2, data)
 			checkHoldsNot(t, d, next-1)
-			if asked := origin.questions(); slices.Contains(asked, next-1) || !slices.Contains(asked, next) {
+			if asked := origin.queries(); slices.Contains(asked, next-1) || !slices.Contains(asked, next) {
 				t.Errorf("%s: the source was asked for %v", when, asked)
 			}
 		}
@@ -291,9 +291,9 @@ func TestCloseDuringCopy(t *testing.T) {
 		data := content(1, dfs.DefaultChunkSize) // a batch each
 		hangs := newSource(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		n.order(t, "dn1", copyOrder(1, data, hangs.target()), copyOrder(2, data, hangs.target()), copyOrder(3, data, hangs.target()))
-		virtual.Eventually(t, "the copy to begin", func() bool { return len(hangs.questions()) > 0 })
+		virtual.Eventually(t, "the copy to begin", func() bool { return len(hangs.queries()) > 0 })
 		stop(t, d)
-		if asked := hangs.questions(); !slices.Equal(asked, []dfs.ChunkID{1}) || tempFiles(t, c.DataDirs[0]) != 0 {
+		if asked := hangs.queries(); !slices.Equal(asked, []dfs.ChunkID{1}) || tempFiles(t, c.DataDirs[0]) != 0 {
 			t.Errorf("asked for %v, %d temporary files", asked, tempFiles(t, c.DataDirs[0]))
 		}
 	})
@@ -327,13 +327,13 @@ func TestCopiesAtATime(t *testing.T) {
 			orders = append(orders, copyOrder(id+1, data, origin.target()))
 		}
 		n.order(t, "dn1", orders...)
-		virtual.Eventually(t, "two copies at a time", func() bool { return len(origin.questions()) == 2 })
+		virtual.Eventually(t, "two copies at a time", func() bool { return len(origin.queries()) == 2 })
 		n.order(t, "dn1", orders...) // all are in work or waiting
 		close(release)
 		came(t, d, "copy", "done", 8)
 		mu.Lock()
 		defer mu.Unlock()
-		if asked := origin.questions(); most != 2 || len(asked) != 8 {
+		if asked := origin.queries(); most != 2 || len(asked) != 8 {
 			t.Errorf("%d at a time, asked for %v", most, asked)
 		}
 	})

@@ -16,7 +16,7 @@ func (d *DataNode) findSiblings(ctx context.Context, ids []dfs.ChunkID) ([]proto
 	ctx, cancel := context.WithTimeout(ctx, minPatience)
 	defer cancel()
 	var reply protocol.SiblingsReply
-	err := d.caller.Do(ctx, protocol.FindSiblings, leader.Call{Body: protocol.SiblingsRequest{ID: d.config.ID, Chunks: ids}, Out: &reply})
+	err := d.caller.Do(ctx, protocol.FindSiblings, leader.Request{Body: protocol.SiblingsRequest{ID: d.config.ID, Chunks: ids}, Out: &reply})
 	return reply.Chunks, err
 }
 

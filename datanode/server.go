@@ -32,7 +32,7 @@ import (
 const transferBuffer = 128 << 10
 
 const (
-	questionsAtATime = 64 // of NameNodes and other DataNodes
+	queriesAtATime = 64 // of NameNodes and other DataNodes
 
 	gatheringAtATime = edge.MaxGathering
 )
@@ -58,7 +58,7 @@ type server struct {
 	inspector   *inspect.Inspector
 	metrics     *metrics
 	log         hclog.Logger
-	calls       *inspect.CallLog
+	requestLog  *inspect.RequestLog
 	nonce       uint64      // of this start
 	desk        *probe.Desk // where others ask what this node reaches
 
@@ -72,7 +72,7 @@ type server struct {
 	gathering     *admission.Places
 	confirmations *slots
 	separations   *slots
-	questions     *slots
+	queries       *slots
 	assemblies    *slots
 	buffers       sync.Pool                  // of *[transferBuffer]byte
 	wholeBuffers  [len(wholeSizes)]sync.Pool // of *[]byte
@@ -92,7 +92,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker)
 	s := &server{
 		id: n.config.ID, now: n.config.Now, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
 		forward: forward, maintenance: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
-		calls:         inspect.NewCallLog(n.log.Named("http")),
+		requestLog:    inspect.NewRequestLog(n.log.Named("http")),
 		s3Endpoint:    n.config.S3Endpoint,
 		nonce:         max(1, rand.Uint64()),
 		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers, Now: n.config.Now}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
@@ -102,7 +102,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker)
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		separations:   newSlots("moves between disks", separationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
-		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),
+		queries:       newSlots("questions", queriesAtATime, limits.ForwardTimeout/2),
 		assemblies:    newSlots("assemblies", assembliesAtATime, limits.ForwardTimeout/2),
 		budget:        admission.NewBudget(n.config.Memory.Bytes()),
 	}
@@ -238,7 +238,7 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
 			s.maintenance.ServedClient(took)
 		}
-		s.calls.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeCall, Status: recorder.status, Took: took, Err: err})
+		s.requestLog.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Status: recorder.status, Took: took, Err: err})
 	}()
 	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {
 		protocol.WriteError(recorder, err)

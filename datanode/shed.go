@@ -40,7 +40,7 @@ func (p drainPeers) heldBy(ctx context.Context, node protocol.Target, chunks []c
 		request.IDs[i] = chunk.ID
 	}
 	var reply protocol.StatChunksReply
-	if err := p.s.forward.peers.Ask(ctx, peer.Call{Route: protocol.StatChunks, To: node}, request, &reply); err != nil {
+	if err := p.s.forward.peers.Ask(ctx, peer.Request{Route: protocol.StatChunks, To: node}, request, &reply); err != nil {
 		return nil, err
 	}
 	held := make(map[chunkstore.Info]bool, len(reply.Chunks))

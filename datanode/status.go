@@ -41,7 +41,7 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	if request.Partner != 0 {
 		return s.separatePair(w, r, request.IDs[0], request.Partner)
 	}
-	place, err := s.questions.take(w, r, func() {})
+	place, err := s.queries.take(w, r, func() {})
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 	if err := s.decode(w, r, protocol.Reach, &account, &request); err != nil {
 		return err
 	}
-	place, err := s.questions.take(w, r, func() {})
+	place, err := s.queries.take(w, r, func() {})
 	if err != nil {
 		return err
 	}

@@ -27,11 +27,11 @@ func trimOrder(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target
 func newKeeper(t *testing.T, serve http.HandlerFunc) protocol.Target {
 	t.Helper()
 	s := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var asked protocol.StatChunksRequest
-		err := protocol.DecodeJSON(r.Body, 1<<20, true, &asked)
-		if err != nil || r.URL.Path != "/chunks/stat" || !asked.Verify || len(asked.IDs) != 1 ||
+		var request protocol.StatChunksRequest
+		err := protocol.DecodeJSON(r.Body, 1<<20, true, &request)
+		if err != nil || r.URL.Path != "/chunks/stat" || !request.Verify || len(request.IDs) != 1 ||
 			r.Header.Get(protocol.HeaderNodeID) != "dn9" || r.Header.Get(protocol.HeaderClusterID) != string(clusterA) {
-			t.Errorf("asked %s for %+v with %v, %v", r.URL, asked, r.Header, err)
+			t.Errorf("asked %s for %+v with %v, %v", r.URL, request, r.Header, err)
 		}
 		w.Header().Set(protocol.HeaderNodeID, "dn9")
 		serve(w, r)

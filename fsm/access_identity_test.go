@@ -317,7 +317,7 @@ func fillWithCredentials(r *rig, session string) (keys []access.Caller) {
 			if size += len(session); size <= 32<<20 {
 				wanted.Policy = session
 			}
-			if _, err := r.applyAsked(Asked{By: keys[k]}, &AssumeRole{wanted}); err != nil {
+			if _, err := r.applyAsked(RequestInfo{By: keys[k]}, &AssumeRole{wanted}); err != nil {
 				r.t.Fatal(err)
 			}
 		}
@@ -374,7 +374,7 @@ func TestOneKeyCannotTakeAllRoomForSessionPolicies(t *testing.T) {
 	largest := policy("Allow - s3:GetObject b/PAD")
 	largest = strings.Replace(largest, "PAD", strings.Repeat("p", dfs.MaxSessionPolicy-len(largest)+len("PAD")), 1)
 	for range 32 << 20 / dfs.MaxSessionPolicy {
-		if _, err := r.applyAsked(Asked{By: busy}, &AssumeRole{r.newTemporary(largest)}); err != nil {
+		if _, err := r.applyAsked(RequestInfo{By: busy}, &AssumeRole{r.newTemporary(largest)}); err != nil {
 			t.Fatal(err)
 		}
 	}

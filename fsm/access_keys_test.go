@@ -41,7 +41,7 @@ func (r *rig) key(id dfs.KeyID, granted ...string) access.Caller {
 // as applies a command for a key, and expects a code.
 func (r *rig) as(by access.Caller, want dfs.Code, c Command) Result {
 	r.t.Helper()
-	result, err := r.applyAsked(Asked{By: by}, c)
+	result, err := r.applyAsked(RequestInfo{By: by}, c)
 	if dfs.CodeOf(err) != want {
 		r.t.Errorf("%s: %T %+v: %v; want %q", by.Key, c, c, err, want)
 	}
@@ -104,7 +104,7 @@ func TestRefusalsTellNothing(t *testing.T) {
 				&Mkdir{Path: p}, r.empty(text, false), &Delete{Path: p}, &SetReplication{Path: p, Replication: 1},
 				&Rename{From: r.path("/t1/f"), To: p}, &Rename{From: p, To: r.path("/t1/g")},
 			} {
-				_, err := r.applyAsked(Asked{By: k}, c)
+				_, err := r.applyAsked(RequestInfo{By: k}, c)
 				all = append(all, fmt.Sprint(err))
 			}
 			_, base := r.view(k).Base(begin(p, 0))

@@ -183,7 +183,7 @@ func TestARefusalSaysHowToShareADeletedDirectory(t *testing.T) {
 	r.must(&DeleteObject{ObjectRef: ObjectRef{r.path("/v"), "y/f", 0}})
 	r.as(ann, "", &Delete{Path: r.path("/v/y")})
 	for _, name := range []string{"/v/y", "/v/y/new"} {
-		_, err := r.applyAsked(Asked{By: bob}, &Mkdir{Path: r.path(name), Parents: true})
+		_, err := r.applyAsked(RequestInfo{By: bob}, &Mkdir{Path: r.path(name), Parents: true})
 		for _, want := range []string{"is deleted", "'dfs mkdir -p /v/y'", "'dfs attr set /v/y mode 755'"} {
 			if dfs.CodeOf(err) != dfs.Forbidden || !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s: %v; want a refusal with %q", name, err, want)

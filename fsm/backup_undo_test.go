@@ -71,14 +71,14 @@ func TestToAllButAdminsThereIsNoUndo(t *testing.T) {
 			write := r.edit("/team/kept", 1, dfs.Edit{Op: dfs.OpClone, Length: 1})
 			write.Source = &Target{Path: at}
 			for _, c := range []Command{&Copy{From: at, To: r.path("/team/copy"), Recursive: true, Limit: 9}, write} {
-				if _, err := r.applyAsked(Asked{By: by}, c); err == nil { // it may be refused for its target first
+				if _, err := r.applyAsked(RequestInfo{By: by}, c); err == nil { // it may be refused for its target first
 					t.Errorf("key %s reads %s by %T", by.Key, at, c)
 				}
 			}
 		}
 		v := r.view(by)
 		note(v.Keys(r.path("/.snapshot"), snapshot+"/", "", false, func(e Entry) bool { note(e); return true }))
-		_, err := r.applyAsked(Asked{By: by}, &DeleteSnapshot{dfs.Root, snapshot})
+		_, err := r.applyAsked(RequestInfo{By: by}, &DeleteSnapshot{dfs.Root, snapshot})
 		note(err)
 		return told
 	}

@@ -125,7 +125,7 @@ func BenchmarkApplyMkdirBounded(b *testing.B) {
 	entries := make([][]byte, 0, b.N)
 	for i := range b.N {
 		c := &Mkdir{Path: path(b, fmt.Sprintf("/%d/%d", i/1000, i)), Parents: true}
-		entries = append(entries, EncodeAsked(c, Asked{ID: dfs.RequestID(fmt.Sprint(i)), Digest: uint64(i + 1)}, epoch))
+		entries = append(entries, EncodeRequest(c, RequestInfo{ID: dfs.RequestID(fmt.Sprint(i)), Digest: uint64(i + 1)}, epoch))
 	}
 	b.ReportAllocs()
 	b.ResetTimer()

@@ -16,10 +16,10 @@ import (
 )
 
 // applyAsked applies the next entry for a request of which a digest is known.
-func (r *rig) applyAsked(request Asked, c Command) (Result, error) {
+func (r *rig) applyAsked(request RequestInfo, c Command) (Result, error) {
 	r.t.Helper()
 	r.now = r.now.Add(1)
-	return r.applyEntry(EncodeAsked(c, request, r.now))
+	return r.applyEntry(EncodeRequest(c, request, r.now))
 }
 
 // One request ID is for one request: what was asked with it first.
@@ -42,7 +42,7 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 				if test.level > 1 {
 					r.raiseTo(2)
 				}
-				first, err := r.applyAsked(Asked{ID: "once", Digest: test.first}, &Mkdir{Path: r.path("/a")})
+				first, err := r.applyAsked(RequestInfo{ID: "once", Digest: test.first}, &Mkdir{Path: r.path("/a")})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -50,11 +50,11 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 					r.m = restored(t, r.m)
 				}
 				other := &Mkdir{Path: r.path("/b")}
-				result, err := r.applyAsked(Asked{ID: "once", Digest: test.second}, other)
+				result, err := r.applyAsked(RequestInfo{ID: "once", Digest: test.second}, other)
 				if refused := dfs.CodeOf(err) == dfs.Invalid; refused != test.refused || !refused && result.Index != first.Index {
 					t.Fatalf("the second is answered %+v, %v; want a refusal: %t", result, err, test.refused)
 				}
-				if _, answer, known := r.m.Freeze().Answer(Asked{ID: "once", Digest: test.second}, other); !known || (answer != nil) != test.refused {
+				if _, answer, known := r.m.Freeze().Answer(RequestInfo{ID: "once", Digest: test.second}, other); !known || (answer != nil) != test.refused {
 					t.Fatalf("it is remembered as %v, %t", answer, known)
 				}
 				r.wantTree("/a")
@@ -66,7 +66,7 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 // A digest of zero says that there is none: an entry cannot have it twice.
 func TestEntryWithDigest(t *testing.T) {
 	c := &Mkdir{Path: path(t, "/a/b"), Parents: true}
-	entry := EncodeAsked(c, Asked{ID: "abc", Digest: 0x0123456789abcdef}, epoch)
+	entry := EncodeRequest(c, RequestInfo{ID: "abc", Digest: 0x0123456789abcdef}, epoch)
 	if want := "\x03\x02\x80\xd0\xad\xac\x9b\x6e\x03abc\xef\xcd\xab\x89\x67\x45\x23\x01\x04/a/b\x01"; string(entry) != want {
 		t.Errorf("%q; want %q: it lies on disks", entry, want)
 	}

@@ -9,7 +9,7 @@
 // # The steps of a commit
 //
 //  1. A handler on the leader builds a Command. It stamps into it whatever the NameNodes could not
-//     derive alike, such as the DataNodes for a chunk. EncodeAsked adds the cluster's time, the
+//     derive alike, such as the DataNodes for a chunk. EncodeRequest adds the cluster's time, the
 //     caller, and the request ID that the client keeps for all its retries.
 //  2. The leader's proposer joins the commands that are waiting into one log entry (EncodeGroup).
 //     Raft commits the entry once a majority has synced it.

@@ -24,9 +24,9 @@ type entry struct {
 	command Command
 }
 
-// Asked is a request: its ID, and a digest of all that its caller sent, 0 when that
-// is not known. The zero Asked is nobody's: a task of the leader.
-type Asked struct {
+// RequestInfo is a request: its ID, and a digest of all that its caller sent, 0 when that
+// is not known. The zero RequestInfo is nobody's: a task of the leader.
+type RequestInfo struct {
 	ID     dfs.RequestID
 	Digest uint64
 	By     access.Caller
@@ -35,12 +35,12 @@ type Asked struct {
 // Encode makes the log entry that asks for command on behalf of request (may
 // be empty), stamped with the proposer's time.
 func Encode(command Command, request dfs.RequestID, stamp time.Time) []byte {
-	return EncodeAsked(command, Asked{ID: request}, stamp)
+	return EncodeRequest(command, RequestInfo{ID: request}, stamp)
 }
 
-// EncodeAsked is Encode for a request that may have a digest, which only a state of
+// EncodeRequest is Encode for a request that may have a digest, which only a state of
 // level 2 can take, and a key, which only one of level 3 has.
-func EncodeAsked(command Command, request Asked, stamp time.Time) []byte {
+func EncodeRequest(command Command, request RequestInfo, stamp time.Time) []byte {
 	h := envelope.Head{Number: numberOf(command), Stamp: stamp.UnixMilli(), Request: request.ID, Digest: request.Digest, Caller: request.By}
 	x := h.Begin()
 	command.code(x)

@@ -23,7 +23,7 @@ func FuzzApply(f *testing.F) {
 	for _, c := range everyCommand(f) {
 		f.Add(Encode(c, "", epoch))
 		f.Add(Encode(c, "request-0", epoch.Add(time.Hour)))
-		f.Add(EncodeAsked(c, Asked{ID: "request-0", Digest: 7}, epoch))
+		f.Add(EncodeRequest(c, RequestInfo{ID: "request-0", Digest: 7}, epoch))
 	}
 	driver := newDriver(f, busyRig(f).m)
 	for range 90 {
@@ -72,7 +72,7 @@ func applyFuzzed(t *testing.T, snapshot, data []byte) {
 func FuzzDecodeEntry(f *testing.F) {
 	for i, c := range everyCommand(f) {
 		f.Add(Encode(c, "request", epoch))
-		f.Add(EncodeAsked(c, Asked{ID: "request", Digest: uint64(i + 1)}, epoch))
+		f.Add(EncodeRequest(c, RequestInfo{ID: "request", Digest: uint64(i + 1)}, epoch))
 	}
 	f.Add([]byte{})
 	for _, c := range []Command{&Heartbeats{}, &ExpireUploads{}, &SetLiveness{}, &NoteProgress{}} { // that say they are long
@@ -81,7 +81,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	}
 	f.Add([]byte{envelope.PlainFormat})
 	f.Add([]byte{envelope.GroupFormat})
-	f.Add([]byte{envelope.AskedFormat + 1})
+	f.Add([]byte{envelope.RequestDigestFormat + 1})
 	var all [][]byte
 	for _, c := range everyCommand(f) {
 		all = append(all, Encode(c, "request", epoch))
@@ -99,7 +99,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		}
 		var encoded [][]byte
 		for _, e := range entries {
-			encoded = append(encoded, EncodeAsked(e.command, Asked{ID: e.Request, Digest: e.Digest}, time.UnixMilli(e.Stamp)))
+			encoded = append(encoded, EncodeRequest(e.command, RequestInfo{ID: e.Request, Digest: e.Digest}, time.UnixMilli(e.Stamp)))
 		}
 		again, err := decodeEntries(EncodeGroup(encoded))
 		if err != nil || !reflect.DeepEqual(again, entries) {

@@ -54,30 +54,30 @@ func golden(t *testing.T, level uint64, name string, data []byte) {
 // with it.
 func goldenEntries(t *testing.T, level uint64) (names []string, entries map[string]entry, encoded map[string][]byte) {
 	entries, encoded = make(map[string]entry), make(map[string][]byte)
-	add := func(name string, c Command, asked Asked) {
+	add := func(name string, c Command, request RequestInfo) {
 		names = append(names, name)
-		encoded[name] = EncodeAsked(c, asked, epoch)
-		entries[name] = entry{Number: numberOf(c), Stamp: epoch.UnixMilli(), Request: asked.ID, Digest: asked.Digest, Caller: asked.By, command: c}
+		encoded[name] = EncodeRequest(c, request, epoch)
+		entries[name] = entry{Number: numberOf(c), Stamp: epoch.UnixMilli(), Request: request.ID, Digest: request.Digest, Caller: request.By, command: c}
 	}
 	count := make(map[number]int)
 	for _, c := range everyCommand(t) {
 		if LevelOf(c) == level {
 			n := numberOf(c)
 			count[n]++
-			add(fmt.Sprintf("%d.%d-%s", n, count[n], reflect.TypeOf(c).Elem().Name()), c, Asked{ID: "some-request"})
+			add(fmt.Sprintf("%d.%d-%s", n, count[n], reflect.TypeOf(c).Elem().Name()), c, RequestInfo{ID: "some-request"})
 		}
 	}
-	if level == AskedLevel {
-		add("asked", &Mkdir{Path: path(t, "/a")}, Asked{ID: "some-request", Digest: 0x0123456789abcdef})
+	if level == RequestDigestLevel {
+		add("asked", &Mkdir{Path: path(t, "/a")}, RequestInfo{ID: "some-request", Digest: 0x0123456789abcdef})
 	}
 	if level == AccessLevel {
-		add("keyed", &Mkdir{Path: path(t, "/a")}, Asked{ID: "some-request", Digest: 7, By: access.Caller{Key: "alice", Generation: 9}})
+		add("keyed", &Mkdir{Path: path(t, "/a")}, RequestInfo{ID: "some-request", Digest: 7, By: access.Caller{Key: "alice", Generation: 9}})
 	}
 	if level == SessionLevel {
-		add("session", &Mkdir{Path: path(t, "/a")}, Asked{ID: "some-request", By: access.Caller{Session: dfs.Session{Token: 7, Exclusive: true}}})
+		add("session", &Mkdir{Path: path(t, "/a")}, RequestInfo{ID: "some-request", By: access.Caller{Session: dfs.Session{Token: 7, Exclusive: true}}})
 	}
 	if level == dfs.Level011 {
-		add("purging", &Mkdir{Path: path(t, "/a")}, Asked{ID: "some-request", Digest: 7, By: access.Caller{Key: "alice", Generation: 9, PurgesTrash: true}})
+		add("purging", &Mkdir{Path: path(t, "/a")}, RequestInfo{ID: "some-request", Digest: 7, By: access.Caller{Key: "alice", Generation: 9, PurgesTrash: true}})
 	}
 	return names, entries, encoded
 }
@@ -158,8 +158,8 @@ func goldenState(t *testing.T, level uint64) *State {
 			&Mkdir{Path: r.path("/d/e")},
 			&Mkdir{Path: r.path("/d/e/f/g"), Parents: true},
 		} {
-			request := Asked{ID: dfs.RequestID(fmt.Sprintf("asked-%d", i)), Digest: uint64(i + 1)}
-			_, _ = r.applyEntry(EncodeAsked(c, request, r.now)) // refusals are remembered, too
+			request := RequestInfo{ID: dfs.RequestID(fmt.Sprintf("asked-%d", i)), Digest: uint64(i + 1)}
+			_, _ = r.applyEntry(EncodeRequest(c, request, r.now)) // refusals are remembered, too
 		}
 		return r.m.Freeze()
 	case 3:

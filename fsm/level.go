@@ -100,8 +100,8 @@ func levelOfTerms(terms *dfs.Terms) uint64 {
 	return levelOfTail(terms != nil, orZero(terms).Anchor != 0)
 }
 
-// AskedLevel is the level from which entries may say what was asked.
-const AskedLevel uint64 = dfs.AskedLevel
+// RequestDigestLevel is the level from which entries may say what was asked.
+const RequestDigestLevel uint64 = dfs.RequestDigestLevel
 
 // AccessLevel is the level from which the state says who may do what.
 const AccessLevel uint64 = dfs.AccessLevel

@@ -22,7 +22,7 @@ func (r *rig) mounting(by access.Caller) access.Caller {
 // recalls wants a command to be refused for exactly these delegations.
 func (r *rig) recalls(by access.Caller, c Command, tokens ...uint64) {
 	r.t.Helper()
-	_, err := r.applyAsked(Asked{By: by}, c)
+	_, err := r.applyAsked(RequestInfo{By: by}, c)
 	conflict := new(Delegated)
 	errors.As(err, &conflict)
 	if !slices.Equal(conflict.Tokens, tokens) {
@@ -115,12 +115,12 @@ func TestWhatRecallsADelegation(t *testing.T) {
 	r.recalls(operator, &TakeSnapshot{r.path("/v"), "s1"})
 	r.recalls(holder, &Mkdir{Path: r.path("/v/data/own")})
 
-	asked := Asked{ID: "again"}
-	if _, err := r.applyAsked(asked, inside); dfs.CodeOf(err) != dfs.OverLimit {
+	request := RequestInfo{ID: "again"}
+	if _, err := r.applyAsked(request, inside); dfs.CodeOf(err) != dfs.OverLimit {
 		t.Fatal(err)
 	}
 	r.as(holder, "", &EndLease{token})
-	if _, err := r.applyAsked(asked, inside); err != nil {
+	if _, err := r.applyAsked(request, inside); err != nil {
 		t.Errorf("the refusal was remembered: %v", err)
 	}
 
@@ -239,7 +239,7 @@ func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 		if !top.IsRoot() && d.chance(2) {
 			top = top.Parent()
 		}
-		granted, err := r.applyAsked(Asked{By: holder}, &Delegate{Dir: top})
+		granted, err := r.applyAsked(RequestInfo{By: holder}, &Delegate{Dir: top})
 		before := reliedOn(r.m.Freeze(), top)
 		for i := 0; i < 60 && err == nil && len(r.m.Freeze().Delegations()) > 0; i++ {
 			c := d.command()

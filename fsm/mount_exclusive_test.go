@@ -72,7 +72,7 @@ func TestFencedSessionChangesNothing(t *testing.T) {
 			r.raiseTo(MaxLevel) // for every command
 			for _, who := range []access.Caller{{}, r.key("k", "write:/")} {
 				old := r.mountExclusively(who, "/v/data", "old")
-				done := Asked{ID: dfs.RequestID("done-by-" + who.Key), By: old}
+				done := RequestInfo{ID: dfs.RequestID("done-by-" + who.Key), By: old}
 				mkdir := &Mkdir{Path: r.path("/v/data/by-" + string(who.Key))}
 				if _, err := r.applyAsked(done, mkdir); err != nil {
 					t.Fatal(err)

@@ -118,7 +118,7 @@ func TestChangesByInodeFollowTheDirectory(t *testing.T) {
 
 	r.must(&Rename{From: r.path("/shared/b"), To: r.path("/secret/b")})
 	for _, c := range []Command{&MakeNode{At: f}, &MakeNode{At: hidden}, &RemoveName{At: g}, &MoveName{From: g, To: r.ref("/shared/g")}, &ChangeNode{At: g}, &LinkName{g, r.ref("/shared/g")}} {
-		if _, err := r.applyAsked(Asked{By: k}, c); dfs.CodeOf(err) != dfs.Conflict || strings.Contains(err.Error(), "secret") {
+		if _, err := r.applyAsked(RequestInfo{By: k}, c); dfs.CodeOf(err) != dfs.Conflict || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%T where the key has no grant: %v", c, err)
 		}
 	}

@@ -109,14 +109,14 @@ func (s *tables) departuresIn(dirs []*standing, path dfs.Path) (found []Departur
 }
 
 // newestVisible returns at most limit departures as the caller may see them, the newest first, and one for each path.
-func (v View) newestVisible(all []Departure, asked dfs.Path, limit int) (visible []Departure) {
+func (v View) newestVisible(all []Departure, requested dfs.Path, limit int) (visible []Departure) {
 	slices.SortFunc(all, func(a, b Departure) int { return cmp.Compare(b.Serial, a.Serial) })
 	seen := make(map[dfs.Path]bool)
 	for _, d := range all {
 		if len(visible) == limit {
 			break
 		}
-		if seen[d.Path] || !v.maySeeDeparture(&d, asked) {
+		if seen[d.Path] || !v.maySeeDeparture(&d, requested) {
 			continue
 		}
 		if !d.To.IsZero() && v.May(dfs.RightRead, d.To) && v.Sees(d.To.Parent(), d.To) {
@@ -130,11 +130,11 @@ func (v View) newestVisible(all []Departure, asked dfs.Path, limit int) (visible
 
 // maySeeDeparture decides whether the caller sees a record in the History of a path at which it may write. The
 // directories that led to the record are d.in and its parents, with the permissions that they have, or had when they left.
-func (v View) maySeeDeparture(d *Departure, asked dfs.Path) bool {
+func (v View) maySeeDeparture(d *Departure, requested dfs.Path) bool {
 	for dir := d.in; dir != nil; dir = dir.parent {
 		if dir.permissions.Private(true) && !v.AllUsers() && !v.passes(dir.permissions, dfs.MaySearch) {
 			return false
 		}
 	}
-	return asked.Within(d.Path) || v.Passes(d.in.permissions, true) && v.May(dfs.RightRead, d.Path)
+	return requested.Within(d.Path) || v.Passes(d.in.permissions, true) && v.May(dfs.RightRead, d.Path)
 }

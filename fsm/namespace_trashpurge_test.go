@@ -58,12 +58,12 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 			after := func(by access.Caller, purged []string) (map[string]Trashed, error) {
 				model := &rig{t: t, m: restored(t, machineOf(before)), index: r.index, now: r.now}
 				model.as(by, "", &EmptyTrash{IDs: purged})
-				_, err := model.applyAsked(Asked{By: by}, command)
+				_, err := model.applyAsked(RequestInfo{By: by}, command)
 				return trashOf(model.m.Freeze()), err
 			}
 			purging := by
 			purging.PurgesTrash = true
-			_, err := r.applyAsked(Asked{By: purging}, command)
+			_, err := r.applyAsked(RequestInfo{By: purging}, command)
 			r.check()
 
 			var own, gone []string

@@ -155,7 +155,7 @@ func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, m
 
 // Answer returns what the request was answered, if it is remembered. An ID that
 // was used to ask for something else gets the refusal that Apply would give.
-func (s *State) Answer(request Asked, command Command) (result Result, err error, known bool) {
+func (s *State) Answer(request RequestInfo, command Command) (result Result, err error, known bool) {
 	r, ok := s.requests.Get(request.ID)
 	if !ok || request.ID == "" {
 		return Result{}, nil, false

@@ -71,22 +71,22 @@ func (d *driver) entry() []byte {
 	if d.rng.IntN(3) > 0 {
 		request = dfs.RequestID(fmt.Sprintf("r%d", d.rng.IntN(100_000)))
 	}
-	asked := Asked{ID: request}
+	req := RequestInfo{ID: request}
 	if request != "" && !d.chance(3) {
-		asked.Digest = 1 + d.rng.Uint64N(2) // so that one ID is used for two requests now and then
+		req.Digest = 1 + d.rng.Uint64N(2) // so that one ID is used for two requests now and then
 	}
 	if key := d.m.Freeze().Key(d.keyID()); key != nil && d.chance(8) {
-		asked.By = access.Caller{Key: key.ID, Generation: key.Generation}
+		req.By = access.Caller{Key: key.ID, Generation: key.Generation}
 	}
 	command := d.command()
 	if _, delegates := command.(*Delegate); delegates {
 		for l := range d.m.Freeze().Leases {
-			if l.IsSession() && l.Key == asked.By.Key {
-				asked.By.Session.Token = l.Token
+			if l.IsSession() && l.Key == req.By.Key {
+				req.By.Session.Token = l.Token
 			}
 		}
 	}
-	entry := EncodeAsked(command, asked, d.now)
+	entry := EncodeRequest(command, req, d.now)
 	if d.chance(100) {
 		odd := bytes.Clone(entry)
 		odd[2+d.rng.IntN(len(odd)-2)] ^= 1 << d.rng.IntN(8)

@@ -25,7 +25,7 @@ func (r *rig) refusedAs(by access.Caller, all ...refusal) {
 	r.t.Helper()
 	before := content(r.t, r.m.Freeze())
 	for _, want := range all {
-		_, err := r.applyAsked(Asked{By: by}, want.command)
+		_, err := r.applyAsked(RequestInfo{By: by}, want.command)
 		if dfs.CodeOf(err) != want.code || !strings.Contains(err.Error(), want.cause) {
 			r.t.Errorf("%T: %s, %.300v; want %s, %q", want.command, dfs.CodeOf(err), err, want.code, want.cause)
 		}

@@ -56,7 +56,7 @@ func recordLog(t *testing.T, d *driver, level uint64) (log []recordedEntry) {
 	clear(d.disks)
 	add := func(by access.Caller, c Command) {
 		d.now = d.now.Add(time.Second)
-		data := EncodeAsked(c, Asked{By: by}, d.now)
+		data := EncodeRequest(c, RequestInfo{By: by}, d.now)
 		if LevelOf(c) <= level && Check(data) == nil {
 			log = append(log, replayEntry(t, d.m, data, len(log)+1, (len(log)+1)%50 == 0))
 		}

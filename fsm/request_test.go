@@ -98,7 +98,7 @@ func TestRetryGetsTheFirstAnswer(t *testing.T) {
 				if string(before) != string(content(t, r.m.Freeze())) {
 					t.Fatal("a retry took effect")
 				}
-				result, err, known := r.m.Freeze().Answer(Asked{ID: "again"}, c)
+				result, err, known := r.m.Freeze().Answer(RequestInfo{ID: "again"}, c)
 				if !known || !reflect.DeepEqual(answerOf(result, err), first) {
 					t.Fatalf("it is remembered as %+v, %v, %t", result, err, known)
 				}
@@ -119,10 +119,10 @@ func TestRequestIDOfAnotherCall(t *testing.T) {
 	if _, err := r.applyAs("once", &Mkdir{Path: r.path("/a")}); err != nil {
 		t.Fatalf("the misuse has spoilt the memory: %v", err)
 	}
-	if _, _, known := r.m.Freeze().Answer(Asked{ID: "never"}, &Mkdir{}); known {
+	if _, _, known := r.m.Freeze().Answer(RequestInfo{ID: "never"}, &Mkdir{}); known {
 		t.Fatal("a request that never came is known")
 	}
-	if _, _, known := r.m.Freeze().Answer(Asked{ID: ""}, &Mkdir{}); known {
+	if _, _, known := r.m.Freeze().Answer(RequestInfo{ID: ""}, &Mkdir{}); known {
 		t.Fatal("the request without ID is known")
 	}
 }
@@ -172,7 +172,7 @@ func TestRequestsAreForgottenInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range map[int]bool{0: false, 18: false, 19: true, 20: false, 21: true, request.Max + 19: true} {
-		if _, _, known := s.Answer(Asked{ID: dfs.RequestID(fmt.Sprint(i))}, &Mkdir{}); known != want {
+		if _, _, known := s.Answer(RequestInfo{ID: dfs.RequestID(fmt.Sprint(i))}, &Mkdir{}); known != want {
 			t.Errorf("request %d is remembered: %t; want %t", i, known, want)
 		}
 	}

@@ -157,8 +157,8 @@ func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notifica
 	if !ok || !v.hearsPrivate(l.watched(), dfs.KeyPath(bucket, key), r) {
 		return e, false
 	}
-	asked := v.eventRequests(l, r, bucket, key)
-	heard := min(v.hearing(asked, r), v.hearingThen(by, asked, r))
+	requested := v.eventRequests(l, r, bucket, key)
+	heard := min(v.hearing(requested, r), v.hearingThen(by, requested, r))
 	if heard == hearsNothing {
 		return e, false
 	}
@@ -169,7 +169,7 @@ func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notifica
 	if heard == hearsChange {
 		e.Principal = ""
 		e.Address = ""
-	} else if scopes := asked.listen.Above; len(scopes) > 0 && scopes[len(scopes)-1].Dir == bucket {
+	} else if scopes := requested.listen.Above; len(scopes) > 0 && scopes[len(scopes)-1].Dir == bucket {
 		e.Owner = scopes[len(scopes)-1].Bucket.Owner
 	}
 	return e, true

@@ -78,7 +78,7 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 			command = d.identity(before)
 		}
 		d.now = d.now.Add(time.Duration(d.rng.IntN(2000)) * time.Millisecond)
-		stamp, asked := d.now, Asked{}
+		stamp, request := d.now, RequestInfo{}
 		if d.chance(20) {
 			stamp = stamp.AddDate(5, 0, 0)
 			if release := reflect.ValueOf(command).Elem().FieldByName("Timely"); release.IsValid() {
@@ -86,9 +86,9 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 			}
 		}
 		if key := before.Key(d.keyID()); key != nil && d.chance(8) {
-			asked.By = access.Caller{Key: key.ID, Generation: key.Generation}
+			request.By = access.Caller{Key: key.ID, Generation: key.Generation}
 		}
-		entry := EncodeAsked(command, asked, stamp)
+		entry := EncodeRequest(command, request, stamp)
 		if Check(entry) != nil {
 			continue
 		}

@@ -190,13 +190,13 @@ func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 // restat asks the cluster for a node, and says ESTALE if it does not find it. A root that was deleted
 // gives way to the directory that has its path now.
 func (fs *fileSystem) restat(ctx context.Context, n *node) error {
-	at, asked := fs.nodes.PlaceOf(n), time.Now()
+	at, requestedAt := fs.nodes.PlaceOf(n), time.Now()
 	info, err := fs.cluster.Stat(ctx, at)
 	if n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
 		info, err = fs.requests.Stat(ctx, dfs.Ref{Name: at.Path})
 	}
 	switch {
-	case err == nil && fs.nodes.Refresh(n, info, asked):
+	case err == nil && fs.nodes.Refresh(n, info, requestedAt):
 		return nil
 	case err == nil || missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE:
 		if n.ID != inodes.RootID {
@@ -307,7 +307,7 @@ func keepATime(set map[string]string, info inodes.Inode) {
 // setAttributes changes some at once, whatever else is not committed. The caller has the turn.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	n := f.Node
-	at, info, asked := fs.nodes.PlaceOf(n), fs.nodes.Info(n), time.Now()
+	at, info, requestedAt := fs.nodes.PlaceOf(n), fs.nodes.Info(n), time.Now()
 	if at.InSnapshot() {
 		return syscall.EROFS
 	}
@@ -330,6 +330,6 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return fs.nodes.Failed(n, err)
 	}
 	fs.nodes.AttributesSet(n, set, remove)
-	fs.nodes.Touched(outcome, asked)
+	fs.nodes.Touched(outcome, requestedAt)
 	return nil
 }

@@ -82,9 +82,9 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	var refs []dfs.Ref
 	for _, n := range fs.nodes.OpenNodes() {
 		at := fs.nodes.PlaceOf(n)
-		asked, _ := fs.session.state(at.Inode)
+		requested, _ := fs.session.state(at.Inode)
 		age, _, _ := fs.nodes.Ages(n)
-		if asked || age < openFor || at.InSnapshot() {
+		if requested || age < openFor || at.InSnapshot() {
 			continue
 		}
 		// Its use ends after the request, so that no unpinning overtakes that.

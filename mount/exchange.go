@@ -24,7 +24,7 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 	if err := fs.prepareMove(ctx, b, a, openfile.Linked); err != nil {
 		return err
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	var outcome inodes.Touched
 	err := fs.cluster.Alone(ctx, func() (err error) {
 		outcome, err = expecting(fs.requests, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
@@ -33,7 +33,7 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 	if err != nil {
 		return fs.failedIn(ctx, a.Dir, fs.failedIn(ctx, b.Dir, err))
 	}
-	fs.nodes.Touched(outcome, asked, a.Dir, b.Dir)
+	fs.nodes.Touched(outcome, requestedAt, a.Dir, b.Dir)
 	fs.nodes.Exchanged(a, b, outcome)
 	return nil
 }

@@ -27,14 +27,14 @@ func (s *session) open(ctx context.Context, config *Config) error {
 	}
 	deadline := time.Now().Add(handover)
 	for {
-		asked := time.Now()
+		requestedAt := time.Now()
 		held, err := s.requests.NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
 		if err == nil {
-			s.set(held.Token, asked)
+			s.set(held.Token, requestedAt)
 			s.Renew(ctx) // likewise
 			return nil
 		}
-		if !errors.Is(err, client.ErrLocked) || asked.After(deadline) {
+		if !errors.Is(err, client.ErrLocked) || requestedAt.After(deadline) {
 			return err
 		}
 		select {

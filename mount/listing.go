@@ -39,8 +39,8 @@ type listing struct {
 // listed is an entry, with the name that programs see, and when the cluster was asked for it.
 type listed struct {
 	inodes.Inode
-	offset uint64
-	asked  time.Time
+	offset      uint64
+	requestedAt time.Time
 }
 
 func (l *listing) end() { l.pager, l.kept = nil, nil }
@@ -95,9 +95,9 @@ func (fs *fileSystem) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirE
 // as the page is young and this mount has not changed the directory since it was asked for.
 func (fs *fileSystem) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	return fs.list(in, func(dir *node, info listed, entry fuse.DirEntry) bool {
-		place, valid := out.AddDirLookupEntry(entry), fs.config.AttrTimeout-time.Since(info.asked)
-		if place != nil && !info.asked.IsZero() && valid > 0 && fs.nodes.UnchangedSince(dir, info.asked) {
-			fs.tellEntry(fs.nodes.Learn(name{Dir: dir, Name: info.Name}, info.Inode, info.asked), valid, place)
+		place, valid := out.AddDirLookupEntry(entry), fs.config.AttrTimeout-time.Since(info.requestedAt)
+		if place != nil && !info.requestedAt.IsZero() && valid > 0 && fs.nodes.UnchangedSince(dir, info.requestedAt) {
+			fs.tellEntry(fs.nodes.Learn(name{Dir: dir, Name: info.Name}, info.Inode, info.requestedAt), valid, place)
 		}
 		return place != nil
 	})
@@ -171,7 +171,7 @@ func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error
 // fetch reads pages until l.kept has an index, or the directory ends.
 func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
 	for index >= len(l.kept) && l.more {
-		asked := time.Now()
+		requestedAt := time.Now()
 		page, err := l.pager.Next(ctx)
 		if err != nil {
 			l.end()
@@ -179,14 +179,14 @@ func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
 		}
 		l.more = page.More
 		if page.Dir.IsDir() {
-			fs.nodes.Refresh(l.dir, page.Dir, asked)
+			fs.nodes.Refresh(l.dir, page.Dir, requestedAt)
 		}
 		fs.prefetcher.listed(l.dir, page.Inodes)
 		for _, info := range page.Inodes {
 			l.count++
 			offset := l.offsets.of(info.Name, l.count)
 			info.Name = posix.UnescapeName(info.Name, info.Attributes)
-			l.kept = append(l.kept, listed{info, offset, asked})
+			l.kept = append(l.kept, listed{info, offset, requestedAt})
 		}
 	}
 	return nil

@@ -87,18 +87,18 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 	if err != nil {
 		return nil, err
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	outcome, err := do(p)
 	if err != nil {
 		return nil, fs.failedIn(ctx, at.Dir, err)
 	}
-	fs.nodes.Touched(outcome, asked, at.Dir)
+	fs.nodes.Touched(outcome, requestedAt, at.Dir)
 	i := slices.IndexFunc(outcome.Inodes, func(info inodes.Inode) bool { return info.Inode == outcome.Inode })
 	if i < 0 { // somebody has removed it already
 		return nil, syscall.ENOENT
 	}
-	n := fs.nodes.Learn(at, outcome.Inodes[i], asked)
-	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(asked), out)
+	n := fs.nodes.Learn(at, outcome.Inodes[i], requestedAt)
+	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(requestedAt), out)
 	return n, nil
 }
 
@@ -205,23 +205,23 @@ func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fus
 				return outcome, err
 			}
 			p, err := fs.writablePlace(t, at)
-			asked := time.Now()
+			requestedAt := time.Now()
 			if err == nil {
 				outcome, err = fs.cluster.Remove(ctx, p, directory, keep)
 			}
 			if err != nil {
-				return outcome, fs.failedAt(ctx, at, asked, err)
+				return outcome, fs.failedAt(ctx, at, requestedAt, err)
 			}
-			fs.nodes.Touched(outcome, asked, at.Dir)
+			fs.nodes.Touched(outcome, requestedAt, at.Dir)
 			return outcome, nil
 		})
 	})
 }
 
 // failedAt is failedIn for a change of a name, which may not be what the kernel takes it for.
-func (fs *fileSystem) failedAt(ctx context.Context, at name, asked time.Time, err error) error {
+func (fs *fileSystem) failedAt(ctx context.Context, at name, requestedAt time.Time, err error) error {
 	if errors.Is(err, client.ErrNotFound) {
-		fs.nodes.Vanished(at, asked)
+		fs.nodes.Vanished(at, requestedAt)
 	}
 	return fs.failedIn(ctx, at.Dir, err)
 }
@@ -316,7 +316,7 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (outcome inodes.Touched, err error) {
 	source, err := fs.writablePlace(t, from)
 	target, bad := fs.writablePlace(t, to)
-	asked := time.Now()
+	requestedAt := time.Now()
 	if err = cmp.Or(err, bad); err == nil {
 		err = fs.moveUnder(ctx, fs.nodes.Child(from), func() (err error) {
 			outcome, err = fs.cluster.Move(ctx, source, target, replace, keep)
@@ -324,9 +324,9 @@ func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bo
 		})
 	}
 	if err != nil {
-		return outcome, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, asked, err))
+		return outcome, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, requestedAt, err))
 	}
-	fs.nodes.Touched(outcome, asked, from.Dir, to.Dir)
+	fs.nodes.Touched(outcome, requestedAt, from.Dir, to.Dir)
 	fs.nodes.Moved(from, to, outcome)
 	return outcome, nil
 }

@@ -86,14 +86,14 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 	}
 	return fs.serve(in, func(ctx context.Context) (err error) {
 		var n *node
-		asked := time.Now()
+		requestedAt := time.Now()
 		if r != nil {
 			n, err = fs.lookupAgain(ctx, in.Pid, r, at)
 		} else {
 			n, err = fs.lookupFirst(ctx, in.Pid, at)
 		}
 		if err == nil {
-			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(asked), out)
+			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(requestedAt), out)
 		}
 		return err
 	})
@@ -108,33 +108,33 @@ func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Dura
 }
 
 // statName asks the cluster what a name stands for.
-func (fs *fileSystem) statName(ctx context.Context, at name) (_ inodes.Inode, asked time.Time, _ error) {
+func (fs *fileSystem) statName(ctx context.Context, at name) (_ inodes.Inode, requestedAt time.Time, _ error) {
 	p, err := fs.nodes.PlaceIn(at)
 	if err != nil {
-		return inodes.Inode{}, asked, err
+		return inodes.Inode{}, requestedAt, err
 	}
-	asked = time.Now()
+	requestedAt = time.Now()
 	info, err := fs.cluster.Stat(ctx, p)
 	if missing(err) {
-		fs.nodes.Vanished(at, asked)
+		fs.nodes.Vanished(at, requestedAt)
 	}
-	return info, asked, fs.failedIn(ctx, at.Dir, err)
+	return info, requestedAt, fs.failedIn(ctx, at.Dir, err)
 }
 
 // lookup is statName that counts a lookup of the node.
 func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
-	info, asked, err := fs.statName(ctx, at)
+	info, requestedAt, err := fs.statName(ctx, at)
 	if err != nil {
 		return nil, err
 	}
-	return fs.nodes.Learn(at, info, asked), nil
+	return fs.nodes.Learn(at, info, requestedAt), nil
 }
 
 // lookupFirst is lookup that has a call start over if it may just have found the same node under its former name.
 // The kernel lets a rename between two names of one node succeed without a request, so two machines could
 // claim one job with the same rename.
 func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (*node, error) {
-	info, asked, err := fs.statName(ctx, at)
+	info, requestedAt, err := fs.statName(ctx, at)
 	if err == syscall.ESTALE && fs.missingByPath(ctx, at) {
 		return nil, syscall.ENOENT
 	}
@@ -146,7 +146,7 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 	former, n := fs.nodes.FormerName(at, info)
 	foundBefore := n != nil && (info.IsDir() || thread == 0 || trail.node == n)
 	if !foundBefore || trail.refused || !mayBeRenaming(thread) {
-		return fs.nodes.Learn(at, info, asked), nil
+		return fs.nodes.Learn(at, info, requestedAt), nil
 	}
 	if fs.nodes.Child(at) != nil { // the kernel ignores an error for a name that it has cached, and asks once more
 		fs.nodes.Detach(at)
@@ -204,11 +204,11 @@ func (fs *fileSystem) catchUpWithLock(ctx context.Context) error {
 	}
 	for _, dir := range fs.nodes.DoubtfulEntries() {
 		at := fs.nodes.LastName(dir)
-		info, asked, err := fs.statName(ctx, at)
+		info, requestedAt, err := fs.statName(ctx, at)
 		if unanswered(err) || ctx.Err() != nil {
 			return err
 		}
-		if missing(err) || err == nil && !fs.nodes.Refresh(dir, info, asked) {
+		if missing(err) || err == nil && !fs.nodes.Refresh(dir, info, requestedAt) {
 			_ = fs.kernel.EntryNotify(at.Dir.ID, at.Name) // the kernel may have forgotten it
 		}
 		fs.dropAttributes(dir.ID)

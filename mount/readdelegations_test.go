@@ -42,15 +42,15 @@ func (b bed) putProject(root string) {
 	}
 }
 
-// questions counts the requests about names, attributes and layouts that do causes.
-func (b bed) questions(do func()) int {
+// queries counts the requests about names, attributes and layouts that do causes.
+func (b bed) queries(do func()) int {
 	counts := b.requests(do)
 	return counts["GET /inodes"] + counts["GET /inodes/list"] + counts["GET /files"] + counts["POST /batch/get"] + counts["POST /batch/stat"]
 }
 
 // search is a compiler that tries so many headers in each of three directories. It returns its questions.
 func (b bed) search(dir string, headers int) int {
-	return b.questions(func() {
+	return b.queries(func() {
 		b.shows(dir+"/Makefile", "all:")
 		for i := range headers {
 			for _, sub := range []string{"a", "b", "c"} {
@@ -84,7 +84,7 @@ func oneEditDoesNotSlowTheNextBuild(b bed, root string) {
 
 func newFileIsNotLookedUpFirst(b bed, root string) {
 	dir := b.mount(root, neverLapses)
-	count := b.questions(func() {
+	count := b.queries(func() {
 		must(b.t, os.Mkdir(dir+"/project", 0o755))
 		for _, sub := range []string{"/project/a", "/project/b", "/project/c"} {
 			must(b.t, os.Mkdir(dir+sub, 0o755))
@@ -106,7 +106,7 @@ func delegationAnswersForLinks(b bed, root string) {
 	b.put(root+"/2/f", "two")
 	dir, other := b.mount(root, neverLapses), b.mount(root, uncached)
 	must(b.t, os.Symlink("1", other+"/current"), os.Symlink("2", other+"/next"))
-	count := b.questions(func() {
+	count := b.queries(func() {
 		for range opens {
 			b.shows(dir+"/current/f", "one")
 		}

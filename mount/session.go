@@ -58,11 +58,11 @@ type session struct {
 
 // pin is a file that is open, or was until lately.
 type pin struct {
-	users   int
-	asked   uint64        // the session that may have pinned it
-	held    uint64        // the session that has
-	idle    time.Time     // since when it has no users
-	leaving chan struct{} // not nil while it is being unpinned; closed then
+	users     int
+	requested uint64        // the session that may have pinned it
+	held      uint64        // the session that has
+	idle      time.Time     // since when it has no users
+	leaving   chan struct{} // not nil while it is being unpinned; closed then
 }
 
 func newSession(clock func() time.Duration, c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
@@ -282,7 +282,7 @@ func (s *session) Done(inode uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pins[inode]
-	if p.users, p.idle = p.users-1, time.Now(); p.users == 0 && p.asked == 0 {
+	if p.users, p.idle = p.users-1, time.Now(); p.users == 0 && p.requested == 0 {
 		delete(s.pins, inode)
 	}
 }
@@ -295,18 +295,18 @@ func (s *session) note(token, inode uint64, held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pinOf(inode)
-	if p.asked = max(p.asked, token); held {
+	if p.requested = max(p.requested, token); held {
 		p.held = token
 	}
 }
 
 // state tells whether the session has been asked to pin a file, and whether it is known to have.
 // Both are true when there is no session.
-func (s *session) state(inode uint64) (asked, held bool) {
+func (s *session) state(inode uint64) (requested, held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pins[inode]
-	return s.token == 0 || p != nil && p.asked == s.token, s.token == 0 || p != nil && p.held == s.token
+	return s.token == 0 || p != nil && p.requested == s.token, s.token == 0 || p != nil && p.held == s.token
 }
 
 // pin pins at most dfs.MaxPinsPerRequest files that are in use, and tells whether it has found all.
@@ -401,7 +401,7 @@ func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct
 	for inode, p := range s.pins {
 		switch {
 		case p.users > 0 || time.Since(p.idle) < pinLinger:
-		case p.asked != s.token || s.token == 0: // it has ended with its session
+		case p.requested != s.token || s.token == 0: // it has ended with its session
 			delete(s.pins, inode)
 		case len(inodes) < dfs.MaxPinsPerRequest:
 			p.leaving, inodes = leaving, append(inodes, inode)

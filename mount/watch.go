@@ -64,7 +64,7 @@ func (fs *fileSystem) watch() {
 			top, since = root, 0
 			fs.watched.Store(0)
 		}
-		asked := time.Now()
+		requestedAt := time.Now()
 		wait := fs.config.AttrTimeout / 3
 		if fs.pacer.behind.Load() {
 			wait = 0
@@ -89,14 +89,14 @@ func (fs *fileSystem) watch() {
 		since = next
 		fs.watched.Store(since)
 		if changed {
-			fs.pacer.pause(fs.ctx, min(pollPause, fs.config.AttrTimeout/3)-time.Since(asked))
+			fs.pacer.pause(fs.ctx, min(pollPause, fs.config.AttrTimeout/3)-time.Since(requestedAt))
 		}
 	}
 }
 
 // takeChanges takes in what has changed below a directory after a log index, and returns the index to go on from.
 func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait time.Duration) (next uint64, changed bool, _ error) {
-	asked := time.Now()
+	requestedAt := time.Now()
 	changes, next, err := fs.requests.Changes(ctx, top, since, wait)
 	if err != nil {
 		return 0, false, err
@@ -104,7 +104,7 @@ func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait t
 	if since != 0 && slices.ContainsFunc(changes, func(c protocol.Invalidation) bool { return c.Inode == 0 }) {
 		fs.expireAll()
 	}
-	for _, id := range fs.nodes.Invalidate(changes, asked) {
+	for _, id := range fs.nodes.Invalidate(changes, requestedAt) {
 		fs.dropAttributes(id)
 	}
 	return next, since != 0 && len(changes) > 0, nil // the first response only says where to begin

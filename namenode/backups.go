@@ -45,7 +45,7 @@ func (b *backups) enter(ctx context.Context) (leave func(), err error) {
 
 // backupCluster sends the state as it is now, or as it is when it has come to
 // the index asked for. Applying goes on meanwhile, however slow the caller is.
-func (b *backups) backupCluster(c *api.Call) (api.Reply, error) {
+func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 	atLeast, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {
 		return api.Reply{}, err
@@ -146,7 +146,7 @@ func (b *backups) asOf(s *fsm.State) time.Time {
 }
 
 // takeSnapshot has Raft keep the state as it is now, or when it has come to an index.
-func (b *backups) takeSnapshot(c *api.Call) (api.Reply, error) {
+func (b *backups) takeSnapshot(c *api.Request) (api.Reply, error) {
 	var request protocol.SnapshotRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

@@ -64,10 +64,10 @@ func newBenchGroup(b *testing.B) *benchGroup {
 	return &benchGroup{b: b, names: names}
 }
 
-func (g *benchGroup) do(route protocol.Route, call leader.Call) {
+func (g *benchGroup) do(route protocol.Route, request leader.Request) {
 	ctx, cancel := context.WithTimeout(context.Background(), virtual.Timeout)
 	defer cancel()
-	if err := g.names.Do(ctx, route, call); err != nil {
+	if err := g.names.Do(ctx, route, request); err != nil {
 		g.b.Errorf("%s: %v", route.Pattern, err)
 	}
 }
@@ -76,7 +76,7 @@ func (g *benchGroup) do(route protocol.Route, call leader.Call) {
 // operation cost the whole process.
 func (g *benchGroup) run(callers int, work func(i int64)) {
 	g.b.Helper()
-	g.do(protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{Path: "/warm/up", Parents: true}})
+	g.do(protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{Path: "/warm/up", Parents: true}})
 	g.b.ReportAllocs()
 	var next atomic.Int64
 	var wg sync.WaitGroup
@@ -113,7 +113,7 @@ func benchMkdir(b *testing.B, callers int) {
 	g := newBenchGroup(b)
 	g.run(callers, func(i int64) {
 		path := fmt.Sprintf("/directories/%d/%d", i/1000, i)
-		g.do(protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{Path: path, Parents: true}})
+		g.do(protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{Path: path, Parents: true}})
 	})
 }
 
@@ -124,7 +124,7 @@ func benchStat(b *testing.B, callers int) {
 	g := newBenchGroup(b)
 	g.run(callers, func(int64) {
 		var entry protocol.Entry
-		g.do(protocol.Stat, leader.Call{Query: map[string][]string{protocol.QueryPath: {"/warm/up"}}, Out: &entry})
+		g.do(protocol.Stat, leader.Request{Query: map[string][]string{protocol.QueryPath: {"/warm/up"}}, Out: &entry})
 	})
 }
 
@@ -142,7 +142,7 @@ func benchCreate(b *testing.B, callers int, chunks int64) {
 	g.run(callers, func(i int64) {
 		path := fmt.Sprintf("/files/%d/%d", i/1000, i)
 		var allocation protocol.Allocation
-		g.do(protocol.CreateFile, leader.Call{Body: protocol.CreateRequest{Path: path, NumChunks: chunks}, Out: &allocation})
+		g.do(protocol.CreateFile, leader.Request{Body: protocol.CreateRequest{Path: path, NumChunks: chunks}, Out: &allocation})
 		commit := protocol.CommitRequest{Chunks: []protocol.CommittedChunk{}}
 		for _, chunk := range allocation.Chunks {
 			stored := protocol.CommittedChunk{ID: chunk.ID, Size: info.Size, CRC32C: info.CRC32C}
@@ -151,7 +151,7 @@ func benchCreate(b *testing.B, callers int, chunks int64) {
 			}
 			commit.Chunks = append(commit.Chunks, stored)
 		}
-		g.do(protocol.CommitUpload, leader.Call{Args: []string{allocation.UploadID.String()}, Body: commit})
+		g.do(protocol.CommitUpload, leader.Request{Args: []string{allocation.UploadID.String()}, Body: commit})
 	})
 }
 
@@ -170,7 +170,7 @@ func benchPut(b *testing.B, callers int, chunks int64) {
 		put := protocol.PutRequest{Path: fmt.Sprintf("/files/%d/%d", i/1000, i)}
 		for chunks > 0 && put.Chunk == nil {
 			var allocation protocol.Allocation
-			g.do(protocol.CreateFile, leader.Call{Body: protocol.CreateRequest{Path: put.Path, NumChunks: 1, Single: true}, Out: &allocation})
+			g.do(protocol.CreateFile, leader.Request{Body: protocol.CreateRequest{Path: put.Path, NumChunks: 1, Single: true}, Out: &allocation})
 			if allocation.Pool == 0 { // the stock is empty
 				begun.Add(1)
 				continue
@@ -182,7 +182,7 @@ func benchPut(b *testing.B, callers int, chunks int64) {
 				put.Chunk.Nodes = append(put.Chunk.Nodes, target.ID)
 			}
 		}
-		g.do(protocol.PutFile, leader.Call{Body: put})
+		g.do(protocol.PutFile, leader.Request{Body: put})
 	})
 	b.ReportMetric(float64(begun.Load())/float64(b.N), "uploads/op")
 }
@@ -200,7 +200,7 @@ func (g *benchGroup) register(count int) {
 		}
 		send := func() {
 			beat.Seq++
-			g.do(protocol.Heartbeat, leader.Call{Body: beat})
+			g.do(protocol.Heartbeat, leader.Request{Body: beat})
 		}
 		send()
 		wg.Go(func() {

@@ -107,8 +107,8 @@ func TestDigestIsOfTheRequestAlone(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
 		body := protocol.MkdirRequest{Path: "/a"}
-		call := leader.Call{Body: body, RequestID: "one"}
-		if err := callerOf(t, []*nameNode{n}).Do(t.Context(), protocol.Mkdir, call); err != nil {
+		request := leader.Request{Body: body, RequestID: "one"}
+		if err := callerOf(t, []*nameNode{n}).Do(t.Context(), protocol.Mkdir, request); err != nil {
 			t.Fatal(err)
 		}
 		n.must(http.MethodPost, "/mkdir", body, nil, protocol.HeaderRequestID, "one", protocol.HeaderRequestAge, "9")

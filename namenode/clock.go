@@ -7,7 +7,7 @@ import (
 )
 
 // acceptClock makes the leader's clock the cluster's time.
-func (n *NameNode) acceptClock(c *api.Call) (api.Reply, error) {
+func (n *NameNode) acceptClock(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
 			return api.Reply{}, err

@@ -37,8 +37,8 @@ func (d *dataNodeClient) Await(ctx context.Context, node fsm.Node, id dfs.ChunkI
 
 func (d *dataNodeClient) askHolding(ctx context.Context, node fsm.Node, request protocol.StatChunksRequest) (namespace.Holding, error) {
 	var answer protocol.StatChunksReply
-	call := peer.Call{Route: protocol.StatChunks, To: protocol.Target{ID: node.ID, URL: node.URL}}
-	if err := d.peers.Ask(ctx, call, request, &answer); err != nil {
+	req := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: node.ID, URL: node.URL}}
+	if err := d.peers.Ask(ctx, req, request, &answer); err != nil {
 		return nil, err
 	}
 	held := make(namespace.Holding, len(answer.Chunks))
@@ -58,7 +58,7 @@ func (d *dataNodeClient) Assemble(ctx context.Context, node protocol.Target, req
 	for i, c := range request.Ranges {
 		request.Ranges[i].Locations = d.guard.Mint().Decoders(c.Locations, c.ID)
 	}
-	err = d.peers.Ask(ctx, peer.Call{Route: protocol.Assemble, To: node}, request, &info)
+	err = d.peers.Ask(ctx, peer.Request{Route: protocol.Assemble, To: node}, request, &info)
 	return info, err
 }
 
@@ -68,7 +68,7 @@ const contentTimeout = 10 * time.Second // for one DataNode to read a chunk, or 
 func (d *dataNodeClient) Contents(ctx context.Context, node fsm.Node, request protocol.ContentRequest) (reply protocol.ContentReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, contentTimeout)
 	defer cancel()
-	err = d.peers.Ask(ctx, peer.Call{Route: protocol.ChunkContents, To: protocol.Target{ID: node.ID, URL: node.URL}}, request, &reply)
+	err = d.peers.Ask(ctx, peer.Request{Route: protocol.ChunkContents, To: protocol.Target{ID: node.ID, URL: node.URL}}, request, &reply)
 	return reply, err
 }
 
@@ -85,7 +85,7 @@ func (d *dataNodeClient) Examine(ctx context.Context, node protocol.Target, requ
 			request.Stripe.Shards = append(request.Stripe.Shards, shard)
 		}
 	}
-	err = d.peers.Ask(ctx, peer.Call{Route: protocol.ChunkContents, To: node}, request, &reply)
+	err = d.peers.Ask(ctx, peer.Request{Route: protocol.ChunkContents, To: node}, request, &reply)
 	if err == nil && len(reply.Chunks) != expected {
 		err = dfs.Errorf(dfs.Internal, "DataNode %s has described %d chunks, not %d", node.ID, len(reply.Chunks), expected)
 	}

@@ -125,7 +125,7 @@ func (n *NameNode) followEncryption(ctx context.Context) {
 }
 
 // requireEncryption has the cluster refuse plain directories for good.
-func (n *NameNode) requireEncryption(c *api.Call) (api.Reply, error) {
+func (n *NameNode) requireEncryption(c *api.Request) (api.Reply, error) {
 	if err := c.Decode(&protocol.Empty{}); err != nil {
 		return api.Reply{}, err
 	}
@@ -143,7 +143,7 @@ func (n *NameNode) requireEncryption(c *api.Call) (api.Reply, error) {
 	if err := checkAllEncrypted(status.Directories()); err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.member.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.member.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil
@@ -179,7 +179,7 @@ func (n *NameNode) proposeEncryption(ctx context.Context) {
 	if n.machine.Policy().EncryptedAtRest {
 		return
 	}
-	if _, err := n.member.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
 		n.logger.Debug("encryption at rest is required later", "error", err)
 	}
 }

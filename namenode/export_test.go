@@ -20,7 +20,7 @@ func (c *Config) SetRoom(room func() error) { c.room = room }
 
 // RaiseLevel raises the level of the state as far as it goes.
 func (n *NameNode) RaiseLevel(ctx context.Context) error {
-	_, err := n.member.State.Propose(ctx, &fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)}, fsm.Asked{})
+	_, err := n.member.State.Propose(ctx, &fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)}, fsm.RequestInfo{})
 	return err
 }
 

@@ -35,12 +35,12 @@ func everyChunk(r *http.Request) (*http.Response, error) {
 	if r.URL.Path != protocol.StatChunks.Pattern {
 		return nil, io.ErrUnexpectedEOF
 	}
-	var question protocol.StatChunksRequest
-	if err := protocol.DecodeJSON(r.Body, 1<<20, true, &question); err != nil {
+	var request protocol.StatChunksRequest
+	if err := protocol.DecodeJSON(r.Body, 1<<20, true, &request); err != nil {
 		return nil, err
 	}
 	var answer protocol.StatChunksReply
-	for _, id := range question.IDs {
+	for _, id := range request.IDs {
 		answer.Chunks = append(answer.Chunks, protocol.ChunkInfo{ID: id, Size: 4, CRC32C: dfs.ChecksumOf([]byte("data"))})
 	}
 	recorder.Header().Set(protocol.HeaderNodeID, r.Header.Get(protocol.HeaderNodeID))
@@ -82,7 +82,7 @@ func newFuzzedNode(f testing.TB) *fuzzedNode {
 		}
 	})
 	virtual.Eventually(f, "it leads", func() bool { return n.current.Leading() != nil })
-	return &fuzzedNode{NameNode: n, handler: n.calls.Routes(n.endpoints(), n.metrics.handler())}
+	return &fuzzedNode{NameNode: n, handler: n.apiServer.Routes(n.endpoints(), n.metrics.handler())}
 }
 
 // keepUp lets the DataNodes send heartbeats when they have not for a while.

@@ -9,7 +9,7 @@ import (
 )
 
 // health says that the process is there and that its work goes on.
-func (n *NameNode) health(*api.Call) (api.Reply, error) {
+func (n *NameNode) health(*api.Request) (api.Reply, error) {
 	if err := n.progress.standstill(); err != nil {
 		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(err)}}, nil
 	}
@@ -20,7 +20,7 @@ func (n *NameNode) health(*api.Call) (api.Reply, error) {
 }
 
 // ready says whether this NameNode can be of use to a client.
-func (n *NameNode) ready(c *api.Call) (api.Reply, error) {
+func (n *NameNode) ready(c *api.Request) (api.Reply, error) {
 	if n.progress.standstill() != nil {
 		return n.health(c) // without asking what stands still
 	}
@@ -47,7 +47,7 @@ func (n *NameNode) ready(c *api.Call) (api.Reply, error) {
 // discreet tells only those who have the secret more than a status: the sentences name
 // directories and addresses.
 func discreet(serve api.Handler) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
+	return func(c *api.Request) (api.Reply, error) {
 		answer, err := serve(c)
 		if c.By.Key != "" {
 			answer.Body = protocol.BareHealth(answer.Status == http.StatusOK)

@@ -17,13 +17,13 @@ func (n *self) identify() protocol.IdentityReply {
 	}
 }
 
-func (n *NameNode) getIdentity(*api.Call) (api.Reply, error) {
+func (n *NameNode) getIdentity(*api.Request) (api.Reply, error) {
 	return api.OK(n.identify()), nil
 }
 
 // reachFor dials another daemon for somebody who wants to know whether it can
 // be reached from here.
-func (n *NameNode) reachFor(c *api.Call) (api.Reply, error) {
+func (n *NameNode) reachFor(c *api.Request) (api.Reply, error) {
 	var request protocol.ReachRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

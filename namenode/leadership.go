@@ -57,7 +57,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 	}
 	l.UndoClockJump()
 	if n.member.ClusterID() == "" {
-		if _, err := n.member.State.Propose(ctx, &fsm.InitCluster{ClusterID: dfs.NewClusterID()}, fsm.Asked{}); err != nil {
+		if _, err := n.member.State.Propose(ctx, &fsm.InitCluster{ClusterID: dfs.NewClusterID()}, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (n *NameNode) markServers(ctx context.Context) {
 	if n.machine.Read(func(s *fsm.State) { marked = s.Servers() }); marked {
 		return
 	}
-	if _, err := n.member.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
 		n.logger.Debug("the cluster is marked as one of servers later", "error", err)
 	}
 }

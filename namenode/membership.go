@@ -39,7 +39,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	}
 	// The leader gives that code also to one that it has not added yet, which only has to wait.
 	var view protocol.LeaderReply
-	if err := caller.Do(ctx, protocol.GetLeader, leader.Call{Out: &view}); err != nil {
+	if err := caller.Do(ctx, protocol.GetLeader, leader.Request{Out: &view}); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(view.Members, func(m protocol.Member) bool { return m.ID == n.config.ID }) {
@@ -51,7 +51,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed cluster.EntryID) error {
 	url, guessed := n.member.AdvertisedURL()
 	var reply protocol.AnnounceReply
-	err := caller.Do(ctx, protocol.Announce, leader.Call{Out: &reply, Body: protocol.AnnounceRequest{
+	err := caller.Do(ctx, protocol.Announce, leader.Request{Out: &reply, Body: protocol.AnnounceRequest{
 		ID: n.config.ID, Instance: n.member.Meta.Current().Instance, URL: url, GuessedURL: guessed, RaftAddr: n.group.RaftAddr(),
 		Incarnation: n.member.Incarnation.Count, Nonce: n.member.Incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
 		LastCommitted: n.member.DescribeCommitted(committed),

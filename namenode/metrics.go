@@ -50,7 +50,7 @@ func newMetrics(n *NameNode) *metrics {
 	})
 	m.registry.MustRegister(m.commits, inspect.BuildInfo(), deletes, compacted, m.backupFailures, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n))
-	m.registry.MustRegister(n.calls.Collectors()...)
+	m.registry.MustRegister(n.apiServer.Collectors()...)
 	m.registry.MustRegister(n.guard.Collectors()...)
 	m.registry.MustRegister(m.syncs,
 		prometheus.NewCounterFunc(prometheus.CounterOpts{

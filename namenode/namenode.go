@@ -43,7 +43,7 @@ import (
 type NameNode struct {
 	*self
 	metrics   *metrics
-	calls     *api.Server
+	apiServer *api.Server
 	dataNodes *dataNodeClient
 	namespace *namespace.Namespace // set before opened is closed
 	nodes     *nodes.Table         // likewise
@@ -119,7 +119,7 @@ func New(config Config) (*NameNode, error) {
 	n.backups = newBackups(n.self)
 	n.progress = newProgress(n.self, &n.background)
 	n.membership = newMembershipWatch(n.self)
-	n.calls = api.NewServer(api.Config{Backend: n.backend(), Guard: n.guard, Memory: config.Memory, Serving: n.serving})
+	n.apiServer = api.NewServer(api.Config{Backend: n.backend(), Guard: n.guard, Memory: config.Memory, Serving: n.serving})
 	n.metrics = newMetrics(n)
 	if config.BackupDir != "" {
 		own := n.member.Settings()
@@ -199,7 +199,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
-	load.finish(n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
+	load.finish(n.withPage(n.apiServer.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() { n.membership.run(n.ctx) })
 	n.background.Go(func() { n.progress.run(n.ctx) })
 	n.background.Go(func() { n.member.State.Recollect(n.ctx) })
@@ -212,7 +212,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if n.keeper != nil {
 		n.background.Go(func() { n.keeper.Run(n.serving) })
 	}
-	n.background.Go(func() { n.calls.Relieve(n.ctx) })
+	n.background.Go(func() { n.apiServer.Relieve(n.ctx) })
 	n.logger.Info("NameNode started", "id", n.config.ID, "url", n.member.URL(), "raft", n.group.RaftAddr(), "meta_dir", n.config.MetaDir)
 	return nil
 }
@@ -230,7 +230,7 @@ func (n *NameNode) openHandlers() {
 	n.nodes = &nodes.Table{Backend: backend, Security: n.security}
 	n.members = &nodes.Members{Backend: backend, Table: n.nodes}
 	n.overview = overview.New(overview.Config{
-		Backend: backend, Server: n.calls, Security: n.security, Settings: n.settings, Others: n.member.Peers, Vitals: n.vitals,
+		Backend: backend, Server: n.apiServer, Security: n.security, Settings: n.settings, Others: n.member.Peers, Vitals: n.vitals,
 	})
 	n.metrics.registry.MustRegister(n.overview.Collector())
 }
@@ -336,7 +336,7 @@ func (n *NameNode) serveHTTP(listener net.Listener, handler http.Handler) {
 	if n.certificate != nil {
 		n.background.Go(func() { n.certificate.Run(n.ctx, n.logger) })
 	}
-	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.behindProxies(handler))
+	n.server, listener = n.apiServer.HTTPServer(n.ctx, listener, n.behindProxies(handler))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			n.member.Fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))

@@ -59,7 +59,7 @@ func (s Site) Admit(r *http.Request) error {
 	}
 	caller, err := s.n.guard.Admit(r, &route)
 	if err != nil {
-		s.n.guard.Audit(&api.Call{Request: r, Caller: caller}, &route, err)
+		s.n.guard.Audit(&api.Request{Request: r, Caller: caller}, &route, err)
 	}
 	return err
 }

@@ -43,7 +43,7 @@ func TestRefusalsConcernNobodyElse(t *testing.T) {
 			for range racers {
 				wg.Go(func() {
 					body := protocol.MkdirRequest{Path: fmt.Sprintf("/%d", name)}
-					switch err := caller.Do(t.Context(), protocol.Mkdir, leader.Call{Body: body}); dfs.CodeOf(err) {
+					switch err := caller.Do(t.Context(), protocol.Mkdir, leader.Request{Body: body}); dfs.CodeOf(err) {
 					case "":
 						made[name].Add(1)
 					case dfs.Exists:
@@ -93,7 +93,7 @@ func TestExactlyOnceWhileLeadersChange(t *testing.T) {
 					case <-time.After(10 * time.Millisecond):
 					}
 					path := fmt.Sprintf("/%d-%d", w, i)
-					if err := caller.Do(ctx, protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{Path: path}}); err != nil {
+					if err := caller.Do(ctx, protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{Path: path}}); err != nil {
 						t.Errorf("%s: %v", path, err)
 						return
 					}
@@ -128,7 +128,7 @@ func TestCommitsThatShareQuestions(t *testing.T) {
 				commit.Chunks[0].Size++
 			}
 			wg.Go(func() {
-				err := caller.Do(t.Context(), protocol.CommitUpload, leader.Call{Args: []string{allocation.UploadID.String()}, Body: commit})
+				err := caller.Do(t.Context(), protocol.CommitUpload, leader.Request{Args: []string{allocation.UploadID.String()}, Body: commit})
 				if want := map[bool]dfs.Code{true: dfs.Invalid}[wrong]; dfs.CodeOf(err) != want {
 					t.Errorf("commit %d: %v; want %q", i, err, want)
 				}

@@ -305,7 +305,7 @@ func TestCrowdAtTheStock(t *testing.T) {
 				for j := range each {
 					path := fmt.Sprintf("/d/%d-%d", i, j)
 					var allocation protocol.Allocation
-					err := caller.Do(t.Context(), protocol.CreateFile, leader.Call{
+					err := caller.Do(t.Context(), protocol.CreateFile, leader.Request{
 						Body: protocol.CreateRequest{Path: path, NumChunks: 1, Single: true}, Out: &allocation,
 					})
 					if err != nil || len(allocation.Chunks) != 1 {

@@ -64,18 +64,18 @@ func TestIdentity(t *testing.T) {
 			t.Errorf("%+v", who)
 		}
 		var reached protocol.ReachReply
-		question := protocol.ReachRequest{ID: "nn1", Role: dfs.RoleNameNode, Instance: who.Instance, Nonce: who.Nonce, URL: n.URL(), RaftAddr: n.RaftAddr()}
-		n.must(http.MethodPost, "/reach", question, &reached)
+		request := protocol.ReachRequest{ID: "nn1", Role: dfs.RoleNameNode, Instance: who.Instance, Nonce: who.Nonce, URL: n.URL(), RaftAddr: n.RaftAddr()}
+		n.must(http.MethodPost, "/reach", request, &reached)
 		if !reached.Reached {
 			t.Errorf("%+v", reached)
 		}
-		question.Nonce++
-		n.must(http.MethodPost, "/reach", question, &reached)
+		request.Nonce++
+		n.must(http.MethodPost, "/reach", request, &reached)
 		if reached.Reached || reached.Problem != protocol.ReachAnother {
 			t.Errorf("another process: %+v", reached)
 		}
-		question.Nonce, question.URL, question.RaftAddr = 0, "", port.Addr(t)
-		n.must(http.MethodPost, "/reach", question, &reached)
+		request.Nonce, request.URL, request.RaftAddr = 0, "", port.Addr(t)
+		n.must(http.MethodPost, "/reach", request, &reached)
 		if reached.Reached || reached.Problem != protocol.ReachNobody {
 			t.Errorf("a Raft address where nobody is: %+v", reached)
 		}

@@ -19,7 +19,7 @@ func (n *NameNode) raiseToFloor(ctx context.Context) error {
 	if before >= dfs.FloorLevel {
 		return nil
 	}
-	if _, err := n.member.State.Propose(ctx, &fsm.RaiseLevel{Level: dfs.FloorLevel, Needs: dfs.FloorVersion}, fsm.Asked{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, &fsm.RaiseLevel{Level: dfs.FloorLevel, Needs: dfs.FloorVersion}, fsm.RequestInfo{}); err != nil {
 		return err
 	}
 	n.logger.Info("the feature level of the cluster was raised to the lowest that this version works at", "from", before, "level", dfs.FloorLevel, "needs", dfs.FloorVersion)

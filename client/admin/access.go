@@ -72,7 +72,7 @@ func (i Identity) Open() bool { return dfs.Mode(i.Mode).IsOpen() }
 
 // Whoami asks whom the cluster takes the caller for.
 func (c *Client) Whoami(ctx context.Context, fresh Freshness) (who Identity, err error) {
-	err = c.call(ctx, protocol.Whoami, leader.Call{Query: fresh.query(), Out: &who})
+	err = c.call(ctx, protocol.Whoami, leader.Request{Query: fresh.query(), Out: &who})
 	return who, err
 }
 
@@ -81,7 +81,7 @@ func (c *Client) Fingerprints(ctx context.Context) ([]string, error) {
 	var reply struct {
 		Fingerprints []string `json:"fingerprints"`
 	}
-	err := c.call(ctx, protocol.Whoami, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.Whoami, leader.Request{Out: &reply})
 	return reply.Fingerprints, err
 }
 
@@ -90,19 +90,19 @@ func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	var reply struct {
 		Keys []Key `json:"keys"`
 	}
-	err := c.call(ctx, protocol.ListKeys, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.ListKeys, leader.Request{Out: &reply})
 	return reply.Keys, err
 }
 
 // RevealKey returns the text of a key that the caller may change. Errors: client.ErrNotFound.
 func (c *Client) RevealKey(ctx context.Context, id string) (string, error) {
 	var reply Change
-	err := c.call(ctx, protocol.RevealKey, leader.Call{Args: []string{id}, Out: &reply})
+	err := c.call(ctx, protocol.RevealKey, leader.Request{Args: []string{id}, Out: &reply})
 	return reply.Key, err
 }
 
 func (c *Client) change(ctx context.Context, route protocol.Route, body any) (change Change, err error) {
-	err = c.call(ctx, route, leader.Call{Body: body, Out: &change})
+	err = c.call(ctx, route, leader.Request{Body: body, Out: &change})
 	return change, err
 }
 
@@ -212,6 +212,6 @@ type GuardedNode struct {
 
 // Security asks all NameNodes how the cluster is secured.
 func (c *Client) Security(ctx context.Context) (security Security, err error) {
-	err = c.call(ctx, protocol.GetSecurity, leader.Call{Out: &security})
+	err = c.call(ctx, protocol.GetSecurity, leader.Request{Out: &security})
 	return security, err
 }

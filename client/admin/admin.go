@@ -16,6 +16,6 @@ type Client struct{ session *clientcore.Session }
 func New(c *client.Client) *Client { return &Client{clientcore.Of(c).Session} }
 
 // call makes one metadata call, whose errors are those of package client.
-func (c *Client) call(ctx context.Context, route protocol.Route, call leader.Call) error {
-	return c.session.Outcome(c.session.Call(ctx, route, call))
+func (c *Client) call(ctx context.Context, route protocol.Route, request leader.Request) error {
+	return c.session.Outcome(c.session.Call(ctx, route, request))
 }

@@ -31,7 +31,7 @@ func (c *Client) BackupCompressed(ctx context.Context, from string, read func(io
 
 func (c *Client) backup(ctx context.Context, from string, query url.Values, read func(io.Reader) error) error {
 	if from != "" {
-		return c.backupFrom(ctx, from, leader.Call{Setting: "--from", Query: query, Read: read})
+		return c.backupFrom(ctx, from, leader.Request{Setting: "--from", Query: query, Read: read})
 	}
 	query.Set(protocol.QueryLeader, strconv.FormatBool(true))
 	deadline := time.Now().Add(c.session.Timeout)
@@ -65,10 +65,10 @@ func (c *Client) backupOfLeader(ctx context.Context, query url.Values, read func
 	if group.Leader == nil || group.Leader.URL == "" {
 		return c.session.Outcome(dfs.Errorf(dfs.Unavailable, "no NameNode is the leader; use --from URL to back up a follower"))
 	}
-	return c.backupFrom(ctx, group.Leader.URL, leader.Call{Query: query, Read: read})
+	return c.backupFrom(ctx, group.Leader.URL, leader.Request{Query: query, Read: read})
 }
 
-func (c *Client) backupFrom(ctx context.Context, baseURL string, call leader.Call) error {
-	call.TryTimeout = backupPatience
-	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, baseURL, protocol.BackupCluster, call))
+func (c *Client) backupFrom(ctx context.Context, baseURL string, request leader.Request) error {
+	request.TryTimeout = backupPatience
+	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, baseURL, protocol.BackupCluster, request))
 }

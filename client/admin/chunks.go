@@ -93,7 +93,7 @@ func (c *Client) Fsck(ctx context.Context) (Report, error) { return c.FsckAs(ctx
 // FsckAs is Fsck with a choice of whom to believe.
 func (c *Client) FsckAs(ctx context.Context, fresh Freshness) (Report, error) {
 	var report Report
-	err := c.call(ctx, protocol.Fsck, leader.Call{Query: fresh.query(), Out: &report})
+	err := c.call(ctx, protocol.Fsck, leader.Request{Query: fresh.query(), Out: &report})
 	return report, err
 }
 
@@ -101,14 +101,14 @@ func (c *Client) FsckAs(ctx context.Context, fresh Freshness) (Report, error) {
 // page before, "" for the first.
 func (c *Client) Kept(ctx context.Context, cursor string) (Kept, error) {
 	var page Kept
-	err := c.call(ctx, protocol.ListKept, leader.Call{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &page})
+	err := c.call(ctx, protocol.ListKept, leader.Request{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &page})
 	return page, err
 }
 
 // DropKept lets go of all chunks that are kept aside, if lose is their number.
 func (c *Client) DropKept(ctx context.Context, lose int64) (int64, error) {
 	var reply protocol.DropKeptReply
-	err := c.call(ctx, protocol.DropKept, leader.Call{Body: protocol.DropKeptRequest{Lose: lose}, Out: &reply})
+	err := c.call(ctx, protocol.DropKept, leader.Request{Body: protocol.DropKeptRequest{Lose: lose}, Out: &reply})
 	return reply.Dropped, err
 }
 
@@ -116,6 +116,6 @@ func (c *Client) DropKept(ctx context.Context, lose int64) (int64, error) {
 // returns the bytes of their replicas. Earlier namespace backups then lack those files.
 func (c *Client) ReleaseGarbage(ctx context.Context) (int64, error) {
 	var reply protocol.ReleaseGarbageReply
-	err := c.call(ctx, protocol.ReleaseGarbage, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.ReleaseGarbage, leader.Request{Out: &reply})
 	return reply.Bytes, err
 }

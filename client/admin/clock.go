@@ -12,6 +12,6 @@ import (
 // has moved. The error is client.ErrConflict when most NameNodes do not confirm that clock.
 func (c *Client) AcceptClock(ctx context.Context) (now time.Time, moved time.Duration, err error) {
 	var reply protocol.AcceptClockReply
-	err = c.call(ctx, protocol.AcceptClock, leader.Call{Out: &reply})
+	err = c.call(ctx, protocol.AcceptClock, leader.Request{Out: &reply})
 	return reply.Time, time.Duration(reply.MovedSeconds * float64(time.Second)), err
 }

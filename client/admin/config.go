@@ -19,7 +19,7 @@ type ClusterConfig struct {
 // Config returns the settings of the cluster.
 func (c *Client) Config(ctx context.Context) (ClusterConfig, error) {
 	var reply protocol.ConfigReply
-	err := c.call(ctx, protocol.GetConfig, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.GetConfig, leader.Request{Out: &reply})
 	return ClusterConfig(reply), err
 }
 
@@ -37,6 +37,6 @@ func (c *Client) UnsetConfig(ctx context.Context, key string) (ClusterConfig, er
 
 func (c *Client) changeConfig(ctx context.Context, request protocol.ConfigRequest) (ClusterConfig, error) {
 	var reply protocol.ConfigReply
-	err := c.call(ctx, protocol.SetConfig, leader.Call{Body: request, Out: &reply})
+	err := c.call(ctx, protocol.SetConfig, leader.Request{Body: request, Out: &reply})
 	return ClusterConfig(reply), err
 }

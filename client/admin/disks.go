@@ -82,7 +82,7 @@ func (c *Client) DiskState(ctx context.Context, server, dir string) (Disk, error
 }
 
 func (c *Client) askAboutDisk(ctx context.Context, server string, route protocol.Route, request any) (reply protocol.DiskReply, err error) {
-	err = c.askDataNode(ctx, server, route, leader.Call{Body: request, Out: &reply, TryTimeout: protocol.DiskChangeTimeout})
+	err = c.askDataNode(ctx, server, route, leader.Request{Body: request, Out: &reply, TryTimeout: protocol.DiskChangeTimeout})
 	return reply, err
 }
 

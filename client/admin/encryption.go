@@ -10,5 +10,5 @@ import (
 // RequireEncryption has the cluster refuse directories that are not encrypted at rest, for good.
 // Errors: client.ErrConflict while a directory is plain or a node does not report.
 func (c *Client) RequireEncryption(ctx context.Context) error {
-	return c.call(ctx, protocol.RequireEncryption, leader.Call{Body: protocol.Empty{}})
+	return c.call(ctx, protocol.RequireEncryption, leader.Request{Body: protocol.Empty{}})
 }

@@ -127,7 +127,7 @@ func silence(known []string, failures []error) error {
 func (c *Client) viewAt(ctx context.Context, baseURL string) (view Group, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err = c.session.NameNodes.DoAt(ctx, baseURL, protocol.GetLeader, leader.Call{Out: &view})
+	err = c.session.NameNodes.DoAt(ctx, baseURL, protocol.GetLeader, leader.Request{Out: &view})
 	return view, err
 }
 

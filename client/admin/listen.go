@@ -34,7 +34,7 @@ func (c *Client) Listen(ctx context.Context, options ListenOptions) iter.Seq2[[]
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
 		for {
 			var page protocol.RecordPage
-			if err := c.call(ctx, protocol.NextRecords, leader.Call{Query: query, Out: &page}); err != nil {
+			if err := c.call(ctx, protocol.NextRecords, leader.Request{Query: query, Out: &page}); err != nil {
 				yield(nil, err)
 				return
 			}

@@ -109,7 +109,7 @@ func (c *Client) replicas(ctx context.Context, query url.Values, fresh Freshness
 	if fresh == Stale {
 		query.Set(protocol.QueryConsistency, protocol.Stale)
 	}
-	err = c.call(ctx, protocol.ListReplicas, leader.Call{Query: query, Out: &page})
+	err = c.call(ctx, protocol.ListReplicas, leader.Request{Query: query, Out: &page})
 	return page, err
 }
 
@@ -141,7 +141,7 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 		asking.Go(func() error {
 			var reply protocol.PlacesReply
 			if node.err == nil {
-				node.err = c.askDataNode(ctx, string(id), protocol.NodeFindPlaces, leader.Call{Body: node.PlacesRequest, Out: &reply})
+				node.err = c.askDataNode(ctx, string(id), protocol.NodeFindPlaces, leader.Request{Body: node.PlacesRequest, Out: &reply})
 			}
 			for _, place := range reply.Places {
 				node.found[place.Chunk] = place

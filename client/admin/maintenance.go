@@ -37,6 +37,6 @@ func (c *Client) EndMaintenance(ctx context.Context, name string) error {
 func (c *Client) setMaintenance(ctx context.Context, name string, period time.Duration, restart bool) (time.Time, error) {
 	request := protocol.MaintenanceRequest{ID: dfs.NodeID(name), Seconds: int64(period / time.Second), Restart: restart}
 	var reply protocol.MaintenanceReply
-	err := c.call(ctx, protocol.SetMaintenance, leader.Call{Body: request, Out: &reply})
+	err := c.call(ctx, protocol.SetMaintenance, leader.Request{Body: request, Out: &reply})
 	return reply.Until, err
 }

@@ -35,14 +35,14 @@ func groupOf(reply protocol.LeaderReply) Group {
 // Join lets a waiting NameNode into the group, first as a non-voter. For a server that is kept out
 // of the group, only the ID is needed: it sets its old meta-dir aside, and becomes a spare.
 func (c *Client) Join(ctx context.Context, member Address) error {
-	return c.call(ctx, protocol.JoinCluster, leader.Call{
+	return c.call(ctx, protocol.JoinCluster, leader.Request{
 		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL},
 	})
 }
 
 // Readdress tells the group where a NameNode or DataNode is now. It is refused unless that one answers there.
 func (c *Client) Readdress(ctx context.Context, where Address) error {
-	return c.call(ctx, protocol.Readdress, leader.Call{
+	return c.call(ctx, protocol.Readdress, leader.Request{
 		Body: protocol.ReaddressRequest{ID: dfs.NodeID(where.ID), RaftAddr: where.RaftAddr, URL: where.URL},
 	})
 }
@@ -57,7 +57,7 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 // Transfer makes the leader hand leadership over to id, or to whom it chooses
 // when id is empty.
 func (c *Client) Transfer(ctx context.Context, id string) error {
-	return c.call(ctx, protocol.TransferLead, leader.Call{Body: protocol.MemberRequest{ID: dfs.NodeID(id)}})
+	return c.call(ctx, protocol.TransferLead, leader.Request{Body: protocol.MemberRequest{ID: dfs.NodeID(id)}})
 }
 
 // Snapshot makes the NameNode at baseURL take a snapshot once it has applied the
@@ -66,6 +66,6 @@ func (c *Client) Snapshot(ctx context.Context, baseURL string, atLeast uint64) (
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()
 	var reply protocol.SnapshotReply
-	err := c.session.NameNodes.DoAt(ctx, baseURL, protocol.TakeSnapshot, leader.Call{Body: protocol.SnapshotRequest{AtLeast: atLeast}, Out: &reply})
+	err := c.session.NameNodes.DoAt(ctx, baseURL, protocol.TakeSnapshot, leader.Request{Body: protocol.SnapshotRequest{AtLeast: atLeast}, Out: &reply})
 	return reply.Index, c.session.Outcome(err)
 }

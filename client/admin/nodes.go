@@ -67,7 +67,7 @@ func (c *Client) NodesAs(ctx context.Context, fresh Freshness) ([]Node, error) {
 	var reply struct {
 		Nodes []Node `json:"nodes"`
 	}
-	err := c.call(ctx, protocol.ListNodes, leader.Call{Query: fresh.query(), Out: &reply})
+	err := c.call(ctx, protocol.ListNodes, leader.Request{Query: fresh.query(), Out: &reply})
 	return reply.Nodes, err
 }
 
@@ -88,7 +88,7 @@ func (c *Client) Metrics(ctx context.Context, baseURL string) (string, error) {
 // stands. The error is client.ErrNotFound when there is none of this ID.
 func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 	var node Node
-	err := c.call(ctx, protocol.DrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
+	err := c.call(ctx, protocol.DrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
 	return node, err
 }
 
@@ -96,7 +96,7 @@ func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 // (client.ErrConflict) or too full (client.ErrNoSpace).
 func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
 	var node Node
-	err := c.call(ctx, protocol.DrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})
+	err := c.call(ctx, protocol.DrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})
 	if dfs.CodeOf(err) == dfs.Invalid { // the NameNode does not know the field
 		return c.Drain(ctx, id)
 	}
@@ -107,7 +107,7 @@ func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
 // when there is none of this ID.
 func (c *Client) Undrain(ctx context.Context, id string) (Node, error) {
 	var node Node
-	err := c.call(ctx, protocol.UndrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
+	err := c.call(ctx, protocol.UndrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
 	return node, err
 }
 
@@ -123,5 +123,5 @@ func (c *Client) Forget(ctx context.Context, id string, lose *int64) error {
 			return err
 		}
 	}
-	return c.call(ctx, protocol.ForgetNode, leader.Call{Body: protocol.ForgetRequest{ID: dfs.NodeID(id), Lose: lose}})
+	return c.call(ctx, protocol.ForgetNode, leader.Request{Body: protocol.ForgetRequest{ID: dfs.NodeID(id), Lose: lose}})
 }

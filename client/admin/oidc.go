@@ -71,7 +71,7 @@ func (c *Client) RemoveProvider(ctx context.Context, name string) (Change, error
 // Providers returns all by name.
 func (c *Client) Providers(ctx context.Context) ([]Provider, error) {
 	var reply protocol.ProvidersReply
-	if err := c.call(ctx, protocol.ListProviders, leader.Call{Out: &reply}); err != nil {
+	if err := c.call(ctx, protocol.ListProviders, leader.Request{Out: &reply}); err != nil {
 		return nil, err
 	}
 	all := []Provider{}
@@ -111,7 +111,7 @@ type TokenCheck struct {
 // CheckToken verifies a JWT for a provider, and changes nothing. Errors: client.ErrNotFound.
 func (c *Client) CheckToken(ctx context.Context, provider, jwt string) (TokenCheck, error) {
 	var reply protocol.CheckReply
-	err := c.call(ctx, protocol.CheckToken, leader.Call{Body: protocol.CheckRequest{Provider: provider, Token: jwt}, Out: &reply})
+	err := c.call(ctx, protocol.CheckToken, leader.Request{Body: protocol.CheckRequest{Provider: provider, Token: jwt}, Out: &reply})
 	return TokenCheck{Claims: json.RawMessage(reply.Claims), Key: string(reply.Key), Groups: reply.Groups, Grants: reply.Grants, Problem: reply.Problem}, err
 }
 
@@ -123,6 +123,6 @@ type LoginOptions struct {
 
 // LoginOptions needs no credential.
 func (c *Client) LoginOptions(ctx context.Context) (options LoginOptions, err error) {
-	err = c.call(ctx, protocol.GetLoginOptions, leader.Call{Out: &options})
+	err = c.call(ctx, protocol.GetLoginOptions, leader.Request{Out: &options})
 	return options, err
 }

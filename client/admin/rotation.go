@@ -55,7 +55,7 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 	var last protocol.RotateReply
 	for moved := time.Now(); ; {
 		var reply protocol.RotateReply
-		if err := c.session.Call(ctx, protocol.RotateSecret, leader.Call{Body: request, Out: &reply}); err != nil {
+		if err := c.session.Call(ctx, protocol.RotateSecret, leader.Request{Body: request, Out: &reply}); err != nil {
 			return Rotation{}, c.session.Outcome(explainRotation(err, last))
 		}
 		if reply.Step == protocol.RotationDone {

@@ -41,7 +41,7 @@ func (c *Client) ImportKey(ctx context.Context, key KeyImport) (Change, error) {
 // KeyPolicy returns the policy of a key, "" for none, and the directory of the buckets that it names.
 func (c *Client) KeyPolicy(ctx context.Context, id string) (policy, buckets string, err error) {
 	var reply protocol.KeyPolicyReply
-	err = c.call(ctx, protocol.GetKeyPolicy, leader.Call{Args: []string{id}, Out: &reply})
+	err = c.call(ctx, protocol.GetKeyPolicy, leader.Request{Args: []string{id}, Out: &reply})
 	return reply.Policy, reply.Buckets, err
 }
 
@@ -59,7 +59,7 @@ func (c *Client) Credentials(ctx context.Context) ([]Credential, error) {
 	var reply struct {
 		Credentials []Credential `json:"credentials"`
 	}
-	err := c.call(ctx, protocol.ListCredentials, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.ListCredentials, leader.Request{Out: &reply})
 	return reply.Credentials, err
 }
 
@@ -88,7 +88,7 @@ func (c *Client) Signers(ctx context.Context, accessKeyID string) ([]Signer, err
 	var reply struct {
 		Signers []Signer `json:"signers"`
 	}
-	err := c.call(ctx, protocol.GetSigners, leader.Call{Query: url.Values{protocol.QueryAccessKey: {accessKeyID}}, Out: &reply})
+	err := c.call(ctx, protocol.GetSigners, leader.Request{Query: url.Values{protocol.QueryAccessKey: {accessKeyID}}, Out: &reply})
 	return reply.Signers, err
 }
 
@@ -122,25 +122,25 @@ func (c *Client) Webhooks(ctx context.Context) ([]Webhook, error) {
 	var reply struct {
 		Webhooks []Webhook `json:"webhooks"`
 	}
-	err := c.call(ctx, protocol.ListWebhooks, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.ListWebhooks, leader.Request{Out: &reply})
 	return reply.Webhooks, err
 }
 
 // AddWebhook adds one, or changes one that exists and keeps its queue. The token may be "".
 func (c *Client) AddWebhook(ctx context.Context, name, url, token string) (added Webhook, err error) {
-	err = c.call(ctx, protocol.SetWebhook, leader.Call{Body: protocol.WebhookRequest{Name: name, URL: url, Token: token}, Out: &added})
+	err = c.call(ctx, protocol.SetWebhook, leader.Request{Body: protocol.WebhookRequest{Name: name, URL: url, Token: token}, Out: &added})
 	return added, err
 }
 
 // SkipEvent drops the oldest event of a webhook. Errors: client.ErrNotFound; client.ErrConflict if
 // that has another sequence number.
 func (c *Client) SkipEvent(ctx context.Context, name string, sequence uint64) error {
-	return c.call(ctx, protocol.SkipEvent, leader.Call{Body: protocol.SkipEventRequest{Name: name, Sequence: sequence}})
+	return c.call(ctx, protocol.SkipEvent, leader.Request{Body: protocol.SkipEventRequest{Name: name, Sequence: sequence}})
 }
 
 // RemoveWebhook ends one with its queue. Errors: client.ErrNotFound.
 func (c *Client) RemoveWebhook(ctx context.Context, name string) error {
-	return c.call(ctx, protocol.RemoveWebhook, leader.Call{Body: protocol.NameRequest{Name: name}})
+	return c.call(ctx, protocol.RemoveWebhook, leader.Request{Body: protocol.NameRequest{Name: name}})
 }
 
 // CreateBucket makes a directory, and its missing parents, that has the caller as its owner. The
@@ -150,7 +150,7 @@ func (c *Client) CreateBucket(ctx context.Context, path string, attributes map[s
 	if err != nil {
 		return c.session.Outcome(err)
 	}
-	return c.call(ctx, protocol.CreateBucket, leader.Call{Body: protocol.CreateBucketRequest{Path: path, Attributes: packed, Ownership: ownership, ACL: acl}})
+	return c.call(ctx, protocol.CreateBucket, leader.Request{Body: protocol.CreateBucketRequest{Path: path, Attributes: packed, Ownership: ownership, ACL: acl}})
 }
 
 // BucketAccess is one access setting of a bucket, with what every reader needs to understand it.
@@ -172,12 +172,12 @@ func (c *Client) BucketAccess(ctx context.Context, path, setting string) (access
 	if setting != "" {
 		query.Set(protocol.QuerySetting, setting)
 	}
-	err = c.call(ctx, protocol.GetBucketAccess, leader.Call{Query: query, Out: &access})
+	err = c.call(ctx, protocol.GetBucketAccess, leader.Request{Query: query, Out: &access})
 	return access, err
 }
 
 // SetBucketAccess replaces the setting "policy", "acl", "ownership", "public-access-block" or
 // "notifications" of a directory; the value "" removes it. docs/http-api.md has their forms.
 func (c *Client) SetBucketAccess(ctx context.Context, path, setting, value string) error {
-	return c.call(ctx, protocol.SetBucketAccess, leader.Call{Body: protocol.BucketAccessRequest{Path: path, Setting: setting, Value: value}})
+	return c.call(ctx, protocol.SetBucketAccess, leader.Request{Body: protocol.BucketAccessRequest{Path: path, Setting: setting, Value: value}})
 }

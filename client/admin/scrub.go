@@ -175,7 +175,7 @@ func (s *Scrub) begin(ctx context.Context) (*Scrub, error) {
 	slices.SortFunc(s.nodes, func(a, b *nodeScrub) int { return cmp.Compare(a.id, b.id) })
 	err := s.each(ctx, func(n *nodeScrub, part *scrubPart) error {
 		part.Name = dfs.NewRequestID()
-		n.failure = s.client.askDataNode(ctx, n.id, protocol.NodeBeginScrub, leader.Call{Body: part.ScrubRequest, Out: &part.state})
+		n.failure = s.client.askDataNode(ctx, n.id, protocol.NodeBeginScrub, leader.Request{Body: part.ScrubRequest, Out: &part.state})
 		part.Chunks = nil
 		return n.failure
 	})
@@ -228,14 +228,14 @@ func (s *Scrub) Wait(ctx context.Context, progress func(ScrubReport)) (ScrubRepo
 }
 
 func (s *Scrub) look(ctx context.Context, n *nodeScrub, part *scrubPart) error {
-	asked := time.Now()
-	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Call{Args: []string{string(part.Name)}, Out: &part.state})
+	requestedAt := time.Now()
+	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Request{Args: []string{string(part.Name)}, Out: &part.state})
 	if err == nil {
 		n.silent = time.Time{}
 		return nil
 	}
 	if n.silent.IsZero() {
-		n.silent = asked
+		n.silent = requestedAt
 	}
 	if dfs.CodeOf(err) == dfs.NotFound || time.Since(n.silent) >= s.client.session.Timeout {
 		n.failure = err
@@ -306,6 +306,6 @@ func (s *Scrub) nameFiles(ctx context.Context, findings []Finding) {
 // those were. The scrubber that runs by itself goes on.
 func (c *Client) StopScrubs(ctx context.Context, id string) (int, error) {
 	var reply protocol.StopScrubsReply
-	err := c.askDataNode(ctx, id, protocol.NodeStopScrubs, leader.Call{Out: &reply})
+	err := c.askDataNode(ctx, id, protocol.NodeStopScrubs, leader.Request{Out: &reply})
 	return reply.Stopped, err
 }

@@ -45,34 +45,34 @@ func (c *Client) Servers(ctx context.Context) ([]Server, error) {
 }
 
 // askDaemon calls the route own of a NameNode, or relayed for a DataNode.
-func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.Route, call leader.Call) error {
+func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.Route, request leader.Request) error {
 	if d.DataNode {
-		return c.askDataNode(ctx, d.ID, relayed, call)
+		return c.askDataNode(ctx, d.ID, relayed, request)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+call.TryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
-	call.TryTimeout += inspectPatience
-	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, d.URL, own, call))
+	request.TryTimeout += inspectPatience
+	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, d.URL, own, request))
 }
 
 // askDataNode has a NameNode pass a call on. The TryTimeout of the call is the time that the
 // DataNode works on it.
-func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Route, call leader.Call) error {
-	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+call.TryTimeout)
+func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Route, request leader.Request) error {
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
-	call.Args, call.TryTimeout = append([]string{id}, call.Args...), call.TryTimeout+inspectPatience
-	return c.session.Outcome(c.session.NameNodes.Do(ctx, route, call))
+	request.Args, request.TryTimeout = append([]string{id}, request.Args...), request.TryTimeout+inspectPatience
+	return c.session.Outcome(c.session.NameNodes.Do(ctx, route, request))
 }
 
 // fetch is askDaemon for an answer that is taken as it is.
-func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Route, call leader.Call) (content []byte, err error) {
-	call.Read = func(r io.Reader) (err error) {
+func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Route, request leader.Request) (content []byte, err error) {
+	request.Read = func(r io.Reader) (err error) {
 		if content, err = io.ReadAll(io.LimitReader(r, own.Answer.Bytes+1)); int64(len(content)) > own.Answer.Bytes {
 			return dfs.Errorf(dfs.TooLarge, "the response has more than %d bytes", own.Answer.Bytes)
 		}
 		return err
 	}
-	if err := c.askDaemon(ctx, d, own, relayed, call); err != nil {
+	if err := c.askDaemon(ctx, d, own, relayed, request); err != nil {
 		return nil, err
 	}
 	return content, nil
@@ -87,7 +87,7 @@ type LogLevel struct {
 
 // LogLevel returns how much a daemon logs.
 func (c *Client) LogLevel(ctx context.Context, d Server) (level LogLevel, err error) {
-	err = c.askDaemon(ctx, d, protocol.GetLogLevel, protocol.NodeGetLogLevel, leader.Call{Out: &level})
+	err = c.askDaemon(ctx, d, protocol.GetLogLevel, protocol.NodeGetLogLevel, leader.Request{Out: &level})
 	return level, err
 }
 
@@ -98,40 +98,40 @@ func (c *Client) SetLogLevel(ctx context.Context, d Server, name string, while t
 	if while > 0 {
 		request.For = max(1, request.For) // 0 would mean for ever
 	}
-	err = c.askDaemon(ctx, d, protocol.SetLogLevel, protocol.NodeSetLogLevel, leader.Call{Body: request, Out: &level})
+	err = c.askDaemon(ctx, d, protocol.SetLogLevel, protocol.NodeSetLogLevel, leader.Request{Body: request, Out: &level})
 	return level, err
 }
 
 // About returns a daemon's version, its settings and the sizes of its state. The fields are
 // for people, and differ from version to version.
 func (c *Client) About(ctx context.Context, d Server) (about json.RawMessage, err error) {
-	err = c.askDaemon(ctx, d, protocol.About, protocol.NodeAbout, leader.Call{Out: &about})
+	err = c.askDaemon(ctx, d, protocol.About, protocol.NodeAbout, leader.Request{Out: &about})
 	return about, err
 }
 
 // RecentLog returns the latest lines of a daemon's log, about 1 MiB at most.
 func (c *Client) RecentLog(ctx context.Context, d Server) ([]byte, error) {
-	return c.fetch(ctx, d, protocol.RecentLog, protocol.NodeRecentLog, leader.Call{})
+	return c.fetch(ctx, d, protocol.RecentLog, protocol.NodeRecentLog, leader.Request{})
 }
 
 // MetricsOf is Metrics for a daemon that may be on another machine of a secured cluster.
 func (c *Client) MetricsOf(ctx context.Context, d Server) ([]byte, error) {
-	return c.fetch(ctx, d, protocol.Metrics, protocol.NodeMetrics, leader.Call{})
+	return c.fetch(ctx, d, protocol.Metrics, protocol.NodeMetrics, leader.Request{})
 }
 
 // Profile returns the profile goroutine, heap, allocs or threadcreate: for 'go tool pprof', or
 // as text. The error is client.ErrForbidden when the cluster is open and the daemon is on
 // another machine.
 func (c *Client) Profile(ctx context.Context, d Server, name string, text bool) ([]byte, error) {
-	call := leader.Call{Args: []string{name}}
+	request := leader.Request{Args: []string{name}}
 	if text {
-		call.Query = url.Values{protocol.QueryDebug: {"1"}}
+		request.Query = url.Values{protocol.QueryDebug: {"1"}}
 	}
-	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, call)
+	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, request)
 }
 
 // CPUProfile is Profile for the processor, which is watched for 1 to 30 whole seconds.
 func (c *Client) CPUProfile(ctx context.Context, d Server, while time.Duration) ([]byte, error) {
 	query := url.Values{protocol.QuerySeconds: {strconv.Itoa(int(while / time.Second))}}
-	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, leader.Call{Args: []string{"profile"}, Query: query, TryTimeout: while})
+	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, leader.Request{Args: []string{"profile"}, Query: query, TryTimeout: while})
 }

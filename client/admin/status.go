@@ -33,19 +33,19 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	var best *answer
 	next := time.NewTimer(0)
 	defer next.Stop()
-	for asked, heard := 0, 0; heard < len(endpoints); {
+	for requested, heard := 0, 0; heard < len(endpoints); {
 		select {
 		case <-next.C:
-			if asked == len(endpoints) {
+			if requested == len(endpoints) {
 				continue
 			}
-			endpoint := endpoints[asked]
+			endpoint := endpoints[requested]
 			asking.Go(func() {
 				var a answer
-				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Call{Out: &a.status})
+				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Request{Out: &a.status})
 				answers <- a
 			})
-			asked++
+			requested++
 			next.Reset(time.Second / 2)
 		case a := <-answers:
 			if a.err == nil && a.status.Leader != "" {
@@ -81,10 +81,10 @@ func worth(s *health.Status, err error) (rank int) {
 // week, as far as they are later than since. It needs the grant metrics, and no leader.
 func (c *Client) History(ctx context.Context, since time.Time) (health.History, error) {
 	var history health.History
-	call := leader.Call{Out: &history}
+	request := leader.Request{Out: &history}
 	if !since.IsZero() {
-		call.Query = url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}
+		request.Query = url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}
 	}
-	err := c.call(ctx, protocol.GetHistory, call)
+	err := c.call(ctx, protocol.GetHistory, request)
 	return history, err
 }

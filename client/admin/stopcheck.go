@@ -18,6 +18,6 @@ func (c *Client) UnreadableWithout(ctx context.Context, stopping, down []string)
 		query.Set(protocol.QueryDown, strings.Join(down, ","))
 	}
 	var reply protocol.StopCheckReply
-	err := c.call(ctx, protocol.CheckStop, leader.Call{Query: query, Out: &reply})
+	err := c.call(ctx, protocol.CheckStop, leader.Request{Query: query, Out: &reply})
 	return reply.Unreadable, err
 }

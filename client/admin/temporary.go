@@ -67,7 +67,7 @@ type Issued struct {
 // client.ErrForbidden if the caller's own credential expires or has a session policy;
 // client.ErrOverQuota when there are too many; client.ErrInvalid.
 func (c *Client) AssumeRole(ctx context.Context, session Session) (issued Issued, err error) {
-	err = c.call(ctx, protocol.AssumeRole, leader.Call{Body: session.request(), Out: &issued})
+	err = c.call(ctx, protocol.AssumeRole, leader.Request{Body: session.request(), Out: &issued})
 	return issued, err
 }
 
@@ -75,7 +75,7 @@ func (c *Client) AssumeRole(ctx context.Context, session Session) (issued Issued
 // signed. The client needs no key; one that it has must be an admin's. Errors: client.ErrUnauthenticated
 // for an invalid token, client.ErrTooLate for an expired one, client.ErrForbidden if no rule matches.
 func (c *Client) AssumeRoleWithToken(ctx context.Context, jwt string, session Session) (issued Issued, err error) {
-	err = c.call(ctx, protocol.LoginWithToken, leader.Call{Body: protocol.JWTRequest{Session: session.request(), Token: jwt}, Out: &issued})
+	err = c.call(ctx, protocol.LoginWithToken, leader.Request{Body: protocol.JWTRequest{Session: session.request(), Token: jwt}, Out: &issued})
 	return issued, err
 }
 
@@ -83,7 +83,7 @@ func (c *Client) AssumeRoleWithToken(ctx context.Context, jwt string, session Se
 // hours, or the provider's MaxTTL if that is less.
 func (c *Client) LoginWithToken(ctx context.Context, jwt string, ttl time.Duration) (issued Issued, err error) {
 	request := protocol.JWTRequest{Session: Session{TTL: ttl}.request(), Token: jwt, Login: true}
-	err = c.call(ctx, protocol.LoginWithToken, leader.Call{Body: request, Out: &issued})
+	err = c.call(ctx, protocol.LoginWithToken, leader.Request{Body: request, Out: &issued})
 	return issued, err
 }
 
@@ -97,7 +97,7 @@ func (c *Client) TemporaryCredentials(ctx context.Context, key string) ([]Tempor
 	if key != "" {
 		query.Set(protocol.QueryKey, key)
 	}
-	err := c.call(ctx, protocol.ListTemporary, leader.Call{Query: query, Out: &reply})
+	err := c.call(ctx, protocol.ListTemporary, leader.Request{Query: query, Out: &reply})
 	return reply.Credentials, err
 }
 

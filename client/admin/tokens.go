@@ -25,7 +25,7 @@ func (c *Client) AddToken(ctx context.Context, life time.Duration) (Token, error
 	var token Token
 	secret := credential.NewTokenSecret()
 	request := protocol.TokenRequest{Hash: secret.Hash(), Seconds: int64(life / time.Second)}
-	if err := c.call(ctx, protocol.AddToken, leader.Call{Body: request, Out: &token}); err != nil {
+	if err := c.call(ctx, protocol.AddToken, leader.Request{Body: request, Out: &token}); err != nil {
 		return Token{}, err
 	}
 	fingerprints, err := c.Fingerprints(ctx)
@@ -58,11 +58,11 @@ func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
 	var reply struct {
 		Tokens []Token `json:"tokens"`
 	}
-	err := c.call(ctx, protocol.ListTokens, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.ListTokens, leader.Request{Out: &reply})
 	return reply.Tokens, err
 }
 
 // RevokeToken ends a token. Servers that have joined with it stay. Errors: client.ErrNotFound.
 func (c *Client) RevokeToken(ctx context.Context, id string) error {
-	return c.call(ctx, protocol.RevokeToken, leader.Call{Body: protocol.RevokeTokenRequest{ID: id}})
+	return c.call(ctx, protocol.RevokeToken, leader.Request{Body: protocol.RevokeTokenRequest{ID: id}})
 }

@@ -30,7 +30,7 @@ type Daemon struct {
 // for its level.
 func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) {
 	var reply Upgrade
-	err := c.call(ctx, protocol.GetUpgrade, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.GetUpgrade, leader.Request{Out: &reply})
 	return reply, err
 }
 
@@ -39,6 +39,6 @@ func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) {
 // when they do not.
 func (c *Client) Finalize(ctx context.Context) (Upgrade, error) {
 	var reply Upgrade
-	err := c.call(ctx, protocol.Finalize, leader.Call{Out: &reply})
+	err := c.call(ctx, protocol.Finalize, leader.Request{Out: &reply})
 	return reply, err
 }

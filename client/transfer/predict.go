@@ -54,18 +54,18 @@ func (t *local) predictStamp(_ context.Context, old *item) error {
 	return err
 }
 
-func (t *local) denied(question, string) error { return nil }
+func (t *local) denied(accessRequest, string) error { return nil }
 
-// question is what the cluster can be asked about the rights at a path.
-type question func(*client.Preflight, string) error
+// accessRequest is what the cluster can be asked about the rights at a path.
+type accessRequest func(*client.Preflight, string) error
 
 var (
-	toStage     question = (*client.Preflight).Stage
-	toEdit      question = (*client.Preflight).Edit
-	toOverwrite question = func(p *client.Preflight, name string) error { return p.Put(name, client.Amount{}, false) }
+	toStage     accessRequest = (*client.Preflight).Stage
+	toEdit      accessRequest = (*client.Preflight).Edit
+	toOverwrite accessRequest = func(p *client.Preflight, name string) error { return p.Put(name, client.Amount{}, false) }
 )
 
-func (t *remote) denied(ask question, key string) error {
+func (t *remote) denied(ask accessRequest, key string) error {
 	if err := ask(t.preflight, t.path(key)); dfs.CodeOf(err) == dfs.Forbidden {
 		return err
 	}

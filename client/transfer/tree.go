@@ -145,7 +145,7 @@ type destination interface {
 	// predictStamp is predictRead for a change of the metadata and time of old.
 	predictStamp(ctx context.Context, old *item) error
 	// denied returns an error if the client lacks the rights for something.
-	denied(ask question, key string) error
+	denied(ask accessRequest, key string) error
 
 	// enter gets a directory ready for its files, and leave gives it its metadata and time afterwards.
 	// Old is nil when it was missing.

@@ -97,7 +97,7 @@ type Hello struct {
 	Term      uint64
 	LastIndex uint64
 	member.Standing
-	About   dfs.NodeID // is this one a member? "" for no such question
+	About   dfs.NodeID // is this one a member? "" for no such request
 	Address string     // where the dialler can be dialled; "" when it does not say
 }
 

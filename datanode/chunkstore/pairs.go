@@ -92,22 +92,22 @@ func (s *Store) SetPairs(enabled bool) error {
 
 // answer is what the leader has said of the stripes of some chunks.
 type answer struct {
-	asked    time.Time
-	given    bool // false if the leader did not have to be asked
-	siblings map[dfs.ChunkID]protocol.Siblings
+	requestedAt time.Time
+	given       bool // false if the leader did not have to be asked
+	siblings    map[dfs.ChunkID]protocol.Siblings
 }
 
 // mayRelyOn tells whether the leader may rely on a remembered pair, or begin to.
 func (a answer) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
-	if a.given && partner.at.Before(a.asked) && !slices.Contains(a.siblings[id].Others, partner.id) {
+	if a.given && partner.at.Before(a.requestedAt) && !slices.Contains(a.siblings[id].Others, partner.id) {
 		return false
 	}
-	return a.asked.Sub(partner.at) < leaderLag
+	return a.requestedAt.Sub(partner.at) < leaderLag
 }
 
 // askLeader asks about at most protocol.MaxSiblingChunks chunks. Those of one block are never shards.
 func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
-	a := answer{asked: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
+	a := answer{requestedAt: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
 	var ids []dfs.ChunkID
 	for _, chunk := range chunks {
 		if chunk.Size > dfs.BlockSize {
@@ -224,7 +224,7 @@ func (s *Store) targetsOfMove(id dfs.ChunkID, from *disk.Disk, targets []*disk.D
 func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
 	s.partners.mu.Lock()
 	var refusal error
-	switch age := time.Since(rule.asked); {
+	switch age := time.Since(rule.requestedAt); {
 	case s.partners.enabled.Load() && age > answerLifetime:
 		refusal = dfs.Errorf(dfs.Timeout, "the move of chunk %s took %s, so its stripe may have changed", w.id, age.Round(time.Second))
 	case !s.mayMove(w.id, source.volume.Disk, w.volume.Disk, rule):

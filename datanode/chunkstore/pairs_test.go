@@ -24,7 +24,7 @@ type fakeLeader struct {
 	away      atomic.Bool
 	undecided atomic.Bool // the node has further shards, so no partner is named
 	unsealed  atomic.Bool // the stripes do not rely on their pairs yet
-	questions atomic.Int64
+	queries   atomic.Int64
 }
 
 func partnerInTest(id dfs.ChunkID) dfs.ChunkID {
@@ -35,7 +35,7 @@ func partnerInTest(id dfs.ChunkID) dfs.ChunkID {
 }
 
 func (l *fakeLeader) siblings(_ context.Context, ids []dfs.ChunkID) (list []protocol.Siblings, _ error) {
-	l.questions.Add(1)
+	l.queries.Add(1)
 	if l.away.Load() {
 		return nil, errors.New("there is no leader")
 	}
@@ -197,8 +197,8 @@ func TestAClusterWithoutPairsAsksNothing(t *testing.T) {
 		m.balance()
 		m.must(m.remove("a"))
 		m.expectPairs(m.beatFor(time.Minute), false)
-		if m.chunksIn("b") != 16 || m.leader.questions.Load() > 0 {
-			t.Errorf("%d chunks have moved, with %d questions", m.chunksIn("b"), m.leader.questions.Load())
+		if m.chunksIn("b") != 16 || m.leader.queries.Load() > 0 {
+			t.Errorf("%d chunks have moved, with %d questions", m.chunksIn("b"), m.leader.queries.Load())
 		}
 	})
 }
@@ -323,7 +323,7 @@ func TestNoSweepBeforeTheLeaderKnowsTheChunks(t *testing.T) {
 		m.BeginReport() // which fails
 		time.Sleep(time.Minute)
 		m.expectPairs(m.PairReport(), false)
-		if m.leader.questions.Load() > 0 {
+		if m.leader.queries.Load() > 0 {
 			t.Error("the leader was asked")
 		}
 	})

@@ -135,7 +135,7 @@ func (e *Enrolment) Collector() prometheus.Collector { return e.failures }
 
 // Caller is the part of leader.Caller that is needed here.
 type Caller interface {
-	Do(ctx context.Context, route protocol.Route, call leader.Call) error
+	Do(ctx context.Context, route protocol.Route, request leader.Request) error
 }
 
 // Ensure enrols if that is due, and returns the stamp for the next heartbeat. A failure is
@@ -150,7 +150,7 @@ func (e *Enrolment) Ensure(ctx context.Context, nameNodes Caller) (stamp string,
 		request.Proofs = append(request.Proofs, join.Proof(e.config.ID, credential.FingerprintOf(e.key)))
 	}
 	var reply protocol.EnrollReply
-	if err = nameNodes.Do(ctx, protocol.Enroll, leader.Call{Body: request, Out: &reply}); err == nil {
+	if err = nameNodes.Do(ctx, protocol.Enroll, leader.Request{Body: request, Out: &reply}); err == nil {
 		err = e.take(reply)
 	}
 	if err == nil || e.TLSIdentity().Mode == dfs.ModeSecured && e.keys.Load().Keys == nil {

@@ -25,8 +25,8 @@ type nameNodes struct {
 	err   error
 }
 
-func (n nameNodes) Do(_ context.Context, _ protocol.Route, call leader.Call) error {
-	*call.Out.(*protocol.EnrollReply) = n.reply
+func (n nameNodes) Do(_ context.Context, _ protocol.Route, request leader.Request) error {
+	*request.Out.(*protocol.EnrollReply) = n.reply
 	return n.err
 }
 

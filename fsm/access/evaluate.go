@@ -96,16 +96,16 @@ func (r Rights) forfeitsPut(q *Request) bool {
 
 // ask returns what all policies are asked about a request, without the resource. The key may be nil.
 func (r Rights) ask(q *Request, key *Key) iam.Request {
-	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags, Version: q.Version, Lock: r.lock, Brings: q.Brings}
+	request := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags, Version: q.Version, Lock: r.lock, Brings: q.Brings}
 	if key != nil {
-		asked.Principal = string(key.ID)
-		asked.Claims, asked.ClaimsUnknown = r.claimsOf(key)
+		request.Principal = string(key.ID)
+		request.Claims, request.ClaimsUnknown = r.claimsOf(key)
 	}
 	if q.Object != nil {
 		tags, _ := q.Object.Get(dfs.AttrTags)
-		asked.Tags = &tags
+		request.Tags = &tags
 	}
-	return asked
+	return request
 }
 
 // claimsOf returns what policies may know of the token of the caller's key, or of its maker. A deny by
@@ -119,24 +119,24 @@ func (r Rights) claimsOf(key *Key) (claims iam.Claims, unknown bool) {
 
 // in fills in the resource for a bucket that has a name and lies at dir. Exact says that the action
 // means just that resource, and not something of the namespace that S3 has no word for.
-func (q *Request) in(asked *iam.Request, name, dir string) (exact bool) {
+func (q *Request) in(request *iam.Request, name, dir string) (exact bool) {
 	rest, inside := strings.CutPrefix(q.Name, strings.TrimSuffix(dir, "/")+"/")
-	switch asked.Resource = name; {
+	switch request.Resource = name; {
 	case iam.Lists(q.Action):
-		asked.Listing, asked.Prefix = inside, rest
+		request.Listing, request.Prefix = inside, rest
 	case iam.OnBucket(q.Action):
 		return q.Name == dir
 	case inside:
-		asked.Resource, asked.Below = name+"/"+rest, q.Below
+		request.Resource, request.Below = name+"/"+rest, q.Below
 		return rest != "" || q.Below
 	}
 	return inside
 }
 
 // whole is in for all of a bucket.
-func (q *Request) whole(asked *iam.Request, name string) {
-	if asked.Resource = name; !iam.OnBucket(q.Action) {
-		asked.Resource, asked.Below = name+"/", true
+func (q *Request) whole(request *iam.Request, name string) {
+	if request.Resource = name; !iam.OnBucket(q.Action) {
+		request.Resource, request.Below = name+"/", true
 	}
 }
 
@@ -151,14 +151,14 @@ func (r Rights) denies(q *Request, key *Key) bool {
 		return key.Policy.denies(q, base) // only admins set this one
 	}
 	for _, s := range q.Above {
-		asked := base
-		if q.in(&asked, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&asked) {
+		request := base
+		if q.in(&request, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&request) {
 			return true
 		}
 	}
 	for _, b := range q.Inside {
-		asked := base
-		if q.whole(&asked, b.Name); b.Policy.Denies(&asked) {
+		request := base
+		if q.whole(&request, b.Name); b.Policy.Denies(&request) {
 			return true
 		}
 	}
@@ -174,10 +174,10 @@ func (r Rights) shares(q *Request, key *Key) bool {
 	base, block := r.ask(q, key), BlockOf(q.Above)
 	base.NoPublic = block.RestrictPublicBuckets
 	for _, s := range q.Above {
-		asked := base
-		exact := q.in(&asked, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
+		request := base
+		exact := q.in(&request, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
 		if key.owns(s) && (q.Name == s.Dir.String() && !iam.Lists(q.Action) || strings.HasPrefix(q.Name, s.Dir.String()+"/")) ||
-			exact && (s.Bucket.Policy.Allows(&asked) || !q.Below && s.Bucket.ACLAllows(asked.Principal, r.actionInACLs(q, asked.Principal), q.attributes(), !block.IgnorePublicAcls)) {
+			exact && (s.Bucket.Policy.Allows(&request) || !q.Below && s.Bucket.ACLAllows(request.Principal, r.actionInACLs(q, request.Principal), q.attributes(), !block.IgnorePublicAcls)) {
 			return true
 		}
 	}
@@ -248,30 +248,30 @@ func (p KeyPolicy) bucketOf(resource string) (name, dir string) {
 	return name, above + name
 }
 
-func (p KeyPolicy) allows(q *Request, asked iam.Request) bool {
+func (p KeyPolicy) allows(q *Request, request iam.Request) bool {
 	if p.Policy == nil {
 		return false
 	}
 	name, dir := p.bucketOf(q.Name)
-	return name != "" && q.in(&asked, name, dir) && p.Policy.Allows(&asked)
+	return name != "" && q.in(&request, name, dir) && p.Policy.Allows(&request)
 }
 
-func (p KeyPolicy) denies(q *Request, asked iam.Request) bool {
+func (p KeyPolicy) denies(q *Request, request iam.Request) bool {
 	if p.Policy == nil {
 		return false
 	}
 	if name, dir := p.bucketOf(q.Name); name != "" {
-		q.in(&asked, name, dir)
-		return q.concerns(dir) && p.Policy.Denies(&asked)
+		q.in(&request, name, dir)
+		return q.concerns(dir) && p.Policy.Denies(&request)
 	}
 	if q.Action == iam.ListBucket && q.Name == strings.TrimSuffix(p.Root.String(), "/")+"/" {
-		all := asked
+		all := request
 		if all.Action, all.Below = iam.ListAllMyBuckets, true; p.Policy.Denies(&all) {
 			return true
 		}
 	}
-	asked.Below = true
-	return q.Below && strings.HasPrefix(p.Root.String()+"/", q.Name) && p.Policy.Denies(&asked)
+	request.Below = true
+	return q.Below && strings.HasPrefix(p.Root.String()+"/", q.Name) && p.Policy.Denies(&request)
 }
 
 // HasPolicy tells whether a policy of the key, its maker or its session takes part in decisions.
@@ -307,16 +307,16 @@ func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
 	if r.strict && !dir.IsRoot() && dir.Parent() == r.session.Root && (r.May(dfs.RightRead, dir) || r.May(dfs.RightAdd, dir)) {
 		return true // a grant above the bucket shows no less than one on it
 	}
-	asked := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
-	if r.own != nil && r.own.Policy.knows(dir, asked) {
-		return r.session.Policy == nil || r.session.knows(dir, asked)
+	request := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
+	if r.own != nil && r.own.Policy.knows(dir, request) {
+		return r.session.Policy == nil || r.session.knows(dir, request)
 	}
 	if len(scopes) == 0 || scopes[len(scopes)-1].Dir != dir {
 		return false
 	}
 	s := scopes[len(scopes)-1]
-	asked.Action, asked.Resource, asked.NoPublic = "", s.Bucket.Name, BlockOf(scopes).RestrictPublicBuckets
-	return r.own.owns(s) || s.Bucket.Policy.Mentions(&asked) || r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, func(g iam.Grant) bool { return g.Grantee == asked.Principal })
+	request.Action, request.Resource, request.NoPublic = "", s.Bucket.Name, BlockOf(scopes).RestrictPublicBuckets
+	return r.own.owns(s) || s.Bucket.Policy.Mentions(&request) || r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, func(g iam.Grant) bool { return g.Grantee == request.Principal })
 }
 
 // HasBucket is KnowsBucket without the buckets that others have opened to the caller.
@@ -325,13 +325,13 @@ func (r Rights) HasBucket(dir dfs.Path, scopes []Scope) bool {
 	return last >= 0 && scopes[last].Dir == dir && r.own.owns(scopes[last]) || r.KnowsBucket(dir, nil)
 }
 
-func (p KeyPolicy) knows(dir dfs.Path, asked iam.Request) bool {
+func (p KeyPolicy) knows(dir dfs.Path, request iam.Request) bool {
 	if p.Policy == nil || dir.IsRoot() || dir.Parent() != p.Root {
 		return false
 	}
-	if asked.Resource = dir.Name(); p.Policy.Allows(&asked) && !p.Policy.Denies(&asked) {
+	if request.Resource = dir.Name(); p.Policy.Allows(&request) && !p.Policy.Denies(&request) {
 		return true
 	}
-	asked.Action = ""
-	return p.Policy.Mentions(&asked)
+	request.Action = ""
+	return p.Policy.Mentions(&request)
 }

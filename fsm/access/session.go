@@ -22,9 +22,9 @@ func (r Rights) SessionPermits(q *Request) bool {
 
 // SessionListsBuckets tells whether the session policy of a Strict caller allows listing the buckets in dir.
 func (r Rights) SessionListsBuckets(dir dfs.Path) bool {
-	asked := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
-	asked.Resource = "*"
-	return dir == r.session.Root && r.session.Policy.Allows(&asked) && !r.session.Policy.Denies(&asked)
+	request := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
+	request.Resource = "*"
+	return dir == r.session.Root && r.session.Policy.Allows(&request) && !r.session.Policy.Denies(&request)
 }
 
 // WithoutSession returns the rights of the caller's key.

@@ -46,7 +46,7 @@ func (b bucket) owner() (string, error) {
 }
 
 // checkOwner judges a header that says whose a bucket must be.
-func (c *call) checkOwner(header, bucket string) error {
+func (c *request) checkOwner(header, bucket string) error {
 	expected := c.header.Get(header)
 	if expected == "" || c.op.on == onService || c.op.name == "CreateBucket" {
 		return nil
@@ -62,7 +62,7 @@ var ownerships = []string{iam.OwnerEnforced, iam.OwnerPreferred, iam.ObjectWrite
 
 // makeBucket makes the directory of a bucket, with what the headers of CreateBucket say about access.
 // An ACL is ignored unless the bucket is to have ACLs.
-func (c *call) makeBucket(attributes client.Attributes) error {
+func (c *request) makeBucket(attributes client.Attributes) error {
 	ownership := c.header.Get("X-Amz-Object-Ownership")
 	if ownership != "" && !slices.Contains(ownerships, ownership) {
 		return s3err.InvalidArgument("Invalid x-amz-object-ownership header: "+ownership, "x-amz-object-ownership", "")
@@ -96,7 +96,7 @@ func (b bucket) existsError() error {
 	return s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.").With("BucketName", b.name)
 }
 
-func (c *call) getBucketPolicy(found admin.BucketAccess) error {
+func (c *request) getBucketPolicy(found admin.BucketAccess) error {
 	if found.Value == "" {
 		return s3err.New(http.StatusNotFound, "NoSuchBucketPolicy", "The bucket policy does not exist.").With("BucketName", c.bucket.name)
 	}
@@ -104,7 +104,7 @@ func (c *call) getBucketPolicy(found admin.BucketAccess) error {
 	return nil
 }
 
-func (c *call) putBucketPolicy() error {
+func (c *request) putBucketPolicy() error {
 	text, err := c.document(maxXML)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (c *call) putBucketPolicy() error {
 	return c.bucket.setAccess(iam.SettingPolicy, policy)
 }
 
-func (c *call) getBucketPolicyStatus(found admin.BucketAccess) error {
+func (c *request) getBucketPolicyStatus(found admin.BucketAccess) error {
 	if found.Public == nil {
 		return dfs.Errorf(dfs.Unavailable, "the leader is too old to tell whether the bucket is public; upgrade it")
 	}
@@ -130,7 +130,7 @@ func (c *call) getBucketPolicyStatus(found admin.BucketAccess) error {
 	return c.out.reply(w, "PolicyStatus")
 }
 
-func (c *call) getOwnershipControls(found admin.BucketAccess) error {
+func (c *request) getOwnershipControls(found admin.BucketAccess) error {
 	if found.Value == iam.NoOwnership {
 		return s3err.New(http.StatusNotFound, "OwnershipControlsNotFoundError", "The bucket ownership controls were not found.").With("BucketName", c.bucket.name)
 	}
@@ -141,14 +141,14 @@ func (c *call) getOwnershipControls(found admin.BucketAccess) error {
 	return c.out.reply(w, "OwnershipControls")
 }
 
-func (c *call) putOwnershipControls(document s3xml.OwnershipControls) error {
+func (c *request) putOwnershipControls(document s3xml.OwnershipControls) error {
 	if rules := document.Rules; len(rules) != 1 || document.Other != nil || rules[0].Other != nil || !slices.Contains(ownerships, rules[0].ObjectOwnership) {
 		return s3err.ErrMalformedXML
 	}
 	return withOwnership(c.bucket.setAccess(iam.SettingOwnership, document.Rules[0].ObjectOwnership))
 }
 
-func (c *call) getPublicAccessBlock(found admin.BucketAccess) error {
+func (c *request) getPublicAccessBlock(found admin.BucketAccess) error {
 	if found.Value == "" {
 		return s3err.New(http.StatusNotFound, "NoSuchPublicAccessBlockConfiguration", "The public access block configuration was not found.").With("BucketName", c.bucket.name)
 	}
@@ -159,14 +159,14 @@ func (c *call) getPublicAccessBlock(found admin.BucketAccess) error {
 	return c.out.replyXML(s3xml.PublicAccessBlock{Block: block})
 }
 
-func (c *call) putPublicAccessBlock(document s3xml.PublicAccessBlock) error {
+func (c *request) putPublicAccessBlock(document s3xml.PublicAccessBlock) error {
 	if document.Other != nil {
 		return s3err.ErrMalformedXML
 	}
 	return c.bucket.setAccess(iam.SettingBlock, document.Block.String())
 }
 
-func (c *call) putBucketNotification(document s3xml.Notifications) error {
+func (c *request) putBucketNotification(document s3xml.Notifications) error {
 	text, err := document.Setting()
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (c *call) putBucketNotification(document s3xml.Notifications) error {
 	return c.bucket.setAccess(iam.SettingNotifications, text)
 }
 
-func (c *call) getBucketNotification(found admin.BucketAccess) error {
+func (c *request) getBucketNotification(found admin.BucketAccess) error {
 	rules, err := iam.ParseRules(found.Value)
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "%w", err)

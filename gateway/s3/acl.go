@@ -72,7 +72,7 @@ func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 
 // addACL adds what the headers wish for a new object. Only the NameNodes know whether its bucket has
 // ACLs, and so whether a wish is kept, ignored or refused: they also get one that makes no sense.
-func (c *call) addACL(m s3meta.Metadata) {
+func (c *request) addACL(m s3meta.Metadata) {
 	acl, given, bad := headerACL(c.header)
 	if !given || acl.Canned == iam.Private && bad == nil {
 		return
@@ -85,7 +85,7 @@ func (c *call) addACL(m s3meta.Metadata) {
 }
 
 // requestACL returns the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
-func (c *call) requestACL() (iam.ACL, error) {
+func (c *request) requestACL() (iam.ACL, error) {
 	text, err := c.document(maxXML)
 	acl, given, bad := headerACL(c.header)
 	switch {
@@ -134,11 +134,11 @@ func bucketACL(acl iam.ACL) string {
 	return acl.String()
 }
 
-func (c *call) putBucketACL(acl iam.ACL) error {
+func (c *request) putBucketACL(acl iam.ACL) error {
 	return c.bucket.setAccess(iam.SettingACL, bucketACL(acl))
 }
 
-func (c *call) putObjectACL(acl iam.ACL) error {
+func (c *request) putObjectACL(acl iam.ACL) error {
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrACL: acl.String()}.Stored())
 	if err != nil {
 		return err
@@ -146,11 +146,11 @@ func (c *call) putObjectACL(acl iam.ACL) error {
 	return c.update(client.ObjectChange{Set: set})
 }
 
-func (c *call) getBucketACL(found admin.BucketAccess) error {
+func (c *request) getBucketACL(found admin.BucketAccess) error {
 	return c.out.replyACL(found.Value, cmp.Or(found.Owner, nameOf(c.user)))
 }
 
-func (c *call) getObjectACL(o client.Object) error {
+func (c *request) getObjectACL(o client.Object) error {
 	text, owner, err := c.bucket.aclOf(o.Entry)
 	if err != nil {
 		return err

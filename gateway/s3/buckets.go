@@ -30,13 +30,13 @@ type bucket struct {
 	name, dir string
 }
 
-func (c *call) bucketNamed(name string) bucket {
+func (c *request) bucketNamed(name string) bucket {
 	return bucket{c.Exchange, c.protocol.gateway, c.user, name, path.Join(c.protocol.root.String(), name)}
 }
 
 const maxBuckets = 10000 // of a page
 
-func (c *call) listBuckets() error {
+func (c *request) listBuckets() error {
 	limit, prefix, after := maxBuckets, c.query.Get("prefix"), c.query.Get("continuation-token")
 	if text := c.query.Get("max-buckets"); text != "" {
 		if limit, _ = strconv.Atoi(text); limit < 1 || limit > maxBuckets {
@@ -82,7 +82,7 @@ type bucketConfiguration struct {
 	Ignored s3xml.Unknown `xml:",any"`
 }
 
-func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
+func (c *request) parseCreateBucket() (document bucketConfiguration, _ error) {
 	if !s3meta.IsNewBucketName(c.bucket.name) {
 		return document, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
@@ -100,7 +100,7 @@ func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 
 // mayRecreate tells whether CreateBucket succeeds for a bucket that the caller owns, as it does in
 // Amazon's us-east-1. Nothing is changed, so it must ask for no setting and have no ACL to reset.
-func (c *call) mayRecreate(document bucketConfiguration) bool {
+func (c *request) mayRecreate(document bucketConfiguration) bool {
 	_, hasACL, _ := headerACL(c.header) // one that is wrong counts too
 	asksForSettings := hasACL || document.Tags != nil || c.header.Get("X-Amz-Object-Ownership") != "" || c.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != ""
 	if asksForSettings || cmp.Or(document.Region, c.protocol.region()) != signature.DefaultRegion {
@@ -110,7 +110,7 @@ func (c *call) mayRecreate(document bucketConfiguration) bool {
 	return err == nil && found.Owner == nameOf(c.user) && found.Value == ""
 }
 
-func (c *call) createBucket() error {
+func (c *request) createBucket() error {
 	document, err := c.parseCreateBucket()
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (c *call) createBucket() error {
 	return err
 }
 
-func (c *call) deleteBucket() error {
+func (c *request) deleteBucket() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
@@ -164,13 +164,13 @@ func (f *Protocol) regionOf(bucket client.Entry) string {
 	return cmp.Or(f.config.Region, attribute(bucket, s3meta.AttrRegion), signature.DefaultRegion)
 }
 
-func (c *call) headBucket(bucket client.Entry) error {
+func (c *request) headBucket(bucket client.Entry) error {
 	c.out.set("x-amz-bucket-region", c.protocol.regionOf(bucket))
 	c.out.set("x-amz-access-point-alias", "false")
 	return nil
 }
 
-func (c *call) getBucketLocation(bucket client.Entry) error {
+func (c *request) getBucketLocation(bucket client.Entry) error {
 	var document struct {
 		XMLName xml.Name `xml:"LocationConstraint"`
 		Region  string   `xml:",chardata"`
@@ -222,9 +222,9 @@ func (b bucket) configure(name, value string) error {
 	return b.denied(b.annotate(bucket, name, value))
 }
 
-func (c *call) bucketEntry() (client.Entry, error) { return c.bucket.entry() }
+func (c *request) bucketEntry() (client.Entry, error) { return c.bucket.entry() }
 
-func (c *call) getBucketTagging() error {
+func (c *request) getBucketTagging() error {
 	text, err := c.bucket.setting(dfs.AttrTags, s3err.New(http.StatusNotFound, "NoSuchTagSet", "The TagSet does not exist."))
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func (c *call) getBucketTagging() error {
 	return c.out.replyXML(s3xml.Tagging{Tags: s3meta.DecodeTags(text)})
 }
 
-func (c *call) putBucketTagging(document s3xml.Tagging) error {
+func (c *request) putBucketTagging(document s3xml.Tagging) error {
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxBucketTags)
 	if err != nil {
 		return err

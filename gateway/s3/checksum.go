@@ -65,7 +65,7 @@ func checksumInHeader(h http.Header) (given s3meta.Checksum, _ error) {
 
 // promised returns the checksum of the body that a header gives. One that is announced for the
 // trailer has no value yet.
-func (c *call) promised() (s3meta.Checksum, error) {
+func (c *request) promised() (s3meta.Checksum, error) {
 	named, err := algorithmIn(c.header, "X-Amz-Sdk-Checksum-Algorithm")
 	if err != nil {
 		return s3meta.Checksum{}, err

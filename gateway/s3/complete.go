@@ -45,7 +45,7 @@ type namedPart struct {
 	} `xml:",any"`
 }
 
-func (c *call) parseCompletion() (q completion, err error) {
+func (c *request) parseCompletion() (q completion, err error) {
 	text, err := c.document(maxListXML)
 	if err != nil {
 		return q, err
@@ -95,7 +95,7 @@ func (q *completion) etag() string {
 
 // completeUpload has the object take over the chunks of the parts. One entry of the log shows the
 // object and deletes the upload.
-func (c *call) completeUpload() error {
+func (c *request) completeUpload() error {
 	q, err := c.parseCompletion()
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (c *call) completeUpload() error {
 	return c.out.reply(w, "CompleteMultipartUploadResult")
 }
 
-func (c *call) complete(q *completion) (out client.Object, _ error) {
+func (c *request) complete(q *completion) (out client.Object, _ error) {
 	u, err := c.upload()
 	if err != nil {
 		return out, err

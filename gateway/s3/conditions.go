@@ -94,7 +94,7 @@ func (want *conditions) byHeader() map[string]*string {
 	}
 }
 
-func (c *call) conditions() conditions {
+func (c *request) conditions() conditions {
 	return conditions{
 		match: strings.Join(c.header["If-Match"], ","), noneMatch: strings.Join(c.header["If-None-Match"], ","),
 		unmodifiedSince: c.header.Get("If-Unmodified-Since"),

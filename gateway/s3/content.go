@@ -81,7 +81,7 @@ func newContent(r io.Reader, size int64, promised s3meta.Checksum) *content {
 }
 
 // verified returns content that must also have the digests in the headers.
-func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*content, error) {
+func (c *request) verified(r io.Reader, size int64, promised s3meta.Checksum) (*content, error) {
 	body := newContent(r, size, promised)
 	if values := c.header["Content-Md5"]; values != nil {
 		if body.wantMD5 = strings.Join(values, ","); !checksumMD5.Valid(body.wantMD5) {
@@ -96,7 +96,7 @@ func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*con
 
 // content returns the body of PutObject or UploadPart, without the encoding aws-chunked. It gets a
 // checksum by the fallback, or else by CRC64NVME, if none is promised.
-func (c *call) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (*content, error) {
+func (c *request) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (*content, error) {
 	var source io.Reader = rawBody{c.Exchange}
 	var trailing *signature.ChunkReader
 	size := c.Request.ContentLength
@@ -126,7 +126,7 @@ func (c *call) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (*co
 
 // provesLength tells whether a request without a body and a length surely means an empty object. Some
 // proxies drop a length of 0, but one that has dropped a body must not empty an object.
-func (c *call) provesLength(promised s3meta.Checksum) bool {
+func (c *request) provesLength(promised s3meta.Checksum) bool {
 	hasDigest := len(c.signed.Payload.Hash) == 2*sha256.Size || c.header["Content-Md5"] != nil || promised.Value != ""
 	return hasDigest || strings.HasSuffix(c.key, "/")
 }
@@ -198,7 +198,7 @@ func (c *content) describe(m s3meta.Metadata) (client.Attributes, error) {
 }
 
 // document returns the whole body, once it has the digests that the request gives.
-func (c *call) document(limit int) ([]byte, error) {
+func (c *request) document(limit int) ([]byte, error) {
 	tooLong := s3err.New(http.StatusBadRequest, "MaxMessageLengthExceeded", "Your request was too big.").With("MaxMessageLengthBytes", limit)
 	if c.Request.ContentLength > int64(limit) {
 		return nil, tooLong
@@ -226,7 +226,7 @@ func (c *call) document(limit int) ([]byte, error) {
 	return text, nil
 }
 
-func (c *call) readXML(limit int, into any) error {
+func (c *request) readXML(limit int, into any) error {
 	text, err := c.document(limit)
 	if err != nil {
 		return err

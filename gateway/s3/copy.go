@@ -40,7 +40,7 @@ func (f *Protocol) parseCopySource(header string) (s copySource, _ error) {
 }
 
 // parseCopy reads what CopyObject and UploadPartCopy have in common.
-func (c *call) parseCopy() (copySource, error) {
+func (c *request) parseCopy() (copySource, error) {
 	s, err := c.protocol.parseCopySource(c.header.Get("X-Amz-Copy-Source"))
 	if err == nil && c.Request.ContentLength > 0 {
 		err = s3err.InvalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
@@ -52,7 +52,7 @@ func (c *call) parseCopy() (copySource, error) {
 }
 
 // source opens a range of what a copy is made from, if that meets the conditions. For all of it, ranges is "".
-func (c *call) source(s copySource, ranges string) (object, span, error) {
+func (c *request) source(s copySource, ranges string) (object, span, error) {
 	needed := func(e client.Entry) (span, error) {
 		if err := checkRead(c.header, e, "X-Amz-Copy-Source-"); err != nil {
 			return span{}, err
@@ -94,7 +94,7 @@ func digestOf(o object, offset, length int64, algorithm s3meta.Algorithm) (out *
 }
 
 // reserve takes the memory for what a copy has to read, or cannot share and has to write anew: one chunk.
-func (c *call) reserve(size, chunkSize int64) (err error) {
+func (c *request) reserve(size, chunkSize int64) (err error) {
 	if !c.reserved {
 		err = c.ReserveCopy(min(size, chunkSize))
 	}
@@ -103,7 +103,7 @@ func (c *call) reserve(size, chunkSize int64) (err error) {
 }
 
 // share makes a file of a range of an object, whose chunks both then have.
-func (c *call) share(to commit, from object, offset, length int64) (client.UploadResult, error) {
+func (c *request) share(to commit, from object, offset, length int64) (client.UploadResult, error) {
 	var parts []client.Part
 	if length > 0 {
 		parts = append(parts, client.Part{File: from.file, Offset: offset, Length: length})
@@ -135,7 +135,7 @@ func replaces(h http.Header, what string) (bool, error) {
 	return value == "REPLACE", nil
 }
 
-func (c *call) copyObject() error {
+func (c *request) copyObject() error {
 	var q copyRequest
 	var errs [6]error
 	q.source, errs[0] = c.parseCopy()
@@ -165,7 +165,7 @@ func (c *call) copyObject() error {
 	return c.out.reply(w, "CopyObjectResult")
 }
 
-func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
+func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 	from, wanted, err := c.source(q.source, c.header.Get("X-Amz-Copy-Source-Range"))
 	if err != nil {
 		return out, err
@@ -224,7 +224,7 @@ func (q *copyRequest) metadata(from client.Entry) s3meta.Metadata {
 }
 
 // uploadPartCopy reads the range for its checksums, and writes only the chunks at its ends.
-func (c *call) uploadPartCopy() error {
+func (c *request) uploadPartCopy() error {
 	source, bad := c.parseCopy()
 	number, worse := partNumber(c.query)
 	if err := cmp.Or(bad, worse); err != nil {

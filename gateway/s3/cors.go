@@ -15,7 +15,7 @@ import (
 
 var errNoCORS = s3err.New(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
 
-func (c *call) putBucketCors() error {
+func (c *request) putBucketCors() error {
 	var document s3meta.CORS
 	if err := c.readXML(s3doc.MaxCORS, &document); err != nil {
 		return err
@@ -29,7 +29,7 @@ func (c *call) putBucketCors() error {
 	return c.bucket.configure(dfs.AttrCORS, s3meta.EncodeCORS(document.Rules))
 }
 
-func (c *call) getBucketCors() error {
+func (c *request) getBucketCors() error {
 	text, err := c.bucket.setting(dfs.AttrCORS, errNoCORS)
 	if err != nil {
 		return err
@@ -38,7 +38,7 @@ func (c *call) getBucketCors() error {
 }
 
 // corsRules returns those of the bucket, or else the rule for the origins of the gateway's settings.
-func (c *call) corsRules() ([]s3meta.CORSRule, error) {
+func (c *request) corsRules() ([]s3meta.CORSRule, error) {
 	rules, err := c.ownCORSRules()
 	if origins := c.protocol.config.CORSOrigins; err != nil && origins != "" && s3err.From(err).Status < http.StatusInternalServerError {
 		return []s3meta.CORSRule{s3doc.AllowOrigins(strings.Split(origins, ","), s3doc.CORSMethods)}, nil
@@ -47,7 +47,7 @@ func (c *call) corsRules() ([]s3meta.CORSRule, error) {
 }
 
 // ownCORSRules looks with the gateway's own key, because a browser asks without one.
-func (c *call) ownCORSRules() ([]s3meta.CORSRule, error) {
+func (c *request) ownCORSRules() ([]s3meta.CORSRule, error) {
 	if !s3meta.IsBucketName(c.bucket.name) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
@@ -123,7 +123,7 @@ func (out *response) expose(name string) {
 }
 
 // allowOrigin comes before the signature, so that a web page can also read an error.
-func (c *call) allowOrigin() error {
+func (c *request) allowOrigin() error {
 	if c.header.Get("Origin") == "" {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (c *call) allowOrigin() error {
 	return err
 }
 
-func (c *call) preflight() error {
+func (c *request) preflight() error {
 	if c.header.Get("Origin") == "" {
 		return s3err.New(http.StatusBadRequest, "BadRequest", "Insufficient information. Origin request header needed.")
 	}

@@ -25,7 +25,7 @@ type doomed struct {
 	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
 }
 
-func (c *call) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
+func (c *request) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
 	key = c.protocol.objectKey(key)
 	if err := cmp.Or(checkKeyText(key), checkVersionID("versionId", version)); err != nil {
 		return out, err
@@ -48,7 +48,7 @@ func (c *call) remove(ctx context.Context, key, version string, want conditions)
 	return out, c.bucket.denied(err)
 }
 
-func (c *call) deleteObject() error {
+func (c *request) deleteObject() error {
 	deleted, err := c.remove(c.Context, c.key, c.query.Get("versionId"), c.conditions())
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ type deletion struct {
 var errNotTried = s3err.New(http.StatusServiceUnavailable, "NotTried", "The request failed before it came to this object.")
 
 // removeItem has policies take the ETag of an item for its If-Match.
-func (c *call) removeItem(o doomed) (client.DeletedObject, error) {
+func (c *request) removeItem(o doomed) (client.DeletedObject, error) {
 	ctx := c.Context
 	if o.ETag != "" {
 		item := *c
@@ -83,7 +83,7 @@ func (c *call) removeItem(o doomed) (client.DeletedObject, error) {
 	return c.remove(ctx, o.Key, o.VersionID, want)
 }
 
-func (c *call) deleteObjects() error {
+func (c *request) deleteObjects() error {
 	var list deletion
 	if err := c.readXML(maxListXML, &list); err != nil {
 		return err

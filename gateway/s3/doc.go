@@ -4,7 +4,7 @@
 //
 // A request goes through these files in order:
 //
-//   - server.go, call.go: the request and its bounds
+//   - server.go, request.go: the request and its bounds
 //   - minio.go, listen.go: what clients of MinIO expect beyond S3
 //   - sts.go, internal/sts: requests for temporary credentials, which share the port
 //   - operations.go, features.go: which operation it is, and whether it can do all that is asked

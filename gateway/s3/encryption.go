@@ -24,7 +24,7 @@ var errNotEncrypted = s3err.New(http.StatusNotImplemented, "NotImplemented",
 	"This cluster does not require encryption at rest. Run 'dfs admin encryption require', or start the gateway with --disks-encrypted if the disks are encrypted in another way; else do not ask for server-side encryption.")
 
 // needEncryption is for a request that asks for encryption. It returns refusal if there is none.
-func (c *call) needEncryption(refusal error) error {
+func (c *request) needEncryption(refusal error) error {
 	if c.protocol.config.DisksEncrypted {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (c *call) needEncryption(refusal error) error {
 
 // checkEncryptionHeaders refuses a request for encryption that is not offered. Bucket policies
 // commonly deny the other methods, and for an upload that denial comes first.
-func (c *call) checkEncryptionHeaders() error {
+func (c *request) checkEncryptionHeaders() error {
 	for name, values := range c.header {
 		if !strings.HasPrefix(name, encryptionHeader) && !strings.HasPrefix(name, "X-Amz-Copy-Source-Server-Side-Encryption") {
 			continue
@@ -57,7 +57,7 @@ func (c *call) checkEncryptionHeaders() error {
 }
 
 // checkEncryption judges a header that asks for some.
-func (c *call) checkEncryption(name, value string) error {
+func (c *request) checkEncryption(name, value string) error {
 	switch {
 	case name == encryptionHeader+"-Bucket-Key-Enabled" && value == "false":
 		return nil
@@ -70,7 +70,7 @@ func (c *call) checkEncryption(name, value string) error {
 	return c.checkCipher(value)
 }
 
-func (c *call) checkCipher(name string) error {
+func (c *request) checkCipher(name string) error {
 	switch {
 	case name == "aws:kms" || name == "aws:kms:dsse":
 		return s3err.NotImplemented("Encryption with a key of KMS")
@@ -81,19 +81,19 @@ func (c *call) checkCipher(name string) error {
 }
 
 // isEncryptionRequired tells what the gateway has last heard of its cluster.
-func (c *call) isEncryptionRequired() bool {
+func (c *request) isEncryptionRequired() bool {
 	required, _ := c.protocol.gateway.EncryptionRequired(c.Context, false) // it fails only when it asks
 	return required
 }
 
 // tellEncryption is for the responses that describe an object or a part.
-func (c *call) tellEncryption() {
+func (c *request) tellEncryption() {
 	if c.isEncryptionRequired() || c.protocol.config.DisksEncrypted {
 		c.out.set("x-amz-server-side-encryption", aes256)
 	}
 }
 
-func (c *call) putBucketEncryption(document s3xml.EncryptionConfiguration) error {
+func (c *request) putBucketEncryption(document s3xml.EncryptionConfiguration) error {
 	if len(document.Rules) != 1 || document.Rules[0].Algorithm == "" {
 		return s3err.ErrMalformedXML
 	}
@@ -107,7 +107,7 @@ func (c *call) putBucketEncryption(document s3xml.EncryptionConfiguration) error
 	return c.bucket.configure(s3meta.AttrEncryption, aes256)
 }
 
-func (c *call) getBucketEncryption() error {
+func (c *request) getBucketEncryption() error {
 	none := s3err.New(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found")
 	if _, err := c.bucket.setting(s3meta.AttrEncryption, none); err != nil {
 		return err

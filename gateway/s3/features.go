@@ -86,7 +86,7 @@ func isPartial(contentRange string) bool {
 }
 
 // checkFeatures refuses a request for a promise that is not kept here.
-func (c *call) checkFeatures() error {
+func (c *request) checkFeatures() error {
 	if c.op.handle == nil {
 		return s3err.ErrNotImplemented.With("additionalMessage", c.op.name+" is not supported by DFS-Go")
 	}
@@ -103,7 +103,7 @@ func (c *call) checkFeatures() error {
 
 // checkParameters refuses a query that asks for more than the operation does. Amazon reads an x-amz-
 // parameter as a header. Here it becomes one only in a presigned URL.
-func (c *call) checkParameters() error {
+func (c *request) checkParameters() error {
 	if id := c.query.Get("x-id"); isUnservedRead(id) {
 		return s3err.NotImplemented(id)
 	}

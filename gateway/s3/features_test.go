@@ -123,7 +123,7 @@ func sdkOperations(t *testing.T) (all []sdkOperation) {
 
 // admit returns the operation that would serve a request.
 func admit(r *http.Request) (_ *operation, err error) {
-	c := &call{Exchange: &gateway.Exchange{Request: r}, protocol: new(Protocol), header: r.Header}
+	c := &request{Exchange: &gateway.Exchange{Request: r}, protocol: new(Protocol), header: r.Header}
 	if err := c.parse(); err != nil {
 		return nil, err
 	}

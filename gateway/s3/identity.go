@@ -16,7 +16,7 @@ import (
 )
 
 // authenticate verifies the signature, whichever kind it is.
-func (c *call) authenticate() (err error) {
+func (c *request) authenticate() (err error) {
 	c.signed = signature.Request{
 		Verifier: c.protocol.verifier, HTTP: c.Request, Query: c.query, Bucket: c.bucket.name, Subresource: c.op.sub,
 		ReceivedHost: c.ReceivedHost, HostStyle: c.hostStyle, OnBucket: c.op.on == onBucket, AnyRegion: c.op.flags&anyRegion != 0,
@@ -42,23 +42,23 @@ func (c *call) authenticate() (err error) {
 func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anonymous)) }
 
 // anonymous tells whether the request lacks a signature in a cluster that has keys.
-func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.protocol.gateway.Keyless() }
+func (c *request) anonymous() bool { return c.signed.AccessKey == "" && !c.protocol.gateway.Keyless() }
 
 // enter has all calls with c.user and c.Context act for the identity.
-func (c *call) enter() {
+func (c *request) enter() {
 	c.Context, c.user = c.protocol.gateway.ActFor(c.Context, c.signed.Signer, string(c.facts()))
 	c.bucket = c.bucketNamed(c.bucket.name)
 }
 
 // restate has policies judge the rest of the request as if it had a header with this value.
-func (c *call) restate(header, value string) {
+func (c *request) restate(header, value string) {
 	c.header = c.header.Clone()
 	c.header.Set(header, value)
 	c.enter()
 }
 
 // requestTags has policies judge the tags that the object really gets, whatever x-amz-tagging says.
-func (c *call) requestTags(tags string) { c.restate("X-Amz-Tagging", tags) }
+func (c *request) requestTags(tags string) { c.restate("X-Amz-Tagging", tags) }
 
 // policyHeaders are iam.Headers as net/http spells them.
 var policyHeaders = func() (all []string) {
@@ -69,7 +69,7 @@ var policyHeaders = func() (all []string) {
 }()
 
 // facts returns what the conditions of policies may ask for. Requests with the same facts share batches.
-func (c *call) facts() iam.Context {
+func (c *request) facts() iam.Context {
 	all := iam.Context("").With(iam.Address, dfs.HostOf(c.Request.RemoteAddr)).With(iam.Secure, strconv.FormatBool(c.Request.TLS != nil)).
 		With(iam.Operation, c.op.name).With(iam.Revision, "2").
 		With(iam.AuthType, c.signed.AuthType).With(iam.SignatureVersion, c.signed.Algorithm).

@@ -42,7 +42,7 @@ type cachedRules struct {
 	read  time.Time
 }
 
-func (c *call) getBucketLifecycle(bucket client.Entry) error {
+func (c *request) getBucketLifecycle(bucket client.Entry) error {
 	rules := s3bucket.Lifecycle(bucket)
 	if len(rules) == 0 {
 		return s3err.New(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
@@ -51,7 +51,7 @@ func (c *call) getBucketLifecycle(bucket client.Entry) error {
 	return c.out.replyXML(s3doc.FormatLifecycle(rules))
 }
 
-func (c *call) putBucketLifecycle(bucket client.Entry) error {
+func (c *request) putBucketLifecycle(bucket client.Entry) error {
 	body, err := c.document(maxXML)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 	return c.bucket.denied(c.bucket.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
 }
 
-func (c *call) deleteBucketLifecycle() error {
+func (c *request) deleteBucketLifecycle() error {
 	defer c.protocol.lifecycles.Remove(c.bucket.name)
 	return c.bucket.configure(dfs.AttrLifecycle, "")
 }
@@ -96,7 +96,7 @@ func (f *Protocol) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 }
 
 // tellExpiration names the rule that expires the current version of the key first.
-func (c *call) tellExpiration(e client.Entry) {
+func (c *request) tellExpiration(e client.Entry) {
 	rules := c.protocol.rulesOf(c.Request.Context(), c.bucket)
 	if len(rules) == 0 || e.IsDir() {
 		return

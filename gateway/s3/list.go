@@ -131,7 +131,7 @@ func writeObject(w *s3xml.Writer, e client.Entry, owner string) {
 }
 
 // listObjects serves both versions.
-func (c *call) listObjects() error {
+func (c *request) listObjects() error {
 	l, err := c.protocol.parseListing(c.query, "max-keys")
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ const pingInterval = 10 * time.Second
 
 // listen breaks the connection if the listener would miss an event. Clients take a proper end for
 // a reason to go on as if nothing had happened.
-func (c *call) listen() error {
+func (c *request) listen() error {
 	options := admin.ListenOptions{
 		Buckets: c.protocol.root.String(), Prefix: c.protocol.keyPrefix(c.query.Get("prefix")), Suffix: c.query.Get("suffix"), Events: c.query["events"],
 	}
@@ -35,7 +35,7 @@ func (c *call) listen() error {
 	return c.relayEvents(ctx, options)
 }
 
-func (c *call) relayEvents(ctx context.Context, options admin.ListenOptions) error {
+func (c *request) relayEvents(ctx context.Context, options admin.ListenOptions) error {
 	var lastLine time.Time
 	for records, err := range admin.New(c.user.Client).Listen(ctx, options) {
 		switch {

@@ -59,7 +59,7 @@ func newLock(h http.Header) (client.ObjectLock, error) {
 }
 
 // demandLock refuses a bucket that has no object lock.
-func (c *call) demandLock() error {
+func (c *request) demandLock() error {
 	config, err := c.bucket.config()
 	switch {
 	case err != nil || config.ObjectLock:
@@ -71,7 +71,7 @@ func (c *call) demandLock() error {
 }
 
 // explainLock asks whether the bucket has object lock only when a request for a lock was refused.
-func (c *call) explainLock(err error) error {
+func (c *request) explainLock(err error) error {
 	if errors.Is(err, client.ErrInvalid) {
 		return cmp.Or(c.demandLock(), err)
 	}
@@ -95,7 +95,7 @@ func bypassesGovernance(h http.Header) bool {
 
 // lockNewBucket gives the bucket that CreateBucket has just made object lock, if that is asked for.
 // A bucket that cannot have it does not stay.
-func (c *call) lockNewBucket() error {
+func (c *request) lockNewBucket() error {
 	if !c.asksForBucketLock() {
 		return nil
 	}
@@ -112,11 +112,11 @@ func (c *call) lockNewBucket() error {
 	return c.bucket.stateError(err)
 }
 
-func (c *call) asksForBucketLock() bool {
+func (c *request) asksForBucketLock() bool {
 	return strings.EqualFold(c.header.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true")
 }
 
-func (c *call) getObjectLockConfiguration() error {
+func (c *request) getObjectLockConfiguration() error {
 	config, err := c.bucket.config()
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (c *call) getObjectLockConfiguration() error {
 	return c.out.replyXML(document)
 }
 
-func (c *call) putObjectLockConfiguration(document s3xml.LockConfiguration) error {
+func (c *request) putObjectLockConfiguration(document s3xml.LockConfiguration) error {
 	if document.ObjectLockEnabled != "Enabled" || len(document.Other) > 0 {
 		return s3err.ErrMalformedXML
 	}
@@ -145,7 +145,7 @@ func (c *call) putObjectLockConfiguration(document s3xml.LockConfiguration) erro
 }
 
 // lockOfVersion returns that of the version that the URL names, in a bucket with object lock.
-func (c *call) lockOfVersion() (client.ObjectLock, error) {
+func (c *request) lockOfVersion() (client.ObjectLock, error) {
 	o, err := c.version()
 	if err == nil && o.Lock == (client.ObjectLock{}) {
 		err = c.demandLock()
@@ -153,7 +153,7 @@ func (c *call) lockOfVersion() (client.ObjectLock, error) {
 	return o.Lock, err
 }
 
-func (c *call) getObjectRetention(lock client.ObjectLock) error {
+func (c *request) getObjectRetention(lock client.ObjectLock) error {
 	if lock.Mode == "" {
 		return errNoLock
 	}
@@ -161,7 +161,7 @@ func (c *call) getObjectRetention(lock client.ObjectLock) error {
 }
 
 // putObjectRetention takes an empty document for the removal of the retention.
-func (c *call) putObjectRetention(document s3xml.Retention) error {
+func (c *request) putObjectRetention(document s3xml.Retention) error {
 	var next client.Retention
 	switch next.Mode = s3xml.LockModes[document.Mode]; {
 	case len(document.Other) > 0, (document.Mode == "") != (document.RetainUntilDate == nil), document.Mode != "" && next.Mode == "":
@@ -175,14 +175,14 @@ func (c *call) putObjectRetention(document s3xml.Retention) error {
 	return c.explainLock(c.update(client.ObjectChange{Retention: &next, BypassGovernance: bypassesGovernance(c.header)}))
 }
 
-func (c *call) getObjectLegalHold(lock client.ObjectLock) error {
+func (c *request) getObjectLegalHold(lock client.ObjectLock) error {
 	if lock.Hold {
 		return c.out.replyXML(s3xml.LegalHold{Status: "ON"})
 	}
 	return c.out.replyXML(s3xml.LegalHold{Status: "OFF"})
 }
 
-func (c *call) putObjectLegalHold(document s3xml.LegalHold) error {
+func (c *request) putObjectLegalHold(document s3xml.LegalHold) error {
 	if document.Status != "ON" && document.Status != "OFF" || len(document.Other) > 0 {
 		return s3err.ErrMalformedXML
 	}

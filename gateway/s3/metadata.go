@@ -18,7 +18,7 @@ import (
 const maxUserMetadata = 2 << 10
 
 // newMetadata returns what the request gives for an object.
-func (c *call) newMetadata() (s3meta.Metadata, error) {
+func (c *request) newMetadata() (s3meta.Metadata, error) {
 	m, size := make(s3meta.Metadata), 0
 	for name, header := range s3meta.Headers {
 		if value := strings.Join(c.header[header], ","); value != "" {

@@ -41,7 +41,7 @@ func (f *Protocol) marker(l listing, given string, hasAny func(listing) (bool, e
 
 // isHealthProbe recognizes MinIO's paths, which load balancers and 'mc ready' ask for. A signed
 // request is for an object of a bucket with that name.
-func (c *call) isHealthProbe() bool {
+func (c *request) isHealthProbe() bool {
 	if c.bucket.name != "minio" || c.hostStyle || c.header.Get("Authorization") != "" || signature.IsPresigned(c.query) {
 		return false
 	}
@@ -49,7 +49,7 @@ func (c *call) isHealthProbe() bool {
 	return reads && slices.Contains([]string{"health/live", "health/ready", "health/cluster", "health/cluster/read"}, c.key)
 }
 
-func (c *call) serveHealth() error {
+func (c *request) serveHealth() error {
 	c.Operation = "Health"
 	if c.query.Get("maintenance") == "true" {
 		return s3err.NotImplemented("Asking here whether a server may be stopped")
@@ -107,11 +107,11 @@ func adminCommand(key string) string {
 
 // isMinIOAdmin recognizes a request of 'mc admin' and its libraries. As one for an object in a bucket
 // named minio, it could succeed and do nothing.
-func (c *call) isMinIOAdmin() bool {
+func (c *request) isMinIOAdmin() bool {
 	return c.bucket.name == "minio" && !c.hostStyle && (adminCommand(c.key) != "" || strings.Contains(c.Request.UserAgent(), "madmin-go"))
 }
 
-func (c *call) refuseMinIOAdmin() error {
+func (c *request) refuseMinIOAdmin() error {
 	c.Operation = "MinIOAdmin"
 	command := cmp.Or(adminCommand(c.key), "dfs admin")
 	return s3err.New(http.StatusNotImplemented, "NotImplemented", "This is DFS-Go, which does not serve 'mc admin'. Use "+command+"; see docs/migrate.md")

@@ -49,7 +49,7 @@ func (u upload) verdict(err error) error {
 func (b bucket) uploads() string { return b.dir + "/" + dfs.MultipartDir }
 
 // upload finds the one that the URL names.
-func (c *call) upload() (upload, error) {
+func (c *request) upload() (upload, error) {
 	id := c.query.Get("uploadId")
 	gone := s3err.ErrNoSuchUpload.With("UploadId", id)
 	if !dfs.IsRandomHex(id) {
@@ -93,7 +93,7 @@ func uploadChecksum(h http.Header) (s3meta.Algorithm, string, error) {
 	return algorithm, cmp.Or(kind, s3meta.Composite), nil
 }
 
-func (c *call) createUpload() error {
+func (c *request) createUpload() error {
 	m, bad := c.newMetadata()
 	lock, badLock := newLock(c.header)
 	algorithm, kind, worse := uploadChecksum(c.header)
@@ -132,7 +132,7 @@ func (c *call) createUpload() error {
 	return c.out.reply(w, "InitiateMultipartUploadResult")
 }
 
-func (c *call) uploadPart() error {
+func (c *request) uploadPart() error {
 	number, bad := partNumber(c.query)
 	promised, worse := c.promised()
 	if err := cmp.Or(bad, worse); err != nil {
@@ -161,7 +161,7 @@ func (c *call) uploadPart() error {
 	return nil
 }
 
-func (c *call) abortUpload(u upload) error {
+func (c *request) abortUpload(u upload) error {
 	if at, ok := pastDate(c.header, "X-Amz-If-Match-Initiated-Time"); ok && at.Unix() != s3bucket.Created(u.Entry).Unix() {
 		return s3err.PreconditionFailed("If-Match-Initiated-Time")
 	}
@@ -179,7 +179,7 @@ func writeUpload(w *s3xml.Writer, u upload, bucketOwner string) {
 	w.Optional("ChecksumType", u.kind())
 }
 
-func (c *call) listParts() error {
+func (c *request) listParts() error {
 	after, bad := number("part-number-marker", c.query.Get("part-number-marker"), 0)
 	limit, worse := pageSize(c.query, "max-parts")
 	if err := cmp.Or(bad, worse); err != nil {
@@ -233,7 +233,7 @@ type listedUpload struct {
 	upload  upload
 }
 
-func (c *call) listUploads() error {
+func (c *request) listUploads() error {
 	l, err := c.protocol.parseListing(c.query, "max-uploads")
 	if err != nil {
 		return err

@@ -82,7 +82,7 @@ func (b bucket) notFound(o client.Object, version string, err error) error {
 }
 
 // update changes the version that the URL names, and names it in the response.
-func (c *call) update(change client.ObjectChange) error {
+func (c *request) update(change client.ObjectChange) error {
 	change.VersionID = c.query.Get("versionId")
 	if err := checkVersionID("versionId", change.VersionID); err != nil {
 		return err
@@ -106,16 +106,16 @@ func (c *call) update(change client.ObjectChange) error {
 }
 
 // version finds the one that the URL names.
-func (c *call) version() (client.Object, error) {
+func (c *request) version() (client.Object, error) {
 	return c.bucket.stat(c.key, c.query.Get("versionId"))
 }
 
-func (c *call) getObjectTagging(o client.Object) error {
+func (c *request) getObjectTagging(o client.Object) error {
 	c.out.tellVersion(o.VersionID)
 	return c.out.replyXML(s3xml.Tagging{Tags: s3meta.DecodeTags(attribute(o.Entry, dfs.AttrTags))})
 }
 
-func (c *call) putObjectTagging(document s3xml.Tagging) error {
+func (c *request) putObjectTagging(document s3xml.Tagging) error {
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxObjectTags)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (c *call) putObjectTagging(document s3xml.Tagging) error {
 	return c.tagObject(tags)
 }
 
-func (c *call) tagObject(tags string) error {
+func (c *request) tagObject(tags string) error {
 	c.requestTags(tags)
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())
 	if err != nil {

@@ -40,81 +40,81 @@ type operation struct {
 	method string // "" for any
 	on     resource
 	sub    string // the parameter of the query that selects it; "" for none
-	handle func(*call) error
+	handle func(*request) error
 	flags  flags
 }
 
 var operations = []operation{
-	{"GetObject", "GET", onObject, "", (*call).getObject, 0},
-	{"HeadObject", "HEAD", onObject, "", (*call).getObject, 0},
-	{"PutObject", "PUT", onObject, "", (*call).putObject, streams},
-	{"CopyObject", "PUT", onObject, "", (*call).copyObject, copies},
-	{"DeleteObject", "DELETE", onObject, "", (*call).deleteObject, noContent},
-	{"PostObject", "POST", onBucket, "", (*call).postObject, streams | noContent},
-	{"DeleteObjects", "POST", onBucket, "delete", (*call).deleteObjects, needsDigest},
-	{"ListObjects", "GET", onBucket, "", (*call).listObjects, 0},
-	{"GetObjectAttributes", "GET", onObject, "attributes", (*call).getObjectAttributes, 0},
+	{"GetObject", "GET", onObject, "", (*request).getObject, 0},
+	{"HeadObject", "HEAD", onObject, "", (*request).getObject, 0},
+	{"PutObject", "PUT", onObject, "", (*request).putObject, streams},
+	{"CopyObject", "PUT", onObject, "", (*request).copyObject, copies},
+	{"DeleteObject", "DELETE", onObject, "", (*request).deleteObject, noContent},
+	{"PostObject", "POST", onBucket, "", (*request).postObject, streams | noContent},
+	{"DeleteObjects", "POST", onBucket, "delete", (*request).deleteObjects, needsDigest},
+	{"ListObjects", "GET", onBucket, "", (*request).listObjects, 0},
+	{"GetObjectAttributes", "GET", onObject, "attributes", (*request).getObjectAttributes, 0},
 
-	{"CreateMultipartUpload", "POST", onObject, "uploads", (*call).createUpload, 0},
-	{"UploadPart", "PUT", onObject, "uploadId", (*call).uploadPart, streams},
-	{"UploadPartCopy", "PUT", onObject, "uploadId", (*call).uploadPartCopy, copies},
-	{"CompleteMultipartUpload", "POST", onObject, "uploadId", (*call).completeUpload, 0},
-	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", with((*call).upload, (*call).abortUpload), noContent},
-	{"ListParts", "GET", onObject, "uploadId", (*call).listParts, 0},
-	{"ListMultipartUploads", "GET", onBucket, "uploads", (*call).listUploads, 0},
+	{"CreateMultipartUpload", "POST", onObject, "uploads", (*request).createUpload, 0},
+	{"UploadPart", "PUT", onObject, "uploadId", (*request).uploadPart, streams},
+	{"UploadPartCopy", "PUT", onObject, "uploadId", (*request).uploadPartCopy, copies},
+	{"CompleteMultipartUpload", "POST", onObject, "uploadId", (*request).completeUpload, 0},
+	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", with((*request).upload, (*request).abortUpload), noContent},
+	{"ListParts", "GET", onObject, "uploadId", (*request).listParts, 0},
+	{"ListMultipartUploads", "GET", onBucket, "uploads", (*request).listUploads, 0},
 
-	{"ListBuckets", "GET", onService, "", (*call).listBuckets, anyRegion},
-	{"CreateBucket", "PUT", onBucket, "", (*call).createBucket, anyRegion},
-	{"HeadBucket", "HEAD", onBucket, "", with((*call).bucketEntry, (*call).headBucket), anyRegion},
-	{"DeleteBucket", "DELETE", onBucket, "", (*call).deleteBucket, noContent},
-	{"GetBucketLocation", "GET", onBucket, "location", with((*call).bucketEntry, (*call).getBucketLocation), anyRegion},
+	{"ListBuckets", "GET", onService, "", (*request).listBuckets, anyRegion},
+	{"CreateBucket", "PUT", onBucket, "", (*request).createBucket, anyRegion},
+	{"HeadBucket", "HEAD", onBucket, "", with((*request).bucketEntry, (*request).headBucket), anyRegion},
+	{"DeleteBucket", "DELETE", onBucket, "", (*request).deleteBucket, noContent},
+	{"GetBucketLocation", "GET", onBucket, "location", with((*request).bucketEntry, (*request).getBucketLocation), anyRegion},
 
-	{"GetObjectTagging", "GET", onObject, "tagging", with((*call).version, (*call).getObjectTagging), 0},
-	{"PutObjectTagging", "PUT", onObject, "tagging", withXML((*call).putObjectTagging), 0},
-	{"DeleteObjectTagging", "DELETE", onObject, "tagging", func(c *call) error { return c.tagObject("") }, noContent},
-	{"GetBucketTagging", "GET", onBucket, "tagging", (*call).getBucketTagging, 0},
-	{"PutBucketTagging", "PUT", onBucket, "tagging", withXML((*call).putBucketTagging), noContent},
+	{"GetObjectTagging", "GET", onObject, "tagging", with((*request).version, (*request).getObjectTagging), 0},
+	{"PutObjectTagging", "PUT", onObject, "tagging", withXML((*request).putObjectTagging), 0},
+	{"DeleteObjectTagging", "DELETE", onObject, "tagging", func(c *request) error { return c.tagObject("") }, noContent},
+	{"GetBucketTagging", "GET", onBucket, "tagging", (*request).getBucketTagging, 0},
+	{"PutBucketTagging", "PUT", onBucket, "tagging", withXML((*request).putBucketTagging), noContent},
 	{"DeleteBucketTagging", "DELETE", onBucket, "tagging", unset(dfs.AttrTags), noContent},
 
-	{"GetBucketCors", "GET", onBucket, "cors", (*call).getBucketCors, 0},
-	{"PutBucketCors", "PUT", onBucket, "cors", (*call).putBucketCors, 0},
+	{"GetBucketCors", "GET", onBucket, "cors", (*request).getBucketCors, 0},
+	{"PutBucketCors", "PUT", onBucket, "cors", (*request).putBucketCors, 0},
 	{"DeleteBucketCors", "DELETE", onBucket, "cors", unset(dfs.AttrCORS), noContent},
 
-	{"GetBucketEncryption", "GET", onBucket, "encryption", (*call).getBucketEncryption, 0},
-	{"PutBucketEncryption", "PUT", onBucket, "encryption", withXML((*call).putBucketEncryption), 0},
+	{"GetBucketEncryption", "GET", onBucket, "encryption", (*request).getBucketEncryption, 0},
+	{"PutBucketEncryption", "PUT", onBucket, "encryption", withXML((*request).putBucketEncryption), 0},
 	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", unset(s3meta.AttrEncryption), noContent},
 
-	{"ListObjectVersions", "GET", onBucket, "versions", (*call).listObjectVersions, 0},
-	{"GetBucketVersioning", "GET", onBucket, "versioning", (*call).getBucketVersioning, 0},
-	{"PutBucketVersioning", "PUT", onBucket, "versioning", withXML((*call).putBucketVersioning), 0},
-	{"GetObjectLockConfiguration", "GET", onBucket, "object-lock", (*call).getObjectLockConfiguration, 0},
-	{"PutObjectLockConfiguration", "PUT", onBucket, "object-lock", withXML((*call).putObjectLockConfiguration), 0},
-	{"GetObjectRetention", "GET", onObject, "retention", with((*call).lockOfVersion, (*call).getObjectRetention), 0},
-	{"PutObjectRetention", "PUT", onObject, "retention", withXML((*call).putObjectRetention), 0},
-	{"GetObjectLegalHold", "GET", onObject, "legal-hold", with((*call).lockOfVersion, (*call).getObjectLegalHold), 0},
-	{"PutObjectLegalHold", "PUT", onObject, "legal-hold", withXML((*call).putObjectLegalHold), 0},
-	{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", with((*call).bucketEntry, (*call).getBucketLifecycle), 0},
-	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", with((*call).bucketEntry, (*call).putBucketLifecycle), 0},
-	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*call).deleteBucketLifecycle, noContent},
+	{"ListObjectVersions", "GET", onBucket, "versions", (*request).listObjectVersions, 0},
+	{"GetBucketVersioning", "GET", onBucket, "versioning", (*request).getBucketVersioning, 0},
+	{"PutBucketVersioning", "PUT", onBucket, "versioning", withXML((*request).putBucketVersioning), 0},
+	{"GetObjectLockConfiguration", "GET", onBucket, "object-lock", (*request).getObjectLockConfiguration, 0},
+	{"PutObjectLockConfiguration", "PUT", onBucket, "object-lock", withXML((*request).putObjectLockConfiguration), 0},
+	{"GetObjectRetention", "GET", onObject, "retention", with((*request).lockOfVersion, (*request).getObjectRetention), 0},
+	{"PutObjectRetention", "PUT", onObject, "retention", withXML((*request).putObjectRetention), 0},
+	{"GetObjectLegalHold", "GET", onObject, "legal-hold", with((*request).lockOfVersion, (*request).getObjectLegalHold), 0},
+	{"PutObjectLegalHold", "PUT", onObject, "legal-hold", withXML((*request).putObjectLegalHold), 0},
+	{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", with((*request).bucketEntry, (*request).getBucketLifecycle), 0},
+	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", with((*request).bucketEntry, (*request).putBucketLifecycle), 0},
+	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*request).deleteBucketLifecycle, noContent},
 
-	{"GetObjectAcl", "GET", onObject, "acl", with((*call).version, (*call).getObjectACL), 0},
-	{"PutObjectAcl", "PUT", onObject, "acl", with((*call).requestACL, (*call).putObjectACL), 0},
-	{"GetBucketAcl", "GET", onBucket, "acl", withAccess(iam.SettingACL, (*call).getBucketACL), 0},
-	{"PutBucketAcl", "PUT", onBucket, "acl", with((*call).requestACL, (*call).putBucketACL), 0},
-	{"GetBucketOwnershipControls", "GET", onBucket, "ownershipControls", withAccess(iam.SettingOwnership, (*call).getOwnershipControls), 0},
-	{"PutBucketOwnershipControls", "PUT", onBucket, "ownershipControls", withXML((*call).putOwnershipControls), 0},
+	{"GetObjectAcl", "GET", onObject, "acl", with((*request).version, (*request).getObjectACL), 0},
+	{"PutObjectAcl", "PUT", onObject, "acl", with((*request).requestACL, (*request).putObjectACL), 0},
+	{"GetBucketAcl", "GET", onBucket, "acl", withAccess(iam.SettingACL, (*request).getBucketACL), 0},
+	{"PutBucketAcl", "PUT", onBucket, "acl", with((*request).requestACL, (*request).putBucketACL), 0},
+	{"GetBucketOwnershipControls", "GET", onBucket, "ownershipControls", withAccess(iam.SettingOwnership, (*request).getOwnershipControls), 0},
+	{"PutBucketOwnershipControls", "PUT", onBucket, "ownershipControls", withXML((*request).putOwnershipControls), 0},
 	{"DeleteBucketOwnershipControls", "DELETE", onBucket, "ownershipControls", resetAccess(iam.SettingOwnership, iam.NoOwnership), noContent},
-	{"GetBucketPolicy", "GET", onBucket, "policy", withAccess(iam.SettingPolicy, (*call).getBucketPolicy), 0},
-	{"PutBucketPolicy", "PUT", onBucket, "policy", (*call).putBucketPolicy, noContent},
+	{"GetBucketPolicy", "GET", onBucket, "policy", withAccess(iam.SettingPolicy, (*request).getBucketPolicy), 0},
+	{"PutBucketPolicy", "PUT", onBucket, "policy", (*request).putBucketPolicy, noContent},
 	{"DeleteBucketPolicy", "DELETE", onBucket, "policy", resetAccess(iam.SettingPolicy, ""), noContent},
-	{"GetBucketPolicyStatus", "GET", onBucket, "policyStatus", withAccess(iam.SettingPolicy, (*call).getBucketPolicyStatus), 0},
-	{"GetPublicAccessBlock", "GET", onBucket, "publicAccessBlock", withAccess(iam.SettingBlock, (*call).getPublicAccessBlock), 0},
-	{"PutPublicAccessBlock", "PUT", onBucket, "publicAccessBlock", withXML((*call).putPublicAccessBlock), 0},
+	{"GetBucketPolicyStatus", "GET", onBucket, "policyStatus", withAccess(iam.SettingPolicy, (*request).getBucketPolicyStatus), 0},
+	{"GetPublicAccessBlock", "GET", onBucket, "publicAccessBlock", withAccess(iam.SettingBlock, (*request).getPublicAccessBlock), 0},
+	{"PutPublicAccessBlock", "PUT", onBucket, "publicAccessBlock", withXML((*request).putPublicAccessBlock), 0},
 	{"DeletePublicAccessBlock", "DELETE", onBucket, "publicAccessBlock", resetAccess(iam.SettingBlock, ""), noContent},
-	{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", withAccess(iam.SettingNotifications, (*call).getBucketNotification), 0},
-	{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", withXML((*call).putBucketNotification), 0},
-	{"ListenBucketNotification", "GET", onBucket, "events", (*call).listen, 0},
-	{"ListenNotification", "GET", onService, "events", (*call).listen, anyRegion},
+	{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", withAccess(iam.SettingNotifications, (*request).getBucketNotification), 0},
+	{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", withXML((*request).putBucketNotification), 0},
+	{"ListenBucketNotification", "GET", onBucket, "events", (*request).listen, 0},
+	{"ListenNotification", "GET", onService, "events", (*request).listen, anyRegion},
 
 	{"GetBucketReplication", "GET", onBucket, "replication", lacks("ReplicationConfigurationNotFoundError", "The bucket has no replication configuration."), 0},
 	{"GetBucketWebsite", "GET", onBucket, "website", lacks("NoSuchWebsiteConfiguration", "The bucket has no website configuration."), 0},
@@ -149,8 +149,8 @@ var operations = []operation{
 }
 
 // with returns a handler that first loads what the operation is about.
-func with[T any](load func(*call) (T, error), handle func(*call, T) error) func(*call) error {
-	return func(c *call) error {
+func with[T any](load func(*request) (T, error), handle func(*request, T) error) func(*request) error {
+	return func(c *request) error {
 		loaded, err := load(c)
 		if err != nil {
 			return err
@@ -159,36 +159,36 @@ func with[T any](load func(*call) (T, error), handle func(*call, T) error) func(
 	}
 }
 
-func withXML[T any](handle func(*call, T) error) func(*call) error {
-	return with(func(c *call) (document T, err error) {
+func withXML[T any](handle func(*request, T) error) func(*request) error {
+	return with(func(c *request) (document T, err error) {
 		err = c.readXML(maxXML, &document)
 		return document, err
 	}, handle)
 }
 
-func withAccess(setting iam.Setting, handle func(*call, admin.BucketAccess) error) func(*call) error {
-	return with(func(c *call) (admin.BucketAccess, error) { return c.bucket.access(setting) }, handle)
+func withAccess(setting iam.Setting, handle func(*request, admin.BucketAccess) error) func(*request) error {
+	return with(func(c *request) (admin.BucketAccess, error) { return c.bucket.access(setting) }, handle)
 }
 
-func resetAccess(setting iam.Setting, value string) func(*call) error {
-	return func(c *call) error { return c.bucket.setAccess(setting, value) }
+func resetAccess(setting iam.Setting, value string) func(*request) error {
+	return func(c *request) error { return c.bucket.setAccess(setting, value) }
 }
 
-func unset(attribute string) func(*call) error {
-	return func(c *call) error { return c.bucket.configure(attribute, "") }
+func unset(attribute string) func(*request) error {
+	return func(c *request) error { return c.bucket.configure(attribute, "") }
 }
 
 // lacks returns the handler for a configuration that no bucket has here.
-func lacks(code, message string) func(*call) error {
-	return with((*call).bucketEntry, func(c *call, _ client.Entry) error {
+func lacks(code, message string) func(*request) error {
+	return with((*request).bucketEntry, func(c *request, _ client.Entry) error {
 		return s3err.New(http.StatusNotFound, code, message).With("BucketName", c.bucket.name)
 	})
 }
 
 // fixed returns the handler for a configuration that is the same for all buckets here. It has one
 // element, or none if the value is "".
-func fixed(root, element, value string) func(*call) error {
-	return with((*call).bucketEntry, func(c *call, _ client.Entry) error {
+func fixed(root, element, value string) func(*request) error {
+	return with((*request).bucketEntry, func(c *request, _ client.Entry) error {
 		w := s3xml.NewDocument(root, 256)
 		w.Optional(element, value)
 		return c.out.reply(w, root)
@@ -204,7 +204,7 @@ var subresources = func() map[string]bool {
 	return all
 }()
 
-func (c *call) resource() resource {
+func (c *request) resource() resource {
 	switch {
 	case c.key != "":
 		return onObject
@@ -216,7 +216,7 @@ func (c *call) resource() resource {
 
 // route finds the operation. A subresource that it does not know never falls through to a plain
 // PUT or DELETE, which would destroy the object.
-func (c *call) route() (*operation, error) {
+func (c *request) route() (*operation, error) {
 	method, on := c.Request.Method, c.resource()
 	source := c.header.Get("X-Amz-Copy-Source")
 	sub := ""
@@ -264,7 +264,7 @@ func isUnservedSubresource(method, name, value string) bool {
 }
 
 // checkMisuse names the mistakes for which S3 has a better answer than MethodNotAllowed.
-func (c *call) checkMisuse(sub, source string) error {
+func (c *request) checkMisuse(sub, source string) error {
 	method, on := c.Request.Method, c.resource()
 	put := method == http.MethodPut && on == onObject
 	switch {

@@ -23,7 +23,7 @@ func typeOf(e client.Entry) string {
 }
 
 // getObject also serves HeadObject.
-func (c *call) getObject() error {
+func (c *request) getObject() error {
 	want, err := c.parseRead()
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ type read struct {
 	overrides []s3err.Field // of headers
 }
 
-func (c *call) parseRead() (want read, err error) {
+func (c *request) parseRead() (want read, err error) {
 	mode := c.header.Get("X-Amz-Checksum-Mode")
 	if want.checksum = strings.EqualFold(mode, "ENABLED"); mode != "" && !want.checksum {
 		return want, s3err.InvalidHeader("x-amz-checksum-mode")
@@ -81,7 +81,7 @@ func (c *call) parseRead() (want read, err error) {
 func lastModified(e client.Entry) string { return modifiedAt(e).UTC().Format(http.TimeFormat) }
 
 // spanOf judges the conditions of a read, and returns the bytes of the object that it asks for.
-func (c *call) spanOf(e client.Entry, want read) (span, error) {
+func (c *request) spanOf(e client.Entry, want read) (span, error) {
 	if err := checkRead(c.header, e, ""); err != nil {
 		return span{}, err
 	}
@@ -95,7 +95,7 @@ func (c *call) spanOf(e client.Entry, want read) (span, error) {
 }
 
 // describe judges the conditions of a read, sets the headers of its response, and returns the bytes to send.
-func (c *call) describe(o client.Object, want read) (s span, err error) {
+func (c *request) describe(o client.Object, want read) (s span, err error) {
 	e := o.Entry
 	if s, err = c.spanOf(e, want); err != nil {
 		return s, err
@@ -141,7 +141,7 @@ func (out *response) tellChecksumOf(e client.Entry, part int, s span) {
 // storageClass is that of every object.
 const storageClass = "STANDARD"
 
-func (c *call) getObjectAttributes() error {
+func (c *request) getObjectAttributes() error {
 	list := strings.Join(c.header["X-Amz-Object-Attributes"], ",")
 	wanted := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 	if len(wanted) == 0 {

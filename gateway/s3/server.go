@@ -62,7 +62,7 @@ func (f *Protocol) region() string { return cmp.Or(f.config.Region, signature.De
 // Serve implements gateway.Protocol.
 func (f *Protocol) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
-	c := &call{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
+	c := &request{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
 	c.out.values = c.out.firstValues[:0]
 	c.out.set("X-Amz-Request-Id", x.ID)
 	c.out.set("X-Amz-Id-2", x.ID)

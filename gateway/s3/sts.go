@@ -17,7 +17,7 @@ import (
 // STS shares the port of S3. The NameNodes verify tokens and issue credentials; this only translates.
 
 // isSTS tells whether the request is in the query protocol of STS and IAM.
-func (c *call) isSTS() bool {
+func (c *request) isSTS() bool {
 	if c.resource() != onService {
 		return false
 	}
@@ -31,7 +31,7 @@ func (c *call) isSTS() bool {
 }
 
 // serveSTS fails with an *sts.Error.
-func (c *call) serveSTS() error {
+func (c *request) serveSTS() error {
 	body, err := io.ReadAll(c.Exchange) // which bounds what a stranger sends
 	if err != nil {
 		return c.refuseSTS("", err)
@@ -54,13 +54,13 @@ func (c *call) serveSTS() error {
 	return nil
 }
 
-func (c *call) refuseSTS(action sts.Action, err error) error {
+func (c *request) refuseSTS(action sts.Action, err error) error {
 	refusal := sts.From(action, err)
 	c.Reason = refusal.Error()
 	return refusal
 }
 
-func (c *call) answerSTS(request sts.Request, body []byte) ([]byte, error) {
+func (c *request) answerSTS(request sts.Request, body []byte) ([]byte, error) {
 	if err := c.CheckQuorum(); err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (c *call) answerSTS(request sts.Request, body []byte) ([]byte, error) {
 }
 
 // authenticateSTS has all calls with c.user and c.Context act for the signer.
-func (c *call) authenticateSTS(body []byte) error {
+func (c *request) authenticateSTS(body []byte) error {
 	c.signed = signature.Request{Verifier: c.protocol.verifier, HTTP: c.Request, Query: c.query}
 	hash := sha256.Sum256(body)
 	if err := c.signed.VerifySTS(hex.EncodeToString(hash[:])); err != nil {
@@ -99,7 +99,7 @@ func (c *call) authenticateSTS(body []byte) error {
 	return nil
 }
 
-func (c *call) issue(request sts.Request) (admin.Issued, error) {
+func (c *request) issue(request sts.Request) (admin.Issued, error) {
 	if !c.Private() {
 		return admin.Issued{}, dfs.Errorf(dfs.Forbidden, "tokens and credentials must not travel without encryption: use https://, or give the gateway --insecure")
 	}

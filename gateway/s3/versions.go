@@ -30,7 +30,7 @@ func (out *response) tellNewVersion(id string) {
 	}
 }
 
-func (c *call) listObjectVersions() error {
+func (c *request) listObjectVersions() error {
 	if limit := c.query.Get("max-keys"); strings.HasPrefix(limit, "-") {
 		return s3err.InvalidArgument("max-keys cannot be negative", "max-keys", limit)
 	}
@@ -90,7 +90,7 @@ func (b bucket) config() (client.BucketConfig, error) {
 	return config, b.denied(err)
 }
 
-func (c *call) getBucketVersioning() error {
+func (c *request) getBucketVersioning() error {
 	config, err := c.bucket.config()
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (c *call) getBucketVersioning() error {
 	return c.out.replyXML(s3xml.Versioning{Status: map[string]string{client.VersioningEnabled: "Enabled", client.VersioningSuspended: "Suspended"}[config.Versioning]})
 }
 
-func (c *call) putBucketVersioning(document s3xml.Versioning) error {
+func (c *request) putBucketVersioning(document s3xml.Versioning) error {
 	switch {
 	case document.MfaDelete == "Enabled":
 		return s3err.NotImplemented("MFA delete")

@@ -30,7 +30,7 @@ type commit struct {
 }
 
 // prepare turns the conditions of a write into those that the NameNodes judge with the commit.
-func (c *call) prepare(lock client.ObjectLock, want conditions) (out commit, err error) {
+func (c *request) prepare(lock client.ObjectLock, want conditions) (out commit, err error) {
 	if want.match != "" && want.noneMatch != "" {
 		return out, s3err.ErrNotImplemented.With("Header", "If-Match,If-None-Match").With("additionalMessage", "A write takes only one condition")
 	}
@@ -64,7 +64,7 @@ func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, er
 }
 
 // verdict names the condition that a commit has failed by.
-func (c *call) verdict(to commit, err error) error {
+func (c *request) verdict(to commit, err error) error {
 	switch {
 	case to.expected.optimistic && errors.Is(err, client.ErrNoSuchKey):
 		return errChangedMeanwhile
@@ -76,7 +76,7 @@ func (c *call) verdict(to commit, err error) error {
 	return err
 }
 
-func (c *call) putObject() error {
+func (c *request) putObject() error {
 	promised, err := c.promised()
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (c *call) putObject() error {
 }
 
 // store makes the object of PutObject or PostObject, and describes it in the headers of the response.
-func (c *call) store(body *content) error {
+func (c *request) store(body *content) error {
 	m, bad := c.newMetadata()
 	lock, worse := newLock(c.header)
 	if err := cmp.Or(bad, worse); err != nil {
@@ -116,7 +116,7 @@ func (c *call) store(body *content) error {
 var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // receive stores the body of the request, in chunks of least bytes or more.
-func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64) (made client.UploadResult, _ error) {
+func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int64) (made client.UploadResult, _ error) {
 	bound := body.size
 	if sent := c.Request.ContentLength; bound < 0 && sent <= dfs.BlockSize {
 		bound = sent // of a form
@@ -156,13 +156,13 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 }
 
 // checkPut asks whether the caller may write the key of the request.
-func (c *call) checkPut() error {
+func (c *request) checkPut() error {
 	return c.user.Preflight(c.Context).PutObject(c.bucket.dir, c.key, true)
 }
 
 // explainLost is for a write that has found nothing. If its place is there for the caller, the leader
 // has given up the transfer, as it does after a long outage, and the client should send it again.
-func (c *call) explainLost(to commit, lost error) error {
+func (c *request) explainLost(to commit, lost error) error {
 	var refusal error
 	if to.key == "" {
 		_, refusal = c.upload()
@@ -172,7 +172,7 @@ func (c *call) explainLost(to commit, lost error) error {
 	return cmp.Or(refusal, dfs.Errorf(dfs.Unavailable, "%w", lost))
 }
 
-func (c *call) postObject() error {
+func (c *request) postObject() error {
 	fields := c.form.Fields
 	if text := fields["tagging"]; text != "" {
 		var document s3xml.Tagging

@@ -22,7 +22,7 @@ type state struct {
 }
 
 // checkIf judges the If header, and collects the tokens that it submits.
-func (c *call) checkIf() error {
+func (c *request) checkIf() error {
 	lists, err := parseIf(c.header("If"))
 	if err != nil || len(lists) == 0 {
 		return err
@@ -50,14 +50,14 @@ func (c *call) checkIf() error {
 }
 
 // lasts tells whether a list that holds now will hold at the commit, which checks locks and one version.
-func (c *call) lasts(terms []term, s state) bool {
+func (c *request) lasts(terms []term, s state) bool {
 	locked := func(t term) bool {
 		return slices.ContainsFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token && c.owns(l) })
 	}
 	return s.path == c.path || slices.ContainsFunc(terms, locked) || !slices.ContainsFunc(terms, func(t term) bool { return t.etag != "" })
 }
 
-func (c *call) stateOf(url string) (s state, err error) {
+func (c *request) stateOf(url string) (s state, err error) {
 	if s.resource = c.resource; url != "" {
 		name, err := c.local(url)
 		if err != nil { // what is elsewhere has no state here
@@ -73,7 +73,7 @@ func (c *call) stateOf(url string) (s state, err error) {
 }
 
 // judge goes through all terms, as a token is submitted even by a list that does not hold.
-func (c *call) judge(terms []term, s state) bool {
+func (c *request) judge(terms []term, s state) bool {
 	holds, tagged := true, false
 	for _, t := range terms {
 		matches := s.exists && t.etag == gateway.ETag(s.entry)
@@ -90,16 +90,16 @@ func (c *call) judge(terms []term, s state) bool {
 }
 
 // submit leaves out the lock of another key: everybody can read its token.
-func (c *call) submit(l client.HeldLock) {
+func (c *request) submit(l client.HeldLock) {
 	if c.owns(l) && !slices.Contains(c.submitted, l) {
 		c.submitted, c.condition.Tokens = append(c.submitted, l), append(c.condition.Tokens, l.Token)
 	}
 }
 
-func (c *call) owns(l client.HeldLock) bool { return l.Key == c.user.Name || c.user.Name == "" }
+func (c *request) owns(l client.HeldLock) bool { return l.Key == c.user.Name || c.user.Name == "" }
 
 // checkUnchanged judges If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2).
-func (c *call) checkUnchanged() error {
+func (c *request) checkUnchanged() error {
 	holds := true
 	if tags := c.tags("If-Match"); tags != nil {
 		holds = c.exists && (tags[0] == "*" || slices.Contains(tags, gateway.ETag(c.entry)))
@@ -115,14 +115,14 @@ func (c *call) checkUnchanged() error {
 }
 
 // known tells whether If-None-Match names what is there.
-func (c *call) known() bool {
+func (c *request) known() bool {
 	return c.exists && slices.ContainsFunc(c.tags("If-None-Match"), func(tag string) bool {
 		return tag == "*" || strings.TrimPrefix(tag, "W/") == gateway.ETag(c.entry)
 	})
 }
 
 // checkChange judges the conditions of HTTP for a request that changes something.
-func (c *call) checkChange() error {
+func (c *request) checkChange() error {
 	if c.known() {
 		return refuse(http.StatusPreconditionFailed, "%.200q exists; choose another name, or leave If-None-Match out", c.Request.URL.Path)
 	}
@@ -132,7 +132,7 @@ func (c *call) checkChange() error {
 	return c.checkUnchanged()
 }
 
-func (c *call) tags(header string) (tags []string) {
+func (c *request) tags(header string) (tags []string) {
 	for _, line := range c.Request.Header.Values(header) {
 		for tag := range strings.SplitSeq(line, ",") {
 			tags = append(tags, strings.TrimSpace(tag))
@@ -142,11 +142,11 @@ func (c *call) tags(header string) (tags []string) {
 }
 
 // modified is as exact as HTTP can say it.
-func (c *call) modified() time.Time { return c.entry.MTime.Truncate(time.Second) }
+func (c *request) modified() time.Time { return c.entry.MTime.Truncate(time.Second) }
 
 // verdict gives the refusal of a change the status that WebDAV wants. What was asked for has been
 // seen, so what is missing now is the directory of something new.
-func (c *call) verdict(err error) error {
+func (c *request) verdict(err error) error {
 	switch conditional := c.condition.Version != 0 || len(c.condition.Tokens) > 0; {
 	case errors.Is(err, client.ErrExists), conditional && errors.Is(err, client.ErrConflict):
 		return refusal{err, http.StatusPreconditionFailed}

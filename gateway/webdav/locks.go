@@ -27,7 +27,7 @@ func tokenOf(l client.HeldLock) string {
 }
 
 // locksAt returns those that cover a path or lie below it, as far as the user may see them.
-func (c *call) locksAt(path dfs.Path) ([]client.HeldLock, error) {
+func (c *request) locksAt(path dfs.Path) ([]client.HeldLock, error) {
 	locks, err := c.user.Locks(c.Context, path.String())
 	if missing(err) || errors.Is(err, fs.ErrPermission) && c.user.Name != "" {
 		return nil, nil
@@ -42,7 +42,7 @@ func covering(locks []client.HeldLock, path string) []client.HeldLock {
 
 func below(path, dir string) bool { return strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/") }
 
-func (c *call) lock() error {
+func (c *request) lock() error {
 	info, given, err := c.document("lockinfo")
 	if err := cmp.Or(err, c.checkChange()); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c *call) lock() error {
 	return nil
 }
 
-func (c *call) wantedLock(info node) (l client.HeldLock, err error) {
+func (c *request) wantedLock(info node) (l client.HeldLock, err error) {
 	scope, _ := info.child("lockscope")
 	kind, _ := info.child("locktype")
 	_, write := kind.child("write")
@@ -94,7 +94,7 @@ func (c *call) wantedLock(info node) (l client.HeldLock, err error) {
 }
 
 // refresh begins the time of a lock anew. How long that is cannot be changed.
-func (c *call) refresh() error {
+func (c *request) refresh() error {
 	locks := covering(c.submitted, c.path.String())
 	if len(locks) != 1 {
 		return refuse(http.StatusPreconditionFailed, "a LOCK without a body refreshes one of your locks; name its token in the If header")
@@ -106,12 +106,12 @@ func (c *call) refresh() error {
 	return nil
 }
 
-func (c *call) replyLock(status int, l client.HeldLock) {
+func (c *request) replyLock(status int, l client.HeldLock) {
 	c.replyXML(status, "prop", tag("lockdiscovery", c.discovery([]client.HeldLock{l}, c.entry)))
 }
 
 // discovery describes the locks that cover an entry.
-func (c *call) discovery(locks []client.HeldLock, e client.Entry) string {
+func (c *request) discovery(locks []client.HeldLock, e client.Entry) string {
 	var b strings.Builder
 	for _, l := range locks {
 		scope, depth := "<D:exclusive/>", "0"
@@ -139,7 +139,7 @@ func ownerOf(l client.HeldLock) string {
 	return tag("owner", escape(l.Owner))
 }
 
-func (c *call) unlock() error {
+func (c *request) unlock() error {
 	token := strings.Trim(c.header("Lock-Token"), "<> ")
 	if token == "" {
 		return dfs.Errorf(dfs.Invalid, "UNLOCK needs the header Lock-Token")
@@ -164,7 +164,7 @@ func (c *call) unlock() error {
 }
 
 // releaseRemoved ends the locks of what has left its path. Those of the cluster would stay there.
-func (c *call) releaseRemoved() {
+func (c *request) releaseRemoved() {
 	for _, l := range c.submitted {
 		if l.Path == c.path.String() || below(l.Path, c.path.String()) {
 			c.release(l)
@@ -173,7 +173,7 @@ func (c *call) releaseRemoved() {
 }
 
 // release goes on when the client has gone, since nobody else would do it.
-func (c *call) release(l client.HeldLock) {
+func (c *request) release(l client.HeldLock) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releasePatience)
 	defer cancel()
 	if err := c.user.Release(ctx, l.Token); err != nil {

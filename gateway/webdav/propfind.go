@@ -47,7 +47,7 @@ func protected(name xml.Name) bool {
 
 // query is a PROPFIND, with what was fetched for it once and not for each entry.
 type query struct {
-	*call
+	*request
 	names          []xml.Name
 	all, onlyNames bool
 
@@ -56,8 +56,8 @@ type query struct {
 	quota    map[string]string            // of the directory of the request, by the name of the property
 }
 
-func (c *call) propfind() error {
-	q := query{call: c}
+func (c *request) propfind() error {
+	q := query{request: c}
 	if err := cmp.Or(q.parse(), c.demandVisible()); err != nil {
 		return err
 	}

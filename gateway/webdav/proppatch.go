@@ -18,7 +18,7 @@ type patch struct {
 	set   map[string]string // attributes; the other names are removed
 }
 
-func (c *call) proppatch() error {
+func (c *request) proppatch() error {
 	root, _, err := c.document("propertyupdate")
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func withLanguage(property node, around ...node) node {
 	return property
 }
 
-func (c *call) apply(p patch) error {
+func (c *request) apply(p patch) error {
 	set, err := client.NewAttributes(p.set)
 	if err != nil {
 		return err

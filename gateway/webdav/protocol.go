@@ -36,8 +36,8 @@ func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 	return &Protocol{gw, root}, nil
 }
 
-// call is one request.
-type call struct {
+// request is one request.
+type request struct {
 	*gateway.Exchange
 	protocol *Protocol
 	user     gateway.User
@@ -55,28 +55,28 @@ type resource struct {
 }
 
 // method returns what serves one, and whether it means a symbolic link itself.
-func method(name string) (serve func(*call) error, ofLink bool) {
+func method(name string) (serve func(*request) error, ofLink bool) {
 	switch name {
 	case http.MethodGet, http.MethodHead:
-		serve = (*call).get
+		serve = (*request).get
 	case http.MethodPut:
-		serve = (*call).put
+		serve = (*request).put
 	case http.MethodDelete:
-		serve, ofLink = (*call).delete, true
+		serve, ofLink = (*request).delete, true
 	case "MKCOL":
-		serve, ofLink = (*call).mkcol, true
+		serve, ofLink = (*request).mkcol, true
 	case "COPY":
-		serve = (*call).copy
+		serve = (*request).copy
 	case "MOVE":
-		serve, ofLink = (*call).move, true
+		serve, ofLink = (*request).move, true
 	case "PROPFIND":
-		serve = (*call).propfind
+		serve = (*request).propfind
 	case "PROPPATCH":
-		serve = (*call).proppatch
+		serve = (*request).proppatch
 	case "LOCK":
-		serve = (*call).lock
+		serve = (*request).lock
 	case "UNLOCK":
-		serve = (*call).unlock
+		serve = (*request).unlock
 	}
 	return serve, ofLink
 }
@@ -99,7 +99,7 @@ func (f *Protocol) Serve(x *gateway.Exchange) (err error) {
 	if err := x.CheckQuorum(); err != nil {
 		return err
 	}
-	c := &call{Exchange: x, protocol: f, condition: client.Condition{Unlocked: true}}
+	c := &request{Exchange: x, protocol: f, condition: client.Condition{Unlocked: true}}
 	if c.user, err = f.login(x); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (f *Protocol) login(x *gateway.Exchange) (gateway.User, error) {
 }
 
 // find looks at the path of a URL. That nothing is there is no error.
-func (c *call) find(name string, follow bool) (r resource, err error) {
+func (c *request) find(name string, follow bool) (r resource, err error) {
 	if r.path, err = c.protocol.root.Resolve(c.Context, c.user, name, follow); err != nil {
 		return r, err
 	}
@@ -155,7 +155,7 @@ func missing(err error) bool {
 }
 
 // demand refuses a request for what is not there.
-func (c *call) demand() error {
+func (c *request) demand() error {
 	if !c.exists {
 		return dfs.Errorf(dfs.NotFound, "there is no %.200q", c.Request.URL.Path)
 	}
@@ -164,7 +164,7 @@ func (c *call) demand() error {
 
 // demandVisible also asks a stranger for a key in a directory that only leads to what is published.
 // Clients send their password only when they are asked, and would never get to see the rest.
-func (c *call) demandVisible() error {
+func (c *request) demandVisible() error {
 	if c.entry.IsDir() && c.user.Name == "" && !c.protocol.gateway.Keyless() {
 		if _, err := c.user.Usage(c.Context, c.path.String()); err != nil && !errors.Is(err, client.ErrInvalid) { // as in a snapshot
 			return err
@@ -173,10 +173,10 @@ func (c *call) demandVisible() error {
 	return c.demand()
 }
 
-func (c *call) header(name string) string { return c.Request.Header.Get(name) }
+func (c *request) header(name string) string { return c.Request.Header.Get(name) }
 
 // local returns the path of a URL in a header.
-func (c *call) local(text string) (string, error) {
+func (c *request) local(text string) (string, error) {
 	u, err := url.Parse(text)
 	if err != nil || !strings.HasPrefix(u.Path, "/") && (u.Path != "" || u.Host == "") {
 		return "", dfs.Errorf(dfs.Invalid, "%.200q is neither a URL nor a path that begins with a slash", text)

@@ -26,7 +26,7 @@ const (
 	bufferBytes  = 32 << 10  // of a long answer
 )
 
-func (c *call) get() error {
+func (c *request) get() error {
 	if !c.exists && c.Request.Method == http.MethodGet {
 		return c.user.ExplainMissing(c.Context, c.path.String(), c.demand())
 	}
@@ -63,13 +63,13 @@ func (c *call) get() error {
 }
 
 // notModified tells whether the client has the file already.
-func (c *call) notModified() bool {
+func (c *request) notModified() bool {
 	since, err := http.ParseTime(c.header("If-Modified-Since"))
 	return c.known() || c.header("If-None-Match") == "" && err == nil && !c.modified().After(since)
 }
 
 // needed returns the bytes of the file that the response will have.
-func (c *call) needed() client.Range {
+func (c *request) needed() client.Range {
 	if c.Request.Method == http.MethodHead || c.notModified() || c.checkUnchanged() != nil {
 		return client.Range{}
 	}
@@ -78,7 +78,7 @@ func (c *call) needed() client.Range {
 }
 
 // rangeOf returns the bytes of a file that the request asks for.
-func (c *call) rangeOf(e client.Entry) (offset, length int64, status int) {
+func (c *request) rangeOf(e client.Entry) (offset, length int64, status int) {
 	wanted := c.header("Range")
 	if only := c.header("If-Range"); only != "" && only != gateway.ETag(e) && only != httpTime(e.MTime) {
 		wanted = ""
@@ -86,7 +86,7 @@ func (c *call) rangeOf(e client.Entry) (offset, length int64, status int) {
 	return parseRange(wanted, e.Size)
 }
 
-func (c *call) send(file *client.File) error {
+func (c *request) send(file *client.File) error {
 	h := c.Header()
 	offset, length, status := c.rangeOf(c.entry)
 	switch status {
@@ -130,11 +130,11 @@ func typeOf(e client.Entry) string {
 }
 
 // name returns the path of the request as the protocol shows it.
-func (c *call) name() string { return path.Clean("/" + c.Request.URL.Path) }
+func (c *request) name() string { return path.Clean("/" + c.Request.URL.Path) }
 
 // members goes through the directory of the request. WebDAV knows no symbolic links, so each is
 // shown as what it leads to, or not at all.
-func (c *call) members(visit func(name string, e client.Entry) error) error {
+func (c *request) members(visit func(name string, e client.Entry) error) error {
 	if err := c.Account.Take(c.Context, listingBytes); err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (c *call) members(visit func(name string, e client.Entry) error) error {
 
 // answer returns the writer of one that may be long. The status goes with the first bufferBytes,
 // so what fails early is refused properly. Once a write has failed, all others do.
-func (c *call) answer(status int, contentType string) *bufio.Writer {
+func (c *request) answer(status int, contentType string) *bufio.Writer {
 	c.Header().Set("Content-Type", contentType)
 	return bufio.NewWriterSize(withStatus{c.Exchange, status}, bufferBytes)
 }
@@ -179,7 +179,7 @@ func (w withStatus) Write(p []byte) (int, error) {
 }
 
 // browse shows a directory to a browser.
-func (c *call) browse() error {
+func (c *request) browse() error {
 	c.Header().Set("Content-Security-Policy", inert)
 	w := c.answer(http.StatusOK, "text/html; charset=utf-8")
 	if c.Request.Method == http.MethodHead {

@@ -439,7 +439,7 @@ type visiting struct {
 }
 
 func (v visiting) Serve(x *gateway.Exchange) (err error) {
-	c := &call{Exchange: x, protocol: v.Protocol, path: dfs.Root}
+	c := &request{Exchange: x, protocol: v.Protocol, path: dfs.Root}
 	if c.user, err = v.login(x); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ const maxFile = dfs.MaxChunksPerFile * dfs.MaxChunkSize // bytes
 // mtimeHeader is how the clients of ownCloud and Nextcloud, and rclone, give a PUT its time.
 const mtimeHeader = "X-OC-Mtime"
 
-func (c *call) put() error {
+func (c *request) put() error {
 	switch {
 	case c.entry.IsDir() || strings.HasSuffix(c.Request.URL.Path, "/"):
 		return refuse(http.StatusMethodNotAllowed, "%.200q names a directory; make one with MKCOL, or add the name of a file", c.Request.URL.Path)
@@ -107,7 +107,7 @@ func (b *announcedBody) Read(p []byte) (int, error) {
 
 // announced returns the size of the body, or -1. Finder sends it chunked, and says the size in a
 // header of its own; a proxy that drops such a body must not empty the file.
-func (c *call) announced() (int64, error) {
+func (c *request) announced() (int64, error) {
 	size := c.Request.ContentLength
 	if said, err := strconv.ParseUint(c.header("X-Expected-Entity-Length"), 10, 63); err == nil {
 		size = int64(said)
@@ -119,7 +119,7 @@ func (c *call) announced() (int64, error) {
 }
 
 // placed answers a request that has put something in the place of what was seen.
-func (c *call) placed(seen resource) {
+func (c *request) placed(seen resource) {
 	if seen.exists {
 		c.WriteHeader(http.StatusNoContent)
 	} else {
@@ -127,7 +127,7 @@ func (c *call) placed(seen resource) {
 	}
 }
 
-func (c *call) mkcol() error {
+func (c *request) mkcol() error {
 	if n, _ := c.Read(make([]byte, 1)); n > 0 {
 		return refuse(http.StatusUnsupportedMediaType, "MKCOL takes no body; set properties with PROPPATCH")
 	}
@@ -145,7 +145,7 @@ func (c *call) mkcol() error {
 }
 
 // checkRemoval judges a request that takes something away from its path.
-func (c *call) checkRemoval() error {
+func (c *request) checkRemoval() error {
 	if c.protocol.root.Is(c.path) {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be deleted or moved; name something in it")
 	}
@@ -156,7 +156,7 @@ func (c *call) checkRemoval() error {
 }
 
 // deep reads a Depth header that may be 0 or infinity.
-func (c *call) deep() (bool, error) {
+func (c *request) deep() (bool, error) {
 	switch strings.ToLower(c.header("Depth")) {
 	case "0":
 		return false, nil
@@ -166,7 +166,7 @@ func (c *call) deep() (bool, error) {
 	return false, dfs.Errorf(dfs.Invalid, "the Depth of %s must be 0 or infinity", c.Request.Method)
 }
 
-func (c *call) delete() error {
+func (c *request) delete() error {
 	if err := c.checkRemoval(); err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (c *call) delete() error {
 }
 
 // destination finds that of a COPY or MOVE.
-func (c *call) destination() (to resource, how client.Placing, err error) {
+func (c *request) destination() (to resource, how client.Placing, err error) {
 	overwrite := strings.ToUpper(cmp.Or(c.header("Overwrite"), "T"))
 	if c.header("Destination") == "" || overwrite != "T" && overwrite != "F" {
 		return to, how, dfs.Errorf(dfs.Invalid, "%s needs a Destination header, and Overwrite must be T or F", c.Request.Method)
@@ -198,7 +198,7 @@ func (c *call) destination() (to resource, how client.Placing, err error) {
 	return to, client.Placing{ReplaceAll: overwrite == "T", If: c.condition}, err
 }
 
-func (c *call) move() error {
+func (c *request) move() error {
 	if err := c.checkRemoval(); err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (c *call) move() error {
 	return nil
 }
 
-func (c *call) copy() error {
+func (c *request) copy() error {
 	whole, err := c.deep()
 	if err := cmp.Or(err, c.demand(), c.checkChange()); err != nil {
 		return err
@@ -242,7 +242,7 @@ func (c *call) copy() error {
 
 // copyEmpty copies a directory without what is in it. No command replaces something with an empty
 // directory, so that takes two steps, and the first can be undone from the trash.
-func (c *call) copyEmpty(to resource, how client.Placing) error {
+func (c *request) copyEmpty(to resource, how client.Placing) error {
 	how.If.Version = 0 // is that of the source
 	if to.exists && how.ReplaceAll {
 		if err := c.user.Delete(c.Context, to.path.String(), client.DeleteOptions{Recursive: true, If: how.If}); err != nil {

@@ -50,7 +50,7 @@ func (n node) elements() []node {
 
 // document reads the body of the request, whose outermost element must have a name. It tells
 // whether there is one.
-func (c *call) document(local string) (root node, given bool, err error) {
+func (c *request) document(local string) (root node, given bool, err error) {
 	body, err := io.ReadAll(io.LimitReader(c.Exchange, maxBody+1))
 	switch {
 	case len(body) > maxBody:
@@ -192,7 +192,7 @@ func empty(name xml.Name) string {
 // begin starts a document whose outermost element is of the namespace DAV:.
 func begin(local string) string { return xml.Header + "<D:" + local + ` xmlns:D="DAV:">` }
 
-func (c *call) replyXML(status int, local, inner string) {
+func (c *request) replyXML(status int, local, inner string) {
 	c.Reply(status, xmlType, []byte(begin(local)+inner+"</D:"+local+">\n"))
 }
 

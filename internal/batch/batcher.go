@@ -15,15 +15,15 @@ import (
 
 // Batcher lets those who ask for something at the same time share the way there.
 // Nobody waits for company: as long as fewer batches than the limit are under
-// way, a question goes off at once. What comes while they are is gathered, and
+// way, a request goes off at once. What comes while they are is gathered, and
 // goes off together as soon as one of them is done, first come, first served.
 type Batcher[Q, A any] struct {
 	Start func(func()) bool     // runs a function in the background; false when that is over
 	Limit int                   // batches under way at once
 	Fit   func(waiting []Q) int // how many, from the first on, can share a batch; at least one
-	Carry func(batch []Q) []A   // an answer for each question; ends by itself, in bounded time
+	Carry func(batch []Q) []A   // an answer for each request; ends by itself, in bounded time
 
-	// Traced, if set, takes the place of Carry for a batch in which some question was asked
+	// Traced, if set, takes the place of Carry for a batch in which some request was asked
 	// with a trace ID. Traces is the list that dfs.ParseTrace reads.
 	Traced func(traces string, batch []Q) []A
 
@@ -41,16 +41,16 @@ type Batcher[Q, A any] struct {
 	company int              // counts down from lonely with each batch of one; guarded by mu
 }
 
-// Pending is a question whose answer has not been taken.
+// Pending is a request whose answer has not been taken.
 type Pending[Q, A any] struct {
-	of     *Batcher[Q, A] // nil when the question was never queued
+	of     *Batcher[Q, A] // nil when the request was never queued
 	trace  string         // of who asks, if the batcher has Traced
 	begun  bool           // guarded by the mutex of the batcher
 	done   chan struct{}  // closed when answer is set
 	answer A
 }
 
-// ErrClosed says that a question was not taken, because its Workers are closed.
+// ErrClosed says that a request was not taken, because its Workers are closed.
 var ErrClosed = errors.New("closed")
 
 type togetherKey struct{}
@@ -61,15 +61,15 @@ func Together(ctx context.Context) context.Context {
 	return context.WithValue(ctx, togetherKey{}, true)
 }
 
-// Ask is Submit and Wait for one question.
-func (b *Batcher[Q, A]) Ask(ctx context.Context, question Q) (answer A, begun bool, err error) {
-	return b.Submit(ctx, question)[0].Wait(ctx)
+// Ask is Submit and Wait for one request.
+func (b *Batcher[Q, A]) Ask(ctx context.Context, request Q) (answer A, begun bool, err error) {
+	return b.Submit(ctx, request)[0].Wait(ctx)
 }
 
-// Submit queues questions side by side, unless ctx has ended, and does not wait. The caller
+// Submit queues requests side by side, unless ctx has ended, and does not wait. The caller
 // has to Wait for each, or to Withdraw it.
-func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q, A] {
-	all := make([]Pending[Q, A], len(questions))
+func (b *Batcher[Q, A]) Submit(ctx context.Context, requests ...Q) []Pending[Q, A] {
+	all := make([]Pending[Q, A], len(requests))
 	if ctx.Err() != nil || len(all) == 0 {
 		return all
 	}
@@ -91,11 +91,11 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q,
 		all[i].of, all[i].done, all[i].trace = b, make(chan struct{}), trace
 		b.askers = append(b.askers, &all[i])
 	}
-	b.waiting = append(b.waiting, questions...)
+	b.waiting = append(b.waiting, requests...)
 	return all
 }
 
-// startSender begins to send; with company, after those who came with the first question
+// startSender begins to send; with company, after those who came with the first request
 // had a chance to ask, too. It returns false when nothing can be begun any more.
 func (b *Batcher[Q, A]) startSender(company bool) bool {
 	return b.Start(func() {
@@ -108,7 +108,7 @@ func (b *Batcher[Q, A]) startSender(company bool) bool {
 }
 
 // Wait returns the answer. It fails with the error of ctx, and then begun tells whether the
-// question is or was under way, and with ErrClosed when the process is about to end.
+// request is or was under way, and with ErrClosed when the process is about to end.
 func (p *Pending[Q, A]) Wait(ctx context.Context) (answer A, begun bool, err error) {
 	if p.of == nil {
 		return answer, false, cmp.Or(ctx.Err(), ErrClosed)
@@ -129,14 +129,14 @@ func (p *Pending[Q, A]) Wait(ctx context.Context) (answer A, begun bool, err err
 	}
 }
 
-// Waiting returns how many questions wait to go off.
+// Waiting returns how many requests wait to go off.
 func (b *Batcher[Q, A]) Waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting)
 }
 
-// Withdraw takes the question out of the queue, and tells whether that was in time.
+// Withdraw takes the request out of the queue, and tells whether that was in time.
 func (p *Pending[Q, A]) Withdraw() bool {
 	b := p.of
 	if b == nil {

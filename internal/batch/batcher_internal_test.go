@@ -46,12 +46,12 @@ type result struct {
 	err    error
 }
 
-// put asks in the background, and returns when the question is in the queue or
+// put asks in the background, and returns when the request is in the queue or
 // on its way.
-func (h *held) put(ctx context.Context, question int) <-chan result {
+func (h *held) put(ctx context.Context, request int) <-chan result {
 	done := make(chan result, 1)
 	go func() {
-		answer, begun, err := h.Ask(ctx, question)
+		answer, begun, err := h.Ask(ctx, request)
 		done <- result{answer, begun, err}
 	}()
 	synctest.Wait()
@@ -70,13 +70,13 @@ func TestBatcherGathersWhatComesMeanwhile(t *testing.T) {
 		h := newHeld(t, 2, 3)
 		ctx := t.Context()
 		var results []<-chan result
-		put := func(question int) { results = append(results, h.put(ctx, question)) }
+		put := func(request int) { results = append(results, h.put(ctx, request)) }
 		put(1)
 		h.wantBegun(1) // at once, alone
 		put(2)
 		h.wantBegun(2)
-		for question := 3; question <= 9; question++ {
-			put(question)
+		for request := 3; request <= 9; request++ {
+			put(request)
 		}
 		if len(h.begun) != 0 {
 			t.Fatal("more batches than allowed are under way")
@@ -101,7 +101,7 @@ func TestBatcherGathersWhatComesMeanwhile(t *testing.T) {
 	})
 }
 
-// TestBatcherGivenUp: whoever gives up learns whether the question was under
+// TestBatcherGivenUp: whoever gives up learns whether the request was under
 // way; the others notice nothing.
 func TestBatcherGivenUp(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

@@ -47,44 +47,44 @@ type Lane[Q, A any] struct {
 }
 
 // NewLane makes a Lane. Send makes one request, in bounded time, and returns an outcome for
-// each question, or nil when the server has refused the batch and done nothing.
+// each request, or nil when the server has refused the batch and done nothing.
 func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Outcome[A]) *Lane[Q, A] {
 	l := &Lane[Q, A]{send: send}
 	l.queue = Batcher[Q, frame.Outcome[A]]{
 		Start: crew.Start, Limit: 1, Patience: lanePatience, Yield: true,
 		Fit:   func(waiting []Q) int { return min(len(waiting), frame.MaxItems) },
-		Carry: func(questions []Q) []frame.Outcome[A] { return l.Carry(crew.ctx, questions) },
-		Traced: func(traces string, questions []Q) []frame.Outcome[A] {
-			return l.Carry(dfs.Traced(crew.ctx, traces), questions)
+		Carry: func(requests []Q) []frame.Outcome[A] { return l.Carry(crew.ctx, requests) },
+		Traced: func(traces string, requests []Q) []frame.Outcome[A] {
+			return l.Carry(dfs.Traced(crew.ctx, traces), requests)
 		},
 	}
 	return l
 }
 
-// Carry sends 1 to frame.MaxItems questions at once, past the queue.
-func (l *Lane[Q, A]) Carry(ctx context.Context, questions []Q) []frame.Outcome[A] {
+// Carry sends 1 to frame.MaxItems requests at once, past the queue.
+func (l *Lane[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Outcome[A] {
 	if at := l.refused.Load(); at == nil || time.Since(*at) > laneRest {
-		if outcomes := l.send(ctx, questions); outcomes != nil {
+		if outcomes := l.send(ctx, requests); outcomes != nil {
 			return outcomes
 		}
 		l.refused.Store(new(time.Now()))
 	}
-	return frame.Failed[A](len(questions), frame.ErrAlone)
+	return frame.Failed[A](len(requests), frame.ErrAlone)
 }
 
-// Submit queues a question, and returns the function that waits for its outcome. That fails
+// Submit queues a request, and returns the function that waits for its outcome. That fails
 // with frame.ErrAlone when nothing was done, and with the error of ctx when that has ended
-// while the question was under way; the lane may still read the question then.
-func (l *Lane[Q, A]) Submit(ctx context.Context, question Q) (wait func() (A, error)) {
-	_, wait = l.Begin(ctx, question)
+// while the request was under way; the lane may still read the request then.
+func (l *Lane[Q, A]) Submit(ctx context.Context, request Q) (wait func() (A, error)) {
+	_, wait = l.Begin(ctx, request)
 	return wait
 }
 
 // Begin is Submit that also returns a channel, which is closed when the outcome is there. It
-// is nil for a question that was never queued, whose wait fails at once. Wait may be called
+// is nil for a request that was never queued, whose wait fails at once. Wait may be called
 // again once it has returned an outcome.
-func (l *Lane[Q, A]) Begin(ctx context.Context, question Q) (done <-chan struct{}, wait func() (A, error)) {
-	pending := &l.queue.Submit(ctx, question)[0]
+func (l *Lane[Q, A]) Begin(ctx context.Context, request Q) (done <-chan struct{}, wait func() (A, error)) {
+	pending := &l.queue.Submit(ctx, request)[0]
 	return pending.done, func() (A, error) {
 		outcome, begun, err := pending.Wait(ctx)
 		if !begun {
@@ -98,10 +98,10 @@ func (l *Lane[Q, A]) Begin(ctx context.Context, question Q) (done <-chan struct{
 func (l *Lane[Q, A]) Directly(send func()) bool { return l.queue.Directly(send) }
 
 // Ask is Submit for a caller who waits at once.
-func (l *Lane[Q, A]) Ask(ctx context.Context, question Q) (A, error) {
+func (l *Lane[Q, A]) Ask(ctx context.Context, request Q) (A, error) {
 	var outcome frame.Outcome[A]
-	if ctx.Err() == nil && l.Directly(func() { outcome = l.Carry(ctx, []Q{question})[0] }) {
+	if ctx.Err() == nil && l.Directly(func() { outcome = l.Carry(ctx, []Q{request})[0] }) {
 		return outcome.Answer, outcome.Err
 	}
-	return l.Submit(ctx, question)()
+	return l.Submit(ctx, request)()
 }

@@ -13,22 +13,22 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
-// echo answers each question with itself after a millisecond. A batch that begins with -1 hangs,
+// echo answers each request with itself after a millisecond. A batch that begins with -1 hangs,
 // and one that begins with -2 is refused.
 func echo(t *testing.T) (*batch.Lane[int, int], *batch.Crew, *atomic.Int32) {
 	crew, sent := batch.NewCrew(), new(atomic.Int32)
 	t.Cleanup(crew.Close)
-	return batch.NewLane(crew, func(ctx context.Context, questions []int) (outcomes []frame.Outcome[int]) {
+	return batch.NewLane(crew, func(ctx context.Context, requests []int) (outcomes []frame.Outcome[int]) {
 		sent.Add(1)
-		switch questions[0] {
+		switch requests[0] {
 		case -1:
 			<-ctx.Done()
-			return frame.Failed[int](len(questions), ctx.Err())
+			return frame.Failed[int](len(requests), ctx.Err())
 		case -2:
 			return nil
 		}
 		time.Sleep(time.Millisecond)
-		for _, q := range questions[:min(len(questions), frame.MaxItems)] {
+		for _, q := range requests[:min(len(requests), frame.MaxItems)] {
 			outcomes = append(outcomes, frame.Outcome[int]{Answer: q})
 		}
 		return outcomes

@@ -47,8 +47,8 @@ func (s *Session) ClusterTimeAt(local time.Time) (_ time.Time, known bool) {
 }
 
 // Call makes one metadata call.
-func (s *Session) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+func (s *Session) Call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	return s.NameNodes.Do(ctx, route, call)
+	return s.NameNodes.Do(ctx, route, request)
 }

@@ -10,12 +10,12 @@ import (
 // BeginSignIn returns the URL at which the browser signs in. It needs no credential.
 func (s *Session) BeginSignIn(ctx context.Context, request protocol.AuthorizeRequest) (string, error) {
 	var reply protocol.AuthorizeReply
-	err := s.Call(ctx, protocol.BeginLogin, leader.Call{Body: request, Out: &reply})
+	err := s.Call(ctx, protocol.BeginLogin, leader.Request{Body: request, Out: &reply})
 	return reply.URL, s.Outcome(err)
 }
 
 // RedeemSignIn exchanges the code that the browser has brought back for a login.
 func (s *Session) RedeemSignIn(ctx context.Context, request protocol.CodeRequest) (issued protocol.Issued, _ error) {
-	err := s.Call(ctx, protocol.LoginWithCode, leader.Call{Body: request, Out: &issued})
+	err := s.Call(ctx, protocol.LoginWithCode, leader.Request{Body: request, Out: &issued})
 	return issued, s.Outcome(err)
 }

@@ -2,14 +2,14 @@ package dfs
 
 // The feature level from which each feature is used. A cluster reaches a level when all its NameNodes support it.
 const (
-	AskedLevel     = 2 // entries may say what was asked
-	AccessLevel    = 3 // the state says who may do what
-	NamespaceLevel = 4 // the namespace has more than plain files and directories
-	ProtocolsLevel = 5 // gateways and mounts work
-	GrantsLevel    = 6 // copies and restores are checked against stricter grants
-	ExtentsLevel   = 6 // files are edited in place, and have holes and hard links
-	ObjectsLevel   = 6 // requests name files by bucket and key; versions and object lock
-	PolicyLevel    = 7 // directories have storage policies
+	RequestDigestLevel = 2 // entries may say what was asked
+	AccessLevel        = 3 // the state says who may do what
+	NamespaceLevel     = 4 // the namespace has more than plain files and directories
+	ProtocolsLevel     = 5 // gateways and mounts work
+	GrantsLevel        = 6 // copies and restores are checked against stricter grants
+	ExtentsLevel       = 6 // files are edited in place, and have holes and hard links
+	ObjectsLevel       = 6 // requests name files by bucket and key; versions and object lock
+	PolicyLevel        = 7 // directories have storage policies
 
 	ArchiveLevel              = 8 // more than files is exported and restored; the grants backup-all and backup-keys
 	CompressedCompactionLevel = 8 // the chunk of a compaction may be compressed

@@ -69,12 +69,12 @@ func RequestIDIn(ctx context.Context) RequestID {
 	return id
 }
 
-// WholeCall is the item of ParseTrace that stands for a call with all its items.
-const WholeCall = -1
+// WholeRequest is the item of ParseTrace that stands for a call with all its items.
+const WholeRequest = -1
 
 // ParseTrace reads what a caller has sent as its trace: one ID of at most 64 letters, digits,
 // '.', '_' and '-', or for a batch one for each item, with commas between. It returns the ID
-// of an item, or all of them for WholeCall. Anything else gives "": no call fails for its trace.
+// of an item, or all of them for WholeRequest. Anything else gives "": no call fails for its trace.
 func ParseTrace(sent string, item int) string {
 	found, count := "", 0
 	for id := range strings.SplitSeq(sent, ",") {
@@ -86,7 +86,7 @@ func ParseTrace(sent string, item int) string {
 		}
 		count++
 	}
-	if count == 1 || item == WholeCall {
+	if count == 1 || item == WholeRequest {
 		return sent
 	}
 	return found

@@ -14,16 +14,16 @@ func TestParseTrace(t *testing.T) {
 		item int
 		want string
 	}{
-		{"abc", dfs.WholeCall, "abc"},
+		{"abc", dfs.WholeRequest, "abc"},
 		{"abc", 5, "abc"},
-		{"a,,c", dfs.WholeCall, "a,,c"},
+		{"a,,c", dfs.WholeRequest, "a,,c"},
 		{"a,,c", 0, "a"},
 		{"a,,c", 1, ""},
 		{"a,,c", 2, "c"},
 		{"a,,c", 3, ""},
-		{"a b", dfs.WholeCall, ""},
+		{"a b", dfs.WholeRequest, ""},
 		{"a,\x1b[2J", 0, ""},
-		{strings.Repeat("a", 65), dfs.WholeCall, ""},
+		{strings.Repeat("a", 65), dfs.WholeRequest, ""},
 		{strings.Repeat("a,", 63) + "z", 63, "z"},
 		{strings.Repeat("a,", 64) + "z", 0, ""},
 	} {

@@ -198,7 +198,7 @@ func answersAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m backu
 func clusterAt(ctx context.Context, baseURL string) dfs.ClusterID {
 	peers := peer.New(peer.Config{Network: network.FromContext(ctx), DialTimeout: askTimeout})
 	defer peers.Close()
-	x, err := peers.Begin(ctx, peer.Call{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
+	x, err := peers.Begin(ctx, peer.Request{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
 	if err != nil {
 		return ""
 	}

@@ -37,7 +37,7 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 		}
 	}
 	var level protocol.LevelReply
-	if err := call(ctx, d.Client, protocol.GetLevel, leader.Call{Out: &level}); err != nil {
+	if err := call(ctx, d.Client, protocol.GetLevel, leader.Request{Out: &level}); err != nil {
 		return err
 	}
 	// The private files of an older archive name no key. Below that level, finalizing gives the grant.
@@ -101,7 +101,7 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 	case key.Maker != "" && !r.restored[key.Maker]:
 		return dfs.Errorf(dfs.NotFound, "the key %.80q, which made it, is not restored", key.Maker)
 	}
-	err := call(ctx, r.Client, protocol.RestoreKey, leader.Call{Body: key})
+	err := call(ctx, r.Client, protocol.RestoreKey, leader.Request{Body: key})
 	switch {
 	case dfs.CodeOf(err) != dfs.Exists:
 		return err
@@ -135,7 +135,7 @@ func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider, al
 	i := slices.IndexFunc(present, func(other admin.Provider) bool { return other.Name == p.Name })
 	if i < 0 {
 		request := protocol.ProviderRequest{ProviderSettings: p.ProviderSettings, ClientSecret: p.ClientSecret}
-		err = call(ctx, r.Client, protocol.SetProvider, leader.Call{Body: request})
+		err = call(ctx, r.Client, protocol.SetProvider, leader.Request{Body: request})
 	} else if present[i].Issuer != p.Issuer { // the rules would be for other people
 		err = dfs.Errorf(dfs.Exists, "the cluster has a provider of this name with another issuer; remove that, and repeat the restore")
 	}

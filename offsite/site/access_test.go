@@ -33,7 +33,7 @@ func TestKeysFromBeforePrivateFilesGetAllUsers(t *testing.T) {
 				must(err)
 				var point archive.Point
 				point.Cluster, point.Access = "other", new(dfs.ArchivedAccess)
-				must(call(t.Context(), lost, protocol.ExportAccess, leader.Call{Out: point.Access}))
+				must(call(t.Context(), lost, protocol.ExportAccess, leader.Request{Out: point.Access}))
 				point.Access.Private = point.Access.Private && !older
 
 				_, fresh := inproc.Run(t, 1, 1)

@@ -207,7 +207,7 @@ func (d *Destination) restorePolicy(ctx context.Context, name string, bucket *df
 
 func (d *Destination) restoreSettings(ctx context.Context, request protocol.RestoreSettingsRequest) error {
 	request.Replace = d.Force
-	return call(ctx, d.Client, protocol.RestoreSettings, leader.Call{Body: request})
+	return call(ctx, d.Client, protocol.RestoreSettings, leader.Request{Body: request})
 }
 
 // aclOf returns the ACL that an entry gets apart from its other attributes, since an ordinary

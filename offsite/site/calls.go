@@ -12,7 +12,7 @@ import (
 )
 
 // call makes a request that only off-site copies need, and that package client therefore lacks.
-func call(ctx context.Context, c *client.Client, route protocol.Route, request leader.Call) error {
+func call(ctx context.Context, c *client.Client, route protocol.Route, request leader.Request) error {
 	s := clientcore.Of(c)
 	return s.Outcome(s.Call(ctx, route, request))
 }

@@ -15,7 +15,7 @@ func (s *snapshot) export(ctx context.Context, query url.Values, visit func(*pro
 	query.Set(protocol.QueryPath, s.path)
 	for {
 		var page protocol.ExportPage
-		if err := call(ctx, s.client, protocol.Export, leader.Call{Query: query, Out: &page}); err != nil {
+		if err := call(ctx, s.client, protocol.Export, leader.Request{Query: query, Out: &page}); err != nil {
 			return err
 		}
 		for i := range page.Entries {

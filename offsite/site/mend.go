@@ -21,7 +21,7 @@ func (d *Destination) ID() string { return d.Client.ClusterID() }
 
 // Losses is part of offsite.Cluster.
 func (d *Destination) Losses(ctx context.Context, cursor string) (losses offsite.Losses, err error) {
-	err = call(ctx, d.Client, protocol.ListLost, leader.Call{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &losses.LostReply})
+	err = call(ctx, d.Client, protocol.ListLost, leader.Request{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &losses.LostReply})
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.Forbidden:
 		return losses, offsite.CannotMend{Err: dfs.Errorf(code, "only an admin can repair lost chunks: %w", err)}

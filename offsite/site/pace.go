@@ -68,7 +68,7 @@ func (d *Destination) awaitCoding(ctx context.Context) error {
 			return context.Cause(ctx)
 		case <-time.After(pause):
 		}
-		asked := time.Now()
+		requestedAt := time.Now()
 		policy, err := d.Client.Policy(ctx, d.top)
 		if dfs.Hidden(err) { // the key may only add
 			return nil
@@ -83,7 +83,7 @@ func (d *Destination) awaitCoding(ctx context.Context) error {
 			d.pacer.told = true
 			d.Warn("waiting for erasure coding to free space; 'dfs policy show' tells how far it is")
 		}
-		pause = max(codingPoll, 10*time.Since(asked)) // each look is one at all files
+		pause = max(codingPoll, 10*time.Since(requestedAt)) // each look is one at all files
 	}
 	return nil
 }

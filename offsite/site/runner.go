@@ -177,7 +177,7 @@ func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunO
 	}
 	var around protocol.Bucket
 	query := url.Values{protocol.QueryPath: {r.Dir}}
-	if err := call(ctx, r.Client, protocol.GetBucket, leader.Call{Query: query, Out: &around}); err != nil && !refused(err) {
+	if err := call(ctx, r.Client, protocol.GetBucket, leader.Request{Query: query, Out: &around}); err != nil && !refused(err) {
 		return options, err
 	}
 	scope.InBucket = around.Path != "" && around.Path != r.Dir
@@ -185,7 +185,7 @@ func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunO
 		return options, nil
 	}
 	scope.Access = new(dfs.ArchivedAccess)
-	err = call(ctx, r.Client, protocol.ExportAccess, leader.Call{Out: scope.Access})
+	err = call(ctx, r.Client, protocol.ExportAccess, leader.Request{Out: scope.Access})
 	for _, name := range scope.Access.Lost {
 		options.Unlisted = append(options.Unlisted, archive.Omission{Path: name, Reason: "its secret is lost; renew or remove it"})
 	}
@@ -195,7 +195,7 @@ func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunO
 // knownCopies returns the off-site copies of a directory that the cluster watches.
 func knownCopies(ctx context.Context, c *client.Client, dir string) ([]protocol.KnownCopy, error) {
 	var settings protocol.SettingsReply
-	err := call(ctx, c, protocol.GetSettings, leader.Call{Query: url.Values{protocol.QueryPath: {dir}}, Out: &settings})
+	err := call(ctx, c, protocol.GetSettings, leader.Request{Query: url.Values{protocol.QueryPath: {dir}}, Out: &settings})
 	return settings.Offsite, err
 }
 
@@ -233,7 +233,7 @@ func problemOf(err error) string {
 // reportOutcome is silent about a copy that is not watched.
 func (r *Runner) reportOutcome(ctx context.Context, outcome protocol.OutcomeRequest) {
 	outcome.Path, outcome.Target = r.Dir, r.Target
-	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Call{Body: outcome}); err != nil && !refused(err) {
+	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Request{Body: outcome}); err != nil && !refused(err) {
 		r.Options.Warn("'dfs status' will not show the outcome of this run: " + err.Error())
 	}
 }

@@ -55,7 +55,7 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source
 		}
 	}
 	var reply protocol.ObjectReply
-	if err := call(ctx, d.Client, protocol.RestoreVersion, leader.Call{Body: request, Out: &reply}); err != nil {
+	if err := call(ctx, d.Client, protocol.RestoreVersion, leader.Request{Body: request, Out: &reply}); err != nil {
 		return err
 	}
 	if reply.VersionID != request.Version.ID() {
@@ -123,7 +123,7 @@ func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 		var err error
 		if lost.serial > standIn.Serial+1 && marker.Check() == nil {
 			request := protocol.RestoreVersionRequest{Path: bucket, Key: lost.key, Version: marker, Replace: true}
-			err = call(ctx, d.Client, protocol.RestoreVersion, leader.Call{Body: request, Out: new(protocol.ObjectReply)})
+			err = call(ctx, d.Client, protocol.RestoreVersion, leader.Request{Body: request, Out: new(protocol.ObjectReply)})
 		} else {
 			_, err = d.Client.Bucket(bucket).Delete(ctx, lost.key, client.DeleteObjectOptions{})
 		}

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	honestWorkers = 4
-	honestFiles   = 12                    // of each worker
-	honestDirs    = 300                   // of each worker at the start: their listing takes as much memory as an attacker's
-	honestSize    = 16 << 10              // bytes of a small file at most
-	honestPause   = 15 * time.Millisecond // between two calls: the machine has other work
-	movedSize     = 16 << 20
-	movePause     = 2 * time.Second
-	callTimeout   = 45 * time.Second // a call that takes longer has failed
+	honestWorkers  = 4
+	honestFiles    = 12                    // of each worker
+	honestDirs     = 300                   // of each worker at the start: their listing takes as much memory as an attacker's
+	honestSize     = 16 << 10              // bytes of a small file at most
+	honestPause    = 15 * time.Millisecond // between two calls: the machine has other work
+	movedSize      = 16 << 20
+	movePause      = 2 * time.Second
+	requestTimeout = 45 * time.Second // a call that takes longer has failed
 )
 
 // deed is one call of an honest client.
@@ -178,7 +178,7 @@ func (h *honest) once() {
 
 // try does something, and notes how long it took and whether it was right.
 func (h *honest) try(what string, moved bool, do func(context.Context) error) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	began := time.Now()
 	err := do(ctx)

@@ -210,7 +210,7 @@ func (h *hostility) caller(ctx context.Context, from string) *http.Client {
 		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(from)}
 	}
 	c := &http.Client{
-		Timeout: callTimeout,
+		Timeout: requestTimeout,
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				conn, err := dialer.DialContext(ctx, network, addr)

@@ -113,7 +113,7 @@ func (n *simulatedNode) beat(ctx context.Context, nameNodes *leader.Caller, url 
 		var reply protocol.HeartbeatReply
 		var err error
 		if request.Stamp, err = n.enrolment.Ensure(attempt, nameNodes); err == nil {
-			err = nameNodes.Do(attempt, protocol.Heartbeat, leader.Call{Body: request, Out: &reply})
+			err = nameNodes.Do(attempt, protocol.Heartbeat, leader.Request{Body: request, Out: &reply})
 		}
 		cancel()
 		n.enrolment.Heard(reply.Stamp)

@@ -98,7 +98,7 @@ func recordClients(t *testing.T, b *faults.Bed, random *rand.Rand, name string, 
 func probe(ctx context.Context, a asker, baseURL string, load *history.Load, number int, random *rand.Rand) {
 	for ctx.Err() == nil {
 		path := history.Path(random.IntN(history.Paths))
-		load.Recorder.Do(number, history.Call{Kind: history.Stat, Path: path}, func() history.Answer {
+		load.Recorder.Do(number, history.Request{Kind: history.Stat, Path: path}, func() history.Answer {
 			return statAt(a, baseURL, load.Root+"/"+path.String())
 		})
 		select {
@@ -119,7 +119,7 @@ func (h *histories) askAtOnce(id string, between func()) {
 		load, number := h.loads[i%len(h.loads)], clientsPerWorld+maxProbes+i
 		path := history.Path(i / len(h.loads) % history.Paths)
 		tries.Go(func() {
-			load.Recorder.Do(number, history.Call{Kind: history.Stat, Path: path}, func() history.Answer {
+			load.Recorder.Do(number, history.Request{Kind: history.Stat, Path: path}, func() history.Answer {
 				return statAt(h.crowd, h.b.URL(id), load.Root+"/"+path.String())
 			})
 		})

@@ -19,7 +19,7 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	defer cancel()
 	addr := string(address)
 	knew := p.view.Self().ClusterID != ""
-	q := question{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
+	q := dialRequest{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
 	conn, w, err := p.dial(ctx, addr, q)
 	if err != nil && !knew && p.view.Self().ClusterID != "" { // it was refused for that, and has learnt it
 		conn, w, err = p.dial(ctx, addr, q)
@@ -53,15 +53,15 @@ func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Inf
 	return dfs.Errorf(verdict.Code(), "%s: this node refuses it: %s", addr, reason)
 }
 
-// question says what for a node is dialled, and who.
-type question struct {
+// dialRequest says what for a node is dialled, and who.
+type dialRequest struct {
 	kind     wire.Kind
 	expected dfs.NodeID // "" when it is not known who is there
 	about    dfs.NodeID // whether this one is a member; "" for nobody
 }
 
 // dial connects and greets.
-func (p *Port) dial(ctx context.Context, addr string, q question) (*trackedConn, wire.Welcome, error) {
+func (p *Port) dial(ctx context.Context, addr string, q dialRequest) (*trackedConn, wire.Welcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn, err := p.connect(ctx, p.moved.resolve(listing{q.expected, addr}))
@@ -85,7 +85,7 @@ func (p *Port) dial(ctx context.Context, addr string, q question) (*trackedConn,
 }
 
 // introduce performs the dialling side of the handshake.
-func (p *Port) introduce(conn net.Conn, q question) (wire.Welcome, error) {
+func (p *Port) introduce(conn net.Conn, q dialRequest) (wire.Welcome, error) {
 	me := p.view.Self()
 	h := wire.Hello{
 		Kind: q.kind, Cluster: me.ClusterID, ID: me.ID, Instance: me.Instance, Expected: q.expected,

@@ -38,7 +38,7 @@ func (f *followers) noteReplicated(id raft.ServerID, acked seat.Memory) {
 	}
 }
 
-func (f *followers) noteCall(id raft.ServerID, err error) {
+func (f *followers) noteRequest(id raft.ServerID, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.unreachable[id] = err != nil

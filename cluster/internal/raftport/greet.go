@@ -105,7 +105,7 @@ func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 }
 
 // seatFor decides whether the dialler is the process that may act as the member
-// it says it is. Whoever only asks a question needs no seat.
+// it says it is. Whoever only asks a request needs no seat.
 func (p *Port) seatFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	info := h.Info()
 	if h.Kind != wire.KindRaft {

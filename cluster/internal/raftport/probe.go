@@ -43,7 +43,7 @@ func (p *Port) Probe(ctx context.Context, addr string, expected dfs.NodeID) (mem
 
 // probeAbout asks who is at addr, and asks whether a node is a member of the group.
 func (p *Port) probeAbout(ctx context.Context, addr string, expected, about dfs.NodeID) (wire.Welcome, error) {
-	conn, w, err := p.dial(ctx, addr, question{kind: wire.KindProbe, expected: expected, about: about})
+	conn, w, err := p.dial(ctx, addr, dialRequest{kind: wire.KindProbe, expected: expected, about: about})
 	if err != nil {
 		return wire.Welcome{}, err
 	}
@@ -58,7 +58,7 @@ func (p *Port) probeAbout(ctx context.Context, addr string, expected, about dfs.
 func (p *Port) whoIsAt(addr string) (member.Info, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, seat.DialBackTimeout)
 	defer cancel()
-	conn, w, err := p.dial(ctx, addr, question{kind: wire.KindProbe})
+	conn, w, err := p.dial(ctx, addr, dialRequest{kind: wire.KindProbe})
 	if err != nil {
 		return member.Info{}, err
 	}

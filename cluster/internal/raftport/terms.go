@@ -35,11 +35,11 @@ type terms struct {
 	ask func(addr string, told func(uint64))
 	now func() time.Time
 
-	mu       sync.Mutex
-	base     uint64    // that of this node when the period began
-	begun    time.Time // the period
-	attested uint64
-	asked    time.Time
+	mu          sync.Mutex
+	base        uint64    // that of this node when the period began
+	begun       time.Time // the period
+	attested    uint64
+	requestedAt time.Time
 }
 
 func newTerms() *terms {
@@ -62,8 +62,8 @@ func (t *terms) check(term uint64, addr []byte) error {
 	if known := max(t.base, t.attested); term <= wire.MaxTerm && term-min(term, known) <= maxTermJump {
 		return nil
 	}
-	if now.Sub(t.asked) >= askEvery {
-		t.asked = now
+	if now.Sub(t.requestedAt) >= askEvery {
+		t.requestedAt = now
 		t.ask(string(addr), t.learn)
 	}
 	return dfs.Errorf(dfs.Invalid, "term %d is implausible: this node is in term %d, and elections cannot explain the difference", term, own)

@@ -35,7 +35,7 @@ const (
 // safe one.
 //
 // It remembers when each peer last acknowledged this leader, by the time the
-// question was sent. Raft's VerifyLeader also counts an answer to a question
+// request was sent. Raft's VerifyLeader also counts an answer to a request
 // that was under way already when it was called: a leader that was paused for
 // longer than an election would find such answers in its sockets, and take
 // itself for the leader still.
@@ -118,7 +118,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	sent, changes := t.Now(), t.changes(id)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	t.followers.noteCall(id, err)
+	t.followers.noteRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
@@ -160,7 +160,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	}
 	changes := t.changes(id)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
-	t.followers.noteCall(id, err)
+	t.followers.noteRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
@@ -247,7 +247,7 @@ func (t *Transport) Heard() <-chan struct{} {
 func (t *Transport) Now() uint64 { return t.clock.Add(1) }
 
 // MajoritySince tells whether a majority of the voters, self among them,
-// acknowledged the leader of term in answer to a question sent after since.
+// acknowledged the leader of term in answer to a request sent after since.
 func (t *Transport) MajoritySince(since, term uint64, self raft.ServerID, c raft.Configuration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

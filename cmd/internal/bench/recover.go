@@ -230,12 +230,12 @@ func waitState(ctx context.Context, c *client.Client, id string, state string) e
 // its time: the leader shall repair, not answer.
 func waitHealthy(ctx context.Context, c *client.Client) error {
 	for {
-		asked := time.Now()
+		requestedAt := time.Now()
 		report, err := admin.New(c).Fsck(ctx)
 		if err == nil && report.Healthy {
 			return nil
 		}
-		if waiting := dfs.Sleep(ctx, max(poll, 10*time.Since(asked))); waiting != nil {
+		if waiting := dfs.Sleep(ctx, max(poll, 10*time.Since(requestedAt))); waiting != nil {
 			return dfs.Errorf(dfs.Unavailable, "the files are not healthy, %d chunks lack replicas and %d have none; see 'dfs fsck': %w", report.UnderReplicated, report.Missing, waiting)
 		}
 	}

@@ -69,9 +69,9 @@ func readVersion() versionInfo {
 // addVersionFlag makes --version. Cobra's own needs a template to say the same as the subcommand,
 // and with text/template the linker keeps every exported method: megabytes in each process.
 func addVersionFlag(root *cobra.Command) {
-	asked := root.Flags().Bool("version", false, "print the version")
+	requested := root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(*cobra.Command, []string) error {
-		if !*asked {
+		if !*requested {
 			return root.Help()
 		}
 		_, err := fmt.Fprintln(root.OutOrStdout(), readVersion())

@@ -144,11 +144,11 @@ func TestEachTrimOfABatchIsConfirmed(t *testing.T) {
 				return nil, r.Context().Err()
 			}
 			requests.Add(1)
-			var asked protocol.StatChunksRequest
-			if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || !asked.Verify || len(asked.IDs) > protocol.MaxVerifiedChunks {
-				t.Errorf("asked for %+v, %v", asked, err)
+			var request protocol.StatChunksRequest
+			if err := json.NewDecoder(r.Body).Decode(&request); err != nil || !request.Verify || len(request.IDs) > protocol.MaxVerifiedChunks {
+				t.Errorf("asked for %+v, %v", request, err)
 			}
-			return confirms(slices.DeleteFunc(asked.IDs, func(id dfs.ChunkID) bool { return id == unconfirmed })...), nil
+			return confirms(slices.DeleteFunc(request.IDs, func(id dfs.ChunkID) bool { return id == unconfirmed })...), nil
 		})
 		var trims []*trim
 		for id := dfs.ChunkID(1); id <= trimsInBatch; id++ {

@@ -99,7 +99,7 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chun
 func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items []frame.Wanted) ([]frame.Outcome[[]byte], error) {
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()
-	x, err := f.peers.Begin(ctx, peer.Call{Route: protocol.BatchRead, To: source, Target: protocol.BatchRead.Path(items[0].ID.String())})
+	x, err := f.peers.Begin(ctx, peer.Request{Route: protocol.BatchRead, To: source, Target: protocol.BatchRead.Path(items[0].ID.String())})
 	if err != nil {
 		return nil, err
 	}

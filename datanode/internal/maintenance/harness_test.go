@@ -69,10 +69,10 @@ func storeData(t testing.TB, s *chunkstore.Store, id dfs.ChunkID, data []byte) {
 }
 
 // voidAfter returns a fence that holds for so many questions, and then fails with void.
-func voidAfter(questions int, void *voidError) func() error {
+func voidAfter(queries int, void *voidError) func() error {
 	return func() error {
-		questions--
-		if questions < 0 {
+		queries--
+		if queries < 0 {
 			return void
 		}
 		return nil

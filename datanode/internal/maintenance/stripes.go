@@ -79,7 +79,7 @@ func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) 
 		}
 		trims = append(trims, &trim{Chunk: id, Size: o.Stripe.Shards[stripe.Index(o.Stripe, id)].Size, fence: fence})
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, c.trimmer.bound)
 	defer cancel()
 	var asking errgroup.Group
@@ -89,7 +89,7 @@ func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) 
 	if err := asking.Wait(); err != nil {
 		return dfs.Errorf(dfs.Conflict, "the replicas of stripe %s stay here: %w", o.Stripe.ID(), err)
 	}
-	c.trimmer.remove(slices.Clone(trims), asked)
+	c.trimmer.remove(slices.Clone(trims), requestedAt)
 	for _, one := range trims {
 		if one.err != nil {
 			return one.err
@@ -103,8 +103,8 @@ func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner 
 	holder := shard.Holders[0]
 	var reply protocol.StatChunksReply
 	if holder.ID != c.node.Self {
-		call := peer.Call{Route: protocol.StatChunks, To: holder, MaxAnswer: maxConfirmation}
-		if err := c.node.Peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true, Partner: partner}, &reply); err != nil {
+		request := peer.Request{Route: protocol.StatChunks, To: holder, MaxAnswer: maxConfirmation}
+		if err := c.node.Peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true, Partner: partner}, &reply); err != nil {
 			return dfs.Errorf(dfs.Conflict, "%s: %w", holder.ID, err)
 		}
 	} else if info, ok := c.confirm(shard.ID, true); ok {

@@ -76,8 +76,8 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 			}
 		}
 	}
-	asked := time.Now()
-	t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })
+	requestedAt := time.Now()
+	t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, requestedAt) })
 	for _, one := range marked {
 		t.keeps.unmark(one.Chunk) // not before it is given up
 	}
@@ -89,10 +89,10 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 }
 
 // remove gives up replicas whose keepers were asked at a time, and have confirmed theirs.
-func (t *trimmer) remove(trims []*trim, asked time.Time) {
+func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
 	allowed := func(one *trim) bool {
 		one.err = one.fence()
-		if took := time.Since(asked); one.err == nil && took >= t.bound {
+		if took := time.Since(requestedAt); one.err == nil && took >= t.bound {
 			one.err = dfs.Errorf(dfs.Timeout, "the remaining replicas of chunk %s were confirmed %s ago, and a confirmation is valid for %s", one.Chunk, took, t.bound)
 		}
 		return one.err == nil
@@ -137,18 +137,18 @@ type verdict struct {
 // have confirmed them: one that hangs holds up only the trims that need it. Those that too few
 // confirm get their error.
 func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*trim)) {
-	byKeeper, questions := make(map[protocol.Target][]*trim), 0
+	byKeeper, queries := make(map[protocol.Target][]*trim), 0
 	for _, one := range trims {
 		for _, keeper := range one.Keepers {
 			byKeeper[keeper] = append(byKeeper[keeper], one)
-			questions++
+			queries++
 		}
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, t.bound)
 	defer cancel() // before the wait
-	verdicts := make(chan verdict, questions)
+	verdicts := make(chan verdict, queries)
 	for keeper, all := range byKeeper {
 		asking.Go(func() {
 			for some := range slices.Chunk(all, protocol.MaxVerifiedChunks) {
@@ -194,9 +194,9 @@ func (t *trim) note(v *verdict) {
 
 // ask lets one keeper read its replicas again, and returns those that it found good.
 func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
-	call := peer.Call{Route: protocol.StatChunks, To: keeper, MaxAnswer: maxConfirmation}
+	request := peer.Request{Route: protocol.StatChunks, To: keeper, MaxAnswer: maxConfirmation}
 	var reply protocol.StatChunksReply
-	if err := t.peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: ids, Verify: true}, &reply); err != nil {
+	if err := t.peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: ids, Verify: true}, &reply); err != nil {
 		return nil, err
 	}
 	if len(reply.Chunks) > len(ids) {

@@ -69,7 +69,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, index int, da
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.Allowed(int64(len(data))))
 	defer cancel()
-	x, err := n.Peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(shard.ID.String())})
+	x, err := n.Peers.Begin(ctx, peer.Request{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(shard.ID.String())})
 	if err != nil {
 		return err
 	}

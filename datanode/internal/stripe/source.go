@@ -133,6 +133,6 @@ func (s *source) suspect(ctx context.Context) {
 		_ = s.node.Store.Verify(s.ID) // damage is quarantined and logged
 		return
 	}
-	call := peer.Call{Route: protocol.VerifyChunk, To: s.Holders[0], Target: protocol.VerifyChunk.Path(s.ID.String()), Patience: s.node.Patience}
-	_ = s.node.Peers.Ask(ctx, call, nil, nil)
+	request := peer.Request{Route: protocol.VerifyChunk, To: s.Holders[0], Target: protocol.VerifyChunk.Path(s.ID.String()), Patience: s.node.Patience}
+	_ = s.node.Peers.Ask(ctx, request, nil, nil)
 }

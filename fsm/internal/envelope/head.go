@@ -13,13 +13,13 @@ import (
 // The first byte of an entry: of one command, of a group of such entries, or of one
 // command with the digest of what was asked, or with that and the key that has asked.
 const (
-	PlainFormat   = 1
-	GroupFormat   = 2
-	AskedFormat   = 3 // from level 2 on
-	KeyedFormat   = 4 // from level 3 on
-	ContextFormat = 5 // from level 6 on: KeyedFormat with a credential and a context
-	SessionFormat = 6 // from level 8 on: ContextFormat with a session
-	PurgingFormat = 7 // from level 12 on: ContextFormat of a caller with PurgesTrash
+	PlainFormat         = 1
+	GroupFormat         = 2
+	RequestDigestFormat = 3 // from level 2 on
+	KeyedFormat         = 4 // from level 3 on
+	ContextFormat       = 5 // from level 6 on: KeyedFormat with a credential and a context
+	SessionFormat       = 6 // from level 8 on: ContextFormat with a session
+	PurgingFormat       = 7 // from level 12 on: ContextFormat of a caller with PurgesTrash
 )
 
 // ErrUnknown means that the log was written by a newer version: going
@@ -44,7 +44,7 @@ func (h *Head) code(x *codec.Coder, format byte) {
 	x.Int(&h.Stamp)
 	x.RequestID(&h.Request)
 	switch format {
-	case AskedFormat:
+	case RequestDigestFormat:
 		if x.Uint64(&h.Digest); h.Digest == 0 {
 			x.Fail()
 		}
@@ -83,7 +83,7 @@ func (h *Head) Begin() *codec.Coder {
 	} else if h.Caller != (access.Caller{}) {
 		format = KeyedFormat
 	} else if h.Digest != 0 {
-		format = AskedFormat
+		format = RequestDigestFormat
 	}
 	x := codec.Writer(append(make([]byte, 0, 128), format))
 	h.code(x, format)

@@ -32,8 +32,8 @@ type ticketed[Q any] struct {
 
 // lane is what is used of a batch.Lane. It is an interface for the same reason as leader.Batched.
 type lane[Q, A any] interface {
-	Begin(ctx context.Context, question ticketed[Q]) (done <-chan struct{}, wait func() (A, error))
-	Ask(ctx context.Context, question ticketed[Q]) (A, error)
+	Begin(ctx context.Context, request ticketed[Q]) (done <-chan struct{}, wait func() (A, error))
+	Ask(ctx context.Context, request ticketed[Q]) (A, error)
 }
 
 // lanes has a lane to each DataNode for one kind of batch.
@@ -72,16 +72,16 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 // send makes one request. It returns nothing at all when the DataNode takes no batch.
 func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Outcome[A], error) {
 	to.AccessToken = items[0].accessToken
-	x, err := l.nodes.peers.Begin(ctx, peer.Call{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
+	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
 	if err != nil {
 		return nil, err
 	}
 	defer x.End()
-	questions := make([]Q, len(items))
+	requests := make([]Q, len(items))
 	for i := range items {
-		questions[i] = items[i].item
+		requests[i] = items[i].item
 	}
-	body := l.kind.Encode(questions)
+	body := l.kind.Encode(requests)
 	x.SetBodies(func() io.ReadCloser { return &moving{guard: x.Guard, data: body} }, int64(len(body)))
 	x.Header.Set("Content-Type", frame.ContentType)
 	response, err := x.Send()

@@ -100,7 +100,7 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	// Each node waits for those behind it. Those of a long pipeline get more
 	// time, so that the first one can still say which of them stalled.
 	limit := d.stall + d.stall/4*time.Duration(max(0, len(targets)-shortPipeline))
-	x, err := d.peers.Begin(ctx, peer.Call{
+	x, err := d.peers.Begin(ctx, peer.Request{
 		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Patience: limit,
 		InProcess: d.Local.Has(targets[0]),
 	})
@@ -214,7 +214,7 @@ func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece
 			return err
 		}
 	}
-	x, err := d.peers.Begin(ctx, peer.Call{
+	x, err := d.peers.Begin(ctx, peer.Request{
 		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Patience: d.stall,
 	})
 	if err != nil {
@@ -315,7 +315,7 @@ func (m *moving) Close() error { return nil }
 
 // Suspect asks a DataNode to read its replica again.
 func (d *Caller) Suspect(ctx context.Context, id dfs.ChunkID, target protocol.Target) error {
-	return d.peers.Ask(ctx, peer.Call{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
+	return d.peers.Ask(ctx, peer.Request{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
 }
 
 // MismatchError is what a replica is found out by when it is compared with the

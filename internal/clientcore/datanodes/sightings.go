@@ -63,7 +63,7 @@ func (s *sightings) missed(ctx context.Context, id dfs.NodeID) {
 	s.telling.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, sightingTimeout)
 		defer cancel()
-		err := s.names.Do(ctx, protocol.ReportUnreachable, leader.Call{Body: protocol.UnreachableRequest{IDs: []dfs.NodeID{id}}})
+		err := s.names.Do(ctx, protocol.ReportUnreachable, leader.Request{Body: protocol.UnreachableRequest{IDs: []dfs.NodeID{id}}})
 		if err != nil {
 			s.log.Debug("the NameNodes could not be told of a DataNode that cannot be reached", "node", id, "error", err)
 		}

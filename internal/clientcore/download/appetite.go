@@ -30,12 +30,12 @@ func (a *appetite) expect(pieces int) {
 }
 
 // took notes when the reader asked for a piece, and when it got it.
-func (a *appetite) took(asked, got time.Time) {
+func (a *appetite) took(requestedAt, got time.Time) {
 	if a.pieces++; a.pieces == 1 {
 		a.began = got
 		return
 	}
-	a.waited += got.Sub(asked)
+	a.waited += got.Sub(requestedAt)
 	if a.long && a.pieces > firstPieces {
 		a.sated.Store(hungryShare*a.waited <= got.Sub(a.began))
 	}

@@ -107,7 +107,7 @@ func (s *Stream) Next() (*Fetched, error) {
 	if s.queue == nil {
 		return s.fetchOnly()
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	f, more := <-s.queue
 	if !more {
 		if err := s.group.Wait(); err != nil {
@@ -117,7 +117,7 @@ func (s *Stream) Next() (*Fetched, error) {
 	}
 	select {
 	case <-f.ready:
-		s.appetite.took(asked, time.Now())
+		s.appetite.took(requestedAt, time.Now())
 		return f, nil
 	case <-s.ctx.Done():
 		return nil, s.failure()

@@ -15,15 +15,15 @@ import (
 )
 
 // ask makes a metadata call whose first try is in a batch.
-func ask[Q, A any](ctx context.Context, c *Caller, calls leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
+func ask[Q, A any](ctx context.Context, c *Caller, calls leader.Batched[Q, A], request Q, alone func() leader.Request) (A, error) {
 	ctx, done := waiting.WithTimeout(ctx, c.session.Timeout)
 	defer done()
-	return calls.Do(ctx, question, alone)
+	return calls.Do(ctx, request, alone)
 }
 
 // askAbout is ask for what lies at a path.
 func askAbout[A any](ctx context.Context, c *Caller, calls leader.Batched[string, A], path dfs.Path) (A, error) {
-	return ask(ctx, c, calls, path.String(), func() leader.Call { return leader.Call{Query: PathQuery(path)} })
+	return ask(ctx, c, calls, path.String(), func() leader.Request { return leader.Request{Query: PathQuery(path)} })
 }
 
 // Stat returns what lies at a path.
@@ -36,14 +36,14 @@ func (c *Caller) File(ctx context.Context, path dfs.Path, inode uint64) (file pr
 	if inode == 0 {
 		return askAbout(ctx, c, c.gets, path)
 	}
-	err = c.Call(ctx, protocol.GetFile, leader.Call{Query: withQuery(PathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10)), Out: &file})
+	err = c.Call(ctx, protocol.GetFile, leader.Request{Query: withQuery(PathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10)), Out: &file})
 	return file, err
 }
 
 // FileStart is File by a path for at most limit extents, unless the file has no more in all.
 func (c *Caller) FileStart(ctx context.Context, path dfs.Path, limit int) (protocol.File, error) {
-	return ask(ctx, c, c.gets, path.String(), func() leader.Call {
-		return leader.Call{Query: withQuery(PathQuery(path), protocol.QueryLimit, strconv.Itoa(limit))}
+	return ask(ctx, c, c.gets, path.String(), func() leader.Request {
+		return leader.Request{Query: withQuery(PathQuery(path), protocol.QueryLimit, strconv.Itoa(limit))}
 	})
 }
 
@@ -53,32 +53,32 @@ func (c *Caller) FilePart(ctx context.Context, path dfs.Path, inode uint64, offs
 	query.Set(protocol.QueryInode, strconv.FormatUint(inode, 10))
 	query.Set(protocol.QueryOffset, strconv.FormatInt(offset, 10))
 	query.Set(protocol.QueryLimit, strconv.Itoa(limit))
-	err = c.Call(ctx, protocol.GetFile, leader.Call{Query: query, Out: &file})
+	err = c.Call(ctx, protocol.GetFile, leader.Request{Query: query, Out: &file})
 	return file, err
 }
 
 // Relocate returns those chunks of a download that can still be read, although its file has left the path.
 func (c *Caller) Relocate(ctx context.Context, path string, chunks []dfs.ChunkID) ([]protocol.LocatedChunk, error) {
 	var reply protocol.RelocateReply
-	err := c.Call(ctx, protocol.Relocate, leader.Call{Body: protocol.RelocateRequest{Path: path, Chunks: chunks}, Out: &reply})
+	err := c.Call(ctx, protocol.Relocate, leader.Request{Body: protocol.RelocateRequest{Path: path, Chunks: chunks}, Out: &reply})
 	return reply.Chunks, err
 }
 
 // List returns the page of a directory that follows a cursor.
 func (c *Caller) List(ctx context.Context, path dfs.Path, cursor string) (protocol.Listing, error) {
-	return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Call {
-		return leader.Call{Query: withQuery(PathQuery(path), protocol.QueryCursor, cursor)}
+	return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Request {
+		return leader.Request{Query: withQuery(PathQuery(path), protocol.QueryCursor, cursor)}
 	})
 }
 
 // Keys returns a page of what lies below a directory.
 func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page protocol.Listing, err error) {
-	alone := func() leader.Call {
+	alone := func() leader.Request {
 		query := withQuery(withQuery(PathQuery(path), protocol.QueryCursor, keys.Cursor), protocol.QueryPrefix, keys.Prefix)
 		if query.Set(protocol.QueryLimit, strconv.Itoa(keys.Limit)); keys.Shallow {
 			query.Set(protocol.QueryDelimiter, "/")
 		}
-		return leader.Call{Query: query, Out: &page}
+		return leader.Request{Query: query, Out: &page}
 	}
 	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) { // it would spoil the frame of others
 		err = c.Call(ctx, protocol.ListTree, alone())
@@ -87,20 +87,20 @@ func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page
 	return ask(ctx, c, c.trees, keys, alone)
 }
 
-// Put makes a small file in one call. Patience is that of a leader.Call.
+// Put makes a small file in one call. Patience is that of a leader.Request.
 func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, patience time.Duration) (protocol.PutReply, error) {
 	id, puts := dfs.RequestIDIn(ctx), c.puts
 	if request.Terms != nil && request.Terms.Object != nil {
 		puts = c.objectPuts
 	}
-	return ask(ctx, c, puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
-		return leader.Call{RequestID: id, Body: request, Patience: patience}
+	return ask(ctx, c, puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Request {
+		return leader.Request{RequestID: id, Body: request, Patience: patience}
 	})
 }
 
 // PutEarly is Put for a chunk that is still on its way to the DataNodes.
 func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, patience time.Duration) (reply protocol.PutReply, err error) {
-	err = c.Call(ctx, protocol.PutFile, leader.Call{Body: request, Out: &reply, Patience: patience, Early: true})
+	err = c.Call(ctx, protocol.PutFile, leader.Request{Body: request, Out: &reply, Patience: patience, Early: true})
 	return reply, err
 }
 

@@ -65,29 +65,29 @@ func New(s *clientcore.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 }
 
 // Call makes one metadata call.
-func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+func (c *Caller) Call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	began := time.Now()
-	err := c.call(ctx, route, call)
+	err := c.call(ctx, route, request)
 	for leader.StillFreeing(err) && route.Is(protocol.Harmless) && ctx.Err() == nil && time.Since(began) < freeingWait {
-		err = c.call(ctx, route, call)
+		err = c.call(ctx, route, request)
 	}
 	return err
 }
 
-func (c *Caller) call(ctx context.Context, route protocol.Route, call leader.Call) error {
+func (c *Caller) call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	ctx, done := waiting.WithTimeout(ctx, c.session.Timeout)
 	defer done()
-	if create, ok := call.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {
-		return c.session.NameNodes.Do(ctx, route, call) // the response may be too long for a batch
+	if create, ok := request.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {
+		return c.session.NameNodes.Do(ctx, route, request) // the response may be too long for a batch
 	}
-	return c.changes.Do(ctx, route, call)
+	return c.changes.Do(ctx, route, request)
 }
 
 // Tidy ends something that would also expire by itself, even when ctx is over.
-func (c *Caller) Tidy(ctx context.Context, route protocol.Route, call leader.Call) {
+func (c *Caller) Tidy(ctx context.Context, route protocol.Route, request leader.Request) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 	defer cancel()
-	if err := c.changes.Do(ctx, route, call); err != nil {
+	if err := c.changes.Do(ctx, route, request); err != nil {
 		c.log.Debug("something could not be ended and is left to expire", "route", route.Pattern, "error", err)
 	}
 }

@@ -139,6 +139,6 @@ func (f *LoginFollower) whoami(ctx context.Context, tlsIdentity *credential.TLSI
 	defer nameNodes.Close()
 	ctx, cancel := context.WithTimeout(ctx, whoamiTimeout)
 	defer cancel()
-	err = nameNodes.Do(ctx, protocol.Whoami, leader.Call{Out: &who})
+	err = nameNodes.Do(ctx, protocol.Whoami, leader.Request{Out: &who})
 	return who, err
 }

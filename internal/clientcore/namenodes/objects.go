@@ -37,7 +37,7 @@ func (c *Caller) Reached(ctx context.Context, level uint64) (bool, error) {
 
 func (c *Caller) askLevel(ctx context.Context) (uint64, error) {
 	var reply protocol.LevelReply
-	if err := c.Call(ctx, protocol.GetLevel, leader.Call{Out: &reply}); err != nil {
+	if err := c.Call(ctx, protocol.GetLevel, leader.Request{Out: &reply}); err != nil {
 		return 0, err
 	}
 	c.level.last.Store(&levelSighting{reply.Level, time.Now()})
@@ -46,20 +46,20 @@ func (c *Caller) askLevel(ctx context.Context) (uint64, error) {
 
 // Object returns a version of an object.
 func (c *Caller) Object(ctx context.Context, wanted frame.WantedObject) (protocol.Object, error) {
-	return ask(ctx, c, c.objects, wanted, func() leader.Call {
+	return ask(ctx, c, c.objects, wanted, func() leader.Request {
 		query := url.Values{protocol.QueryPath: {wanted.Path}, protocol.QueryKey: {wanted.Key}, protocol.QueryContent: {strconv.FormatBool(wanted.Content)}}
-		return leader.Call{Query: withQuery(query, protocol.QueryVersion, wanted.VersionID.String())}
+		return leader.Request{Query: withQuery(query, protocol.QueryVersion, wanted.VersionID.String())}
 	})
 }
 
 // Objects returns a page of a bucket.
 func (c *Caller) Objects(ctx context.Context, q frame.ObjectQuery) (protocol.ObjectPage, error) {
-	return ask(ctx, c, c.objectPages, q, func() leader.Call {
+	return ask(ctx, c, c.objectPages, q, func() leader.Request {
 		query := url.Values{protocol.QueryPath: {q.Path}, protocol.QueryLimit: {strconv.Itoa(q.Limit)}, protocol.QueryVersions: {strconv.FormatBool(q.Versions)}}
 		withQuery(query, protocol.QueryPrefix, q.Prefix)
 		withQuery(query, protocol.QueryDelimiter, q.Delimiter)
 		withQuery(query, protocol.QueryKey, q.AfterKey)
-		return leader.Call{Query: withQuery(query, protocol.QueryVersion, q.AfterVersion.String())}
+		return leader.Request{Query: withQuery(query, protocol.QueryVersion, q.AfterVersion.String())}
 	})
 }
 
@@ -73,6 +73,6 @@ func (c *Caller) Versions(ctx context.Context, bucket, prefix string, previous p
 // BucketOf returns the directory of the versioned bucket that holds a path, or "".
 func (c *Caller) BucketOf(ctx context.Context, path dfs.Path) (string, error) {
 	var bucket protocol.Bucket
-	err := c.Call(ctx, protocol.GetBucket, leader.Call{Query: PathQuery(path), Out: &bucket})
+	err := c.Call(ctx, protocol.GetBucket, leader.Request{Query: PathQuery(path), Out: &bucket})
 	return bucket.Path, err
 }

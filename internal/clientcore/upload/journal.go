@@ -61,14 +61,14 @@ func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 		return nil
 	}
 	j := &journal{file: file, log: up.Log, known: make(map[int]journalLine)}
-	asked := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.terms() != nil)
+	requested := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.terms() != nil)
 	lines := json.NewDecoder(io.LimitReader(file, maxJournal))
-	if lines.Decode(&j.head) == nil && j.head.Asked == asked {
+	if lines.Decode(&j.head) == nil && j.head.Asked == requested {
 		for line := (journalLine{}); lines.Decode(&line) == nil && line.Chunk != nil; line = (journalLine{}) {
 			j.known[line.Position] = line
 		}
 	}
-	j.head.Asked = asked
+	j.head.Asked = requested
 	return j
 }
 
@@ -88,7 +88,7 @@ func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 	var allocation protocol.Allocation
 	holders, err := u.askHolders(ctx, time.Now().Add(u.by.Timeout), chunks)
 	if err == nil {
-		err = u.by.Names.Call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
+		err = u.by.Names.Call(ctx, protocol.AddChunks, leader.Request{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
 	}
 	if err != nil && (ctx.Err() != nil || waiting.Passes(err)) {
 		j.keep()

@@ -42,8 +42,8 @@ func decode(stored []byte, length int64) ([]byte, error) {
 // without a digest cannot be shared.
 func (u *Upload) examine(ctx context.Context, chunk protocol.CommittedChunk) (content dfs.Content, err error) {
 	if chunk.Form == protocol.FormCompressed || u.reduction.Dedup {
-		call := leader.Call{Args: []string{u.id.String()}, Body: protocol.ExamineRequest{Chunk: chunk}, Out: &content}
-		err = u.by.Names.Call(ctx, protocol.ExamineChunk, call)
+		request := leader.Request{Args: []string{u.id.String()}, Body: protocol.ExamineRequest{Chunk: chunk}, Out: &content}
+		err = u.by.Names.Call(ctx, protocol.ExamineChunk, request)
 	}
 	return content, err
 }
@@ -109,8 +109,8 @@ func (u *Upload) deduplicate(ctx context.Context, data []byte) (protocol.Committ
 	}
 	defer close(first.done)
 	var reply protocol.ClaimReply
-	call := leader.Call{Args: []string{u.id.String()}, Body: protocol.ClaimRequest{Digest: digest}, Out: &reply}
-	if err := u.by.Names.Call(ctx, protocol.ClaimChunk, call); err != nil {
+	request := leader.Request{Args: []string{u.id.String()}, Body: protocol.ClaimRequest{Digest: digest}, Out: &reply}
+	if err := u.by.Names.Call(ctx, protocol.ClaimChunk, request); err != nil {
 		return protocol.CommittedChunk{}, err
 	}
 	if first.chunk = reply.Chunk; reply.Chunk != nil {

@@ -41,14 +41,14 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 		return u.sendWrite(ctx, chunks, nil, false)
 	}
 	var reply protocol.CommitReply
-	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Call{
+	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Request{
 		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply,
 		Patience: rescueAfter, Revise: u.reviser(chunks),
 	})
 	return reply, err
 }
 
-// reviser returns the leader.Call.Revise of a commit. The commit ends its upload, so only one list
+// reviser returns the leader.Request.Revise of a commit. The commit ends its upload, so only one list
 // of chunks is ever applied, and a rescue fails afterwards. A preallocated chunk has no upload, and
 // gets nil: there the leader makes its refusal final.
 func (u *Upload) reviser(chunks []protocol.CommittedChunk) func(context.Context) error {
@@ -102,8 +102,8 @@ func (u *Upload) askHolders(ctx context.Context, until time.Time, chunks []proto
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	var reply protocol.Holders
-	call := leader.Call{Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply}
-	if err := u.by.Names.Call(ctx, protocol.FindHolders, call); err != nil {
+	request := leader.Request{Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply}
+	if err := u.by.Names.Call(ctx, protocol.FindHolders, request); err != nil {
 		return nil, err
 	}
 	if len(reply.Chunks) != len(chunks) {

@@ -122,7 +122,7 @@ func (s *stock) refill(now time.Time) {
 
 // add takes in the chunks that were asked for at a time, unless the stock was dropped since.
 // Why there are none, the plain call of the next file finds out.
-func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], asked time.Time, drops int) {
+func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], requestedAt time.Time, drops int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refilling = false
@@ -135,6 +135,6 @@ func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], asked time.Time, d
 		if s.warm && i >= len(outcomes)-warmChunks {
 			life = warmLife
 		}
-		s.chunks = append(s.chunks, stocked{outcome.Answer, asked.Add(life)})
+		s.chunks = append(s.chunks, stocked{outcome.Answer, requestedAt.Add(life)})
 	}
 }

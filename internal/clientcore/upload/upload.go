@@ -185,11 +185,11 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		request.ChunkSize = &options.ChunkSize
 	}
 	var allocation protocol.Allocation
-	call := leader.Call{Body: request, Out: &allocation}
+	req := leader.Request{Body: request, Out: &allocation}
 	if options.ExactSize && chunksOf(options.Size, orDefaultSize(options.ChunkSize)) > maxBatch { // else all its chunks are placed now
-		call.FileSize = options.Size
+		req.FileSize = options.Size
 	}
-	err := u.retry(ctx, func() error { return u.by.Names.Call(ctx, protocol.CreateFile, call) })
+	err := u.retry(ctx, func() error { return u.by.Names.Call(ctx, protocol.CreateFile, req) })
 	if err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (u *Upload) keepAlive(ctx context.Context, done <-chan struct{}) error {
 
 func (u *Upload) addChunks(ctx context.Context, count int64, exclude ...dfs.NodeID) ([]protocol.AllocatedChunk, error) {
 	var allocation protocol.Allocation
-	err := u.by.Names.Call(ctx, protocol.AddChunks, leader.Call{
+	err := u.by.Names.Call(ctx, protocol.AddChunks, leader.Request{
 		Args: []string{u.id.String()},
 		Body: protocol.AddChunksRequest{NumChunks: count, Exclude: exclude},
 		Out:  &allocation,
@@ -278,7 +278,7 @@ func (u *Upload) giveUp(ctx context.Context, why error) {
 		return
 	}
 	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
-		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
+		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Request{Args: []string{u.id.String()}})
 	}
 }
 

@@ -19,15 +19,15 @@ type Around func(ctx context.Context, send func(before *protocol.Operations) (*p
 
 // SendWrite sends a write that has no payload.
 func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
-	return up.callWrite(ctx, w, w.Request, leader.Call{})
+	return up.callWrite(ctx, w, w.Request, leader.Request{})
 }
 
 // callWrite fills in the Body, Out and Patience of call.
-func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, call leader.Call) error {
+func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, req leader.Request) error {
 	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
 		request.Before = before
-		call.Body, call.Out, call.Patience = request, &w.Reply, rescueAfter
-		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, call)
+		req.Body, req.Out, req.Patience = request, &w.Reply, rescueAfter
+		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, req)
 	}
 	if w.Around != nil {
 		return w.Around(ctx, send)
@@ -42,6 +42,6 @@ func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk
 	if request.Upload, request.Chunks = u.id, chunks; u.id == 0 {
 		request.Pool, request.Claim, request.Replication = u.pool, u.claim, replication
 	}
-	err := u.by.callWrite(ctx, u.write, request, leader.Call{Early: early, Revise: u.reviser(chunks)})
+	err := u.by.callWrite(ctx, u.write, request, leader.Request{Early: early, Revise: u.reviser(chunks)})
 	return protocol.CommitReply{Path: request.Path, Size: reply.Size, Version: reply.Version}, err
 }

@@ -169,11 +169,11 @@ func (b *Buffer) Pin(session uint64) error {
 		return nil
 	}
 	var pin protocol.Pinned
-	if err := b.c.Names.Call(b.ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}); err != nil {
+	if err := b.c.Names.Call(b.ctx, protocol.Pin, leader.Request{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}); err != nil {
 		return b.public(err)
 	}
 	if pin.Inode != b.entry.Inode {
-		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Call{Body: pin})
+		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: pin})
 		return b.public(b.stale())
 	}
 	b.pin = pin
@@ -349,7 +349,7 @@ func (b *Buffer) Close() {
 	}
 	b.layout.Close()
 	if b.pin.Session != 0 {
-		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Call{Body: b.pin})
+		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: b.pin})
 	}
 	b.pin = protocol.Pinned{}
 }

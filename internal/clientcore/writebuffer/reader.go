@@ -94,8 +94,8 @@ func (r *Reader) dropCursor() {
 	r.b.scratch.reads.LetGo(&r.reading)
 }
 
-// readCall is one call of a Reader.
-type readCall struct {
+// readRequest is one call of a Reader.
+type readRequest struct {
 	*Reader
 	call     context.Context // ends with the caller's context and with the reader's
 	endCall  func()
@@ -105,7 +105,7 @@ type readCall struct {
 }
 
 // begin returns nil if the reader is closed. Otherwise the caller must call finish.
-func (r *Reader) begin(ctx context.Context, from, to int64) *readCall {
+func (r *Reader) begin(ctx context.Context, from, to int64) *readRequest {
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()
@@ -113,7 +113,7 @@ func (r *Reader) begin(ctx context.Context, from, to int64) *readCall {
 	}
 	// A program that has several reads under way does its own read-ahead.
 	follows := from == r.cursorAt || from == r.readTo && r.active == 0
-	read := &readCall{Reader: r, from: from, to: to, follows: follows}
+	read := &readRequest{Reader: r, from: from, to: to, follows: follows}
 	if read.ahead = follows && !r.busy && r.b.scratch.reads.Hold(&r.reading); read.ahead {
 		r.busy, r.idle = true, false
 	}
@@ -136,7 +136,7 @@ func (r *Reader) begin(ctx context.Context, from, to int64) *readCall {
 
 // finish returns what the caller is told of an error, which may be nil. Next is where the cursor
 // goes on. If keep is true, the caller still holds lending.
-func (r *readCall) finish(next int64, keep bool, err error) error {
+func (r *readRequest) finish(next int64, keep bool, err error) error {
 	interrupted := r.call.Err()
 	r.endCall()
 	defer r.running.Done()
@@ -221,7 +221,7 @@ func (r *Reader) Lend(ctx context.Context, offset int64, n int) ([]byte, error) 
 func (r *Reader) Return() { r.lending.Unlock() }
 
 // fill returns how many bytes the buffer has for p.
-func (r *readCall) fill(p []byte) (int, error) {
+func (r *readRequest) fill(p []byte) (int, error) {
 	var fetched *download.Version
 	// A download gets the whole layout as it begins, so that it survives a rename or a replacement of the file.
 	if r.follows && r.to > glance && r.b.lacksLayoutFrom(r.from) {
@@ -253,7 +253,7 @@ func (r *readCall) fill(p []byte) (int, error) {
 }
 
 // carryOut reads what a plan has left open. With an error of a Version it returns that.
-func (r *readCall) carryOut(plan readPlan, p []byte) (*download.Version, error) {
+func (r *readRequest) carryOut(plan readPlan, p []byte) (*download.Version, error) {
 	for _, c := range plan.sent { // only the owner has any
 		for c.Offset < c.End {
 			n, err := r.b.store.read(p[c.Offset-r.from:], c)
@@ -282,7 +282,7 @@ func (r *readCall) carryOut(plan readPlan, p []byte) (*download.Version, error) 
 }
 
 // useCursor calls do with the cursor at an offset of a window. The cursor outlasts the call, unless that fails.
-func (r *readCall) useCursor(w download.Window, offset int64, do func() error) error {
+func (r *readRequest) useCursor(w download.Window, offset int64, do func() error) error {
 	if r.cursor == nil {
 		var ctx context.Context
 		ctx, r.stopCursor = context.WithCancel(r.ctx)

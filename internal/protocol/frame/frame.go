@@ -42,13 +42,13 @@ func Failed[A any](count int, err error) []Outcome[A] {
 	return slices.Repeat([]Outcome[A]{{Err: err}}, count)
 }
 
-// Kind is a kind of batch, with questions Q and answers A.
+// Kind is a kind of batch, with requests Q and answers A.
 type Kind[Q, A any] struct {
-	Route    protocol.Route
-	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
-	question func(*Q, *codec.Coder)
-	answer   func(*A, *codec.Coder)
-	earlier  *Kind[Q, A] // the version before this one; nil for version 1
+	Route   protocol.Route
+	Alone   protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
+	request func(*Q, *codec.Coder)
+	answer  func(*A, *codec.Coder)
+	earlier *Kind[Q, A] // the version before this one; nil for version 1
 }
 
 func (k *Kind[Q, A]) version() byte {
@@ -59,8 +59,8 @@ func (k *Kind[Q, A]) version() byte {
 }
 
 // next returns the next version of a kind.
-func (k Kind[Q, A]) next(question func(*Q, *codec.Coder), answer func(*A, *codec.Coder)) Kind[Q, A] {
-	return Kind[Q, A]{k.Route, k.Alone, question, answer, &k}
+func (k Kind[Q, A]) next(request func(*Q, *codec.Coder), answer func(*A, *codec.Coder)) Kind[Q, A] {
+	return Kind[Q, A]{k.Route, k.Alone, request, answer, &k}
 }
 
 // Of returns the version of the kind that a frame is in, to read it and to answer it.
@@ -71,11 +71,11 @@ func (k *Kind[Q, A]) Of(data []byte) *Kind[Q, A] {
 	return k
 }
 
-// Encode makes a frame of 1 to MaxItems questions.
-func (k *Kind[Q, A]) Encode(questions []Q) []byte { return encode(k.version(), questions, k.question) }
+// Encode makes a frame of 1 to MaxItems requests.
+func (k *Kind[Q, A]) Encode(requests []Q) []byte { return encode(k.version(), requests, k.request) }
 
-// Decode reads a frame of questions. The data of chunks is not copied. Errors: dfs.Invalid.
-func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.question) }
+// Decode reads a frame of requests. The data of chunks is not copied. Errors: dfs.Invalid.
+func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.request) }
 
 // EncodeOutcomes makes the frame that answers a batch. Errors lose their reasons.
 func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte {
@@ -87,7 +87,7 @@ func (k *Kind[Q, A]) EncodeWithReasons(outcomes []Outcome[A]) []byte {
 	return encode(k.version(), outcomes, func(o *Outcome[A], x *codec.Coder) { k.outcomeWith(dfs.ReasonOf(o.Err), o, x) })
 }
 
-// ReadOutcomes reads the answer to count questions, which has length bytes. Errors: those
+// ReadOutcomes reads the answer to count requests, which has length bytes. Errors: those
 // of body, and dfs.Invalid.
 func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Outcome[A], error) {
 	if length < 0 || length > k.Route.Answer.Bytes {

@@ -22,22 +22,22 @@ import (
 
 var goldenFlag = flag.Bool("golden", false, "write the frames that are missing in testdata")
 
-// sample is a question and an answer of one kind, with a value in every field.
+// sample is a request and an answer of one kind, with a value in every field.
 type sample struct {
-	question, answer []byte
-	check            func(*testing.T)
-	fuzz             func(*testing.T, []byte)
+	request, answer []byte
+	check           func(*testing.T)
+	fuzz            func(*testing.T, []byte)
 }
 
-func sampleOf[Q, A any](kind *frame.Kind[Q, A], question Q, answer A) sample {
+func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, answer A) sample {
 	outcomes := []frame.Outcome[A]{{Answer: answer}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
-	s := sample{question: kind.Encode([]Q{question}), answer: kind.EncodeOutcomes(outcomes)}
+	s := sample{request: kind.Encode([]Q{request}), answer: kind.EncodeOutcomes(outcomes)}
 	read := func(data []byte, count int) ([]frame.Outcome[A], error) {
 		return kind.ReadOutcomes(bytes.NewReader(data), int64(len(data)), count)
 	}
 	s.check = func(t *testing.T) {
-		if got, err := kind.Decode(s.question); err != nil || !reflect.DeepEqual(got, []Q{question}) {
-			t.Errorf("%+v, %v; want %+v", got, err, question)
+		if got, err := kind.Decode(s.request); err != nil || !reflect.DeepEqual(got, []Q{request}) {
+			t.Errorf("%+v, %v; want %+v", got, err, request)
 		}
 		if got, err := read(s.answer, 3); err != nil || !reflect.DeepEqual(got, outcomes) {
 			t.Errorf("%+v, %v; want %+v", got, err, outcomes)
@@ -45,9 +45,9 @@ func sampleOf[Q, A any](kind *frame.Kind[Q, A], question Q, answer A) sample {
 		if _, err := read(s.answer, 4); err == nil {
 			t.Error("an answer that lacks an outcome is believed")
 		}
-		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{9}, s.question[1:])}
-		for end := range s.question {
-			bad = append(bad, s.question[:end])
+		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{request}, frame.MaxItems+1)), slices.Concat(s.request, []byte{0}), slices.Concat([]byte{9}, s.request[1:])}
+		for end := range s.request {
+			bad = append(bad, s.request[:end])
 		}
 		for _, data := range bad {
 			if _, err := kind.Decode(data); dfs.CodeOf(err) != dfs.Invalid {
@@ -140,7 +140,7 @@ func TestFrames(t *testing.T) {
 	for name, s := range samples() {
 		t.Run(name, func(t *testing.T) {
 			s.check(t)
-			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.question, s.answer)
+			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.request, s.answer)
 			golden, err := os.ReadFile(file)
 			if *goldenFlag && errors.Is(err, fs.ErrNotExist) {
 				golden, err = text, os.WriteFile(file, text, 0o644)
@@ -178,7 +178,7 @@ func TestShortRoutesFitTheirBatch(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	all := samples()
 	for _, s := range all {
-		f.Add(s.question)
+		f.Add(s.request)
 		f.Add(s.answer)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -11,7 +11,7 @@ import (
 
 // The kinds of batches.
 var (
-	// IDs asks the leader for chunks for small files to come. A question is the replication,
+	// IDs asks the leader for chunks for small files to come. A request is the replication,
 	// 0 for the default.
 	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code, nil}
 	// Chunks stores chunks on a DataNode. An answer says what it holds durably.
@@ -110,7 +110,7 @@ func (f *File) code(x *codec.Coder) {
 		codeSizeAndForm(c, x)
 		x.Uint32((*uint32)(&c.CRC32C))
 		codec.ListUpTo(x, &c.Nodes, dfs.MaxReplication, func(id *dfs.NodeID, x *codec.Coder) { x.NodeID(id) })
-		if x.Reads() && c.ID == 0 { // it would spoil a question to a DataNode that others share
+		if x.Reads() && c.ID == 0 { // it would spoil a request to a DataNode that others share
 			x.Fail()
 		}
 	})

@@ -11,7 +11,7 @@ import (
 // The kinds of batches that name files by bucket and key.
 var (
 	// PutObject is Put, and its answers have the version ID.
-	PutObject = Kind[File, protocol.PutReply]{protocol.BatchPutObject, protocol.PutFile, Put.question, codeObjectPut, nil}
+	PutObject = Kind[File, protocol.PutReply]{protocol.BatchPutObject, protocol.PutFile, Put.request, codeObjectPut, nil}
 	// Object asks for versions of objects.
 	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}.next((*WantedObject).code, codeObject2)
 	// Objects asks for pages of buckets.

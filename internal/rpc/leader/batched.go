@@ -17,11 +17,11 @@ import (
 // further tries are those of Caller.Do, so there is one way to follow a leader and to fail.
 // It is an interface so that its users' importers do not compile it again; see fsm/internal/ordered.
 type Batched[Q, A any] interface {
-	// Do is Caller.Do for a question. Alone returns the same as a plain call, without Out, and
+	// Do is Caller.Do for a request. Alone returns the same as a plain call, without Out, and
 	// with the request ID of the question if that has one.
-	Do(ctx context.Context, question Q, alone func() Call) (A, error)
+	Do(ctx context.Context, request Q, alone func() Request) (A, error)
 	// Carry is that of batch.Lane.
-	Carry(ctx context.Context, questions []Q) []frame.Outcome[A]
+	Carry(ctx context.Context, requests []Q) []frame.Outcome[A]
 }
 
 type batched[Q, A any] struct {
@@ -30,20 +30,20 @@ type batched[Q, A any] struct {
 	kind   *frame.Kind[Q, A]
 }
 
-// item is a question, and on whose behalf it is asked.
+// item is a request, and on whose behalf it is asked.
 type item[Q any] struct {
-	question Q
-	behalf   string
+	request Q
+	behalf  string
 }
 
-func itemOf[Q any](ctx context.Context, question Q) item[Q] {
-	return item[Q]{question, dfs.BehalfIn(ctx)}
+func itemOf[Q any](ctx context.Context, request Q) item[Q] {
+	return item[Q]{request, dfs.BehalfIn(ctx)}
 }
 
-func (b *batched[Q, A]) Carry(ctx context.Context, questions []Q) []frame.Outcome[A] {
-	items := make([]item[Q], len(questions))
-	for i := range questions {
-		items[i] = itemOf(ctx, questions[i])
+func (b *batched[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Outcome[A] {
+	items := make([]item[Q], len(requests))
+	for i := range requests {
+		items[i] = itemOf(ctx, requests[i])
 	}
 	return b.Lane.Carry(ctx, items)
 }
@@ -59,15 +59,15 @@ func newBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *
 	return b
 }
 
-func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
+func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
-	answer, first := b.Ask(ctx, itemOf(ctx, question))
+	answer, first := b.Ask(ctx, itemOf(ctx, req))
 	if settled(first) {
 		return answer, first
 	}
-	call, out := alone(), new(A)
-	call.Out = out
-	t, err := b.caller.newTask(ctx, b.kind.Alone, call)
+	request, out := alone(), new(A)
+	request.Out = out
+	t, err := b.caller.newTask(ctx, b.kind.Alone, request)
 	if err != nil {
 		return answer, err
 	}
@@ -109,16 +109,16 @@ func (l *lostBatch) Error() string { return l.reason() }
 // sendAll makes one request for each user, all at once: a NameNode judges a batch as one caller's.
 func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Outcome[A] {
 	of := func(behalf string) []Q {
-		questions := make([]Q, 0, len(items))
+		requests := make([]Q, 0, len(items))
 		for i := range items {
 			if items[i].behalf == behalf {
-				questions = append(questions, items[i].question)
+				requests = append(requests, items[i].request)
 			}
 		}
-		return questions
+		return requests
 	}
-	if questions := of(items[0].behalf); len(questions) == len(items) {
-		return b.send(ctx, items[0].behalf, questions)
+	if requests := of(items[0].behalf); len(requests) == len(items) {
+		return b.send(ctx, items[0].behalf, requests)
 	}
 	outcomes := frame.Failed[A](len(items), frame.ErrAlone)
 	var sending sync.WaitGroup
@@ -140,17 +140,17 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Ou
 	return outcomes
 }
 
-func (b *batched[Q, A]) send(ctx context.Context, behalf string, questions []Q) (outcomes []frame.Outcome[A]) {
+func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (outcomes []frame.Outcome[A]) {
 	c, route := b.caller, b.kind.Route
 	leader := c.known.lastLeader()
 	if leader == "" {
-		return frame.Failed[A](len(questions), frame.ErrAlone)
+		return frame.Failed[A](len(requests), frame.ErrAlone)
 	}
-	t := &task{route: route, body: b.kind.Encode(questions), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
+	t := &task{route: route, body: b.kind.Encode(requests), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
 	answered := false
 	t.read = func(body io.Reader, length int64) (err error) {
 		answered = true
-		outcomes, err = b.kind.ReadOutcomes(body, length, len(questions))
+		outcomes, err = b.kind.ReadOutcomes(body, length, len(requests))
 		return err
 	}
 	v := c.try(ctx, t, leader)
@@ -161,9 +161,9 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, questions []Q) 
 		return outcomes
 	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
 	case v.spoken && !v.maybe && behalf != "": // nor is one user's refusal
-		return frame.Failed[A](len(questions), frame.ErrAlone)
+		return frame.Failed[A](len(requests), frame.ErrAlone)
 	case (v.spoken || v.stranger) && !v.maybe:
 		return nil
 	}
-	return frame.Failed[A](len(questions), &lostBatch{failure{leader, v}})
+	return frame.Failed[A](len(requests), &lostBatch{failure{leader, v}})
 }

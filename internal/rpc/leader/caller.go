@@ -60,8 +60,8 @@ type Config struct {
 	Network network.Network // nil is TCP
 }
 
-// Call is what goes with a route. The zero Call is a call without arguments.
-type Call struct {
+// Request is what goes with a route. The zero Request is a call without arguments.
+type Request struct {
 	Args  []string   // for the {wildcards} of the route's pattern, in order
 	Query url.Values // may be nil
 	Body  any        // sent as JSON; nil sends no body
@@ -158,8 +158,8 @@ func (c *Caller) ClusterID() dfs.ClusterID { return c.known.clusterID() }
 // dfs.WrongCluster when the endpoints belong to two clusters; when ctx ends,
 // dfs.UnknownOutcome for a mutation that may have happened, and otherwise
 // dfs.Unavailable or dfs.Timeout.
-func (c *Caller) Do(ctx context.Context, route protocol.Route, call Call) error {
-	t, err := c.newTask(ctx, route, call)
+func (c *Caller) Do(ctx context.Context, route protocol.Route, request Request) error {
+	t, err := c.newTask(ctx, route, request)
 	if err != nil {
 		return err
 	}
@@ -216,11 +216,11 @@ func (c *Caller) endRefusals(ctx context.Context, t *task) verdict {
 		return verdict{err: t.refusal, final: true}
 	}
 	t.refusal = nil // its Patience begins anew
-	call := t.revisable
-	if call == nil || !c.revise(ctx, t) {
+	request := t.revisable
+	if request == nil || !c.revise(ctx, t) {
 		return verdict{}
 	}
-	err := c.Do(ctx, t.route, *call)
+	err := c.Do(ctx, t.route, *request)
 	switch dfs.CodeOf(err) {
 	case "", dfs.UnknownOutcome:
 		return verdict{err: err, final: true}
@@ -260,16 +260,16 @@ func (c *Caller) watch(t *task) (stop func()) {
 // DoAt makes one try at one NameNode: no other is asked, no hint is followed.
 // A call that is meant for the leader (protocol.QueryLeader) ends when another has taken over.
 // Errors as those of Do.
-func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route, call Call) error {
+func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route, request Request) error {
 	baseURL, err := c.peers.ParseURL(baseURL)
 	if err != nil {
 		return err
 	}
-	t, err := c.newTask(ctx, route, call)
+	t, err := c.newTask(ctx, route, request)
 	if err != nil {
 		return err
 	}
-	t.failsOver = call.Query.Has(protocol.QueryLeader)
+	t.failsOver = request.Query.Has(protocol.QueryLeader)
 	v := c.try(ctx, t, baseURL)
 	if v.final || v.spoken {
 		return v.err
@@ -282,7 +282,7 @@ func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route,
 // Leader is nil when that one knows none.
 func (c *Caller) Leader(ctx context.Context) (protocol.LeaderReply, error) {
 	var reply protocol.LeaderReply
-	err := c.Do(ctx, protocol.GetLeader, Call{Out: &reply})
+	err := c.Do(ctx, protocol.GetLeader, Request{Out: &reply})
 	if err == nil {
 		c.known.learn(reply)
 	}
@@ -358,15 +358,15 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 
 // group asks one NameNode for the members.
 func (c *Caller) group(ctx context.Context, baseURL string) (reply protocol.LeaderReply, err error) {
-	err = c.askBriefly(ctx, baseURL, protocol.GetLeader, Call{Out: &reply}).err
+	err = c.askBriefly(ctx, baseURL, protocol.GetLeader, Request{Out: &reply}).err
 	return reply, err
 }
 
 // askBriefly makes one short try that the Caller needs for itself.
-func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.Route, call Call) verdict {
+func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.Route, request Request) verdict {
 	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
 	defer cancel()
-	t, err := c.newTask(ctx, route, call)
+	t, err := c.newTask(ctx, route, request)
 	if err != nil {
 		return verdict{err: err, final: true}
 	}
@@ -375,7 +375,7 @@ func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.
 
 // leads notes who leads, and from time to time asks it for the members of the
 // group, so that those are known when it dies. That is done in line, because
-// one small question every 10 s is cheaper than a goroutine with an owner.
+// one small request every 10 s is cheaper than a goroutine with an owner.
 func (c *Caller) leads(ctx context.Context, baseURL string) {
 	if !c.known.leads(baseURL, time.Now()) {
 		return

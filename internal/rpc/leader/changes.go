@@ -14,7 +14,7 @@ import (
 // It is an interface for the same reason as Batched.
 type Changes interface {
 	// Do is Caller.Do, for any route.
-	Do(ctx context.Context, route protocol.Route, call Call) error
+	Do(ctx context.Context, route protocol.Route, request Request) error
 }
 
 type changes struct {
@@ -26,13 +26,13 @@ func NewChanges(c *Caller, crew *batch.Crew) Changes {
 	return changes{newBatched(c, crew, &frame.Changes)}
 }
 
-func (c changes) Do(ctx context.Context, route protocol.Route, call Call) error {
+func (c changes) Do(ctx context.Context, route protocol.Route, request Request) error {
 	caller := c.lane.caller
-	t, err := caller.newTask(ctx, route, call)
+	t, err := caller.newTask(ctx, route, request)
 	if err != nil {
 		return err
 	}
-	if call.Early || call.FileSize != 0 || !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
+	if request.Early || request.FileSize != 0 || !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
 		return caller.do(ctx, t)
 	}
 	if c.lane.Directly(func() { err = caller.do(ctx, t) }) {

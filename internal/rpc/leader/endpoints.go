@@ -29,18 +29,18 @@ type endpoints struct {
 	parse      func(string) (string, error) // of an address that can be called
 	remembered func() []string              // may be nil
 
-	mu       sync.Mutex
-	learnt   []string             // guarded by mu
-	leader   string               // who led last, or ""; guarded by mu
-	led      time.Time            // when it last showed that; guarded by mu
-	suspects map[string]time.Time // until when; guarded by mu
-	cluster  dfs.ClusterID        // guarded by mu
-	told     string               // who told the cluster ID; guarded by mu
-	asked    time.Time            // when the members were asked for; guarded by mu
+	mu          sync.Mutex
+	learnt      []string             // guarded by mu
+	leader      string               // who led last, or ""; guarded by mu
+	led         time.Time            // when it last showed that; guarded by mu
+	suspects    map[string]time.Time // until when; guarded by mu
+	cluster     dfs.ClusterID        // guarded by mu
+	told        string               // who told the cluster ID; guarded by mu
+	requestedAt time.Time            // when the members were asked for; guarded by mu
 }
 
 func newEndpoints(config Config, parse func(string) (string, error)) (*endpoints, error) {
-	e := &endpoints{cluster: config.ClusterID, told: "this node", setting: config.Setting, parse: parse, remembered: config.Remembered, asked: time.Now(), suspects: make(map[string]time.Time)}
+	e := &endpoints{cluster: config.ClusterID, told: "this node", setting: config.Setting, parse: parse, remembered: config.Remembered, requestedAt: time.Now(), suspects: make(map[string]time.Time)}
 	for _, text := range config.Endpoints {
 		baseURL, err := e.parseEndpoint(text)
 		if err != nil {
@@ -202,10 +202,10 @@ func (e *endpoints) leads(baseURL string, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.leader, e.led = baseURL, now
-	if now.Sub(e.asked) < learnInterval {
+	if now.Sub(e.requestedAt) < learnInterval {
 		return false
 	}
-	e.asked = now
+	e.requestedAt = now
 	return true
 }
 

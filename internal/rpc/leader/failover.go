@@ -182,11 +182,11 @@ func (c *Caller) probe(ctx context.Context, target probeTarget) probeResult {
 // askRole asks the NameNode at baseURL whether it leads, in a probe of target.
 func (c *Caller) askRole(ctx context.Context, target probeTarget, baseURL string) (responds, leads bool) {
 	if target.anonymous {
-		v := c.askBriefly(ctx, baseURL, protocol.Health, Call{})
+		v := c.askBriefly(ctx, baseURL, protocol.Health, Request{})
 		return v.err == nil || v.spoken, v.err == nil
 	}
 	var reply protocol.LeaderReply
-	if v := c.askBriefly(ctx, baseURL, protocol.GetLeader, Call{Out: &reply}); v.err != nil {
+	if v := c.askBriefly(ctx, baseURL, protocol.GetLeader, Request{Out: &reply}); v.err != nil {
 		return v.spoken, false
 	}
 	c.known.learn(reply)

@@ -79,7 +79,7 @@ func (n *nameNode) tries(route protocol.Route) []*http.Request {
 }
 
 func write(ctx context.Context, c *leader.Caller) error {
-	return c.Do(ctx, protocol.WriteFile, leader.Call{})
+	return c.Do(ctx, protocol.WriteFile, leader.Request{})
 }
 
 func TestHungLeaderIsLeftOnEveryRoute(t *testing.T) {
@@ -93,7 +93,7 @@ func TestHungLeaderIsLeftOnEveryRoute(t *testing.T) {
 				g.nodes[0].set(silence)
 				g.electSoon()
 				args := slices.Repeat([]string{"x"}, strings.Count(route.Pattern, "{"))
-				if err := g.caller.Do(within(t, 2500*time.Millisecond), route, leader.Call{Args: args, Body: protocol.Empty{}}); err != nil {
+				if err := g.caller.Do(within(t, 2500*time.Millisecond), route, leader.Request{Args: args, Body: protocol.Empty{}}); err != nil {
 					t.Error(err)
 				}
 			})
@@ -108,7 +108,7 @@ func TestHungLeaderIsLeft(t *testing.T) {
 		want dfs.Code
 	}{
 		"in a long poll": {silence, func(ctx context.Context, _ *testing.T, g *group) error {
-			return g.caller.Do(ctx, protocol.Invalidations, leader.Call{Query: url.Values{protocol.QueryWait: {"1000"}}})
+			return g.caller.Do(ctx, protocol.Invalidations, leader.Request{Query: url.Values{protocol.QueryWait: {"1000"}}})
 		}, ""},
 		"in the middle of a response": {inTurn(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush() // a failure shows in the test
@@ -117,12 +117,12 @@ func TestHungLeaderIsLeft(t *testing.T) {
 		"in a batch": {silence, func(ctx context.Context, t *testing.T, g *group) error {
 			crew := batch.NewCrew()
 			t.Cleanup(crew.Close)
-			_, err := leader.NewBatched(g.caller, crew, &frame.Put).Do(ctx, frame.File{}, func() leader.Call { return leader.Call{} })
+			_, err := leader.NewBatched(g.caller, crew, &frame.Put).Do(ctx, frame.File{}, func() leader.Request { return leader.Request{} })
 			return err
 		}, ""},
 		"in a backup, which its caller repeats": {silence, func(ctx context.Context, _ *testing.T, g *group) error {
-			call := leader.Call{Query: url.Values{protocol.QueryLeader: {"true"}}, TryTimeout: time.Minute}
-			return g.caller.DoAt(ctx, g.nodes[0].URL, protocol.BackupCluster, call)
+			request := leader.Request{Query: url.Values{protocol.QueryLeader: {"true"}}, TryTimeout: time.Minute}
+			return g.caller.DoAt(ctx, g.nodes[0].URL, protocol.BackupCluster, request)
 		}, dfs.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -210,10 +210,10 @@ func TestHealthyLeaderIsNotProbed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		g.nodes[0].set(g.member(0, after(1400*time.Millisecond, answer)))
-		if err := g.caller.Do(t.Context(), protocol.Invalidations, leader.Call{Query: url.Values{protocol.QueryWait: {"1000"}}}); err != nil {
+		if err := g.caller.Do(t.Context(), protocol.Invalidations, leader.Request{Query: url.Values{protocol.QueryWait: {"1000"}}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := g.caller.Do(t.Context(), protocol.NextEvents, leader.Call{}); err != nil {
+		if err := g.caller.Do(t.Context(), protocol.NextEvents, leader.Request{}); err != nil {
 			t.Fatal(err)
 		}
 		// Quick calls show that it leads, while a slow one waits.

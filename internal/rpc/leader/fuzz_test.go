@@ -60,7 +60,7 @@ func FuzzAnswer(f *testing.F) {
 		c.peers = peer.New(peer.Config{ClusterID: c.ClusterID, Wrap: func(http.RoundTripper) http.RoundTripper { return network }})
 		before := protocol.LeaderReply{NodeID: "untouched"}
 		reply := before
-		task, err := c.newTask(t.Context(), protocol.GetLeader, Call{Out: &reply})
+		task, err := c.newTask(t.Context(), protocol.GetLeader, Request{Out: &reply})
 		if err != nil {
 			t.Fatal(err)
 		}

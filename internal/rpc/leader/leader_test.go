@@ -184,7 +184,7 @@ func within(t *testing.T, limit time.Duration) context.Context {
 
 func mkdir(ctx context.Context, c *leader.Caller) error {
 	var reply protocol.PathReply
-	err := c.Do(ctx, protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{Path: "/done"}, Out: &reply})
+	err := c.Do(ctx, protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{Path: "/done"}, Out: &reply})
 	if err == nil && reply.Path != "/done" {
 		return errors.New("the answer did not arrive")
 	}
@@ -193,7 +193,7 @@ func mkdir(ctx context.Context, c *leader.Caller) error {
 
 // stat is a read: however it ends, nothing can have happened.
 func stat(ctx context.Context, c *leader.Caller) error {
-	return c.Do(ctx, protocol.Stat, leader.Call{})
+	return c.Do(ctx, protocol.Stat, leader.Request{})
 }
 
 func wantCode(t *testing.T, err error, code dfs.Code, words ...string) {
@@ -471,10 +471,10 @@ func TestRequestIDOfTheCaller(t *testing.T) {
 		n := newNameNode(t, answer)
 		c := newCaller(t, n.URL)
 		ctx := t.Context()
-		if err := c.Do(ctx, protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{}, RequestID: "mine"}); err != nil {
+		if err := c.Do(ctx, protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{}, RequestID: "mine"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Do(ctx, protocol.Stat, leader.Call{Query: url.Values{"path": {"/a b"}}}); err != nil {
+		if err := c.Do(ctx, protocol.Stat, leader.Request{Query: url.Values{"path": {"/a b"}}}); err != nil {
 			t.Fatal(err)
 		}
 		requests := n.asked()
@@ -533,7 +533,7 @@ func TestStrangers(t *testing.T) {
 				}
 				ctx, c := givenUpAfter(t, 2, stranger.URL) // what may be a proxy is asked again
 				wantCode(t, stat(ctx, c), dfs.Unavailable, stranger.URL+" is not a NameNode", "check the addresses of the NameNodes")
-				err := c.DoAt(t.Context(), stranger.URL, protocol.Stat, leader.Call{})
+				err := c.DoAt(t.Context(), stranger.URL, protocol.Stat, leader.Request{})
 				wantCode(t, err, dfs.Unavailable, "is not a NameNode")
 			})
 		})
@@ -638,22 +638,22 @@ func TestPatience(t *testing.T) {
 		refusal := refuse(dfs.Unavailable, "too few replicas", "Retry-After", "1")
 		n := newNameNode(t, refusal)
 		follower := newNameNode(t, refuse(dfs.NotLeader, "elsewhere", protocol.HeaderLeader, n.URL))
-		call := leader.Call{Body: protocol.MkdirRequest{}, Patience: patience}
-		err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, call)
+		request := leader.Request{Body: protocol.MkdirRequest{}, Patience: patience}
+		err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request)
 		if dfs.CodeOf(err) != dfs.Unavailable || err.Error() != "too few replicas" {
 			t.Errorf("got %v", err)
 		}
 
 		n.set(inTurn(refusal, answer))
-		call.Patience = time.Minute
-		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, call); err != nil {
+		request.Patience = time.Minute
+		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request); err != nil {
 			t.Errorf("refused once: %v", err)
 		}
 
 		// The call goes on for longer than the patience: it is given up only then.
 		n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refusal))
-		call.Patience = patience
-		if err := newCaller(t, n.URL).Do(within(t, 10*patience), protocol.Mkdir, call); dfs.CodeOf(err) != dfs.UnknownOutcome {
+		request.Patience = patience
+		if err := newCaller(t, n.URL).Do(within(t, 10*patience), protocol.Mkdir, request); dfs.CodeOf(err) != dfs.UnknownOutcome {
 			t.Errorf("after a lost answer: %v", err)
 		}
 	})
@@ -703,7 +703,7 @@ func TestAnswerThatIsNotJSON(t *testing.T) {
 		n := newNameNode(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>hello</html>")) })
 		c := newCaller(t, n.URL)
 		wantCode(t, mkdir(t.Context(), c), dfs.UnknownOutcome, n.URL, "look before you try again")
-		wantCode(t, c.Do(t.Context(), protocol.Stat, leader.Call{Out: new(protocol.Entry)}), dfs.Internal, n.URL)
+		wantCode(t, c.Do(t.Context(), protocol.Stat, leader.Request{Out: new(protocol.Entry)}), dfs.Internal, n.URL)
 	})
 }
 
@@ -716,7 +716,7 @@ func TestRefusalAfterALostAnswer(t *testing.T) {
 			wantCode(t, mkdir(within(t, time.Second), newCaller(t, n.URL)), dfs.UnknownOutcome, "the disk is full")
 
 			n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(code, "too few DataNodes")))
-			err := newCaller(t, n.URL).Do(t.Context(), protocol.AddChunks, leader.Call{Args: []string{"u1"}})
+			err := newCaller(t, n.URL).Do(t.Context(), protocol.AddChunks, leader.Request{Args: []string{"u1"}})
 			wantCode(t, err, code, "too few DataNodes")
 		}
 		n := newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(dfs.NoSpace, "full"), answer))
@@ -740,10 +740,10 @@ func TestAScanIsWaitedForUntilTheTimeout(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		busy := newNameNode(t, unprobed(after(5*time.Minute, answer)))
 		c := newCaller(t, busy.URL)
-		if err := c.Do(within(t, 6*time.Minute), protocol.Fsck, leader.Call{}); err != nil {
+		if err := c.Do(within(t, 6*time.Minute), protocol.Fsck, leader.Request{}); err != nil {
 			t.Errorf("with enough time: %v", err)
 		}
-		if err := c.Do(within(t, time.Minute), protocol.Fsck, leader.Call{}); err == nil || !strings.Contains(err.Error(), "a longer --timeout") {
+		if err := c.Do(within(t, time.Minute), protocol.Fsck, leader.Request{}); err == nil || !strings.Contains(err.Error(), "a longer --timeout") {
 			t.Errorf("with too little time: %v", err)
 		}
 	})
@@ -755,16 +755,16 @@ func TestDoAt(t *testing.T) {
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, leads.URL)
 		ctx := t.Context()
-		if err := c.DoAt(ctx, follows.URL, protocol.TakeSnapshot, leader.Call{}); dfs.CodeOf(err) != dfs.NotLeader {
+		if err := c.DoAt(ctx, follows.URL, protocol.TakeSnapshot, leader.Request{}); dfs.CodeOf(err) != dfs.NotLeader {
 			t.Errorf("got %v, want what that one said", err)
 		}
 		if n := len(leads.asked()); n != 0 {
 			t.Error("another NameNode was asked")
 		}
-		if err := c.DoAt(ctx, deadURL(t), protocol.GetLeader, leader.Call{}); dfs.CodeOf(err) != dfs.Unavailable {
+		if err := c.DoAt(ctx, deadURL(t), protocol.GetLeader, leader.Request{}); dfs.CodeOf(err) != dfs.Unavailable {
 			t.Errorf("dead: %v", err)
 		}
-		if err := c.DoAt(ctx, "nonsense", protocol.GetLeader, leader.Call{}); dfs.CodeOf(err) != dfs.Invalid {
+		if err := c.DoAt(ctx, "nonsense", protocol.GetLeader, leader.Request{}); dfs.CodeOf(err) != dfs.Invalid {
 			t.Errorf("nonsense: %v", err)
 		}
 	})
@@ -782,7 +782,7 @@ func TestAnswersDoNotMix(t *testing.T) {
 				_, _ = w.Write([]byte(`{"entries":[{"name":"new"}]}`))
 			}))
 		var reply protocol.Listing
-		err := newCaller(t, n.URL).Do(t.Context(), protocol.List, leader.Call{Out: &reply})
+		err := newCaller(t, n.URL).Do(t.Context(), protocol.List, leader.Request{Out: &reply})
 		if err != nil || len(reply.Entries) != 1 || reply.Entries[0].Name != "new" || reply.Entries[0].Size != 0 || reply.Cursor != "" {
 			t.Errorf("got %+v, %v", reply, err)
 		}

@@ -240,7 +240,7 @@ type task struct {
 	endurance time.Duration // of refusals
 	refusal   error         // the last dfs.Unavailable that a NameNode gave
 	refusedAt time.Time     // when the first one came
-	revisable *Call         // nil unless it has Revise
+	revisable *Request      // nil unless it has Revise
 
 	mu sync.Mutex // is held to change failures, and by the notice to read them
 }
@@ -269,27 +269,27 @@ func (t *task) reasonsSoFar(known int, advice string) string {
 	return cmp.Or(t.reasons(), "no response yet")
 }
 
-func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
-	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, early: call.Early, fileSize: call.FileSize, begun: time.Now()}
-	if call.Read != nil {
-		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
+func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Request) (*task, error) {
+	t := &task{route: route, target: route.Path(request.Args...), out: request.Out, early: request.Early, fileSize: request.FileSize, begun: time.Now()}
+	if request.Read != nil {
+		t.read = func(body io.Reader, _ int64) error { return request.Read(body) }
 	}
-	if len(call.Query) > 0 {
-		t.target += "?" + call.Query.Encode()
+	if len(request.Query) > 0 {
+		t.target += "?" + request.Query.Encode()
 	}
-	t.stale = call.Query.Get(protocol.QueryConsistency) == protocol.Stale
-	if call.Query.Has(protocol.QueryWait) || route == protocol.NextEvents || route == protocol.NextRecords {
+	t.stale = request.Query.Get(protocol.QueryConsistency) == protocol.Stale
+	if request.Query.Has(protocol.QueryWait) || route == protocol.NextEvents || route == protocol.NextRecords {
 		t.longPoll = longPoll
 	}
-	if call.Body != nil {
-		body, err := json.Marshal(call.Body)
+	if request.Body != nil {
+		body, err := json.Marshal(request.Body)
 		if err != nil {
 			return nil, dfs.Errorf(dfs.Invalid, "the request cannot be encoded: %w", err)
 		}
 		t.body = body
 	}
 	if route.Mutates() {
-		t.requestID = call.RequestID
+		t.requestID = request.RequestID
 		if t.requestID == "" {
 			t.requestID = dfs.RequestIDIn(ctx)
 		}
@@ -297,16 +297,16 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (
 	if t.relayed = c.relayed; route != protocol.GetLeader && route != protocol.GetLevel && route != protocol.Health { // the caller asks those for itself
 		t.behalf = dfs.BehalfIn(ctx)
 	}
-	t.setting = cmp.Or(call.Setting, c.setting)
-	t.timeout = call.TryTimeout
+	t.setting = cmp.Or(request.Setting, c.setting)
+	t.timeout = request.TryTimeout
 	if t.timeout <= 0 {
 		t.timeout = c.timeoutOf(route)
 	}
-	if call.Revise != nil {
-		t.revisable = new(call)
+	if request.Revise != nil {
+		t.revisable = new(request)
 		t.revisable.RequestID = ""
 	}
-	t.endurance = call.Patience
+	t.endurance = request.Patience
 	if t.endurance <= 0 {
 		t.endurance = math.MaxInt64
 	}
@@ -338,7 +338,7 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	} else if t.behalf != "" {
 		target = cmp.Or(target, t.route.Pattern) + "?" + protocol.OnBehalfMark
 	}
-	x, err := peers.Begin(ctx, peer.Call{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Patience: t.patience()})
+	x, err := peers.Begin(ctx, peer.Request{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Patience: t.patience()})
 	if err != nil {
 		return nil, err
 	}

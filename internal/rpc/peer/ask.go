@@ -10,18 +10,18 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Ask makes a call whose body and answer are JSON; question and answer may be nil.
+// Ask makes a call whose body and answer are JSON; request and answer may be nil.
 // Only the daemon that is meant is believed. A refusal keeps its code and sentence;
 // other errors are those of Exchange.Failure, dfs.Conflict when another daemon
 // answered, and dfs.Unavailable when it cannot be understood.
-func (c *Client) Ask(ctx context.Context, call Call, question, answer any) error {
-	x, err := c.Begin(ctx, call)
+func (c *Client) Ask(ctx context.Context, request Request, req, answer any) error {
+	x, err := c.Begin(ctx, request)
 	if err != nil {
 		return err
 	}
 	defer x.End()
-	if question != nil {
-		text, err := json.Marshal(question)
+	if req != nil {
+		text, err := json.Marshal(req)
 		if err != nil {
 			return dfs.Errorf(dfs.Internal, "the request cannot be encoded: %w", err)
 		}
@@ -35,12 +35,12 @@ func (c *Client) Ask(ctx context.Context, call Call, question, answer any) error
 	if response.StatusCode/100 != 2 || answer != nil && response.StatusCode != http.StatusOK {
 		return protocol.ReadError(response)
 	}
-	if who := response.Header.Get(protocol.HeaderNodeID); call.To.ID != "" && who != string(call.To.ID) {
+	if who := response.Header.Get(protocol.HeaderNodeID); request.To.ID != "" && who != string(request.To.ID) {
 		return dfs.Errorf(dfs.Conflict, "%.80q responded instead", who)
 	}
-	limit := call.Route.Answer.Bytes
-	if call.MaxAnswer > 0 {
-		limit = call.MaxAnswer
+	limit := request.Route.Answer.Bytes
+	if request.MaxAnswer > 0 {
+		limit = request.MaxAnswer
 	}
 	if answer == nil {
 		_, _ = io.CopyN(io.Discard, response.Body, limit) // read to the end, the connection can be used again

@@ -46,7 +46,7 @@ func RangeHeader(offset int64, length int) http.Header {
 
 // Get requests a chunk. The caller closes the download.
 func (c ChunkClient) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, header http.Header) (*ChunkDownload, error) {
-	x, err := c.Peers.Begin(ctx, Call{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Patience: c.Patience})
+	x, err := c.Peers.Begin(ctx, Request{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Patience: c.Patience})
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,7 @@
 // A Client is made once by each who calls others. Begin makes a request of a
 // protocol.Route and of who is meant: address, identity headers, and a limit for
 // standstill. The caller adds what is particular, and Send sends it. Ask is all of
-// that for questions whose body and answer are JSON.
+// that for requests whose body and answer are JSON.
 //
 // Requests go over package transport. way.go
 // decides when that is inside TLS, and whom the certificate must name. Exchange.Send signs

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
-// Call says what is asked of whom.
-type Call struct {
+// Request says what is asked of whom.
+type Request struct {
 	Route protocol.Route
 	To    protocol.Target // with no ID, any daemon of the cluster at the URL is meant
 	// Target is path and query; "" for a route without wildcards and parameters.
@@ -45,36 +45,36 @@ type Call struct {
 // to Header, and give it a body.
 type Exchange struct {
 	Header http.Header
-	// Guard ends the exchange when nothing has moved for the Patience of the Call:
+	// Guard ends the exchange when nothing has moved for the Patience of the Request:
 	// whoever moves bytes tells it. It is nil without Patience.
 	Guard *StallGuard
 
 	client  *Client
-	call    Call
+	req     Request
 	request *http.Request
 }
 
 // Begin makes a request. The caller must call End when the answer has been read.
 // Errors: dfs.Invalid for an address that cannot be called.
-func (c *Client) Begin(ctx context.Context, call Call) (*Exchange, error) {
-	address, err := c.address(&call)
+func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) {
+	address, err := c.address(&request)
 	if err != nil {
 		return nil, err
 	}
-	call.Role = cmp.Or(call.Route.Server, call.Role)
-	if c.config.Mint != nil && call.Role == dfs.RoleDataNode {
-		call.To.AccessToken = c.config.Mint().AccessToken(call.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&call.Route)})
+	request.Role = cmp.Or(request.Route.Server, request.Role)
+	if c.config.Mint != nil && request.Role == dfs.RoleDataNode {
+		request.To.AccessToken = c.config.Mint().AccessToken(request.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)})
 	}
-	x := &Exchange{client: c, call: call}
-	if call.Patience > 0 {
-		ctx, x.Guard = WatchStall(ctx, call.Patience)
+	x := &Exchange{client: c, req: request}
+	if request.Patience > 0 {
+		ctx, x.Guard = WatchStall(ctx, request.Patience)
 	}
-	x.request, err = http.NewRequestWithContext(ctx, call.Route.Method, "/", nil)
+	x.request, err = http.NewRequestWithContext(ctx, request.Route.Method, "/", nil)
 	if err != nil {
 		x.End()
 		return nil, dfs.Errorf(dfs.Internal, "the request cannot be made: %w", err)
 	}
-	*x.request.URL, x.request.Host, x.request.Close = address, address.Host, call.Anybody
+	*x.request.URL, x.request.Host, x.request.Close = address, address.Host, request.Anybody
 	x.Header = x.request.Header
 	x.identify()
 	if trace := dfs.TraceIn(ctx); trace != nil {
@@ -84,14 +84,14 @@ func (c *Client) Begin(ctx context.Context, call Call) (*Exchange, error) {
 }
 
 // address puts together where a call goes.
-func (c *Client) address(call *Call) (u url.URL, err error) {
-	baseURL, err := c.ParseURL(call.To.URL)
+func (c *Client) address(request *Request) (u url.URL, err error) {
+	baseURL, err := c.ParseURL(request.To.URL)
 	if err != nil {
 		return u, err
 	}
-	target := call.Target
+	target := request.Target
 	if target == "" {
-		target = call.Route.Pattern
+		target = request.Route.Pattern
 	}
 	u.Scheme, u.Host, _ = strings.Cut(baseURL, "://")
 	u.RawPath, u.RawQuery, _ = strings.Cut(target, "?")
@@ -106,10 +106,10 @@ func (c *Client) address(call *Call) (u url.URL, err error) {
 
 // identify says who is meant.
 func (x *Exchange) identify() {
-	if x.call.Anybody {
+	if x.req.Anybody {
 		return
 	}
-	if id := x.call.To.ID; id != "" {
+	if id := x.req.To.ID; id != "" {
 		x.Header.Set(protocol.HeaderNodeID, string(id))
 	}
 	if cluster := x.client.config.ClusterID(); cluster != "" {
@@ -134,7 +134,7 @@ func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
 // SetJSON gives the request a body of JSON.
 func (x *Exchange) SetJSON(text []byte) {
 	x.SetBytes("application/json", text)
-	if x.call.To.AccessToken != "" {
+	if x.req.To.AccessToken != "" {
 		x.Header.Set(protocol.HeaderDigest, accesstoken.Digest(text))
 	}
 }
@@ -151,23 +151,23 @@ func (x *Exchange) SetBytes(contentType string, text []byte) {
 // must be closed. Errors are those of carrier.Transport (see NotSent, TimedOut and
 // Failure), and dfs.Unauthenticated when somebody else has answered.
 func (x *Exchange) Send() (*http.Response, error) {
-	call := &x.call
-	signature := accesstoken.Sign(x.request, call.To.AccessToken, call.Behind)
+	request := &x.req
+	signature := accesstoken.Sign(x.request, request.To.AccessToken, request.Behind)
 	response, err := x.way().single.RoundTrip(x.request)
-	if err != nil || signature.IsZero() || !call.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
+	if err != nil || signature.IsZero() || !request.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err
 	}
-	return proven(response, signature, cmp.Or(call.MaxAnswer, call.Route.Answer.Bytes))
+	return proven(response, signature, cmp.Or(request.MaxAnswer, request.Route.Answer.Bytes))
 }
 
 // way chooses the connections. Those in the process have no buffer, so they carry only requests that
 // are sent while the response is read, one each.
 func (x *Exchange) way() *way {
-	if x.call.InProcess && x.client.own != nil && x.request.ContentLength > transport.PromptBody {
+	if x.req.InProcess && x.client.own != nil && x.request.ContentLength > transport.PromptBody {
 		x.request.URL.Scheme, x.request.Close = "http", true
 		return x.client.own
 	}
-	return x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: x.call.Role, ID: x.call.To.ID})
+	return x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: x.req.Role, ID: x.req.To.ID})
 }
 
 // proven reads an answer of at most limit bytes, and returns it if the DataNode has signed it.
@@ -200,7 +200,7 @@ func (x *Exchange) End() {
 // Failure says in a few words why there was no answer, or not all of one.
 func (x *Exchange) Failure(err error) error {
 	if x.Stalled() {
-		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.call.Patience)
+		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.req.Patience)
 	}
 	if ended := x.Context().Err(); ended != nil {
 		return dfs.Errorf(dfs.Unavailable, "the transfer was canceled: %w", ended)

@@ -62,9 +62,9 @@ func eachKind(t *testing.T, handler http.HandlerFunc, test func(t *testing.T, c 
 // TestAsk: both sides say who they are, and nobody else is believed.
 func TestAsk(t *testing.T) {
 	eachKind(t, func(w http.ResponseWriter, r *http.Request) {
-		var question protocol.StatChunksRequest
-		if err := protocol.DecodeJSON(r.Body, 1000, true, &question); err != nil || len(question.IDs) != 1 || r.Header.Get(protocol.HeaderClusterID) != string(cluster) {
-			t.Errorf("%v, %+v, %v", err, question, r.Header)
+		var request protocol.StatChunksRequest
+		if err := protocol.DecodeJSON(r.Body, 1000, true, &request); err != nil || len(request.IDs) != 1 || r.Header.Get(protocol.HeaderClusterID) != string(cluster) {
+			t.Errorf("%v, %+v, %v", err, request, r.Header)
 		}
 		w.Header().Set(protocol.HeaderNodeID, "dn1")
 		switch r.Header.Get(protocol.HeaderNodeID) {
@@ -73,13 +73,13 @@ func TestAsk(t *testing.T) {
 		case "long":
 			_, _ = io.WriteString(w, `{"chunks":[`+strings.Repeat(" ", 5000)+`]}`)
 		default:
-			protocol.WriteJSON(w, http.StatusOK, protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{{ID: question.IDs[0], Size: 7}}})
+			protocol.WriteJSON(w, http.StatusOK, protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{{ID: request.IDs[0], Size: 7}}})
 		}
 	}, func(t *testing.T, c *peer.Client, baseURL string) {
 		for id, want := range map[dfs.NodeID]dfs.Code{"dn1": "", "": "", "dn2": dfs.Conflict, "refused": dfs.OverLimit, "long": dfs.Conflict} {
 			var reply protocol.StatChunksReply
-			call := peer.Call{Route: protocol.StatChunks, To: protocol.Target{ID: id, URL: baseURL}, Patience: time.Minute, MaxAnswer: 4000}
-			err := c.Ask(t.Context(), call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{3}}, &reply)
+			request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: id, URL: baseURL}, Patience: time.Minute, MaxAnswer: 4000}
+			err := c.Ask(t.Context(), request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{3}}, &reply)
 			if want == "" && (err != nil || len(reply.Chunks) != 1 || reply.Chunks[0].Size != 7) || want != "" && dfs.CodeOf(err) != want {
 				t.Errorf("%q: %+v, %v; want %q", id, reply, err, want)
 			}
@@ -101,7 +101,7 @@ func TestAnybody(t *testing.T) {
 	}, func(t *testing.T, c *peer.Client, baseURL string) {
 		clear(from)
 		for range 3 {
-			x, err := c.Begin(t.Context(), peer.Call{Route: protocol.Identity, To: protocol.Target{ID: "dn1", URL: baseURL}, Anybody: true})
+			x, err := c.Begin(t.Context(), peer.Request{Route: protocol.Identity, To: protocol.Target{ID: "dn1", URL: baseURL}, Anybody: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,7 +157,7 @@ func TestBodies(t *testing.T) {
 	}, func(t *testing.T, c *peer.Client, baseURL string) {
 		for range 5 {
 			for id, want := range map[string]dfs.Code{"1": "", "full": dfs.NoSpace} {
-				x, err := c.Begin(t.Context(), peer.Call{Route: protocol.PutChunk, To: protocol.Target{URL: baseURL}, Target: protocol.PutChunk.Path(id), Patience: time.Minute})
+				x, err := c.Begin(t.Context(), peer.Request{Route: protocol.PutChunk, To: protocol.Target{URL: baseURL}, Target: protocol.PutChunk.Path(id), Patience: time.Minute})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -193,7 +193,7 @@ func TestBodies(t *testing.T) {
 // TestStandstill: a call ends when nothing moves, however long it may take.
 func TestStandstill(t *testing.T) {
 	eachKind(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, func(t *testing.T, c *peer.Client, baseURL string) {
-		err := c.Ask(t.Context(), peer.Call{Route: protocol.VerifyChunk, To: protocol.Target{URL: baseURL}, Target: "/chunks/1/verify", Patience: 50 * time.Millisecond}, nil, nil)
+		err := c.Ask(t.Context(), peer.Request{Route: protocol.VerifyChunk, To: protocol.Target{URL: baseURL}, Target: "/chunks/1/verify", Patience: 50 * time.Millisecond}, nil, nil)
 		if dfs.CodeOf(err) != dfs.Timeout || !strings.Contains(err.Error(), "no progress for 50ms") {
 			t.Error(err)
 		}

@@ -65,7 +65,7 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 		} {
 			tlsIdentity := &credential.TLSIdentity{Mode: test.mode, Believed: []dfs.Fingerprint{secret.Fingerprint()}, Bearer: "key"}
 			c := client(t, peer.Config{TLSIdentity: func() *credential.TLSIdentity { return tlsIdentity }})
-			err := c.Ask(t.Context(), peer.Call{Route: test.route, To: test.to}, protocol.Empty{}, nil)
+			err := c.Ask(t.Context(), peer.Request{Route: test.route, To: test.to}, protocol.Empty{}, nil)
 			seen := ""
 			if len(got) > 0 {
 				seen = <-got
@@ -77,7 +77,7 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 	})
 }
 
-// Ceph CVE-2018-1128: an answer that was captured proves nothing for the next question.
+// Ceph CVE-2018-1128: an answer that was captured proves nothing for the next request.
 func TestReplayedAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		mint := accesstoken.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
@@ -92,11 +92,11 @@ func TestReplayedAnswer(t *testing.T) {
 			w.Header().Set(protocol.HeaderNodeID, "dn1")
 		}))
 		c := client(t, peer.Config{Mint: func() *accesstoken.Mint { return mint }})
-		call := peer.Call{Route: protocol.StatChunks, To: protocol.Target{ID: "dn1", URL: server.URL}}
-		if err := c.Ask(t.Context(), call, protocol.Empty{}, nil); err != nil {
+		request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: "dn1", URL: server.URL}}
+		if err := c.Ask(t.Context(), request, protocol.Empty{}, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Ask(t.Context(), call, protocol.Empty{}, nil); err == nil || !strings.Contains(err.Error(), "not signed") {
+		if err := c.Ask(t.Context(), request, protocol.Empty{}, nil); err == nil || !strings.Contains(err.Error(), "not signed") {
 			t.Errorf("the replay was believed: %v", err)
 		}
 	})

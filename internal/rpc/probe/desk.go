@@ -26,30 +26,30 @@ func NewDesk(dialer *Dialer, cluster func() dfs.ClusterID, raft func(ctx context
 	return &Desk{dialer: dialer, cluster: cluster, raft: raft, slots: make(chan struct{}, atATime)}
 }
 
-// Reach answers a question. Errors: dfs.Invalid for one that cannot be
+// Reach answers a request. Errors: dfs.Invalid for one that cannot be
 // answered, dfs.OverLimit when too many are being answered, dfs.Unavailable when
 // this daemon cannot tell.
-func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (protocol.ReachReply, error) {
-	want := Want{ClusterID: d.cluster(), Role: question.Role, Instance: question.Instance, Nonce: question.Nonce}
+func (d *Desk) Reach(ctx context.Context, request protocol.ReachRequest) (protocol.ReachReply, error) {
+	want := Want{ClusterID: d.cluster(), Role: request.Role, Instance: request.Instance, Nonce: request.Nonce}
 	var err error
-	if want.ID, err = dfs.ParseNodeID(string(question.ID)); err != nil {
+	if want.ID, err = dfs.ParseNodeID(string(request.ID)); err != nil {
 		return protocol.ReachReply{}, err
 	}
 	switch {
-	case question.Role != dfs.RoleNameNode && question.Role != dfs.RoleDataNode:
-		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "%.40q is not a daemon role", question.Role)
-	case question.URL == "" && question.RaftAddr == "":
+	case request.Role != dfs.RoleNameNode && request.Role != dfs.RoleDataNode:
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "%.40q is not a daemon role", request.Role)
+	case request.URL == "" && request.RaftAddr == "":
 		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "there is no address to probe")
-	case question.RaftAddr != "" && d.raft == nil:
+	case request.RaftAddr != "" && d.raft == nil:
 		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "a DataNode cannot probe a Raft address: ask a NameNode")
 	}
-	if question.URL != "" {
-		if question.URL, err = dfs.ParseBaseURL(question.URL); err != nil {
+	if request.URL != "" {
+		if request.URL, err = dfs.ParseBaseURL(request.URL); err != nil {
 			return protocol.ReachReply{}, err
 		}
 	}
-	if question.RaftAddr != "" {
-		if question.RaftAddr, err = dfs.ParseHostPort(question.RaftAddr); err != nil {
+	if request.RaftAddr != "" {
+		if request.RaftAddr, err = dfs.ParseHostPort(request.RaftAddr); err != nil {
 			return protocol.ReachReply{}, err
 		}
 	}
@@ -60,15 +60,15 @@ func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (proto
 		return protocol.ReachReply{}, dfs.Errorf(dfs.OverLimit, "%d addresses are already being probed; try again", atATime)
 	}
 	problem := Problem("")
-	if question.URL != "" {
+	if request.URL != "" {
 		var answer Answer
-		if answer, problem = d.dialer.Dial(ctx, question.URL, want); answer.Refuses {
+		if answer, problem = d.dialer.Dial(ctx, request.URL, want); answer.Refuses {
 			// A follower learns of an enrolment, or of a new secret, after the leader that asks.
 			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; try again", want.ID)
 		}
 	}
-	if problem == "" && question.RaftAddr != "" {
-		problem = d.raft(ctx, question.RaftAddr, want)
+	if problem == "" && request.RaftAddr != "" {
+		problem = d.raft(ctx, request.RaftAddr, want)
 	}
 	return protocol.ReachReply{Reached: problem == "", Problem: string(problem)}, nil
 }

@@ -37,7 +37,7 @@ type Want struct {
 type Answer struct {
 	protocol.IdentityReply
 	// Skew is how far its clock is ahead of the dialler's, beyond what the time
-	// between question and answer explains.
+	// between request and answer explains.
 	Skew time.Duration
 	// Refuses says that a DataNode with the wanted ID did not accept the dialler's access token.
 	Refuses bool
@@ -59,7 +59,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	var answer Answer
-	asked := d.now()
+	requestedAt := d.now()
 	response, err := d.get(ctx, baseURL, want, protocol.Identity)
 	if err != nil {
 		return Answer{Slow: isSlow(ctx, err)}, problemOf(ctx, err)
@@ -87,7 +87,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 		return Answer{}, protocol.ReachAnother
 	}
 	answer.Version = dfs.SaidVersion(answer.Version)
-	answer.Skew = Skew(time.UnixMilli(answer.Time), asked, d.now())
+	answer.Skew = Skew(time.UnixMilli(answer.Time), requestedAt, d.now())
 	if !want.is(&answer.IdentityReply) {
 		return answer, protocol.ReachAnother
 	}
@@ -95,7 +95,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 }
 
 func (d *Dialer) get(ctx context.Context, baseURL string, want Want, route protocol.Route) (*http.Response, error) {
-	x, err := d.Peers.Begin(ctx, peer.Call{Route: route, Role: want.Role, To: protocol.Target{ID: want.ID, URL: baseURL}, Anybody: true})
+	x, err := d.Peers.Begin(ctx, peer.Request{Route: route, Role: want.Role, To: protocol.Target{ID: want.ID, URL: baseURL}, Anybody: true})
 	if err != nil {
 		return nil, err
 	}
@@ -129,8 +129,8 @@ func (w *Want) refusesWith(header http.Header) bool {
 
 // Skew tells how far a clock that was read between asked and answered is ahead
 // for certain.
-func Skew(theirs, asked, answered time.Time) time.Duration {
-	switch asked, answered := asked.Truncate(time.Millisecond), answered; {
+func Skew(theirs, requestedAt, answered time.Time) time.Duration {
+	switch asked, answered := requestedAt.Truncate(time.Millisecond), answered; {
 	case theirs.Before(asked):
 		return theirs.Sub(asked)
 	case theirs.After(answered):
@@ -167,12 +167,12 @@ type Witness struct {
 
 // Ask has a witness dial somebody. It returns false when nothing is to be had
 // from it: it cannot be reached, is busy, or is not who it is taken for.
-func (d *Dialer) Ask(ctx context.Context, witness Witness, question protocol.ReachRequest) (reached, ok bool) {
+func (d *Dialer) Ask(ctx context.Context, witness Witness, request protocol.ReachRequest) (reached, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var reply protocol.ReachReply
 	to := protocol.Target{ID: witness.ID, URL: witness.URL}
-	if err := d.Peers.Ask(ctx, peer.Call{Route: protocol.Reach, Role: witness.Role, To: to}, question, &reply); err != nil {
+	if err := d.Peers.Ask(ctx, peer.Request{Route: protocol.Reach, Role: witness.Role, To: to}, request, &reply); err != nil {
 		return false, false
 	}
 	return reply.Reached, true

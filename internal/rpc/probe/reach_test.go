@@ -168,9 +168,9 @@ func TestDesk(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		there := server(t, daemon())
 		for name, c := range map[string]struct {
-			question protocol.ReachRequest
-			want     protocol.ReachReply
-			code     dfs.Code
+			request protocol.ReachRequest
+			want    protocol.ReachReply
+			code    dfs.Code
 		}{
 			"reached":     {protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, Instance: instance, URL: there}, protocol.ReachReply{Reached: true}, ""},
 			"another":     {protocol.ReachRequest{ID: "dn2", Role: dfs.RoleDataNode, URL: there}, protocol.ReachReply{Problem: protocol.ReachAnother}, ""},
@@ -181,7 +181,7 @@ func TestDesk(t *testing.T) {
 			"bad address": {protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: there + "/x?y"}, protocol.ReachReply{}, dfs.Invalid},
 			"Raft":        {protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: there, RaftAddr: "h:1"}, protocol.ReachReply{}, dfs.Invalid},
 		} {
-			got, err := desk(t).Reach(t.Context(), c.question)
+			got, err := desk(t).Reach(t.Context(), c.request)
 			if got != c.want || dfs.CodeOf(err) != c.code {
 				t.Errorf("%s: %+v, %v", name, got, err)
 			}
@@ -198,20 +198,20 @@ func TestDeskIsBounded(t *testing.T) {
 			<-r.Context().Done()
 		})
 		d := desk(t)
-		question := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: silent}
+		request := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: silent}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		const most = 16
 		for range most {
 			go func() { // ends with ctx, and is waited for below
-				_, _ = d.Reach(ctx, question)
+				_, _ = d.Reach(ctx, request)
 				done <- struct{}{}
 			}()
 		}
 		for range most {
 			<-arrived
 		}
-		if _, err := d.Reach(t.Context(), question); dfs.CodeOf(err) != dfs.OverLimit {
+		if _, err := d.Reach(t.Context(), request); dfs.CodeOf(err) != dfs.OverLimit {
 			t.Errorf("one too many: %v", err)
 		}
 		cancel()
@@ -229,13 +229,13 @@ func TestAsk(t *testing.T) {
 		witness := func(id string) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set(protocol.HeaderNodeID, id)
-				var question protocol.ReachRequest
-				err := protocol.DecodeJSON(r.Body, 1<<10, true, &question)
+				var request protocol.ReachRequest
+				err := protocol.DecodeJSON(r.Body, 1<<10, true, &request)
 				if err != nil {
 					protocol.WriteError(w, err)
 					return
 				}
-				reply, err := d.Reach(r.Context(), question)
+				reply, err := d.Reach(r.Context(), request)
 				if err != nil {
 					protocol.WriteError(w, err)
 					return
@@ -253,8 +253,8 @@ func TestAsk(t *testing.T) {
 			"a web server":    {server(t, http.NotFound), there, false, false},
 			"no witness":      {nobody(t), there, false, false},
 		} {
-			question := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: c.subject}
-			reached, ok := dialer(t).Ask(t.Context(), probe.Witness{ID: "nn2", URL: c.witness}, question)
+			request := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: c.subject}
+			reached, ok := dialer(t).Ask(t.Context(), probe.Witness{ID: "nn2", URL: c.witness}, request)
 			if reached != c.reached || ok != c.ok {
 				t.Errorf("%s: reached %t, ok %t", name, reached, ok)
 			}

@@ -137,12 +137,12 @@ func (d *Delegator) Run() {
 
 // askForOne returns false if the cluster has granted none of some choices.
 func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
-	asked := false
+	requested := false
 	for _, w := range choices {
 		if _, waits := refused[w]; waits {
 			continue
 		}
-		asked = true
+		requested = true
 		err := d.ask(w)
 		if err == nil {
 			return true
@@ -156,5 +156,5 @@ func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
 			refused[w] = time.Now().Add(writeRefusedFor)
 		}
 	}
-	return !asked
+	return !requested
 }

@@ -83,7 +83,7 @@ func (t *Table[F]) LatestIndex() uint64 {
 
 // validFor returns how much longer the attributes of a node may be shown. The caller holds mu.
 func (t *Table[F]) validFor(n *Node[F]) time.Duration {
-	since := n.asked
+	since := n.requestedAt
 	switch {
 	case n.info.Index < n.changedAt || since.IsZero():
 		return 0

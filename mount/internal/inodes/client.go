@@ -31,8 +31,8 @@ type Client struct {
 func NewClient(c *client.Client) Client { return Client{client: c} }
 
 // call makes one metadata request, whose errors are those of package client.
-func (c Client) call(ctx context.Context, route protocol.Route, call leader.Call) error {
-	return c.public(clientcore.Of(c.client).Names().Call(ctx, route, call))
+func (c Client) call(ctx context.Context, route protocol.Route, request leader.Request) error {
+	return c.public(clientcore.Of(c.client).Names().Call(ctx, route, request))
 }
 
 // public gives an error, which may be nil, the form that those of package client have.
@@ -98,7 +98,7 @@ func setNumber(query url.Values, name string, value uint64) {
 // read returns at least one inode, and the whole reply.
 func (c Client) read(ctx context.Context, route protocol.Route, query url.Values) ([]Inode, *protocol.Inodes, error) {
 	var reply protocol.Inodes
-	if err := c.call(ctx, route, leader.Call{Query: query, Out: &reply}); err != nil {
+	if err := c.call(ctx, route, leader.Request{Query: query, Out: &reply}); err != nil {
 		return nil, nil, err
 	}
 	if len(reply.Inodes) == 0 {
@@ -154,7 +154,7 @@ func (c Client) change(ctx context.Context, route protocol.Route, body any, name
 		}
 	}
 	var reply protocol.Inodes
-	err := c.call(ctx, route, leader.Call{Body: body, Out: &reply})
+	err := c.call(ctx, route, leader.Request{Body: body, Out: &reply})
 	return c.touchedOf(&reply), err
 }
 
@@ -211,7 +211,7 @@ func (c Client) Changes(ctx context.Context, dir, since uint64, wait time.Durati
 	setNumber(query, protocol.QuerySince, since)
 	setNumber(query, protocol.QueryWait, uint64(max(0, wait.Milliseconds())))
 	var page protocol.InvalidationPage
-	err := c.call(ctx, protocol.Invalidations, leader.Call{Query: query, Out: &page})
+	err := c.call(ctx, protocol.Invalidations, leader.Request{Query: query, Out: &page})
 	if errors.Is(err, client.ErrTooLate) && since != 0 {
 		return c.Changes(ctx, dir, 0, 0)
 	}

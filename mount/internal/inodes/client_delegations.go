@@ -46,7 +46,7 @@ func (c Client) delegationQuery() url.Values {
 func (c Client) Delegate(ctx context.Context, dir string, write bool, inodes int) (protocol.Delegation, error) {
 	var reply protocol.Delegation
 	request := protocol.DelegateRequest{Path: dir, Write: write, Inodes: inodes}
-	err := c.call(ctx, protocol.Delegate, leader.Call{Query: c.delegationQuery(), Body: request, Out: &reply})
+	err := c.call(ctx, protocol.Delegate, leader.Request{Query: c.delegationQuery(), Body: request, Out: &reply})
 	return reply, err
 }
 
@@ -56,7 +56,7 @@ func (c Client) RenewDelegation(ctx context.Context, token uint64, wait time.Dur
 	setNumber(query, protocol.QueryDelegation, token)
 	setNumber(query, protocol.QueryWait, uint64(max(0, wait.Milliseconds())))
 	var reply protocol.DelegationState
-	err := c.call(ctx, protocol.RenewDelegation, leader.Call{Query: query, Out: &reply})
+	err := c.call(ctx, protocol.RenewDelegation, leader.Request{Query: query, Out: &reply})
 	return reply.Recalled, err
 }
 
@@ -117,7 +117,7 @@ func (c Client) request(o Operations) *protocol.Operations {
 // An error is that of the first which was not applied before, or ErrConflict when the delegation has ended.
 func (c Client) Apply(ctx context.Context, operations Operations) (applied uint64, _ error) {
 	var reply protocol.OperationsReply
-	err := c.call(ctx, protocol.ApplyOperations, leader.Call{Body: c.request(operations), Out: &reply})
+	err := c.call(ctx, protocol.ApplyOperations, leader.Request{Body: c.request(operations), Out: &reply})
 	return reply.Applied, err
 }
 

@@ -38,7 +38,7 @@ func (c Client) NewExclusiveSession(ctx context.Context, dir string, ttl time.Du
 		return client.Lease{}, c.public(err)
 	}
 	if !clientcore.Of(c.client).NameNodes.SetSession(dfs.Session{Token: lease.Token, Exclusive: true}) {
-		clientcore.Of(c.client).Names().Tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: lease.Token}})
+		clientcore.Of(c.client).Names().Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: lease.Token}})
 		return client.Lease{}, c.public(dfs.Errorf(dfs.Invalid, "this client is bound to an exclusive session already; make another client"))
 	}
 	return lease, nil
@@ -49,7 +49,7 @@ func (c Client) NewExclusiveSession(ctx context.Context, dir string, ttl time.Du
 func (c Client) KeepOpen(ctx context.Context, session uint64, unpin []uint64, pin []dfs.Ref) (int, error) {
 	request := protocol.KeepOpenRequest{Session: session, Unpin: unpin, Pin: pin}
 	var reply protocol.KeepOpenReply
-	err := c.call(ctx, protocol.KeepOpen, leader.Call{Body: request, Out: &reply})
+	err := c.call(ctx, protocol.KeepOpen, leader.Request{Body: request, Out: &reply})
 	return reply.Pinned, err
 }
 
@@ -69,7 +69,7 @@ func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at 
 		request.Pin = []dfs.Ref{at}
 	}
 	var reply protocol.KeepOpenReply
-	if err := c.call(ctx, protocol.KeepOpen, leader.Call{Body: request, Out: &reply}); err != nil {
+	if err := c.call(ctx, protocol.KeepOpen, leader.Request{Body: request, Out: &reply}); err != nil {
 		return nil, nil, err
 	}
 	if reply.Pinned < len(request.Pin) || reply.File == nil || reply.File.Inode != at.Inode {
@@ -87,7 +87,7 @@ func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at 
 func (c Client) Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error) {
 	var reply protocol.KeepOpenReply
 	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}
-	err := c.call(ctx, protocol.KeepOpen, leader.Call{Body: request, Out: &reply})
+	err := c.call(ctx, protocol.KeepOpen, leader.Request{Body: request, Out: &reply})
 	if err == nil && reply.Clock != 0 {
 		clientcore.Of(c.client).NoteClusterTime(time.UnixMilli(reply.Clock))
 	}
@@ -98,7 +98,7 @@ func (c Client) Renew(ctx context.Context, session, acknowledge uint64) (revoked
 func (c Client) Locks(ctx context.Context, name string) ([]protocol.Lock, error) {
 	var reply protocol.LocksReply
 	err := clientcore.Of(c.client).Names().At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
-		return c.call(ctx, protocol.ListLocks, leader.Call{Query: namenodes.PathQuery(path), Out: &reply})
+		return c.call(ctx, protocol.ListLocks, leader.Request{Query: namenodes.PathQuery(path), Out: &reply})
 	})
 	return reply.Locks, c.public(err)
 }
@@ -108,7 +108,7 @@ func (c Client) Locks(ctx context.Context, name string) ([]protocol.Lock, error)
 func (c Client) Lock(ctx context.Context, at dfs.Ref, lock dfs.FileLock, wait time.Duration) (Touched, error) {
 	request := protocol.LockFileRequest{At: at, Lock: lock, Wait: uint64(max(0, wait.Milliseconds()))}
 	var reply protocol.Inodes
-	err := c.call(ctx, protocol.LockFile, leader.Call{Body: request, Out: &reply})
+	err := c.call(ctx, protocol.LockFile, leader.Request{Body: request, Out: &reply})
 	if err == nil && reply.Conflict != nil {
 		err = dfs.Errorf(dfs.Locked, "inode %d is locked; wait, or see who holds it with 'dfs lock ls'", at.Inode)
 	}
@@ -119,7 +119,7 @@ func (c Client) Lock(ctx context.Context, at dfs.Ref, lock dfs.FileLock, wait ti
 func (c Client) TestLock(ctx context.Context, at dfs.Ref, lock dfs.FileLock) (dfs.FileLock, error) {
 	request := protocol.LockFileRequest{At: at, Lock: lock, Test: true}
 	var reply protocol.Inodes
-	if err := c.call(ctx, protocol.LockFile, leader.Call{Body: request, Out: &reply}); err != nil || reply.Conflict == nil {
+	if err := c.call(ctx, protocol.LockFile, leader.Request{Body: request, Out: &reply}); err != nil || reply.Conflict == nil {
 		return dfs.FileLock{Kind: dfs.LockNone}, err
 	}
 	return *reply.Conflict, nil

@@ -20,15 +20,15 @@ type Node[F any] struct {
 	last     Name[F]   // that it was given, also when it has lost it
 	children map[string]*Node[F]
 
-	info      Inode     // with the size and the time of changes that are not committed
-	stamp     stamp     // of info
-	asked     time.Time // info was true at some moment after this; zero when it is outdated
-	known     time.Time // a response to an earlier request may be older than info
-	changedAt uint64    // the log index of the latest change that is known
-	changed   time.Time // of a directory: when this mount has last changed a name in it
-	queued    bool      // the uploader has it, and the cluster not yet
-	ino       uint64    // the st_ino that it was given then; else 0
-	missing   bool      // the cluster does not find it any more
+	info        Inode     // with the size and the time of changes that are not committed
+	stamp       stamp     // of info
+	requestedAt time.Time // info was true at some moment after this; zero when it is outdated
+	known       time.Time // a response to an earlier request may be older than info
+	changedAt   uint64    // the log index of the latest change that is known
+	changed     time.Time // of a directory: when this mount has last changed a name in it
+	queued      bool      // the uploader has it, and the cluster not yet
+	ino         uint64    // the st_ino that it was given then; else 0
+	missing     bool      // the cluster does not find it any more
 
 	file  *F     // nil until it is needed
 	edits *edits // nil unless it is open
@@ -121,7 +121,7 @@ func (n *Node[F]) distrust() {
 }
 
 // expire has the cluster asked again for the attributes.
-func (n *Node[F]) expire() { n.stamp, n.asked = stamp{}, time.Time{} }
+func (n *Node[F]) expire() { n.stamp, n.requestedAt = stamp{}, time.Time{} }
 
 // setAttributes makes a change to info that is in the cluster, or is going to be.
 func (n *Node[F]) setAttributes(set map[string]string, remove []string) {

@@ -150,8 +150,8 @@ func (t *Table[F]) stampOf(info Inode) stamp {
 }
 
 // take makes info that of the node, unless the node has something newer.
-func (t *Table[F]) take(n *Node[F], info Inode, asked time.Time) {
-	older := n.known.After(asked) && info.Index <= n.info.Index
+func (t *Table[F]) take(n *Node[F], info Inode, requestedAt time.Time) {
+	older := n.known.After(requestedAt) && info.Index <= n.info.Index
 	if older || !info.IsDir() && info.Version < n.info.Version {
 		return
 	}
@@ -160,7 +160,7 @@ func (t *Table[F]) take(n *Node[F], info Inode, asked time.Time) {
 		return
 	}
 	own := n.info
-	n.info, n.stamp, n.asked, n.known, n.missing = info, t.stampOf(info), asked, time.Now(), false
+	n.info, n.stamp, n.requestedAt, n.known, n.missing = info, t.stampOf(info), requestedAt, time.Now(), false
 	if n.edits == nil {
 		if info.Version != own.Version {
 			n.pages.outdate()
@@ -190,7 +190,7 @@ func laterOf(a, b time.Time) time.Time {
 
 // Learn takes what the cluster has said of a name, and counts a lookup of its node. Without a name,
 // the node gets none.
-func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
+func (t *Table[F]) Learn(at Name[F], info Inode, requestedAt time.Time) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := at.Dir.children[at.Name]
@@ -211,7 +211,7 @@ func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
 			t.byInode[info.Inode] = n
 		}
 	}
-	t.take(n, info, asked)
+	t.take(n, info, requestedAt)
 	if n.lookups++; at.Name != "" && !info.Deleted {
 		n.attach(at)
 	}
@@ -219,7 +219,7 @@ func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
 }
 
 // Refresh takes what the cluster has said of a node, and tells whether it was of that node.
-func (t *Table[F]) Refresh(n *Node[F], info Inode, asked time.Time) bool {
+func (t *Table[F]) Refresh(n *Node[F], info Inode, requestedAt time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == t.root && info.Inode != n.info.Inode && info.IsDir() { // another directory has its path
@@ -231,12 +231,12 @@ func (t *Table[F]) Refresh(n *Node[F], info Inode, asked time.Time) bool {
 	if !t.standsFor(n, info) {
 		return false
 	}
-	t.take(n, info, asked)
+	t.take(n, info, requestedAt)
 	return true
 }
 
 // Touched takes the outcome of a change that this mount has made in some directories.
-func (t *Table[F]) Touched(outcome Touched, asked time.Time, dirs ...*Node[F]) {
+func (t *Table[F]) Touched(outcome Touched, requestedAt time.Time, dirs ...*Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
@@ -248,7 +248,7 @@ func (t *Table[F]) Touched(outcome Touched, asked time.Time, dirs ...*Node[F]) {
 			if info.Index == n.info.Index { // a change that is queued under a delegation has no index of its own
 				n.known = time.Time{}
 			}
-			t.take(n, info, asked)
+			t.take(n, info, requestedAt)
 		}
 	}
 }
@@ -326,10 +326,10 @@ func (t *Table[F]) NotFound(n *Node[F]) {
 }
 
 // Vanished notes that nothing had a name when the cluster was asked.
-func (t *Table[F]) Vanished(at Name[F], asked time.Time) {
+func (t *Table[F]) Vanished(at Name[F], requestedAt time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(asked) {
+	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(requestedAt) {
 		n.detach(at)
 	}
 }

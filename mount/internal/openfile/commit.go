@@ -25,7 +25,7 @@ func (f *File[F]) Commit() error {
 	if err := f.Ready(); err != nil || !f.m.Nodes.IsDirty(f.Node) {
 		return err
 	}
-	asked, wasHeld := time.Now(), f.State() == Held
+	requestedAt, wasHeld := time.Now(), f.State() == Held
 	merge := func() error { return f.store((*writebuffer.Buffer).Merge) }
 	err := f.send(f.m.persistent(), merge)
 	if f.saveIfDeleted(err) {
@@ -43,7 +43,7 @@ func (f *File[F]) Commit() error {
 	}
 	f.describe(inodes.NoEdit)
 	f.apply(refused, err)
-	f.postpone(time.Since(asked))
+	f.postpone(time.Since(requestedAt))
 	return AboutContent(err)
 }
 
@@ -60,7 +60,7 @@ func (m *Mount[F]) mayEnd(err error) bool {
 
 // store sends the changes once, with the attributes that go with them.
 func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) error {
-	nodes, asked := f.m.Nodes, time.Now()
+	nodes, requestedAt := f.m.Nodes, time.Now()
 	attributes, err := client.NewAttributes(nodes.BeginCommit(f.Node))
 	f.described = inodes.Inode{}
 	f.pending.Store(0) // the cluster may count them at any moment
@@ -78,7 +78,7 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	f.mapped = false
 	nodes.EndCommit(f.Node, f.draftState())
 	if f.described.Inode != 0 && !f.m.Writeback { // a queue may know better by now
-		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, asked)
+		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, requestedAt)
 	}
 	return nil
 }

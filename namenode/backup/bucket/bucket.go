@@ -26,11 +26,11 @@ import (
 const (
 	scheme = "s3://"
 
-	callTimeout  = time.Minute     // for a listing or a removal
-	abortTimeout = 2 * time.Second // for giving up the parts of an upload that failed
-	partBytes    = 8 << 20         // of which a few lie in memory; S3 takes 10,000
-	maxPages     = 100             // of a listing, each of 1000 names
-	maxFreed     = 100             // backups whose versions one removal deletes
+	requestTimeout = time.Minute     // for a listing or a removal
+	abortTimeout   = 2 * time.Second // for giving up the parts of an upload that failed
+	partBytes      = 8 << 20         // of which a few lie in memory; S3 takes 10,000
+	maxPages       = 100             // of a listing, each of 1000 names
+	maxFreed       = 100             // backups whose versions one removal deletes
 )
 
 // Bucket is a backup.Shelf below a prefix in a bucket. It is safe for concurrent use.
@@ -107,7 +107,7 @@ func (b *Bucket) URL(name string) string { return scheme + b.name + "/" + b.pref
 
 // List is part of backup.Shelf.
 func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: new(b.prefix + prefix), Delimiter: new("/")})
 	for count := 0; pages.HasMorePages(); count++ {
@@ -189,7 +189,7 @@ func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) 
 
 // Remove is part of backup.Shelf.
 func (b *Bucket) Remove(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	deleted, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: new(b.prefix + name)})
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	maxCalls   = 4096 // of clients at once; more are told to come back
-	MaxNodes   = 1024 // of DataNodes and NameNodes
-	maxProbes  = 256  // of probes and operators
-	maxWaiting = 256  // that wait for something
-	maxFeeds   = 512
+	maxRequests = 4096 // of clients at once; more are told to come back
+	MaxNodes    = 1024 // of DataNodes and NameNodes
+	maxProbes   = 256  // of probes and operators
+	maxWaiting  = 256  // that wait for something
+	maxFeeds    = 512
 )
 
 // decodedFactor is how many bytes a body takes for each of its own: itself, and what it
@@ -34,13 +34,13 @@ type entrance struct {
 func newEntrance(memory admission.Memory) *entrance {
 	return &entrance{
 		places: [protocol.Classes]*admission.Places{
-			protocol.ClientClass:  admission.NewPlaces("client requests", maxCalls),
+			protocol.ClientClass:  admission.NewPlaces("client requests", maxRequests),
 			protocol.NodeClass:    admission.NewPlaces("node reports", MaxNodes),
 			protocol.ProbeClass:   admission.NewPlaces("probe and operator requests", maxProbes),
 			protocol.WaitingClass: admission.NewPlaces("long-running requests", maxWaiting),
 		},
 		shares: [protocol.Classes]*keyShares{
-			protocol.ClientClass: newKeyShares(maxCalls), protocol.NodeClass: newKeyShares(MaxNodes),
+			protocol.ClientClass: newKeyShares(maxRequests), protocol.NodeClass: newKeyShares(MaxNodes),
 			protocol.ProbeClass: newKeyShares(maxProbes), protocol.WaitingClass: newKeyShares(maxWaiting),
 		},
 		feeds:       admission.NewPlaces("event streams", maxFeeds),
@@ -56,7 +56,7 @@ var className = [protocol.Classes]string{
 }
 
 // read reads the body of a call. Nobody else waits for it: the call has no place yet.
-func (c *Call) read(route *protocol.Route) error {
+func (c *Request) read(route *protocol.Route) error {
 	body, err := admission.Calls.Body(c.w, c.Request, route.MaxBody, &c.Account, decodedFactor)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (s *Server) leave(r *http.Request, class protocol.Class) {
 func (s *Server) guarded(w http.ResponseWriter, r *http.Request) bool {
 	caller, err := s.Guard.Admit(r, &protocol.Unknown)
 	if err != nil {
-		s.Guard.Audit(&Call{Request: r, Caller: caller}, &protocol.Unknown, err)
+		s.Guard.Audit(&Request{Request: r, Caller: caller}, &protocol.Unknown, err)
 		s.fail(w, r, err)
 	}
 	return err == nil

@@ -68,7 +68,7 @@ func TestAnswersToChangesNeedNoRoom(t *testing.T) {
 		all = append(all, a)
 	}
 	for method, want := range map[string]dfs.Code{http.MethodGet: dfs.OverLimit, http.MethodPost: ""} {
-		c := &Call{Request: httptest.NewRequest(method, "/", nil), Account: e.budget.Open("b")}
+		c := &Request{Request: httptest.NewRequest(method, "/", nil), Account: e.budget.Open("b")}
 		if err := c.Bill(1 << 20); (err != nil || want != "") && dfs.CodeOf(err) != want {
 			t.Errorf("%s: %v", method, err)
 		}

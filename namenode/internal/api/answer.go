@@ -40,7 +40,7 @@ type Bytes struct {
 type sent struct{}
 
 // send sends an answer. An error means that nothing has been sent.
-func (s *Server) send(c *Call, answer Reply) error {
+func (s *Server) send(c *Request, answer Reply) error {
 	switch body := answer.Body.(type) {
 	case sent:
 		return nil
@@ -74,7 +74,7 @@ func (s *Server) send(c *Call, answer Reply) error {
 	return nil
 }
 
-func (s *Server) sendWhole(c *Call, status int, encoded []byte) {
+func (s *Server) sendWhole(c *Request, status int, encoded []byte) {
 	s.setIdentity(c.w)
 	c.w.extend()
 	header := c.w.Header()
@@ -92,7 +92,7 @@ func (s *Server) sendWhole(c *Call, status int, encoded []byte) {
 
 // Bill charges an answer to its call. What has changed something is answered whether
 // there is room or not.
-func (c *Call) Bill(bytes int) error {
+func (c *Request) Bill(bytes int) error {
 	if c.Method == http.MethodGet {
 		return c.Account.Take(c.Context(), int64(bytes))
 	}
@@ -102,7 +102,7 @@ func (c *Call) Bill(bytes int) error {
 
 // sendStream sends what is written as it is made. What goes wrong after its first byte
 // cuts the connection: the caller must not take a part for the whole.
-func (s *Server) sendStream(c *Call, status int, body *Stream) {
+func (s *Server) sendStream(c *Request, status int, body *Stream) {
 	s.setIdentity(c.w)
 	c.w.Header().Set("Content-Type", "application/json")
 	c.w.WriteHeader(status)

@@ -18,27 +18,27 @@ const itemBytes = 1 << 10
 
 // Item is one question of a batch, as a call of its own. Its memory is charged to the batch.
 type Item[Q, A any] struct {
-	Call
-	Question *Q
+	Request
+	Args *Q
 	*frame.Outcome[A]
 }
 
 // Batch makes the endpoint for a kind of batch, which takes one place and one check of the
 // leadership. Serve sets the outcome of each item, or returns an error and has done nothing.
 // Items are audited, logged and counted like the plain calls that they stand for.
-func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) error) Endpoint {
-	return Endpoint{kind.Route, func(c *Call) (Reply, error) {
+func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) error) Endpoint {
+	return Endpoint{kind.Route, func(c *Request) (Reply, error) {
 		kind := kind.Of(c.body)
-		questions, err := kind.Decode(c.body)
+		requests, err := kind.Decode(c.body)
 		if err != nil {
 			return Reply{}, err
 		}
-		if err := c.Account.TryTake(int64(len(questions)) * itemBytes); err != nil {
+		if err := c.Account.TryTake(int64(len(requests)) * itemBytes); err != nil {
 			return Reply{}, err
 		}
-		items, outcomes := make([]Item[Q, A], len(questions)), make([]frame.Outcome[A], len(questions))
+		items, outcomes := make([]Item[Q, A], len(requests)), make([]frame.Outcome[A], len(requests))
 		for i := range items {
-			items[i] = Item[Q, A]{Call{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &questions[i], &outcomes[i]}
+			items[i] = Item[Q, A]{Request{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &requests[i], &outcomes[i]}
 		}
 		if err := serve(c, items); err != nil {
 			return Reply{}, err
@@ -58,13 +58,13 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) err
 			if !kind.Alone.Mutates() {
 				c.reads = append(append(c.reads, items[i].Paths...), items[i].reads...)
 			}
-			c.server.itemEnded(&items[i].Call, i, outcomes[i].Err, took)
+			c.server.itemEnded(&items[i].Request, i, outcomes[i].Err, took)
 		}
 		return OK(Bytes{frame.ContentType, answer}), nil
 	}}
 }
 
-func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration) {
+func (s *Server) itemEnded(item *Request, place int, err error, took time.Duration) {
 	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return
 	}

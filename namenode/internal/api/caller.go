@@ -47,7 +47,7 @@ func (c *Caller) SpeaksFor(id dfs.NodeID) error {
 }
 
 // ParsePath reads a path as the caller means it, and notes it for the audit log.
-func (c *Call) ParsePath(text string) (dfs.Path, error) {
+func (c *Request) ParsePath(text string) (dfs.Path, error) {
 	path, err := dfs.ParsePath(text)
 	switch {
 	case err != nil || c.Root.IsZero():

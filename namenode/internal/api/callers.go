@@ -65,7 +65,7 @@ func (g *Guard) Unchecked() (hosts []string) {
 // Audit is told of each request when it is over, with its rejection or nil.
 // It leaves out what probes and daemons do all day, and
 // a batch that was served: its items have their own lines.
-func (g *Guard) Audit(c *Call, route *protocol.Route, err error) {
+func (g *Guard) Audit(c *Request, route *protocol.Route, err error) {
 	if !g.audit.On() {
 		return
 	}
@@ -81,7 +81,7 @@ func (g *Guard) Audit(c *Call, route *protocol.Route, err error) {
 	}
 	record := audit.Record{
 		Time: g.WallClock().UTC(), Key: c.By.Key, Peer: c.Peer.String(), Address: c.RemoteAddr, Route: route.Method + " " + route.Pattern,
-		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.Asked().ID, Person: c.Person, Reason: c.Reason,
+		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.RequestInfo().ID, Person: c.Person, Reason: c.Reason,
 	}
 	if c.Object != "" || c.Version != 0 {
 		record.Objects = []audit.Object{{Key: strings.Clone(c.Object), VersionID: c.Version.String()}}

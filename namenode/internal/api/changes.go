@@ -26,13 +26,13 @@ func (s *Server) changes(endpoints []Endpoint) Endpoint {
 			byRoute[[2]string{e.Method, e.Pattern}] = &e
 		}
 	}
-	return Batch(&frame.Changes, func(c *Call, items []change) error {
+	return Batch(&frame.Changes, func(c *Request, items []change) error {
 		together := c.WithContext(batch.Together(c.Context()))
 		var running sync.WaitGroup
 		for i := range items {
 			item := &items[i]
-			path, query, _ := strings.Cut(item.Question.Target, "?")
-			e := byRoute[[2]string{item.Question.Method, path}]
+			path, query, _ := strings.Cut(item.Args.Target, "?")
+			e := byRoute[[2]string{item.Args.Method, path}]
 			if e == nil {
 				item.Err = frame.ErrAlone // a later version may batch more
 				continue
@@ -53,8 +53,8 @@ func (s *Server) changes(endpoints []Endpoint) Endpoint {
 // concurrency slot. The guard has admitted the batch, whose permission is that of every Short route.
 func (s *Server) admitChange(item *change, request http.Request, route *protocol.Route, query string) (err error) {
 	request.Method, request.URL = route.Method, &url.URL{Path: route.Pattern, RawQuery: query}
-	item.Request, item.server, item.route, item.body = &request, s, route, item.Question.Body
-	item.requestID, item.given = item.Question.RequestID, true
+	item.Request.Request, item.server, item.route, item.body = &request, s, route, item.Args.Body
+	item.requestID, item.given = item.Args.RequestID, true
 	switch {
 	case item.requestID == "":
 		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")
@@ -64,7 +64,7 @@ func (s *Server) admitChange(item *change, request http.Request, route *protocol
 	if item.Query, err = route.ParseQuery(query); err != nil {
 		return err
 	}
-	return s.enter(item.Request, route.Class)
+	return s.enter(item.Request.Request, route.Class)
 }
 
 // serveChange sets the outcome of an item, and releases its concurrency slot.
@@ -75,7 +75,7 @@ func (s *Server) serveChange(item *change, e *Endpoint) {
 			item.Err = dfs.Errorf(dfs.Internal, "internal error; the log of NameNode %s has the details", s.ID)
 		}
 	}()
-	reply, err := s.answerInPlace(&item.Call, &e.Route, e.Class, e.Serve)
+	reply, err := s.answerInPlace(&item.Request, &e.Route, e.Class, e.Serve)
 	if err == nil {
 		item.status = reply.Status
 		item.Answer, err = json.Marshal(reply.Body)

@@ -37,12 +37,12 @@ var reaches = map[protocol.Route]reach{
 }
 
 // Reads notes a path that a call reads, besides those that it names.
-func (c *Call) Reads(path dfs.Path) { c.reads = append(c.reads, path) }
+func (c *Request) Reads(path dfs.Path) { c.reads = append(c.reads, path) }
 
 // serveCurrent has a call answered as if the holders of write delegations had no queues. What they have
 // acknowledged before the call is queued under a delegation that exists now. So if the handler has looked into
 // one of those, it runs again after that has ended. Changes are checked by Apply; here only their early refusals are.
-func (s *Server) serveCurrent(c *Call, route *protocol.Route, serve Handler) (Reply, error) {
+func (s *Server) serveCurrent(c *Request, route *protocol.Route, serve Handler) (Reply, error) {
 	held := s.delegationsBefore(c, route)
 	if len(held) == 0 {
 		return serve(c)
@@ -70,7 +70,7 @@ func (s *Server) serveCurrent(c *Call, route *protocol.Route, serve Handler) (Re
 }
 
 // delegationsBefore returns those that a call may have to wait for. Probes and nodes never wait for the state here.
-func (s *Server) delegationsBefore(c *Call, route *protocol.Route) (held []fsm.Delegation) {
+func (s *Server) delegationsBefore(c *Request, route *protocol.Route) (held []fsm.Delegation) {
 	users := route.Class == protocol.ClientClass || route.Class == protocol.WaitingClass
 	if !users || route.Rule == protocol.AnyNode || c.Query.Get(protocol.QueryConsistency) == protocol.Stale {
 		return nil

@@ -19,7 +19,7 @@
 //     is for the state to decide: see fsm.View
 //   - guard.go, keyring.go: the secrets of a NameNode, and all that follows from them and the policy
 //   - callers.go: what is remembered of addresses, and the audit log
-//   - asked.go: by what a request is known when it comes again
+//   - requestinfo.go: by what a request is known when it comes again
 //   - batch.go, changes.go: how the items of a batch become requests
 //   - delegations.go: how a read waits for the recall of a delegation
 //   - answer.go, file.go, feed.go: how responses are sent

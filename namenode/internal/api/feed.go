@@ -21,7 +21,7 @@ type Feed func(context.Context) (protocol.EventPage, error)
 
 // sendFeed sends events until the caller leaves or the feed fails. An error means that nothing
 // has been sent.
-func (s *Server) sendFeed(c *Call, next Feed) error {
+func (s *Server) sendFeed(c *Request, next Feed) error {
 	address := admission.Address(c.RemoteAddr)
 	if err := s.entrance.feeds.Take(address); err != nil {
 		return err

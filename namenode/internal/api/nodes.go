@@ -14,7 +14,7 @@ const maxRefusal = 64 << 10
 // redirectWithNodes answers GET /nodes on a follower. Status, headers and error are those of any
 // redirect to the leader, so clients follow it. The body also has the follower's own node table, for
 // a person who asks with curl.
-func (s *Server) redirectWithNodes(c *Call, list Handler) (Reply, error) {
+func (s *Server) redirectWithNodes(c *Request, list Handler) (Reply, error) {
 	redirect := s.pointToLeader(c.w, c.Request)
 	if dfs.CodeOf(redirect) != dfs.NotLeader {
 		return Reply{}, redirect

@@ -30,12 +30,12 @@ const (
 	maxHeaderBytes    = 24 << 10 // the longest query, and twice as much as the lines take
 	readHeaderTimeout = 5 * time.Second
 	idleTimeout       = 2 * time.Minute
-	callTimeout       = 60 * time.Second // from the last byte of the body to the answer
+	requestTimeout    = 60 * time.Second // from the last byte of the body to the answer
 	writeTimeout      = 15 * time.Second // from the header to the last byte of an answer; see extend
 )
 
-// Call is one request on its way through a handler.
-type Call struct {
+// Request is one request on its way through a handler.
+type Request struct {
 	*http.Request
 	w         *statusRecorder
 	Query     protocol.Query
@@ -72,7 +72,7 @@ func OK(body any) Reply { return Reply{http.StatusOK, body} }
 func Created(body any) Reply { return Reply{http.StatusCreated, body} }
 
 // Handler answers a call.
-type Handler func(*Call) (Reply, error)
+type Handler func(*Request) (Reply, error)
 
 // Endpoint is a route with who answers it.
 type Endpoint struct {
@@ -92,7 +92,7 @@ type Config struct {
 type Server struct {
 	Config
 	entrance *entrance
-	log      *inspect.CallLog
+	log      *inspect.RequestLog
 	seconds  *prometheus.HistogramVec // of requests
 
 	// ClientLatency is how long the requests of clients take, but for those that wait for events.
@@ -101,7 +101,7 @@ type Server struct {
 
 // NewServer returns a Server; HTTPServer and Routes make it serve.
 func NewServer(config Config) *Server {
-	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewCallLog(config.Logger), seconds: newRequestSeconds()}
+	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewRequestLog(config.Logger), seconds: newRequestSeconds()}
 }
 
 // HTTPServer returns the HTTP server for a handler, whose calls end with ctx, and the
@@ -135,7 +135,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 		mux.HandleFunc(e.Method+" "+e.Pattern, s.around(&e.Route, e.Serve))
 		methods[e.Pattern] = append(methods[e.Pattern], e.Method)
 	}
-	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Call) (Reply, error) {
+	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Request) (Reply, error) {
 		s.setIdentity(c.w)
 		metrics.ServeHTTP(c.w, c.Request) // in its place, which bounds how many are gathered at once
 		return OK(sent{}), nil
@@ -177,7 +177,7 @@ func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 // keeps nobody waiting.
 func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, class protocol.Class, serve Handler) {
 	defer s.recovered(w, r)
-	c := &Call{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
+	c := &Request{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
 	defer c.Account.Close()
 	err := s.receive(c, route)
 	if err == nil {
@@ -185,7 +185,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 	}
 	defer func() {
 		s.Guard.Audit(c, route, err)
-		s.log.Note(route, inspect.Ended{Request: r, Item: dfs.WholeCall, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
+		s.log.Note(route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
 	}()
 	if err != nil {
 		s.fail(w, r, err)
@@ -201,7 +201,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 }
 
 // receive checks what every caller must get right, whoever answers, and reads the body.
-func (s *Server) receive(c *Call, route *protocol.Route) (err error) {
+func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	if c.Caller, err = s.Guard.Admit(c.Request, route); err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (s *Server) receive(c *Call, route *protocol.Route) (err error) {
 
 // answerInPlace has a call answered, and gives its place back: to send the answer takes
 // as long as the caller likes.
-func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
+func (s *Server) answerInPlace(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
 	defer s.leave(c.Request, class)
 	if key := c.By.Key; key != "" && c.Peer.Role == "" {
 		if err := s.entrance.shares[class].take(key); err != nil {
@@ -230,7 +230,7 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 		}
 		defer s.entrance.shares[class].give(key)
 	}
-	timeout := callTimeout
+	timeout := requestTimeout
 	if route.Is(protocol.Scans) {
 		timeout = protocol.ScanTimeout
 	}
@@ -250,7 +250,7 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 }
 
 // admit checks the header and the query.
-func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
+func (s *Server) admit(c *Request, route *protocol.Route) (err error) {
 	if err := protocol.CheckHeader(c.Header); err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func (s *Server) checkGeneration(header string) error {
 }
 
 // checkLead applies the route's leader rule.
-func (s *Server) checkLead(c *Call, route *protocol.Route) error {
+func (s *Server) checkLead(c *Request, route *protocol.Route) error {
 	switch route.Rule {
 	case protocol.LeaderOnly:
 		if !s.Leads() {
@@ -412,15 +412,15 @@ func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 }
 
 // Decode makes v of the JSON body.
-func (c *Call) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
+func (c *Request) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
 
 // Path reads the path parameter of the query.
-func (c *Call) Path() (dfs.Path, error) {
+func (c *Request) Path() (dfs.Path, error) {
 	return c.ParsePath(c.Query.Get(protocol.QueryPath))
 }
 
 // Flag reads a yes-or-no parameter of the query.
-func (c *Call) Flag(name string) (bool, error) {
+func (c *Request) Flag(name string) (bool, error) {
 	text := c.Query.Get(name)
 	if text == "" {
 		return false, nil
@@ -433,7 +433,7 @@ func (c *Call) Flag(name string) (bool, error) {
 }
 
 // Index reads an index or an inode from the query, 0 when there is none.
-func (c *Call) Index(name string) (uint64, error) {
+func (c *Request) Index(name string) (uint64, error) {
 	text := c.Query.Get(name)
 	if text == "" {
 		return 0, nil
@@ -447,12 +447,12 @@ func (c *Call) Index(name string) (uint64, error) {
 
 // Prolong gives a call so much more time to be answered. It has to be called beforehand: HTTP/2
 // ends a stream when its time is up, whether anybody writes or not.
-func (c *Call) Prolong(by time.Duration) {
+func (c *Request) Prolong(by time.Duration) {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(by + writeTimeout)) // fails only when the connection is closed
 }
 
 // UploadID reads the upload ID of the URL.
-func (c *Call) UploadID() (dfs.UploadID, error) { return dfs.ParseUploadID(c.PathValue("id")) }
+func (c *Request) UploadID() (dfs.UploadID, error) { return dfs.ParseUploadID(c.PathValue("id")) }
 
 // statusRecorder keeps the status for the metrics.
 type statusRecorder struct {
@@ -484,7 +484,7 @@ func (s *statusRecorder) extend() {
 func (s *statusRecorder) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
 // NoteObject notes a key and a version for the audit log. A zero value leaves what is known.
-func (c *Call) NoteObject(key string, version dfs.VersionID) {
+func (c *Request) NoteObject(key string, version dfs.VersionID) {
 	c.Object = cmp.Or(key[:min(len(key), dfs.MaxKeyLength)], c.Object)
 	c.Version = cmp.Or(version, c.Version)
 }

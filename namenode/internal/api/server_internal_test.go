@@ -37,7 +37,7 @@ func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 	w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 	r := httptest.NewRequest(http.MethodPost, protocol.Mkdir.Pattern, strings.NewReader(`{"path":"/a"}`))
 	n := newTestServer()
-	c := &Call{route: &protocol.Mkdir, Request: r, w: &statusRecorder{ResponseWriter: w}, Account: n.entrance.budget.Open("a")}
+	c := &Request{route: &protocol.Mkdir, Request: r, w: &statusRecorder{ResponseWriter: w}, Account: n.entrance.budget.Open("a")}
 	if err := c.read(&protocol.Mkdir); err != nil {
 		t.Fatal(err)
 	}

@@ -165,7 +165,7 @@ func (d *adopter) adopt(f *foundStripe) (err error) {
 			return dfs.Errorf(dfs.Invalid, "chunk %s is not the parity that it describes", parity.ID)
 		}
 	}
-	if _, err := d.Propose(d.ctx, command, fsm.Asked{}); err != nil {
+	if _, err := d.Propose(d.ctx, command, fsm.RequestInfo{}); err != nil {
 		return err
 	}
 	d.repair.Unsettle()

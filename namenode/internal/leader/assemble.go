@@ -94,7 +94,7 @@ func (a *assembler) recordContent(pool dfs.UploadID, holder protocol.Target, inf
 		return dfs.Errorf(dfs.Corrupt, "chunk %s on DataNode %s does not decompress to its %d bytes", info.ID, holder.ID, length)
 	}
 	examined := storage.Examined{Upload: pool, ID: info.ID, Size: info.Size, Checksum: info.CRC32C, Content: found.Content}
-	_, err = a.Propose(a.ctx, &fsm.RecordContents{Chunks: []storage.Examined{examined}}, fsm.Asked{})
+	_, err = a.Propose(a.ctx, &fsm.RecordContents{Chunks: []storage.Examined{examined}}, fsm.RequestInfo{})
 	return err
 }
 

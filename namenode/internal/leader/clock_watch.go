@@ -86,7 +86,7 @@ func (l *Leader) TimeAhead() time.Duration {
 // SetClock makes the leader's clock the cluster's time, and returns the reading from before.
 func (l *Leader) SetClock(ctx context.Context) (ClockReading, error) {
 	return l.Clock.Accept(func() error {
-		_, err := l.Propose(ctx, new(fsm.SetClock), fsm.Asked{})
+		_, err := l.Propose(ctx, new(fsm.SetClock), fsm.RequestInfo{})
 		return err
 	})
 }

@@ -139,7 +139,7 @@ func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 		return err
 	}
 	commit := func() error {
-		_, err := d.Propose(d.ctx, command, fsm.Asked{})
+		_, err := d.Propose(d.ctx, command, fsm.RequestInfo{})
 		if err == nil {
 			d.current.CompactedBytes.Add(command.Chunk.Size)
 		}

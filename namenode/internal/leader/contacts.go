@@ -33,7 +33,7 @@ const (
 // Dialer reaches daemons where they are said to be, and has others do so.
 type Dialer interface {
 	Dial(ctx context.Context, url string, want probe.Want) (probe.Answer, probe.Problem)
-	Ask(ctx context.Context, witness probe.Witness, question protocol.ReachRequest) (reached, ok bool)
+	Ask(ctx context.Context, witness probe.Witness, request protocol.ReachRequest) (reached, ok bool)
 }
 
 // Prober finds out who answers where, with the help of witnesses: other daemons
@@ -71,7 +71,7 @@ type Subject struct {
 	RaftAddr string // "" when it is not to be dialled
 }
 
-func (s *Subject) question() protocol.ReachRequest {
+func (s *Subject) request() protocol.ReachRequest {
 	return protocol.ReachRequest{
 		ID: s.Want.ID, Role: s.Want.Role, Instance: s.Want.Instance, Nonce: s.Want.Nonce, URL: s.URL, RaftAddr: s.RaftAddr,
 	}
@@ -117,7 +117,7 @@ func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reach
 	}()
 	for _, w := range witnesses {
 		asking.Go(func() {
-			reached, ok := p.Dialer.Ask(ctx, w, s.question())
+			reached, ok := p.Dialer.Ask(ctx, w, s.request())
 			heard <- testimony{reached, ok && (reached || p.credible(ctx, w, s)), w.ID}
 		})
 	}
@@ -144,7 +144,7 @@ func (p *Prober) credible(ctx context.Context, w probe.Witness, about Subject) b
 		controls = []Subject{p.Itself()}
 	}
 	for _, control := range controls {
-		if reached, ok := p.Dialer.Ask(ctx, w, control.question()); ok && reached {
+		if reached, ok := p.Dialer.Ask(ctx, w, control.request()); ok && reached {
 			return true
 		}
 	}

@@ -62,11 +62,11 @@ func (f *fakeNet) Dial(_ context.Context, url string, want probe.Want) (answer p
 	return answer, ""
 }
 
-func (f *fakeNet) Ask(_ context.Context, witness probe.Witness, question protocol.ReachRequest) (reached, ok bool) {
+func (f *fakeNet) Ask(_ context.Context, witness probe.Witness, request protocol.ReachRequest) (reached, ok bool) {
 	if !f.reaches("nn1", witness.URL) {
 		return false, false
 	}
-	return f.reaches(witness.ID, question.URL), true
+	return f.reaches(witness.ID, request.URL), true
 }
 
 // A DataNode counts when the leader and another have reached it, and no more when

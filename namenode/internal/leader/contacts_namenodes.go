@@ -197,7 +197,7 @@ func (f *NameNodeContacts) ask(witnesses []probe.Witness, self Subject) (denied 
 			if dfs.Sleep(ctx, time.Duration(i)*witnessDelay) != nil {
 				return
 			}
-			reaches, ok := f.Dialer.Ask(ctx, w, self.question())
+			reaches, ok := f.Dialer.Ask(ctx, w, self.request())
 			denies := ok && !reaches && (len(f.controls(w.ID, self.Want.ID)) == 0 || f.credible(ctx, w, self))
 			mu.Lock()
 			defer mu.Unlock()

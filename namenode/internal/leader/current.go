@@ -86,7 +86,7 @@ func (c *Current) TimeOfDay() (now time.Time, leads bool) {
 }
 
 // MakeWay is that of the Leader, if there is one.
-func (c *Current) MakeWay(command fsm.Command, request fsm.Asked) {
+func (c *Current) MakeWay(command fsm.Command, request fsm.RequestInfo) {
 	if l := c.Leading(); l != nil {
 		l.MakeWay(command, request)
 	}

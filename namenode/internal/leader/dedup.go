@@ -56,13 +56,13 @@ type DedupIndex struct {
 }
 
 type dedupScope struct {
-	id      uint64
-	entries map[uint64]DedupEntry // by the first bytes of the digest
-	built   chan struct{}         // closed when the walk is over
-	begun   time.Time
-	rested  time.Time // from when it may be built anew; zero during the walk
-	asked   time.Time
-	full    bool // some digest found no room
+	id          uint64
+	entries     map[uint64]DedupEntry // by the first bytes of the digest
+	built       chan struct{}         // closed when the walk is over
+	begun       time.Time
+	rested      time.Time // from when it may be built anew; zero during the walk
+	requestedAt time.Time
+	full        bool // some digest found no room
 }
 
 // newDedupIndex returns an empty index for at most limit digests.
@@ -110,7 +110,7 @@ func (ix *DedupIndex) current(id uint64, stale *dedupScope) *dedupScope {
 		ix.drop(id)
 		ix.scopes[id] = s
 	}
-	s.asked = now
+	s.requestedAt = now
 	return s
 }
 
@@ -246,7 +246,7 @@ func (ix *DedupIndex) dropUnused() (dropped int) {
 		var dedupScope uint64
 		ix.state.Read(func(state *fsm.State) { dedupScope, _ = state.ScopeIn(id) })
 		ix.mu.Lock()
-		if s := ix.scopes[id]; s != nil && (dedupScope != id || time.Since(s.asked) > maxDedupIdle) {
+		if s := ix.scopes[id]; s != nil && (dedupScope != id || time.Since(s.requestedAt) > maxDedupIdle) {
 			dropped += len(s.entries)
 			ix.drop(id)
 		}

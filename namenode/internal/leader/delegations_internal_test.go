@@ -19,7 +19,7 @@ func delegated(t *testing.T, write bool) (f *fakeGroup, dir, below dfs.Path, gra
 	below, _ = dir.Join("b")
 	f.apply(&fsm.Mkdir{Path: below, Parents: true})
 	holder := access.Caller{Session: dfs.Session{Token: f.apply(&fsm.TakeLease{Seconds: 1}).ID}}
-	granted, err := f.Propose(t.Context(), &fsm.Delegate{Dir: dir, Write: write}, fsm.Asked{By: holder})
+	granted, err := f.Propose(t.Context(), &fsm.Delegate{Dir: dir, Write: write}, fsm.RequestInfo{By: holder})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ const (
 
 // Forget takes a DataNode out of the node table, unless it may come back or is
 // needed. Lose is how many chunks may be lost with it; nil for none.
-func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.Asked) error {
+func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.RequestInfo) error {
 	if err := v.turn.take(ctx); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (v *Services) forgetNodes() func() {
 			if !v.mayForget(&node, now.Sub(a.since), clock.Sub(node.LastHeartbeat)) {
 				continue
 			}
-			if err := v.Forget(v.ctx, node.ID, nil, fsm.Asked{}); err != nil && v.ctx.Err() == nil {
+			if err := v.Forget(v.ctx, node.ID, nil, fsm.RequestInfo{}); err != nil && v.ctx.Err() == nil {
 				v.logger.Warn("a DataNode cannot be forgotten and will be tried again", "id", node.ID, "error", err)
 				delete(down, node.ID) // later
 			}

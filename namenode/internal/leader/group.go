@@ -30,7 +30,7 @@ type Reader interface {
 // Proposer puts commands into the log.
 type Proposer interface {
 	// Propose returns what the state machine answered, or its refusal.
-	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
+	Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error)
 }
 
 // Members are the NameNodes of the Raft group: a *member.Self.
@@ -100,7 +100,7 @@ func (g *group) timeOfExpiry() (now time.Time, known bool) {
 // Try proposes a command of a task. What fails is tried again by the task's next
 // round, or by the next leader.
 func (g *group) Try(what string, command fsm.Command) (fsm.Result, bool) {
-	result, err := g.Propose(g.ctx, command, fsm.Asked{})
+	result, err := g.Propose(g.ctx, command, fsm.RequestInfo{})
 	if err != nil && g.ctx.Err() == nil {
 		g.logger.Warn("a background task of the leader failed and will be tried again", "duty", what, "error", err)
 	}
@@ -131,8 +131,8 @@ func (g *group) clock() (clock time.Time) {
 }
 
 // remembered returns the answer that a request got before, if any.
-func (g *group) remembered(asked fsm.Asked, command fsm.Command) (err error, known bool) {
-	g.Read(func(s *fsm.State) { _, err, known = s.Answer(asked, command) })
+func (g *group) remembered(request fsm.RequestInfo, command fsm.Command) (err error, known bool) {
+	g.Read(func(s *fsm.State) { _, err, known = s.Answer(request, command) })
 	return err, known
 }
 

@@ -12,22 +12,22 @@ const askHistoryAgain = time.Second
 
 // Histories is what DataNodes have said in one leadership of whom they have believed.
 type Histories struct {
-	mu       sync.Mutex
-	asked    map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
-	deserted map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
-	ahead    map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
+	mu          sync.Mutex
+	requestedAt map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
+	deserted    map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
+	ahead       map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
 }
 
 // newHistories returns those of a leadership that begins.
 func newHistories() *Histories {
-	return &Histories{asked: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
+	return &Histories{requestedAt: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
 }
 
 // forget has whoever gets the number of a DataNode begin anew.
 func (h *Histories) forget(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.asked, num)
+	delete(h.requestedAt, num)
 	delete(h.deserted, num)
 	delete(h.ahead, num)
 }
@@ -44,8 +44,8 @@ func (h *Histories) KnowsLaterTerm(num fsm.NodeNum) bool {
 func (h *Histories) MayAsk(num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now := time.Now(); now.Sub(h.asked[num]) >= askHistoryAgain {
-		h.asked[num] = now
+	if now := time.Now(); now.Sub(h.requestedAt[num]) >= askHistoryAgain {
+		h.requestedAt[num] = now
 		return true
 	}
 	return false

@@ -130,7 +130,7 @@ func (f *fakeGroup) depose(err error) {
 }
 
 // Propose is part of Proposer.
-func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error) {
+func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.proposed = append(f.proposed, command)
@@ -138,13 +138,13 @@ func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, asked fsm.As
 		return fsm.Result{}, f.refuse
 	}
 	f.index++
-	return f.Apply(f.index, fsm.EncodeAsked(command, asked, time.Now()))
+	return f.Apply(f.index, fsm.EncodeRequest(command, request, time.Now()))
 }
 
 // apply is Propose for tests.
 func (f *fakeGroup) apply(command fsm.Command) fsm.Result {
 	f.t.Helper()
-	result, err := f.Propose(f.t.Context(), command, fsm.Asked{})
+	result, err := f.Propose(f.t.Context(), command, fsm.RequestInfo{})
 	if err != nil {
 		f.t.Fatal(err)
 	}

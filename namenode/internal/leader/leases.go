@@ -137,7 +137,7 @@ func (d *Leader) EndIfSilent(tokens []uint64) {
 }
 
 // MakeWay ends the silent exclusive sessions whose leases would refuse a command.
-func (d *Leader) MakeWay(command fsm.Command, request fsm.Asked) {
+func (d *Leader) MakeWay(command fsm.Command, request fsm.RequestInfo) {
 	if len(d.leases.silentSessions()) == 0 {
 		return
 	}

@@ -177,7 +177,7 @@ func (p *PlainCopies) complete(file *fsm.File) error {
 		command := step
 		var err error
 		if command.Parts, err = p.nextParts(parts[step.Position:], file.Replication); err == nil {
-			_, err = p.Propose(p.ctx, &command, fsm.Asked{})
+			_, err = p.Propose(p.ctx, &command, fsm.RequestInfo{})
 		}
 		if err != nil {
 			return err

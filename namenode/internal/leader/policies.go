@@ -35,10 +35,10 @@ func (d *Policies) round() {
 	if began.Before(d.next) {
 		return
 	}
-	plan := repair.ReconcileFor(d.Freeze(), fsm.Asked{}, dfs.Root, fsm.RaiseToPolicies)
+	plan := repair.ReconcileFor(d.Freeze(), fsm.RequestInfo{}, dfs.Root, fsm.RaiseToPolicies)
 	d.next = began.Add(policyShare * time.Since(began))
 	d.noRoom.Store(plan.NoRoom)
-	if _, err := d.propose(d.ctx, plan, fsm.Asked{}); err != nil && d.ctx.Err() == nil {
+	if _, err := d.propose(d.ctx, plan, fsm.RequestInfo{}); err != nil && d.ctx.Err() == nil {
 		d.next = d.next.Add(policyRetry)
 		d.logger.Warn("files could not be raised to their storage policy; it will be tried again", "error", err)
 	}
@@ -47,7 +47,7 @@ func (d *Policies) round() {
 // Apply changes the files of a directory whose redundancy a user has just set, as that user. It works
 // for a bounded time; more says that it is to be called again. A file that cannot be changed stops no
 // other, and is the error in the end.
-func (d *Policies) Apply(ctx context.Context, by fsm.Asked, dir dfs.Path, mode fsm.PolicyMode) (more bool, err error) {
+func (d *Policies) Apply(ctx context.Context, by fsm.RequestInfo, dir dfs.Path, mode fsm.PolicyMode) (more bool, err error) {
 	plan := repair.ReconcileFor(d.Freeze(), by, dir, mode)
 	if more, err = d.propose(ctx, plan, by); more || err != nil {
 		return more, err
@@ -58,7 +58,7 @@ func (d *Policies) Apply(ctx context.Context, by fsm.Asked, dir dfs.Path, mode f
 	return false, plan.Refusal
 }
 
-func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.Asked) (more bool, _ error) {
+func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.RequestInfo) (more bool, _ error) {
 	began := time.Now()
 	for _, command := range plan.Commands {
 		if time.Since(began) > policyBudget {

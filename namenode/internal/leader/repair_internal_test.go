@@ -203,7 +203,7 @@ func TestDrainBesideRestlessNode(t *testing.T) {
 		}
 		nodes[4].change(func(says *fsm.NodeReport) { says.Writable = false })
 		l.until("it has said that it takes nothing", 5*time.Second, func() bool { return !l.node("dn5").Writable })
-		if _, err := l.Services.Change(t.Context(), "dn2", func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.Asked{}); err != nil {
+		if _, err := l.Services.Change(t.Context(), "dn2", func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.RequestInfo{}); err != nil {
 			t.Fatal(err)
 		}
 		l.until("dn2 is drained", time.Minute, func() bool {
@@ -220,7 +220,7 @@ func TestDrainWaitsForUploads(t *testing.T) {
 		l.start("dn1", "dn2")
 		upload := l.apply(&fsm.BeginUpload{Path: pathOf("/open"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{l.node("dn1").Num}}})
 		for _, id := range []dfs.NodeID{"dn1", "dn2"} {
-			if _, err := l.Services.Change(t.Context(), id, func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.Asked{}); err != nil {
+			if _, err := l.Services.Change(t.Context(), id, func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.RequestInfo{}); err != nil {
 				t.Fatal(err)
 			}
 		}

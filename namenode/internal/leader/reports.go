@@ -142,7 +142,7 @@ func (r *Reports) record(batch []pendingReport) {
 	for len(parts) > 0 && failed == nil {
 		fit := fittingReports(parts)
 		var result fsm.Result
-		result, failed = r.Propose(r.ctx, &fsm.Heartbeats{Reports: parts[:fit]}, fsm.Asked{})
+		result, failed = r.Propose(r.ctx, &fsm.Heartbeats{Reports: parts[:fit]}, fsm.RequestInfo{})
 		for i := range parts[:fit] {
 			need[parts[i].Node] = false // the last part of a node's report decides
 		}

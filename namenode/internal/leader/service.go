@@ -34,7 +34,7 @@ type Services struct {
 
 // Change sets the service of a DataNode to what change makes of it, and returns
 // the node. To ask for what is so already is no error.
-func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Service) fsm.Service, asked fsm.Asked) (node fsm.Node, err error) {
+func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Service) fsm.Service, request fsm.RequestInfo) (node fsm.Node, err error) {
 	if err := v.turn.take(ctx); err != nil {
 		return node, err
 	}
@@ -43,7 +43,7 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	if err != nil {
 		return node, err
 	}
-	if _, answered := v.remembered(asked, new(fsm.SetService)); answered {
+	if _, answered := v.remembered(request, new(fsm.SetService)); answered {
 		return node, nil
 	}
 	to := change(node.Service)
@@ -52,7 +52,7 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 			return node, err
 		}
 	}
-	if _, err := v.Propose(ctx, &fsm.SetService{Node: node.Num, Service: to}, asked); err != nil {
+	if _, err := v.Propose(ctx, &fsm.SetService{Node: node.Num, Service: to}, request); err != nil {
 		return node, err
 	}
 	v.logger.Info("the service of a DataNode is changed", "id", id, "from", ServiceOf(node.Service), "to", ServiceOf(to))

@@ -38,7 +38,7 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 		"a recalled delegation": {revokeAfter, func(t *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.apply(&fsm.Mkdir{Path: pathOf("/a")})
 			holder := access.Caller{Session: dfs.Session{Token: f.apply(&fsm.TakeLease{Seconds: 1}).ID}}
-			if _, err := f.Propose(t.Context(), &fsm.Delegate{Dir: pathOf("/a")}, fsm.Asked{By: holder}); err != nil {
+			if _, err := f.Propose(t.Context(), &fsm.Delegate{Dir: pathOf("/a")}, fsm.RequestInfo{By: holder}); err != nil {
 				t.Fatal(err)
 			}
 			if err := d.Delegations.beginRecall(d.Delegations.all()); err != nil {
@@ -81,9 +81,9 @@ type slowLog struct {
 	delay atomic.Int64
 }
 
-func (s *slowLog) Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error) {
+func (s *slowLog) Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	time.Sleep(time.Duration(s.delay.Swap(0)))
-	return s.Proposer.Propose(ctx, command, asked)
+	return s.Proposer.Propose(ctx, command, request)
 }
 
 // TestWaitingHeartbeatIsNoSilence: a DataNode sends no heartbeat while its last one waits for the log.

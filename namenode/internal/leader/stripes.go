@@ -121,7 +121,7 @@ func (d *Stripes) step() {
 	var all sync.WaitGroup // so that they share entries of the log
 	for _, proposal := range proposals {
 		all.Go(func() {
-			result, err := d.Propose(d.ctx, proposal.Command, fsm.Asked{})
+			result, err := d.Propose(d.ctx, proposal.Command, fsm.RequestInfo{})
 			if err != nil {
 				d.logger.Debug("a change of a stripe was refused, and is left to the next scan", "error", err)
 				return

@@ -125,10 +125,10 @@ func TestDrainedDataNode(t *testing.T) {
 		l := lead(t, nil)
 		nodes := l.start("dn1", "dn2", "dn3")
 		l.put("/f", nodes[0], nodes[1])
-		if _, err := l.Services.Change(t.Context(), "dn9", nil, fsm.Asked{}); dfs.CodeOf(err) != dfs.NotFound {
+		if _, err := l.Services.Change(t.Context(), "dn9", nil, fsm.RequestInfo{}); dfs.CodeOf(err) != dfs.NotFound {
 			t.Errorf("one that is not there: %v", err)
 		}
-		node, err := l.Services.Change(t.Context(), "dn1", func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.Asked{})
+		node, err := l.Services.Change(t.Context(), "dn1", func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.RequestInfo{})
 		if err != nil || node.Service != fsm.Draining {
 			t.Fatalf("%+v, %v", node, err)
 		}
@@ -136,7 +136,7 @@ func TestDrainedDataNode(t *testing.T) {
 		if got := l.node("dn1").Service; got != fsm.Drained {
 			t.Fatalf("after a minute it is %s", ServiceOf(got))
 		}
-		if err := l.Services.Forget(t.Context(), "dn1", nil, fsm.Asked{}); dfs.CodeOf(err) != dfs.Conflict {
+		if err := l.Services.Forget(t.Context(), "dn1", nil, fsm.RequestInfo{}); dfs.CodeOf(err) != dfs.Conflict {
 			t.Errorf("one that is up: %v", err)
 		}
 		nodes[0].stop()

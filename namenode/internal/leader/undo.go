@@ -85,7 +85,7 @@ func (g *group) takeUndoSnapshot() bool {
 
 func (u *Undo) delete(names []string) error {
 	for _, name := range names {
-		_, err := u.Propose(u.ctx, &fsm.DeleteSnapshot{Path: dfs.Root, Name: name}, fsm.Asked{})
+		_, err := u.Propose(u.ctx, &fsm.DeleteSnapshot{Path: dfs.Root, Name: name}, fsm.RequestInfo{})
 		if err != nil && dfs.CodeOf(err) != dfs.NotFound { // several uploads may ask for space at once
 			return err
 		}

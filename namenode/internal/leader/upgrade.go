@@ -23,8 +23,8 @@ const (
 // long enough. That is in the leader's memory only, so a new one waits anew.
 type Upgrade struct {
 	*group
-	members Members
-	asked   time.Time // when the members were asked last
+	members     Members
+	requestedAt time.Time // when the members were asked last
 
 	mu    sync.Mutex
 	since time.Time // all members have supported a higher level since then; zero when they do not
@@ -48,10 +48,10 @@ func (u *Upgrade) round() {
 	case after != 0:
 		interval = min(interval, after/10)
 	}
-	if now.Sub(u.asked) < interval {
+	if now.Sub(u.requestedAt) < interval {
 		return
 	}
-	u.asked = now
+	u.requestedAt = now
 	if founding {
 		u.RaiseFounded()
 		return
@@ -119,7 +119,7 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 			}
 			return nil
 		}
-		if _, err := u.Propose(ctx, &fsm.RaiseLevel{Level: next, Needs: fsm.FirstVersionOf(next)}, fsm.Asked{}); err != nil {
+		if _, err := u.Propose(ctx, &fsm.RaiseLevel{Level: next, Needs: fsm.FirstVersionOf(next)}, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 		u.logger.Info("the feature level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))

@@ -25,9 +25,9 @@ func (n *Self) RecordMember(ctx context.Context, command fsm.SeatMember) error {
 	}
 	var err error
 	if seated {
-		_, err = n.State.Propose(ctx, &command, fsm.Asked{})
+		_, err = n.State.Propose(ctx, &command, fsm.RequestInfo{})
 	} else {
-		_, err = n.State.Propose(ctx, &fsm.SetMember{ID: command.ID, Instance: command.Instance, URL: command.URL, RaftAddr: command.RaftAddr}, fsm.Asked{})
+		_, err = n.State.Propose(ctx, &fsm.SetMember{ID: command.ID, Instance: command.Instance, URL: command.URL, RaftAddr: command.RaftAddr}, fsm.RequestInfo{})
 	}
 	return err
 }
@@ -80,7 +80,7 @@ func (n *Self) FinishRemovals(ctx context.Context, ids []string) error {
 }
 
 func (n *Self) recordReplaced(ctx context.Context, id dfs.NodeID) error {
-	_, err := n.State.Propose(ctx, &fsm.RemoveMember{ID: id, Replaced: new(struct{})}, fsm.Asked{})
+	_, err := n.State.Propose(ctx, &fsm.RemoveMember{ID: id, Replaced: new(struct{})}, fsm.RequestInfo{})
 	return err
 }
 

@@ -23,7 +23,7 @@ type Leadership interface {
 	// ClusterTime is what commands are stamped with.
 	ClusterTime() time.Time
 	// MakeWay is told of each command before it enters the log, and may propose others first.
-	MakeWay(fsm.Command, fsm.Asked)
+	MakeWay(fsm.Command, fsm.RequestInfo)
 	// CheckCommand may reject a command before it enters the log.
 	CheckCommand(fsm.Command) error
 	// Recall returns when delegations have ended.
@@ -113,7 +113,7 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
 // Propose puts a command into the log on behalf of request (zero for none) and
 // returns what the state machine answered. The error is the state machine's
 // refusal, or says that this is not the leader, or that the outcome is unknown.
-func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.Asked) (fsm.Result, error) {
+func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	proposal := Proposal{Command: command, Request: request}
 	p.ProposeAll(ctx, []*Proposal{&proposal})
 	return proposal.Result, proposal.Err
@@ -122,7 +122,7 @@ func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm
 // Proposal is a command, who asks for it, and in the end what came of it.
 type Proposal struct {
 	Command fsm.Command
-	Request fsm.Asked
+	Request fsm.RequestInfo
 	fsm.Outcome
 }
 
@@ -171,7 +171,7 @@ func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 }
 
 // encode returns the bytes of a command for the log, or else the answer that it gets without.
-func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.Result, error) {
+func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte, fsm.Result, error) {
 	// Tasks, which have no request, may use what is left: they keep the cluster
 	// together, and need little.
 	level, weight := p.measures()
@@ -196,7 +196,7 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 		}
 		return nil, fsm.Result{}, refusal
 	}
-	entry := fsm.EncodeAsked(command, request, p.leadership.ClusterTime())
+	entry := fsm.EncodeRequest(command, request, p.leadership.ClusterTime())
 	if err := fsm.Check(entry); err != nil {
 		return nil, fsm.Result{}, err
 	}
@@ -251,7 +251,7 @@ func (p *Proposer) memory(weight int64) error {
 
 // Remembered returns the answer that the request got before, if any. Command
 // is one of the kind that the request asks for; it may be empty.
-func (p *Proposer) Remembered(request fsm.Asked, command fsm.Command) (result fsm.Result, err error, known bool) {
+func (p *Proposer) Remembered(request fsm.RequestInfo, command fsm.Command) (result fsm.Result, err error, known bool) {
 	p.Read(func(s *fsm.State) { result, err, known = s.Answer(request, command) })
 	return result, err, known
 }

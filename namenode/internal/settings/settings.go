@@ -231,7 +231,7 @@ func (s *Settings) store(ctx context.Context, change func(clusterconfig.Table) c
 	if len(next) > dfs.MaxConfigValues {
 		return dfs.Errorf(dfs.TooLarge, "the nodes have over %d values of settings; remove them from their config files", dfs.MaxConfigValues)
 	}
-	_, err := s.config.State.Propose(ctx, &fsm.SetConfig{Revision: v.revision, Values: next}, fsm.Asked{})
+	_, err := s.config.State.Propose(ctx, &fsm.SetConfig{Revision: v.revision, Values: next}, fsm.RequestInfo{})
 	return err
 }
 
@@ -240,14 +240,14 @@ func (s *Settings) Endpoints() []api.Endpoint {
 	return []api.Endpoint{{Route: protocol.GetConfig, Serve: s.get}, {Route: protocol.SetConfig, Serve: s.set}}
 }
 
-func (s *Settings) get(c *api.Call) (api.Reply, error) {
+func (s *Settings) get(c *api.Request) (api.Reply, error) {
 	if err := s.config.State.ReadIndex(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(s.refresh().ConfigReply), nil
 }
 
-func (s *Settings) set(c *api.Call) (api.Reply, error) {
+func (s *Settings) set(c *api.Request) (api.Reply, error) {
 	var request protocol.ConfigRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

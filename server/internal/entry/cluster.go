@@ -40,7 +40,7 @@ func Redeem(ctx context.Context, token credential.Token) (credential.Secret, err
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var reply protocol.RedeemReply
-	if err := caller.Do(ctx, protocol.RedeemToken, leader.Call{Body: protocol.RedeemRequest{Secret: string(token.Secret)}, Out: &reply}); err != nil {
+	if err := caller.Do(ctx, protocol.RedeemToken, leader.Request{Body: protocol.RedeemRequest{Secret: string(token.Secret)}, Out: &reply}); err != nil {
 		return credential.Secret{}, fmt.Errorf("this machine cannot join: %w", err)
 	}
 	return credential.ParseSecret(reply.Secret)

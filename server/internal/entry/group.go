@@ -65,13 +65,13 @@ func AskLeader(ctx context.Context, c *client.Client, lastLeader string) (Group,
 func viewAt(ctx context.Context, c *client.Client, baseURL string) (group Group, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
-	err = clientcore.Of(c).NameNodes.DoAt(ctx, baseURL, protocol.GetLeader, leader.Call{Out: &group})
+	err = clientcore.Of(c).NameNodes.DoAt(ctx, baseURL, protocol.GetLeader, leader.Request{Out: &group})
 	return group, err
 }
 
 // Volunteer has a waiting NameNode added to the Raft group, unless that has limit members by now.
 func Volunteer(ctx context.Context, c *client.Client, member admin.Address, limit int) error {
-	return clientcore.Of(c).Call(ByItself(ctx), protocol.JoinCluster, leader.Call{
+	return clientcore.Of(c).Call(ByItself(ctx), protocol.JoinCluster, leader.Request{
 		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL, Limit: limit},
 	})
 }

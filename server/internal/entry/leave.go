@@ -15,6 +15,6 @@ import (
 func AnnounceRestart(ctx context.Context, c *client.Client, id dfs.NodeID, wait time.Duration) (time.Time, error) {
 	request := protocol.MaintenanceRequest{ID: id, Seconds: int64(wait.Seconds()), Restart: true}
 	var reply protocol.MaintenanceReply
-	err := clientcore.Of(c).Call(ByItself(ctx), protocol.SetMaintenance, leader.Call{Body: request, Out: &reply})
+	err := clientcore.Of(c).Call(ByItself(ctx), protocol.SetMaintenance, leader.Request{Body: request, Out: &reply})
 	return reply.Until, err
 }

@@ -103,16 +103,16 @@ func checkPort(ctx context.Context, dialer *probe.Dialer, port Port, self protoc
 	if port.Dial == "" {
 		return nil
 	}
-	question := protocol.ReachRequest{ID: self.ID, Role: self.Role, Nonce: self.Nonce, URL: "https://" + port.Dial}
+	request := protocol.ReachRequest{ID: self.ID, Role: self.Role, Nonce: self.Nonce, URL: "https://" + port.Dial}
 	if !succeeds(func() bool {
-		_, problem := dialer.Dial(ctx, question.URL, probe.Want{ID: self.ID, Role: self.Role, Nonce: self.Nonce})
+		_, problem := dialer.Dial(ctx, request.URL, probe.Want{ID: self.ID, Role: self.Role, Nonce: self.Nonce})
 		return problem == ""
 	}) {
 		return errors.Join(ctx.Err(), fmt.Errorf("%s does not lead to this machine; set --advertise to a name or an address of it that all machines reach", port.Dial))
 	}
 	for _, m := range members {
 		if !succeeds(func() bool {
-			reached, told := dialer.Ask(ctx, probe.Witness{ID: dfs.NodeID(m.ID), URL: m.URL, Role: dfs.RoleNameNode}, question)
+			reached, told := dialer.Ask(ctx, probe.Witness{ID: dfs.NodeID(m.ID), URL: m.URL, Role: dfs.RoleNameNode}, request)
 			return reached || !told // it may be down
 		}) {
 			return fmt.Errorf("%s cannot reach this machine at %s; open that port in the firewall, or set --advertise to an address that all machines reach", m.ID, port.Dial)
@@ -134,7 +134,7 @@ func succeeds(try func() bool) bool {
 func Responds(ctx context.Context, baseURL string) bool {
 	peers := peer.New(peer.Config{Network: network.FromContext(ctx)})
 	defer peers.Close()
-	x, err := peers.Begin(ctx, peer.Call{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
+	x, err := peers.Begin(ctx, peer.Request{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
 	if err != nil {
 		return false
 	}

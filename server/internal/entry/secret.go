@@ -18,6 +18,6 @@ type (
 
 // SyncSecret reports to the leader.
 func SyncSecret(ctx context.Context, c *client.Client, report SecretReport) (reply SecretReply, err error) {
-	err = clientcore.Of(c).Call(ctx, protocol.SyncSecretFile, leader.Call{Body: report, Out: &reply})
+	err = clientcore.Of(c).Call(ctx, protocol.SyncSecretFile, leader.Request{Body: report, Out: &reply})
 	return reply, err
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// questions are passed on, because those who ask them follow no redirect: monitors drop their
+// queries are passed on, because those who ask them follow no redirect: monitors drop their
 // credentials at one, and clients ask each address that they know.
-var questions = []protocol.Route{
+var queries = []protocol.Route{
 	protocol.GetLeader, protocol.GetStatus, protocol.GetHistory, protocol.GetLoginOptions,
 	protocol.Metrics, protocol.NodeMetrics, protocol.NodeHealth,
 }
@@ -26,7 +26,7 @@ func (r *Relay) routes() http.Handler {
 	dashboard := r.newUpstream(way{dashboard: true, operator: true})
 	asOperator, asCaller := r.newUpstream(way{operator: true}), r.newUpstream(way{})
 	mux := http.NewServeMux()
-	for _, route := range questions {
+	for _, route := range queries {
 		mux.HandleFunc(route.Method+" "+route.Pattern, func(w http.ResponseWriter, request *http.Request) {
 			local := edge.CheckLocal(request, nil) == nil
 			hasKey := request.Header[protocol.HeaderAuthorization] != nil

@@ -44,7 +44,7 @@ func ofPermissions() []Mutant {
 			cut{"any-id-talks-raft", ", ID: id}", "}"},
 			cut{"raft-without-tls", "case tlsIdentity.Mode == dfs.ModeSecured:", "case false:"},
 		),
-		in("namenode/internal/api/asked.go", "test/testbed/inproc", "TestWhatBelongsToAnotherKey", `want "invalid"`,
+		in("namenode/internal/api/requestinfo.go", "test/testbed/inproc", "TestWhatBelongsToAnotherKey", `want "invalid"`,
 			cut{"request-memory-without-key", `if c.By.Key != "" {`, "if false {"},
 			cut{"made-up-request-without-digest", "!c.Mode.HasSecret()", "true"},
 		),

@@ -23,7 +23,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-body",
 			Edits: []Edit{{
-				File: "namenode/internal/api/asked.go",
+				File: "namenode/internal/api/requestinfo.go",
 				Old:  "\th.Write(c.body)\n",
 				New:  "",
 			}},
@@ -32,7 +32,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-query",
 			Edits: []Edit{{
-				File: "namenode/internal/api/asked.go",
+				File: "namenode/internal/api/requestinfo.go",
 				Old:  "[]string{c.route.Method, path, c.URL.RawQuery}",
 				New:  "[]string{c.route.Method, path}",
 			}},

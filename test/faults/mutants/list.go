@@ -230,8 +230,8 @@ func ofDeletion() []Mutant {
 			Name: "trims-without-asking-keepers",
 			Edits: []Edit{{
 				File: "datanode/internal/maintenance/trim.go",
-				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })",
-				New:  "t.remove(slices.Clone(marked), asked)",
+				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, requestedAt) })",
+				New:  "t.remove(slices.Clone(marked), requestedAt)",
 			}},
 			Scenario: "TestRottenKeepers", Symptom: `could be read|is not stored on any DataNode|waited in vain`, Rounds: 1,
 		},

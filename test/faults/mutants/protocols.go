@@ -12,7 +12,7 @@ func ofProtocols() []Mutant {
 		in("gateway/s3/conditions.go", "gateway/s3", "TestConditionsAreJudgedAtTheCommit", "/box/match",
 			cut{"if-match-is-dropped", "out.ETag, err = b.oneETag", "_, err = b.oneETag"},
 		),
-		in("gateway/s3/call.go", "gateway/s3", "TestNobodyGetsPastTheGrants", "something has changed",
+		in("gateway/s3/request.go", "gateway/s3", "TestNobodyGetsPastTheGrants", "something has changed",
 			cut{"gateway-lends-its-key", "\tc.Admit(c.user)\n", "\tc.Context, c.user = c.Request.Context(), c.protocol.gateway.Own\n\tc.bucket.user = c.user\n"},
 		),
 		in("gateway/s3/internal/signature/v4.go", "gateway/s3", "TestSignatureCoversTheRequest", "want 403",

@@ -14,10 +14,10 @@ import (
 // with "", for no object. It is safe for concurrent use.
 type History struct {
 	mu    sync.Mutex
-	calls map[string][]call
+	calls map[string][]request
 }
 
-type call struct {
+type request struct {
 	writes       bool
 	value        string
 	began, ended time.Time // ended is zero for a write that may happen at any later time, or never
@@ -25,7 +25,7 @@ type call struct {
 
 // Wrote notes a write that has just returned. Values other than "" must not be written twice.
 func (h *History) Wrote(key, value string, began time.Time, acknowledged bool) {
-	c := call{writes: true, value: value, began: began}
+	c := request{writes: true, value: value, began: began}
 	if acknowledged {
 		c.ended = time.Now()
 	}
@@ -34,14 +34,14 @@ func (h *History) Wrote(key, value string, began time.Time, acknowledged bool) {
 
 // Read notes a read that has just returned a value.
 func (h *History) Read(key, value string, began time.Time) {
-	h.add(key, call{value: value, began: began, ended: time.Now()})
+	h.add(key, request{value: value, began: began, ended: time.Now()})
 }
 
-func (h *History) add(key string, c call) {
+func (h *History) add(key string, c request) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.calls == nil {
-		h.calls = make(map[string][]call)
+		h.calls = make(map[string][]request)
 	}
 	h.calls[key] = append(h.calls[key], c)
 }
@@ -51,7 +51,7 @@ func (h *History) Check() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	register := porcupine.Model{Init: func() any { return "" }, Step: func(state, input, _ any) (bool, any) {
-		c := input.(call)
+		c := input.(request)
 		return c.writes || c.value == state, c.value
 	}}
 	for key, calls := range h.calls {
@@ -60,7 +60,7 @@ func (h *History) Check() error {
 			o := porcupine.Operation{Input: c, Call: int64(c.began.Sub(calls[0].began)), Return: int64(c.ended.Sub(calls[0].began))}
 			if c.ended.IsZero() {
 				// One that nobody has read explains nothing, and would only make the search longer.
-				if !slices.ContainsFunc(calls, func(other call) bool { return !other.writes && other.value == c.value }) {
+				if !slices.ContainsFunc(calls, func(other request) bool { return !other.writes && other.value == c.value }) {
 					continue
 				}
 				o.Return = math.MaxInt64

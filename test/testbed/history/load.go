@@ -73,8 +73,8 @@ func (l *Load) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-func (l *Load) next(kind Kind, random *rand.Rand) Call {
-	call := Call{Kind: kind, Path: Path(random.IntN(Paths))}
+func (l *Load) next(kind Kind, random *rand.Rand) Request {
+	call := Request{Kind: kind, Path: Path(random.IntN(Paths))}
 	switch kind {
 	case Rename, Move, Copy:
 		call.To = (call.Path + 1 + Path(random.IntN(Paths-1))) % Paths
@@ -87,7 +87,7 @@ func (l *Load) next(kind Kind, random *rand.Rand) Call {
 }
 
 // look finds out what a Swap or an Unlock is about. When there is nothing, it becomes a Stat.
-func (l *Load) look(ctx context.Context, c *client.Client, call Call) Call {
+func (l *Load) look(ctx context.Context, c *client.Client, call Request) Request {
 	switch call.Kind {
 	case Swap:
 		entry, _ := c.Stat(ctx, l.path(call.Path.String()))
@@ -101,7 +101,7 @@ func (l *Load) look(ctx context.Context, c *client.Client, call Call) Call {
 		return call
 	}
 	if call.proof == 0 {
-		return Call{Kind: Stat, Path: call.Path}
+		return Request{Kind: Stat, Path: call.Path}
 	}
 	return call
 }
@@ -123,7 +123,7 @@ func (l *Load) written(file []byte) bool {
 
 func (l *Load) path(relative string) string { return l.Root + "/" + relative }
 
-func (l *Load) make(ctx context.Context, c *client.Client, call Call) Answer {
+func (l *Load) make(ctx context.Context, c *client.Client, call Request) Answer {
 	path := l.path(call.Path.String())
 	switch call.Kind {
 	case Create, Replace, Swap, Append:

@@ -64,8 +64,8 @@ type State [Paths + 1]Tag
 
 const holder = Paths
 
-// Call is what a client asked for.
-type Call struct {
+// Request is what a client asked for.
+type Request struct {
 	Kind  Kind
 	Path  Path
 	To    Path   // of a Rename, Move or Copy
@@ -88,9 +88,9 @@ func model() porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{State{}} },
 		Step: func(state, input, output any) []any {
-			return step(state.(State), input.(Call), output.(Answer))
+			return step(state.(State), input.(Request), output.(Answer))
 		},
-		DescribeOperation: func(input, output any) string { return describe(input.(Call), output.(Answer)) },
+		DescribeOperation: func(input, output any) string { return describe(input.(Request), output.(Answer)) },
 		DescribeState:     func(state any) string { return fmt.Sprint(state) },
 	}
 	return m.ToModel()
@@ -98,7 +98,7 @@ func model() porcupine.Model {
 
 // step returns the states in which the call can have left a world: none when it
 // cannot have been answered so.
-func step(s State, call Call, answer Answer) []any {
+func step(s State, call Request, answer Answer) []any {
 	if answer.Unknown {
 		after, ok := effect(s, call)
 		if !ok || after == s {
@@ -131,7 +131,7 @@ func step(s State, call Call, answer Answer) []any {
 }
 
 // effect returns what a mutation makes of s, and whether it can be carried out.
-func effect(s State, call Call) (State, bool) {
+func effect(s State, call Request) (State, bool) {
 	switch call.Kind {
 	case Create:
 		if s[call.Path] != 0 {
@@ -170,7 +170,7 @@ func effect(s State, call Call) (State, bool) {
 }
 
 // matches tells whether a reader can have seen this in s.
-func matches(s State, call Call, answer Answer) bool {
+func matches(s State, call Request, answer Answer) bool {
 	if call.Kind == List {
 		return answer.Code == "" && slices.Equal(answer.Listing[:], s[call.Dir*Names:(call.Dir+1)*Names])
 	}
@@ -190,7 +190,7 @@ func same(s State, possible bool) []any {
 	return nil
 }
 
-func describe(call Call, answer Answer) string {
+func describe(call Request, answer Answer) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s ", call.Kind)
 	switch call.Kind {

@@ -27,7 +27,7 @@ func NewRecorder() *Recorder { return &Recorder{began: time.Now()} }
 
 // Do makes a call and writes it down. A read that gets no answer is left out:
 // do says so with Unknown.
-func (r *Recorder) Do(client int, call Call, do func() Answer) Answer {
+func (r *Recorder) Do(client int, call Request, do func() Answer) Answer {
 	from := time.Since(r.began)
 	answer := do()
 	to := time.Since(r.began)

@@ -207,7 +207,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 				config := f.cluster.ClientConfig()
 				config.Credential = before.Text
 				session := clientcore.Of(inproc.NewClient(t, config))
-				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Call{})
+				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Request{})
 				f.expect("a call that the follower answers itself", "", err)
 				during := login()
 				if left := time.Until(during.Expires); (left - life).Abs() > 5*time.Second {

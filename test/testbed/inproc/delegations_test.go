@@ -37,7 +37,7 @@ func hold(ctx context.Context, t *testing.T, holder *client.Client, running *syn
 	dir, err := holder.Stat(ctx, top+"/held")
 	var granted protocol.Delegation
 	request := protocol.DelegateRequest{Path: dir.Path, Write: true, Inodes: 1}
-	refused := clientcore.Of(holder).Names().Call(ctx, protocol.Delegate, leader.Call{Body: request, Out: &granted})
+	refused := clientcore.Of(holder).Names().Call(ctx, protocol.Delegate, leader.Request{Body: request, Out: &granted})
 	if err := errors.Join(err, refused); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func hold(ctx context.Context, t *testing.T, holder *client.Client, running *syn
 		create := protocol.Operation{Kind: "create", At: dfs.Ref{Dir: dir.Inode, Name: "f", Inode: granted.FirstInode}}
 		// On a slow machine it is revoked first, which the test takes for a recall, too.
 		queue := protocol.Operations{Delegation: granted.Token, Operations: []protocol.Operation{create}}
-		_ = clientcore.Of(holder).Names().Call(ctx, protocol.ApplyOperations, leader.Call{Body: &queue})
+		_ = clientcore.Of(holder).Names().Call(ctx, protocol.ApplyOperations, leader.Request{Body: &queue})
 		_ = holder.Release(ctx, granted.Token)
 	})
 	return queueing{top, dir.Inode, granted.Token}
@@ -58,7 +58,7 @@ func hold(ctx context.Context, t *testing.T, holder *client.Client, running *syn
 func renewDelegation(ctx context.Context, holder *client.Client, token uint64, wait time.Duration) (recalled bool, _ error) {
 	query := url.Values{protocol.QueryDelegation: {fmt.Sprint(token)}, protocol.QueryWait: {fmt.Sprint(wait.Milliseconds())}}
 	var reply protocol.DelegationState
-	err := clientcore.Of(holder).Call(ctx, protocol.RenewDelegation, leader.Call{Query: query, Out: &reply})
+	err := clientcore.Of(holder).Call(ctx, protocol.RenewDelegation, leader.Request{Query: query, Out: &reply})
 	return reply.Recalled, err
 }
 
@@ -101,11 +101,11 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 			protocol.BatchObjects: func(q queueing) { drain(operator.Bucket(q.top).List(ctx, client.ListObjectsOptions{})) },
 			protocol.KeepOpen: func(q queueing) {
 				request := protocol.KeepOpenRequest{Session: 1, Edit: file(q)}
-				_ = clientcore.Of(operator).Names().Call(ctx, protocol.KeepOpen, leader.Call{Body: request})
+				_ = clientcore.Of(operator).Names().Call(ctx, protocol.KeepOpen, leader.Request{Body: request})
 			},
 			protocol.LockFile: func(q queueing) {
 				request := protocol.LockFileRequest{At: dfs.Ref{Dir: q.inode, Name: "f"}, Lock: dfs.FileLock{Kind: dfs.LockShared}, Test: true}
-				_ = clientcore.Of(operator).Names().Call(ctx, protocol.LockFile, leader.Call{Body: request})
+				_ = clientcore.Of(operator).Names().Call(ctx, protocol.LockFile, leader.Request{Body: request})
 			},
 		}
 		for _, route := range []protocol.Route{protocol.GetFile, protocol.Stat} {

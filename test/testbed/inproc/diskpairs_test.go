@@ -225,7 +225,7 @@ func TestShardsFromTheOffsiteCopyAreSwept(t *testing.T) {
 		waitFsck(t, s.c, "the chunks are missing", func(r admin.Report) bool { return r.Missing >= 4 })
 		repairer := clientcore.Of(s.c)
 		var lost protocol.LostReply
-		must(t, repairer.Call(t.Context(), protocol.ListLost, leader.Call{Out: &lost}))
+		must(t, repairer.Call(t.Context(), protocol.ListLost, leader.Request{Out: &lost}))
 		for data := range slices.Chunk(s.files["/c/f"], codedChunk) {
 			at := slices.IndexFunc(lost.Chunks, func(c protocol.LostChunk) bool { return c.CRC32C == dfs.ChecksumOf(data) })
 			must(t, repairer.MendChunk(t.Context(), lost.Chunks[at].ChunkInfo, data))

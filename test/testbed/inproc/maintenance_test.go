@@ -99,7 +99,7 @@ func TestARestartDelaysRepairOnlyOnce(t *testing.T) {
 		_, before := chunksOnLiveNodes(t, c, 5*time.Second)
 		away := holdersOf(t, c, "/f")[0]
 		request := protocol.MaintenanceRequest{ID: away, Seconds: 600, Restart: true}
-		must(t, clientcore.Of(c).Call(t.Context(), protocol.SetMaintenance, leader.Call{Body: request}))
+		must(t, clientcore.Of(c).Call(t.Context(), protocol.SetMaintenance, leader.Request{Body: request}))
 		time.Sleep(3 * time.Second) // its last heartbeats do not end the wait
 		must(t, cluster.Stop(away))
 		expectNoCopies(t, c, before)

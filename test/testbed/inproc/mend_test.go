@@ -40,7 +40,7 @@ func TestALostChunkTakesOnlyItsOwnBytes(t *testing.T) {
 		waitFsck(t, k.c, "the chunk is missing", func(r admin.Report) bool { return r.Missing == 1 })
 		s := clientcore.Of(k.c)
 		var lost protocol.LostReply
-		must(t, s.Call(t.Context(), protocol.ListLost, leader.Call{Out: &lost}))
+		must(t, s.Call(t.Context(), protocol.ListLost, leader.Request{Out: &lost}))
 		if len(lost.Chunks) != 1 || len(lost.Chunks[0].Uses) != 1 || lost.Chunks[0].Uses[0].Path != "/c/f" {
 			t.Fatalf("%+v", lost)
 		}
@@ -55,7 +55,7 @@ func TestALostChunkTakesOnlyItsOwnBytes(t *testing.T) {
 		}
 
 		var reply protocol.MendReply
-		must(t, s.Call(t.Context(), protocol.MendChunk, leader.Call{Body: chunk, Out: &reply}))
+		must(t, s.Call(t.Context(), protocol.MendChunk, leader.Request{Body: chunk, Out: &reply}))
 		for _, sum := range []dfs.Checksum{chunk.CRC32C, dfs.ChecksumOf(other)} {
 			if status := putSigned(t, reply.Targets[0], chunk.ID, other, sum); status/100 != 4 {
 				t.Errorf("the DataNode responds %d to other bytes with the checksum %s", status, sum)

@@ -46,7 +46,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	asked, err := s.ask(ctx, key, before)
+	requested, err := s.ask(ctx, key, before)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 		return err
 	}
 	result := changedSetting{Setting: after}
-	if !asked {
+	if !requested {
 		result.Meaning = key.Meaning(after.Value)
 		result.Loss = s.loss(ctx, key, before.Value, after.Value)
 	}
@@ -70,7 +70,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 
 // ask lets a person confirm a change that deletes or cuts off something. It assumes that no config
 // file keeps the present value in force.
-func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
+func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (requested bool, err error) {
 	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" {
 		return false, nil
 	}

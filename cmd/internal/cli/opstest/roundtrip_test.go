@@ -197,7 +197,7 @@ func (s *served) sight(app *gateways.S3) map[string]string {
 			continue
 		}
 		var reply protocol.Inodes // as a mount asks: the time of a directory advances with its names
-		s.must(clientcore.Of(s.near).Call(ctx, protocol.GetInode, leader.Call{Query: url.Values{protocol.QueryPath: {e.Path}}, Out: &reply}))
+		s.must(clientcore.Of(s.near).Call(ctx, protocol.GetInode, leader.Request{Query: url.Values{protocol.QueryPath: {e.Path}}, Out: &reply}))
 		n := clientcore.Of(s.near).Entry(reply.Inodes[0].Entry)
 		if modified := reply.Inodes[0].Modified; modified != 0 {
 			n.MTime = time.UnixMilli(modified)

@@ -25,7 +25,7 @@ func reportOffsiteCommand(p *parser, r *protocol.OffsiteRequest) fsm.Command {
 }
 
 // getSettings returns what no listing of a directory shows, and an off-site copy needs.
-func (n *Namespace) getSettings(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getSettings(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -63,7 +63,7 @@ func (n *Namespace) getSettings(c *api.Call) (api.Reply, error) {
 }
 
 // schedulesWithin returns the schedules in a tree that the caller may read, as far as they fit in a reply.
-func schedulesWithin(c *api.Call, v fsm.View, s *fsm.State, top dfs.Path) (shown []protocol.ScheduledDirectory, more bool) {
+func schedulesWithin(c *api.Request, v fsm.View, s *fsm.State, top dfs.Path) (shown []protocol.ScheduledDirectory, more bool) {
 	const maxPathBytes = 64 << 10
 	all := slices.DeleteFunc(s.Schedules(), func(dir fsm.ScheduledDirectory) bool {
 		return !dir.Path.Within(top) || v.Demand(dfs.RightRead, dir.Path) != nil || !v.Sees(top, dir.Path)
@@ -93,7 +93,7 @@ func schedulesWithin(c *api.Call, v fsm.View, s *fsm.State, top dfs.Path) (shown
 }
 
 // listAliases returns a page, which is empty at the end.
-func (n *Namespace) listAliases(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listAliases(c *api.Request) (api.Reply, error) {
 	const pageBytes = 64 << 10
 	path, err := c.Path()
 	if err = cmp.Or(err, c.Account.Take(c.Context(), shortPage)); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-func (n *Namespace) createBucket(c *api.Call) (api.Reply, error) {
+func (n *Namespace) createBucket(c *api.Request) (api.Reply, error) {
 	var request protocol.CreateBucketRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -18,11 +18,11 @@ func (n *Namespace) createBucket(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	_, err = n.State.Propose(c.Context(), &fsm.CreateBucket{Path: path, Attributes: request.Attributes, Ownership: request.Ownership, ACL: request.ACL}, c.Asked())
+	_, err = n.State.Propose(c.Context(), &fsm.CreateBucket{Path: path, Attributes: request.Attributes, Ownership: request.Ownership, ACL: request.ACL}, c.RequestInfo())
 	return api.Created(protocol.PathReply{Path: c.Shown(path.String())}), err
 }
 
-func (n *Namespace) getBucketAccess(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getBucketAccess(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -37,7 +37,7 @@ func (n *Namespace) getBucketAccess(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-func (n *Namespace) setBucketAccess(c *api.Call) (api.Reply, error) {
+func (n *Namespace) setBucketAccess(c *api.Request) (api.Reply, error) {
 	var request protocol.BucketAccessRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -58,7 +58,7 @@ func (n *Namespace) setBucketAccess(c *api.Call) (api.Reply, error) {
 			return api.Reply{}, dfs.Errorf(dfs.Invalid, "the cluster has no keys, so everybody may do everything and a deny would bind nobody; secure it first")
 		}
 	}
-	_, err = n.State.Propose(c.Context(), command, c.Asked())
+	_, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	return api.OK(protocol.PathReply{Path: c.Shown(path.String())}), err
 }
 

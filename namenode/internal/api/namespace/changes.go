@@ -15,12 +15,12 @@ const copyStep = 1000
 
 // parser reads the fields of a request as its caller means them, and keeps the first fault.
 type parser struct {
-	call *api.Call
-	err  error
+	request *api.Request
+	err     error
 }
 
 func (p *parser) path(text string) dfs.Path {
-	path, err := p.call.ParsePath(text)
+	path, err := p.request.ParsePath(text)
 	p.err = cmp.Or(p.err, err)
 	return path
 }
@@ -42,7 +42,7 @@ func (p *parser) names(what string, names []string) []string {
 func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
 	if given != nil && given.Object != nil {
 		p.err = cmp.Or(p.err, given.Object.Check())
-		p.call.NoteObject(given.Object.Key, 0)
+		p.request.NoteObject(given.Object.Key, 0)
 	}
 	if given == nil || given.Consume.IsZero() {
 		return given
@@ -54,16 +54,16 @@ func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
 
 // change makes the handler of a call that is one command. Without reply it answers {}.
 func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply func(*Q, fsm.Result) any) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
-		request, p := new(Q), parser{call: c}
+	return func(c *api.Request) (api.Reply, error) {
+		request, p := new(Q), parser{request: c}
 		if err := c.Decode(request); err != nil {
 			return api.Reply{}, err
 		}
-		asked := command(&p, request)
+		requested := command(&p, request)
 		if p.err != nil {
 			return api.Reply{}, p.err
 		}
-		result, err := n.State.Propose(c.Context(), asked, c.Asked())
+		result, err := n.State.Propose(c.Context(), requested, c.RequestInfo())
 		c.NoteObject("", result.Version)
 		if err != nil || reply == nil {
 			return api.OK(protocol.Empty{}), err
@@ -139,7 +139,7 @@ func tokenReply(_ *protocol.LeaseRequest, result fsm.Result) any {
 func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command {
 	renewal := &fsm.RenewLease{Token: r.Token}
 	var revoked bool
-	p.err = n.State.ReadAs(p.call.By, func(v fsm.View, s *fsm.State) error {
+	p.err = n.State.ReadAs(p.request.By, func(v fsm.View, s *fsm.State) error {
 		revoked = len(s.RevokedLocks(r.Token)) > 0 && v.Permit(renewal) == nil
 		return nil
 	})

@@ -22,7 +22,7 @@ const commitPart = 1500
 
 // commitOnce returns the remembered result of a request, or else that of propose. For an upload, a
 // retry waits for the first try, whose parts it would undo.
-func (n *Namespace) commitOnce(c *api.Call, upload dfs.UploadID, command fsm.Command, propose func() (fsm.Result, error)) (fsm.Result, error) {
+func (n *Namespace) commitOnce(c *api.Request, upload dfs.UploadID, command fsm.Command, propose func() (fsm.Result, error)) (fsm.Result, error) {
 	if upload != 0 {
 		unlock, err := n.commits.lock(c.Context(), upload)
 		if err != nil {
@@ -30,7 +30,7 @@ func (n *Namespace) commitOnce(c *api.Call, upload dfs.UploadID, command fsm.Com
 		}
 		defer unlock()
 	}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if known {
 		return result, err
 	}
@@ -39,7 +39,7 @@ func (n *Namespace) commitOnce(c *api.Call, upload dfs.UploadID, command fsm.Com
 		return result, nil
 	}
 	// The first try may have been under way with an earlier leader.
-	if first, refusal, known := n.State.Remembered(c.Asked(), command); known && refusal == nil {
+	if first, refusal, known := n.State.Remembered(c.RequestInfo(), command); known && refusal == nil {
 		return first, nil
 	}
 	return fsm.Result{}, err
@@ -47,7 +47,7 @@ func (n *Namespace) commitOnce(c *api.Call, upload dfs.UploadID, command fsm.Com
 
 // sealUpload verifies the chunks of an upload, and proposes all parts of its commit but the last,
 // which it returns. Short says that some chunks lack replicas.
-func (n *Namespace) sealUpload(c *api.Call, id dfs.UploadID, request *protocol.CommitRequest) (last *fsm.Commit, short bool, err error) {
+func (n *Namespace) sealUpload(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest) (last *fsm.Commit, short bool, err error) {
 	upload, nodes, err := n.committing(c, id, request.Chunks)
 	if err != nil {
 		return nil, false, err
@@ -64,7 +64,7 @@ func (n *Namespace) sealUpload(c *api.Call, id dfs.UploadID, request *protocol.C
 		return nil, false, err
 	}
 	for _, part := range parts {
-		if _, err := n.State.Propose(c.Context(), part, fsm.Asked{By: c.By}); err != nil {
+		if _, err := n.State.Propose(c.Context(), part, fsm.RequestInfo{By: c.By}); err != nil {
 			return nil, false, err
 		}
 	}
@@ -88,7 +88,7 @@ type preallocated struct {
 	err    error           // why nothing is to be proposed
 }
 
-func newPreallocated(c *api.Call, pool dfs.UploadID, claim string, named *protocol.CommittedChunk, replication int, maxSize int64) *preallocated {
+func newPreallocated(c *api.Request, pool dfs.UploadID, claim string, named *protocol.CommittedChunk, replication int, maxSize int64) *preallocated {
 	return &preallocated{
 		named: named, replication: replication, maxSize: maxSize,
 		badClaim: c.AccessTokens.CheckClaim(claim, c.Claimant(), pool, named.ID),
@@ -172,15 +172,15 @@ func (n *Namespace) repairIfShort(p *preallocated) {
 }
 
 // commitParts cuts a commit into commands of bounded size. The last makes the file appear.
-func commitParts(c *api.Call, id dfs.UploadID, asked *protocol.CommitRequest, stored []fsm.StoredChunk) (parts []fsm.Command, last *fsm.Commit, err error) {
-	p, position, done := parser{call: c}, 0, 0 // in the file, and in stored
+func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest, stored []fsm.StoredChunk) (parts []fsm.Command, last *fsm.Commit, err error) {
+	p, position, done := parser{request: c}, 0, 0 // in the file, and in stored
 	own := func(end int) {
 		for some := range slices.Chunk(stored[done:end], commitPart) {
 			parts, position = append(parts, &fsm.Commit{Upload: id, Position: position, Chunks: some}), position+len(some)
 		}
 		done = end
 	}
-	for i, a := range asked.Adopt {
+	for i, a := range request.Adopt {
 		if a.Before < done || a.Before > len(stored) || a.From < 0 || a.Count < 1 || a.Count > dfs.MaxChunksPerFile-max(a.From, position+len(stored)-done) {
 			return nil, nil, dfs.Errorf(dfs.Invalid, "adoption %d is out of order, names no chunk, or leads beyond the %d chunks that a file may have", i, dfs.MaxChunksPerFile)
 		}
@@ -192,7 +192,7 @@ func commitParts(c *api.Call, id dfs.UploadID, asked *protocol.CommitRequest, st
 		}
 	}
 	own(max(done, len(stored)-commitPart))
-	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Terms: p.terms(asked.Terms)}
+	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Terms: p.terms(request.Terms)}
 	return parts, last, p.err
 }
 

@@ -87,7 +87,7 @@ func commitBed(t *testing.T, onBehalf bool) (*served, *api.Caller) {
 	if onBehalf {
 		caller.Delegated, caller.Gateway = true, "gateway"
 	}
-	s.serveWith(t, func(c *api.Call) { c.Caller = *caller })
+	s.serveWith(t, func(c *api.Request) { c.Caller = *caller })
 	s.Must(protocol.PutFile, "/files", protocol.PutRequest{Path: "/f"}, nil)
 	return s, caller
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // reductionAt returns what the policy asks of an upload to a path; nil where no directory says anything.
-func (n *Namespace) reductionAt(c *api.Call, path dfs.Path) (r *protocol.Reduction) {
+func (n *Namespace) reductionAt(c *api.Request, path dfs.Path) (r *protocol.Reduction) {
 	var policy dfs.StoragePolicy
 	depth := -1
 	n.State.Read(func(s *fsm.State) {
@@ -38,7 +38,7 @@ func (n *Namespace) reductionAt(c *api.Call, path dfs.Path) (r *protocol.Reducti
 }
 
 // examineChunk has DataNodes read a chunk that an upload has stored, and records what they find.
-func (n *Namespace) examineChunk(c *api.Call) (api.Reply, error) {
+func (n *Namespace) examineChunk(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -69,7 +69,7 @@ func (n *Namespace) examineChunk(c *api.Call) (api.Reply, error) {
 		content, err = contents[0], errs[0]
 	}
 	if err == nil && content.Length > 0 {
-		_, err = n.State.Propose(c.Context(), &fsm.RecordContents{Chunks: []storage.Examined{examined(id, chunk, content)}}, fsm.Asked{})
+		_, err = n.State.Propose(c.Context(), &fsm.RecordContents{Chunks: []storage.Examined{examined(id, chunk, content)}}, fsm.RequestInfo{})
 	}
 	if err != nil {
 		return api.Reply{}, err
@@ -126,16 +126,16 @@ func (n *Namespace) contentsOf(ctx context.Context, chunks []*protocol.Committed
 	}
 	for id, node := range nodes { // in random order, which spreads the work
 		var at []int
-		var asked []*protocol.CommittedChunk
+		var requested []*protocol.CommittedChunk
 		for i, chunk := range chunks {
 			if errs[i] != nil && slices.Contains(chunk.Nodes, id) {
-				at, asked = append(at, i), append(asked, chunk)
+				at, requested = append(at, i), append(requested, chunk)
 			}
 		}
-		if len(asked) == 0 {
+		if len(requested) == 0 {
 			continue
 		}
-		found, failed := n.askContents(ctx, node, asked, false)
+		found, failed := n.askContents(ctx, node, requested, false)
 		for j, i := range at {
 			contents[i], errs[i] = found[j], failed[j]
 		}
@@ -203,9 +203,9 @@ func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes 
 		if !f.chunk.verified() {
 			continue
 		}
-		chunk := f.asked.Chunk
-		switch r := orZero(n.reductionAt(f.call, f.command.Terms.Target(f.command.Path))); {
-		case chunk.Form == "" && !knowsExtents(f.call): // a caller that knows no storage policies
+		chunk := f.req.Chunk
+		switch r := orZero(n.reductionAt(f.request, f.command.Terms.Target(f.command.Path))); {
+		case chunk.Form == "" && !knowsExtents(f.request): // a caller that knows no storage policies
 		case r.Dedup, r.Compress != (chunk.Form != ""), chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil:
 			f.chunk.stored.Nodes = nil
 		case chunk.Form == protocol.FormCompressed:
@@ -222,7 +222,7 @@ func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes 
 			command.Chunks = append(command.Chunks, examined(f.command.Pool, chunks[i], contents[i]))
 		}
 	}
-	_, err := n.State.Propose(ctx, &command, fsm.Asked{})
+	_, err := n.State.Propose(ctx, &command, fsm.RequestInfo{})
 	for i, f := range packed {
 		if bad := checkForm(chunks[i], n.recorded(chunks[i].ID)); bad != nil {
 			n.Logger.Debug("a small file cannot be stored compressed", "path", f.command.Path, "error", cmp.Or(errs[i], err, bad))
@@ -240,7 +240,7 @@ func orZero[T any](p *T) (value T) {
 
 // claimChunk looks for a chunk with a digest. Whatever keeps the caller from getting one, the
 // response is the same.
-func (n *Namespace) claimChunk(c *api.Call) (api.Reply, error) {
+func (n *Namespace) claimChunk(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -283,7 +283,7 @@ func (n *Namespace) claimChunk(c *api.Call) (api.Reply, error) {
 		return unknown, nil
 	}
 	// Without a request ID: a retry that claims the chunk once more does no harm.
-	_, err = n.State.Propose(c.Context(), command, fsm.Asked{By: c.Asked().By})
+	_, err = n.State.Propose(c.Context(), command, fsm.RequestInfo{By: c.RequestInfo().By})
 	switch dfs.CodeOf(err) {
 	case "":
 		return api.OK(protocol.ClaimReply{Chunk: &chunk}), nil

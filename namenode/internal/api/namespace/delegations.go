@@ -11,7 +11,7 @@ import (
 )
 
 // delegate looks before it proposes, so that a refusal costs no log entry.
-func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
+func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 	var r protocol.DelegateRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -26,7 +26,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
 		if audited {
 			return api.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not delegated: the audit log would lack its opens; mount with --delegations to accept that", dir)
@@ -37,7 +37,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 		if err := l.Delegations.Admit(dir); err != nil {
 			return api.Reply{}, member.Final{Err: err}
 		}
-		result, err = n.State.Propose(c.Context(), command, c.Asked())
+		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	} else if err == nil { // the reply is a renewal, which only a confirmed leader may give
 		err = n.State.ReadIndex(c.Context())
 	}
@@ -58,7 +58,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 }
 
 // yieldsToAudit tells whether the audit log is on, and the caller wants no delegation in that case.
-func (n *Namespace) yieldsToAudit(c *api.Call) (bool, error) {
+func (n *Namespace) yieldsToAudit(c *api.Request) (bool, error) {
 	yields, err := c.Flag(protocol.QueryUnlessAudited)
 	return yields && n.Guard.Audits(), err
 }
@@ -72,7 +72,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-func (n *Namespace) operationsApplied(c *api.Call, token uint64) (applied uint64, err error) {
+func (n *Namespace) operationsApplied(c *api.Request, token uint64) (applied uint64, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		applied, err = v.OperationsApplied(token)
 		return err
@@ -81,7 +81,7 @@ func (n *Namespace) operationsApplied(c *api.Call, token uint64) (applied uint64
 }
 
 // renewDelegation renews when the call arrives, and then waits for a recall.
-func (n *Namespace) renewDelegation(c *api.Call) (api.Reply, error) {
+func (n *Namespace) renewDelegation(c *api.Request) (api.Reply, error) {
 	token, err := c.Index(protocol.QueryDelegation)
 	wait, bad := c.Index(protocol.QueryWait)
 	audited, badFlag := n.yieldsToAudit(c)
@@ -115,7 +115,7 @@ var operationKinds = map[string]fsm.OperationKind{
 }
 
 // operationsCommand also notes the paths for the audit log.
-func (n *Namespace) operationsCommand(c *api.Call, r *protocol.Operations) (*fsm.ApplyOperations, error) {
+func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*fsm.ApplyOperations, error) {
 	command := &fsm.ApplyOperations{Delegation: r.Delegation, After: r.After}
 	var terms []fsm.OperationTerms
 	for _, o := range r.Operations {
@@ -153,7 +153,7 @@ func (n *Namespace) operationsCommand(c *api.Call, r *protocol.Operations) (*fsm
 	})
 }
 
-func (n *Namespace) applyOperations(c *api.Call) (api.Reply, error) {
+func (n *Namespace) applyOperations(c *api.Request) (api.Reply, error) {
 	var r protocol.Operations
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -162,7 +162,7 @@ func (n *Namespace) applyOperations(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	result, err := n.State.Propose(c.Context(), command, c.Asked())
+	result, err := n.State.Propose(c.Context(), command, c.RequestInfo())
 	if err == nil {
 		n.noteProgress(r.Delegation)
 	}
@@ -178,26 +178,26 @@ func (n *Namespace) noteProgress(token uint64) {
 
 // proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a
 // log entry. The write does not depend on their outcome, which the holder learns from completeForHolder.
-func (n *Namespace) proposeAfter(c *api.Call, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
+func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
 	defer func() {
 		if err == nil {
 			n.noteProgress(write.Session)
 		}
 	}()
 	if before == nil {
-		return n.State.Propose(c.Context(), write, c.Asked())
+		return n.State.Propose(c.Context(), write, c.RequestInfo())
 	}
 	operations, err := n.operationsCommand(c, before)
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	both := []*member.Proposal{{Command: operations, Request: fsm.Asked{By: c.By}}, {Command: write, Request: c.Asked()}}
+	both := []*member.Proposal{{Command: operations, Request: fsm.RequestInfo{By: c.By}}, {Command: write, Request: c.RequestInfo()}}
 	n.State.ProposeAll(c.Context(), both)
 	return both[1].Result, both[1].Err
 }
 
 // completeForMount adds to the reply of a write what a mount keeps.
-func completeForMount(c *api.Call, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
+func completeForMount(c *api.Request, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
 	if request.Before != nil {
 		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation) // else the holder sends them again, and is told
 	}

@@ -10,11 +10,11 @@
 //   - uploads.go: a file from its first chunk to the commit; putfile.go: a small one
 //   - write.go: edits in place; extents.go: how files with extents are described
 //   - commit.go: how the chunks of all three are verified and committed once
-//   - verify.go, questions.go: how DataNodes are asked before a commit
+//   - verify.go, noderequests.go: how DataNodes are asked before a commit
 //   - fsck.go: what is told about chunks that are not as they should be
 //   - kept.go: chunks of histories that were given up
 //
 // Lock order: an upload's turn in commitLocks, which is held during queries to DataNodes and
-// proposals, then one of the leaf locks commitLocks.mu and questions.mu. The slot Current.Surveys,
+// proposals, then one of the leaf locks commitLocks.mu and requests.mu. The slot Current.Surveys,
 // for one scan of all chunks, comes before the locks of package leader and the state.
 package namespace

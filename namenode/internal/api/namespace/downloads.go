@@ -10,7 +10,7 @@ import (
 
 // noteDownload has the leader remember that a caller gets the chunks of a file. The reads of mounts
 // are left out, or all that a database overwrites would be held back.
-func (n *Namespace) noteDownload(c *api.Call, file *fsm.File) {
+func (n *Namespace) noteDownload(c *api.Request, file *fsm.File) {
 	isMount := c.Header.Get(protocol.HeaderPins) != "" || c.By.Session.Token != 0
 	if l := n.Leading(); l != nil && !isMount {
 		l.Downloads.Note(c.By.Key, file)
@@ -19,7 +19,7 @@ func (n *Namespace) noteDownload(c *api.Call, file *fsm.File) {
 
 // relocate gives a download new locations and access tokens after its file was replaced, moved or
 // deleted. Chunk IDs can be guessed, so it gives only those that this key has got for this path.
-func (n *Namespace) relocate(c *api.Call) (api.Reply, error) {
+func (n *Namespace) relocate(c *api.Request) (api.Reply, error) {
 	var request protocol.RelocateRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

@@ -16,7 +16,7 @@ import (
 type asker func(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings
 
 // askerFor returns how the chunk of a pool that a call commits is verified.
-func (n *Namespace) askerFor(c *api.Call) asker {
+func (n *Namespace) askerFor(c *api.Request) asker {
 	if c.Header.Get(protocol.HeaderEarly) != "" {
 		return n.askEarly
 	}
@@ -24,7 +24,7 @@ func (n *Namespace) askerFor(c *api.Call) asker {
 }
 
 // askEarly is askNodes for a chunk that was sent together with its commit. The DataNodes wait for
-// it, so their questions are not shared with other commits. The caller has named its targets
+// it, so their requests are not shared with other commits. The caller has named its targets
 // without knowing which will fail: unless all of them confirm, none counts. Apply then refuses the
 // commit, and the caller sends another with what it has learned.
 func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings {

@@ -20,17 +20,17 @@ const (
 
 // watcher is one caller's place in the feed. It holds nothing else, so nobody waits for it.
 type watcher struct {
-	n     *Namespace
-	call  *api.Call
-	dir   dfs.Path
-	index uint64
+	n       *Namespace
+	request *api.Request
+	dir     dfs.Path
+	index   uint64
 
 	guarded bool // something may be closed to the caller
 }
 
 // watch begins behind the index that the caller names, or else now. Resumed says which.
-func (n *Namespace) watch(c *api.Call) (w *watcher, resumed bool, err error) {
-	w = &watcher{n: n, call: c}
+func (n *Namespace) watch(c *api.Request) (w *watcher, resumed bool, err error) {
+	w = &watcher{n: n, request: c}
 	w.dir, err = c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), "/"))
 	if err := cmp.Or(err, n.State.ReadIndex(c.Context())); err != nil {
 		return nil, false, err
@@ -46,7 +46,7 @@ func (n *Namespace) watch(c *api.Call) (w *watcher, resumed bool, err error) {
 }
 
 func (w *watcher) unread() (events []event.Event, err error) {
-	err = w.n.State.ReadAs(w.call.By, func(v fsm.View, s *fsm.State) (err error) {
+	err = w.n.State.ReadAs(w.request.By, func(v fsm.View, s *fsm.State) (err error) {
 		events, err = s.Events().Since(w.index, event.Max)
 		w.guarded = v.Guarded()
 		return cmp.Or(v.DemandListing(w.dir, "", false), err)
@@ -66,12 +66,12 @@ func (w *watcher) take(ctx context.Context, events []event.Event) (protocol.Even
 		if !seen {
 			continue
 		}
-		shown := protocol.Event{Index: w.index, Type: e.Type.String(), Path: w.call.Shown(e.Path.String()), To: w.call.Shown(e.To.String()), Tree: e.Tree && e.Type == event.Mkdir}
+		shown := protocol.Event{Index: w.index, Type: e.Type.String(), Path: w.request.Shown(e.Path.String()), To: w.request.Shown(e.To.String()), Tree: e.Tree && e.Type == event.Mkdir}
 		shown.Directory = e.Tree && e.Type == event.Delete
 		page.Events, size = append(page.Events, shown), size+shortPage/protocol.MaxEvents+len(shown.Path)+len(shown.To)
 	}
 	page.Index = w.index
-	return page, w.call.Account.Take(ctx, 2*int64(size))
+	return page, w.request.Account.Take(ctx, 2*int64(size))
 }
 
 // see returns an event as the watcher may know it, and whether that is anything.
@@ -79,7 +79,7 @@ func (w *watcher) see(whole event.Event) (e event.Event, seen bool, err error) {
 	if e, seen = whole.SeenFrom(w.dir); !seen || !w.guarded {
 		return e, seen, nil
 	}
-	err = w.n.State.ReadAs(w.call.By, func(v fsm.View, _ *fsm.State) error {
+	err = w.n.State.ReadAs(w.request.By, func(v fsm.View, _ *fsm.State) error {
 		if e, seen = v.Watched(w.dir, whole); seen {
 			e, seen = e.SeenFrom(w.dir)
 		}
@@ -109,7 +109,7 @@ func (w *watcher) next(ctx context.Context) (protocol.EventPage, error) {
 	}
 }
 
-func (n *Namespace) nextEvents(c *api.Call) (api.Reply, error) {
+func (n *Namespace) nextEvents(c *api.Request) (api.Reply, error) {
 	w, resumed, err := n.watch(c)
 	if err != nil {
 		return api.Reply{}, err
@@ -122,7 +122,7 @@ func (n *Namespace) nextEvents(c *api.Call) (api.Reply, error) {
 }
 
 // events ends the stream with the leadership: a NameNode that is cut off would be silent for ever.
-func (n *Namespace) events(c *api.Call) (api.Reply, error) {
+func (n *Namespace) events(c *api.Request) (api.Reply, error) {
 	w, _, err := n.watch(c)
 	begun := false
 	return api.OK(api.Feed(func(ctx context.Context) (protocol.EventPage, error) {

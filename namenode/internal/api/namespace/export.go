@@ -11,7 +11,7 @@ import (
 )
 
 // export returns a page of a snapshot or, with a bucket, of the versions that the snapshot misses.
-func (n *Namespace) export(c *api.Call) (api.Reply, error) {
+func (n *Namespace) export(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	before, badVersion := dfs.ParseVersionID(c.Query.Get(protocol.QueryVersion))
 	if err := cmp.Or(err, badVersion); err != nil {
@@ -50,7 +50,7 @@ func (n *Namespace) export(c *api.Call) (api.Reply, error) {
 }
 
 // exportedOf also returns about how many bytes the entry takes.
-func exportedOf(c *api.Call, e *fsm.Exported) (protocol.Exported, int64) {
+func exportedOf(c *api.Request, e *fsm.Exported) (protocol.Exported, int64) {
 	shown := protocol.Exported{Entry: entryOf(e.Entry), Key: e.Key, Object: e.Object, Bucket: e.Bucket, Schedule: e.Schedule, Modified: e.Modified}
 	if e.Unlisted != nil {
 		shown.Unlisted = e.Unlisted.Error()

@@ -25,7 +25,7 @@ type part struct {
 	limit  int
 }
 
-func partOf(c *api.Call) (part, error) {
+func partOf(c *api.Request) (part, error) {
 	offset, badOffset := c.Index(protocol.QueryOffset)
 	limit, badLimit := c.Index(protocol.QueryLimit)
 	if (offset != 0 || limit != 0) && !knowsExtents(c) {
@@ -34,10 +34,10 @@ func partOf(c *api.Call) (part, error) {
 	return part{int64(min(offset, dfs.MaxChunksPerFile*dfs.MaxChunkSize)), int(min(cmp.Or(limit, dfs.MaxExtents), dfs.MaxExtents))}, cmp.Or(badOffset, badLimit)
 }
 
-func knowsExtents(c *api.Call) bool { return c.Header.Get(protocol.HeaderExtents) != "" }
+func knowsExtents(c *api.Request) bool { return c.Header.Get(protocol.HeaderExtents) != "" }
 
 // withoutExtents reads a file as its plain copy, which the leader makes if there is none.
-func (n *Namespace) withoutExtents(c *api.Call, read func() (fsm.File, error)) (fsm.File, error) {
+func (n *Namespace) withoutExtents(c *api.Request, read func() (fsm.File, error)) (fsm.File, error) {
 	l := n.Leading()
 	if l == nil {
 		return fsm.File{}, api.NotLeader()

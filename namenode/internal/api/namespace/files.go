@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-func (n *Namespace) mkdir(c *api.Call) (api.Reply, error) {
+func (n *Namespace) mkdir(c *api.Request) (api.Reply, error) {
 	var request protocol.MkdirRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -29,13 +29,13 @@ func (n *Namespace) mkdir(c *api.Call) (api.Reply, error) {
 	if request.Anchor != 0 {
 		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes, Anchor: &request.Anchor}
 	}
-	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.Created(protocol.PathReply{Path: c.Shown(path.String())}), nil
 }
 
-func (n *Namespace) deleteFile(c *api.Call) (api.Reply, error) {
+func (n *Namespace) deleteFile(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -44,13 +44,13 @@ func (n *Namespace) deleteFile(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.State.Propose(c.Context(), &fsm.Delete{Path: path, Recursive: recursive}, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), &fsm.Delete{Path: path, Recursive: recursive}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.PathReply{Path: c.Shown(path.String())}), nil
 }
 
-func (n *Namespace) rename(c *api.Call) (api.Reply, error) {
+func (n *Namespace) rename(c *api.Request) (api.Reply, error) {
 	var request protocol.MoveRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -72,13 +72,13 @@ func (n *Namespace) rename(c *api.Call) (api.Reply, error) {
 	default:
 		command = &fsm.Rename{From: from, To: to}
 	}
-	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.PathReply{Path: c.Shown(to.String())}), nil
 }
 
-func (n *Namespace) setReplication(c *api.Call) (api.Reply, error) {
+func (n *Namespace) setReplication(c *api.Request) (api.Reply, error) {
 	var request protocol.ReplicationRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -95,7 +95,7 @@ func (n *Namespace) setReplication(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.SetReplication{Path: path, Replication: request.Replication}
-	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	if l := n.Leading(); l != nil {
@@ -120,7 +120,7 @@ func (n *Namespace) enoughNodes(replication int) error {
 	return nil
 }
 
-func (n *Namespace) stat(c *api.Call) (api.Reply, error) {
+func (n *Namespace) stat(c *api.Request) (api.Reply, error) {
 	inode, err := c.Index(protocol.QueryInode)
 	if err != nil {
 		return api.Reply{}, err
@@ -133,10 +133,10 @@ func (n *Namespace) stat(c *api.Call) (api.Reply, error) {
 	return api.OK(entry), err
 }
 
-func (n *Namespace) statAll(c *api.Call, items []api.Item[string, protocol.Entry]) error {
+func (n *Namespace) statAll(c *api.Request, items []api.Item[string, protocol.Entry]) error {
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for i := range items {
-			items[i].Answer, items[i].Err = statIn(v, &items[i].Call, *items[i].Question, 0)
+			items[i].Answer, items[i].Err = statIn(v, &items[i].Request, *items[i].Args, 0)
 			if len(items[i].Answer.Attributes) > batchAttributes || items[i].Answer.Closed {
 				items[i].Err = frame.ErrAlone
 			}
@@ -145,7 +145,7 @@ func (n *Namespace) statAll(c *api.Call, items []api.Item[string, protocol.Entry
 	})
 }
 
-func statIn(v fsm.View, c *api.Call, name string, inode uint64) (protocol.Entry, error) {
+func statIn(v fsm.View, c *api.Request, name string, inode uint64) (protocol.Entry, error) {
 	path, err := c.ParsePath(name)
 	if err != nil {
 		return protocol.Entry{}, err
@@ -170,7 +170,7 @@ func entryOf(e fsm.Entry) protocol.Entry {
 	return entry
 }
 
-func (n *Namespace) list(c *api.Call) (api.Reply, error) {
+func (n *Namespace) list(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -198,17 +198,17 @@ func (n *Namespace) list(c *api.Call) (api.Reply, error) {
 }
 
 // listAll gives a batch as many bytes as one page has, and leaves the rest to plain calls.
-func (n *Namespace) listAll(c *api.Call, items []api.Item[frame.Page, protocol.Listing]) error {
+func (n *Namespace) listAll(c *api.Request, items []api.Item[frame.Page, protocol.Listing]) error {
 	left := int64(api.PageBytes)
 	for i := range items {
 		item := &items[i]
-		path, err := item.ParsePath(item.Question.Path)
+		path, err := item.ParsePath(item.Args.Path)
 		if err != nil || left <= 0 {
 			item.Err = cmp.Or(err, frame.ErrAlone)
 			continue
 		}
 		charged := c.Account.Used()
-		entries, more, err := n.entries(c, path, item.Question.Cursor, protocol.DefaultListLimit, api.PageBytes)
+		entries, more, err := n.entries(c, path, item.Args.Cursor, protocol.DefaultListLimit, api.PageBytes)
 		c.Account.Give(c.Account.Used() - charged) // that was a guess
 		c.Account.Owe(sizeOf(entries))
 		left -= sizeOf(entries)
@@ -238,7 +238,7 @@ const fewEntries = 16
 // entries returns the next entries of a directory, of about page bytes at most, and
 // whether there are more. It charges the call before it makes them. While memory is short it
 // returns a shorter page, and does not wait for those who hold the memory.
-func (n *Namespace) entries(c *api.Call, path dfs.Path, cursor string, limit int, page int64) (entries []fsm.Entry, more bool, err error) {
+func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit int, page int64) (entries []fsm.Entry, more bool, err error) {
 	if cursor != "" {
 		if err := dfs.CheckName(cursor); err != nil {
 			return nil, false, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
@@ -342,7 +342,7 @@ func encodeListing(entries []fsm.Entry, more bool, bytes int) (api.JSON, error) 
 	return append(encoded, '}'), nil
 }
 
-func (n *Namespace) getFile(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getFile(c *api.Request) (api.Reply, error) {
 	target, err := targetOf(c)
 	wanted, bad := partOf(c)
 	if err := cmp.Or(err, bad); err != nil {
@@ -362,15 +362,15 @@ func (n *Namespace) getFile(c *api.Call) (api.Reply, error) {
 
 // getFiles leaves these to plain calls: large files, those with extents or with a chunk that has no replica,
 // and what comes after batchChunks chunks.
-func (n *Namespace) getFiles(_ *api.Call, items []api.Item[string, protocol.File]) error {
+func (n *Namespace) getFiles(_ *api.Request, items []api.Item[string, protocol.File]) error {
 	locate := n.locatorForReaders(nil)
 	left := batchChunks
 	for i := range items {
 		item := &items[i]
 		var file fsm.File
-		path, err := item.ParsePath(*item.Question)
+		path, err := item.ParsePath(*item.Args)
 		if err == nil {
-			file, err = n.fileUpTo(&item.Call, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
+			file, err = n.fileUpTo(&item.Request, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
 		}
 		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || hasDigests(&file) || len(file.Attributes) > batchAttributes {
 			item.Err = frame.ErrAlone
@@ -378,15 +378,15 @@ func (n *Namespace) getFiles(_ *api.Call, items []api.Item[string, protocol.File
 		if slices.ContainsFunc(file.Contents, hasNoReplica) {
 			item.Err = frame.ErrAlone
 		}
-		n.noteDownload(&item.Call, &file)
-		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)
+		n.noteDownload(&item.Request, &file)
+		item.Answer, left = locate.file(&item.Request, &file), left-len(file.Contents)
 	}
 	return nil
 }
 
 // fileUpTo returns a file, with its Contents if it has at most so many chunks. It adds their
 // DataNodes to locate.
-func (n *Namespace) fileUpTo(c *api.Call, target fsm.Target, chunks int, locate locator) (file fsm.File, err error) {
+func (n *Namespace) fileUpTo(c *api.Request, target fsm.Target, chunks int, locate locator) (file fsm.File, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
 		if file.Entry, err = v.Entry(target); err == nil && file.Chunks <= chunks {
 			file, err = v.File(target)
@@ -405,7 +405,7 @@ const (
 )
 
 // getLargeFile describes a file while the answer is written.
-func (n *Namespace) getLargeFile(c *api.Call, target fsm.Target, wanted part, chunks int) (api.Reply, error) {
+func (n *Namespace) getLargeFile(c *api.Request, target fsm.Target, wanted part, chunks int) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
 		return api.Reply{}, err
 	}
@@ -435,7 +435,7 @@ func (n *Namespace) getLargeFile(c *api.Call, target fsm.Target, wanted part, ch
 	}}), nil
 }
 
-func describeFile(c *api.Call, f *fsm.File) protocol.File {
+func describeFile(c *api.Request, f *fsm.File) protocol.File {
 	file := protocol.File{
 		Path: c.Shown(f.Path), Type: protocol.TypeFile, Size: f.Size, MTime: f.Attributes.MTime(f.MTime), Inode: f.Inode,
 		Attributes: f.Attributes, Replication: f.Replication, ChunkSize: f.ChunkSize, Chunks: []protocol.LocatedChunk{}, GrownFrom: f.GrownFrom,

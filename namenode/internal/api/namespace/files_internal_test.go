@@ -114,9 +114,9 @@ func TestListingsShrinkWhileMemoryIsShort(t *testing.T) {
 			budget := admission.NewBudget(size)
 			hoard := budget.Open("neighbour")
 			hoard.Owe(size - test.left)
-			call := &api.Call{Request: httptest.NewRequest(http.MethodGet, "/list", nil), Account: budget.Open("neighbour")}
+			request := &api.Request{Request: httptest.NewRequest(http.MethodGet, "/list", nil), Account: budget.Open("neighbour")}
 			began := time.Now()
-			entries, more, err := (&Namespace{Backend: s.Backend}).entries(call, dfs.Root, "", protocol.DefaultListLimit, api.PageBytes)
+			entries, more, err := (&Namespace{Backend: s.Backend}).entries(request, dfs.Root, "", protocol.DefaultListLimit, api.PageBytes)
 			if err != nil || len(entries) < test.least || len(entries) > test.utmost || more != (len(entries) < names) {
 				t.Errorf("%+v: %d entries, more: %t, %v", test, len(entries), more, err)
 			}

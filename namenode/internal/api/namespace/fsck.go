@@ -17,7 +17,7 @@ import (
 
 // enterSurvey waits for the turn of a caller who has all chunks looked at. That costs more
 // as the namespace grows, so one is served at a time.
-func (n *Namespace) enterSurvey(c *api.Call) (leave func(), err error) {
+func (n *Namespace) enterSurvey(c *api.Request) (leave func(), err error) {
 	select {
 	case n.Surveys <- struct{}{}:
 		return func() { <-n.Surveys }, nil
@@ -27,7 +27,7 @@ func (n *Namespace) enterSurvey(c *api.Call) (leave func(), err error) {
 }
 
 // fsck looks at all chunks.
-func (n *Namespace) fsck(c *api.Call) (api.Reply, error) {
+func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 	leave, err := n.enterSurvey(c)
 	if err != nil {
 		return api.Reply{}, err

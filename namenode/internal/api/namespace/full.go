@@ -10,7 +10,7 @@ import (
 )
 
 // namingTrash adds to a refusal for lack of space what the trash holds. Only an admin learns whose it is.
-func (n *Namespace) namingTrash(c *api.Call, refusal error) error {
+func (n *Namespace) namingTrash(c *api.Request, refusal error) error {
 	if dfs.CodeOf(refusal) != dfs.NoSpace {
 		return refusal
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // releaseGarbage ends the hold on all that is garbage now, and deletes the undo snapshots.
-func (n *Namespace) releaseGarbage(c *api.Call) (api.Reply, error) {
+func (n *Namespace) releaseGarbage(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
 			return api.Reply{}, err

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-func (n *Namespace) getHistory(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getHistory(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err

@@ -14,7 +14,7 @@ import (
 )
 
 // refOf reads the parameters dir, path and inode. Without dir, the path is a whole one.
-func (n *Namespace) refOf(c *api.Call) (dfs.Ref, error) {
+func (n *Namespace) refOf(c *api.Request) (dfs.Ref, error) {
 	dir, err := c.Index(protocol.QueryDir)
 	inode, bad := c.Index(protocol.QueryInode)
 	ref := dfs.Ref{Dir: dir, Name: c.Query.Get(protocol.QueryPath), Inode: inode}
@@ -31,7 +31,7 @@ func outsideRoot() error {
 	return dfs.Errorf(dfs.Conflict, "that inode is not below the root of this key; look its name up again")
 }
 
-func inodeOf(c *api.Call, n fsm.Inode) protocol.Inode {
+func inodeOf(c *api.Request, n fsm.Inode) protocol.Inode {
 	n.Path = c.Shown(n.Path)
 	whole := protocol.Inode{Entry: entryOf(n.Entry), Changed: n.Changed, Modified: n.Modified, Deleted: n.Deleted}
 	if n.Directory {
@@ -40,7 +40,7 @@ func inodeOf(c *api.Call, n fsm.Inode) protocol.Inode {
 	return whole
 }
 
-func (n *Namespace) getInode(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getInode(c *api.Request) (api.Reply, error) {
 	ref, err := n.refOf(c)
 	if err != nil {
 		return api.Reply{}, err
@@ -64,7 +64,7 @@ func (n *Namespace) getInode(c *api.Call) (api.Reply, error) {
 }
 
 // listInodes returns the directory itself, and then a page of what is in it.
-func (n *Namespace) listInodes(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listInodes(c *api.Request) (api.Reply, error) {
 	ref, err := n.refOf(c)
 	if err != nil {
 		return api.Reply{}, err
@@ -102,7 +102,7 @@ func (n *Namespace) listInodes(c *api.Call) (api.Reply, error) {
 
 // admitRefs refuses what lies outside the root of the key, and notes the paths for the audit log.
 // All else is for Apply to judge.
-func (n *Namespace) admitRefs(c *api.Call, refs ...dfs.Ref) error {
+func (n *Namespace) admitRefs(c *api.Request, refs ...dfs.Ref) error {
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for _, ref := range refs {
 			if len(ref.Name) > dfs.MaxNameLength {
@@ -120,7 +120,7 @@ func (n *Namespace) admitRefs(c *api.Call, refs ...dfs.Ref) error {
 
 // changeNames is changeInodes for a caller that has resolved some paths from its cache. It checks them before the
 // command enters the log. A rename that is applied in between is concurrent with the call, as it could be on a local disk.
-func (n *Namespace) changeNames(c *api.Call, command fsm.Command, expected []dfs.Ref, refs ...dfs.Ref) (api.Reply, error) {
+func (n *Namespace) changeNames(c *api.Request, command fsm.Command, expected []dfs.Ref, refs ...dfs.Ref) (api.Reply, error) {
 	check := func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 			for _, ref := range expected {
@@ -133,7 +133,7 @@ func (n *Namespace) changeNames(c *api.Call, command fsm.Command, expected []dfs
 		})
 	}
 	if err := n.State.Confirmed(c.Context(), check); err != nil {
-		if _, _, repeated := n.State.Remembered(c.Asked(), command); !repeated {
+		if _, _, repeated := n.State.Remembered(c.RequestInfo(), command); !repeated {
 			return api.Reply{}, err
 		}
 	}
@@ -142,11 +142,11 @@ func (n *Namespace) changeNames(c *api.Call, command fsm.Command, expected []dfs
 
 // changeInodes proposes a command that names refs. It responds with what the refs and their
 // directories are afterwards, and the inode that the result names.
-func (n *Namespace) changeInodes(c *api.Call, command fsm.Command, refs ...dfs.Ref) (api.Reply, error) {
+func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...dfs.Ref) (api.Reply, error) {
 	if err := n.admitRefs(c, refs...); err != nil {
 		return api.Reply{}, err
 	}
-	result, err := n.State.Propose(c.Context(), command, c.Asked())
+	result, err := n.State.Propose(c.Context(), command, c.RequestInfo())
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -184,12 +184,12 @@ func (n *Namespace) changeInodes(c *api.Call, command fsm.Command, refs ...dfs.R
 	return api.OK(answer), nil
 }
 
-func (n *Namespace) makeNode(c *api.Call) (api.Reply, error) {
+func (n *Namespace) makeNode(c *api.Request) (api.Reply, error) {
 	var r protocol.MakeNodeRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
 	}
-	p := parser{call: c}
+	p := parser{request: c}
 	if p.text("the target", r.Target, dfs.MaxPathLength); p.err != nil {
 		return api.Reply{}, p.err
 	}
@@ -205,7 +205,7 @@ func (n *Namespace) makeNode(c *api.Call) (api.Reply, error) {
 	return n.changeNames(c, command, r.Expect, r.At)
 }
 
-func (n *Namespace) linkName(c *api.Call) (api.Reply, error) {
+func (n *Namespace) linkName(c *api.Request) (api.Reply, error) {
 	var r protocol.LinkNameRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -213,7 +213,7 @@ func (n *Namespace) linkName(c *api.Call) (api.Reply, error) {
 	return n.changeNames(c, &fsm.LinkName{Source: r.Source, To: r.To}, r.Expect, r.Source, r.To)
 }
 
-func (n *Namespace) removeName(c *api.Call) (api.Reply, error) {
+func (n *Namespace) removeName(c *api.Request) (api.Reply, error) {
 	var r protocol.RemoveNameRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -221,7 +221,7 @@ func (n *Namespace) removeName(c *api.Call) (api.Reply, error) {
 	return n.changeNames(c, &fsm.RemoveName{At: r.At, Directory: r.Directory, Keep: fsm.Keeping(r.Keep)}, r.Expect, r.At)
 }
 
-func (n *Namespace) moveName(c *api.Call) (api.Reply, error) {
+func (n *Namespace) moveName(c *api.Request) (api.Reply, error) {
 	var r protocol.MoveNameRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -232,19 +232,19 @@ func (n *Namespace) moveName(c *api.Call) (api.Reply, error) {
 	return n.changeNames(c, &fsm.MoveName{From: r.From, To: r.To, Replace: r.Replace, Keep: fsm.Keeping(r.Keep)}, r.Expect, r.From, r.To)
 }
 
-func (n *Namespace) exchangeNames(c *api.Call, r *protocol.MoveNameRequest) (api.Reply, error) {
+func (n *Namespace) exchangeNames(c *api.Request, r *protocol.MoveNameRequest) (api.Reply, error) {
 	if r.Replace || r.Keep != (protocol.Keeping{}) {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "an exchange replaces nothing; leave out replace and keep")
 	}
 	return n.changeNames(c, &fsm.ExchangeNames{A: r.From, B: r.To}, r.Expect, r.From, r.To)
 }
 
-func (n *Namespace) changeNode(c *api.Call) (api.Reply, error) {
+func (n *Namespace) changeNode(c *api.Request) (api.Reply, error) {
 	var r protocol.ChangeNodeRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
 	}
-	p := parser{call: c}
+	p := parser{request: c}
 	if p.names("the name of an attribute", r.Remove); p.err != nil {
 		return api.Reply{}, p.err
 	}
@@ -252,12 +252,12 @@ func (n *Namespace) changeNode(c *api.Call) (api.Reply, error) {
 }
 
 // waitingFor returns a context that ends after so many milliseconds, or eventWait at most.
-func waitingFor(c *api.Call, milliseconds uint64) (context.Context, context.CancelFunc) {
+func waitingFor(c *api.Request, milliseconds uint64) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.Context(), time.Duration(min(milliseconds, uint64(eventWait.Milliseconds())))*time.Millisecond)
 }
 
 // lockFile looks for a conflict before it proposes, so that waiting costs no log entries.
-func (n *Namespace) lockFile(c *api.Call) (api.Reply, error) {
+func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	var r protocol.LockFileRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -302,7 +302,7 @@ func (n *Namespace) lockFile(c *api.Call) (api.Reply, error) {
 }
 
 // revokeIfSilent is told of a session whose lock on a file the caller asks for. It tells whether that was silent.
-func (n *Namespace) revokeIfSilent(c *api.Call, at dfs.Ref, session uint64) bool {
+func (n *Namespace) revokeIfSilent(c *api.Request, at dfs.Ref, session uint64) bool {
 	var file fsm.Inode
 	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		file, err = v.Inode(at)
@@ -327,7 +327,7 @@ func asLease(held *fsm.HeldFileLock) *lease.Lease {
 
 // invalidations returns the inodes below a directory that have changed since a log index, and waits
 // for the first. Without since it returns the index to begin with.
-func (n *Namespace) invalidations(c *api.Call) (api.Reply, error) {
+func (n *Namespace) invalidations(c *api.Request) (api.Reply, error) {
 	top, err := c.Index(protocol.QueryDir)
 	since, bad := c.Index(protocol.QuerySince)
 	wait, worse := c.Index(protocol.QueryWait)
@@ -362,7 +362,7 @@ func (n *Namespace) invalidations(c *api.Call) (api.Reply, error) {
 
 // concerning returns the latest change of each inode below top, which the caller must be allowed to
 // read.
-func (n *Namespace) concerning(c *api.Call, top uint64, all []fsm.Invalidation) ([]protocol.Invalidation, error) {
+func (n *Namespace) concerning(c *api.Request, top uint64, all []fsm.Invalidation) ([]protocol.Invalidation, error) {
 	changes := []protocol.Invalidation{}
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		path, err := v.Locate(dfs.Ref{Dir: top})

@@ -8,12 +8,12 @@ import (
 )
 
 // keepOpen changes the pins of a session, and then describes the file that the caller opens for writing.
-func (n *Namespace) keepOpen(c *api.Call) (api.Reply, error) {
+func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 	var r protocol.KeepOpenRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
 	}
-	p := parser{call: c}
+	p := parser{request: c}
 	for _, ref := range r.Pin {
 		p.text("a name", ref.Name, dfs.MaxNameLength)
 	}
@@ -33,7 +33,7 @@ func (n *Namespace) keepOpen(c *api.Call) (api.Reply, error) {
 		if r.Acknowledge != 0 {
 			command.Acknowledge = &r.Acknowledge
 		}
-		result, err = n.State.Propose(c.Context(), command, c.Asked())
+		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	}
 	reply := protocol.KeepOpenReply{Pinned: result.Count}
 	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
@@ -52,7 +52,7 @@ func (n *Namespace) keepOpen(c *api.Call) (api.Reply, error) {
 }
 
 // describeEditable refuses a file that the caller could not both read and edit.
-func (n *Namespace) describeEditable(c *api.Call, path dfs.Path) (*protocol.File, *dfs.Room, error) {
+func (n *Namespace) describeEditable(c *api.Request, path dfs.Path) (*protocol.File, *dfs.Room, error) {
 	var file fsm.File
 	locate := n.locatorForReaders(nil)
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
@@ -72,7 +72,7 @@ func (n *Namespace) describeEditable(c *api.Call, path dfs.Path) (*protocol.File
 }
 
 // roomToWrite returns the room of a directory for a mount that opens a file there, or nil if it is hidden from the caller.
-func (n *Namespace) roomToWrite(c *api.Call, dir dfs.Path) *dfs.Room {
+func (n *Namespace) roomToWrite(c *api.Request, dir dfs.Path) *dfs.Room {
 	var room dfs.Room
 	var policy dfs.StoragePolicy
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {

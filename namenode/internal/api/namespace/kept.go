@@ -13,7 +13,7 @@ const dropBatch = 8192 // chunks that are let go by one entry
 
 // listKept shows what DataNodes hold of histories that were given up, a page at
 // a time.
-func (n *Namespace) listKept(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listKept(c *api.Request) (api.Reply, error) {
 	after := dfs.ChunkID(0)
 	if text := c.Query.Get(protocol.QueryCursor); text != "" {
 		var err error
@@ -46,7 +46,7 @@ func (n *Namespace) listKept(c *api.Call) (api.Reply, error) {
 
 // dropKept lets go of all that is kept aside, when the caller knows how much
 // that is.
-func (n *Namespace) dropKept(c *api.Call) (api.Reply, error) {
+func (n *Namespace) dropKept(c *api.Request) (api.Reply, error) {
 	var request protocol.DropKeptRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -62,7 +62,7 @@ func (n *Namespace) dropKept(c *api.Call) (api.Reply, error) {
 	answer := protocol.DropKeptReply{Dropped: droppable}
 	step := fsm.DropLost{Through: state.LastKept(), Limit: dropBatch}
 	for more := droppable > 0; more; {
-		result, err := n.State.Propose(c.Context(), &step, fsm.Asked{})
+		result, err := n.State.Propose(c.Context(), &step, fsm.RequestInfo{})
 		if err != nil {
 			return api.Reply{}, err
 		}

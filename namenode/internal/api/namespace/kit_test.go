@@ -23,13 +23,13 @@ type served struct {
 func serve(t *testing.T) *served {
 	t.Helper()
 	s := &served{solo: newSolo(t), held: make(map[dfs.NodeID]Holding)}
-	s.serveWith(t, func(*api.Call) {})
+	s.serveWith(t, func(*api.Request) {})
 	s.Register("dn1", "dn2", "dn3")
 	return s
 }
 
 // serveWith has change see all further requests first.
-func (s *served) serveWith(t *testing.T, change func(*api.Call)) {
+func (s *served) serveWith(t *testing.T, change func(*api.Request)) {
 	t.Helper()
 	namespace := New(Config{
 		Backend: s.Backend, Guard: s.guard, Webhooks: webhooks.New(webhooks.Config{Backend: s.Backend, Guard: s.guard}),
@@ -41,7 +41,7 @@ func (s *served) serveWith(t *testing.T, change func(*api.Call)) {
 		if endpoint.Serve == nil {
 			continue
 		}
-		endpoints[i].Serve = func(c *api.Call) (api.Reply, error) {
+		endpoints[i].Serve = func(c *api.Request) (api.Reply, error) {
 			change(c)
 			return endpoint.Serve(c)
 		}

@@ -96,7 +96,7 @@ func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
 }
 
 // file says of a file where its chunks can be read.
-func (l locator) file(c *api.Call, file *fsm.File) protocol.File {
+func (l locator) file(c *api.Request, file *fsm.File) protocol.File {
 	answer := describeFile(c, file)
 	for i := range file.Contents {
 		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.AccessTokens))

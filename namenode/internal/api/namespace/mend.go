@@ -14,7 +14,7 @@ const (
 )
 
 // listLost says which chunks are lost, and which parts of which files they were.
-func (n *Namespace) listLost(c *api.Call) (_ api.Reply, err error) {
+func (n *Namespace) listLost(c *api.Request) (_ api.Reply, err error) {
 	var after dfs.ChunkID
 	if cursor := c.Query.Get(protocol.QueryCursor); cursor != "" {
 		if after, err = dfs.ParseChunkID(cursor); err != nil {
@@ -31,7 +31,7 @@ func (n *Namespace) listLost(c *api.Call) (_ api.Reply, err error) {
 
 // mendChunk lets the caller store a lost chunk again. The caller gets no chunk access token, but the
 // signature of one request. So the DataNode takes only the size and the checksum that the namespace knows.
-func (n *Namespace) mendChunk(c *api.Call) (api.Reply, error) {
+func (n *Namespace) mendChunk(c *api.Request) (api.Reply, error) {
 	var offered protocol.ChunkInfo
 	if err := c.Decode(&offered); err != nil {
 		return api.Reply{}, err

@@ -33,20 +33,20 @@ type Config struct {
 // Namespace answers the calls for files, directories, and the chunks in them.
 type Namespace struct {
 	Config
-	commits   commitLocks
-	questions questions
-	slow      slowNodes
-	workers   batch.Workers // of questions
+	commits      commitLocks
+	nodeRequests nodeRequests
+	slow         slowNodes
+	workers      batch.Workers // of requests
 }
 
 // New returns a Namespace; Close ends it.
 func New(config Config) *Namespace {
 	n := &Namespace{Config: config}
-	n.questions.start, n.questions.ask = n.workers.Start, n.timedHolds
+	n.nodeRequests.start, n.nodeRequests.ask = n.workers.Start, n.timedHolds
 	return n
 }
 
-// Close waits for questions that are under way. Nobody is asked any more.
+// Close waits for requests that are under way. Nobody is asked any more.
 func (n *Namespace) Close() { n.workers.Close() }
 
 // Endpoints says which calls are answered here. No call may come before New.

@@ -16,13 +16,13 @@ import (
 // pages mostly fit.
 const objectPage = 512 << 10
 
-func (n *Namespace) getLevel(*api.Call) (api.Reply, error) {
+func (n *Namespace) getLevel(*api.Request) (api.Reply, error) {
 	var reply protocol.LevelReply
 	n.State.Read(func(s *fsm.State) { reply.Level = s.Level() })
 	return api.OK(reply), nil
 }
 
-func (n *Namespace) getBucket(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getBucket(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -60,7 +60,7 @@ func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command 
 
 func (p *parser) object(r protocol.ObjectRef) fsm.ObjectRef {
 	p.err = cmp.Or(p.err, dfs.CheckKey(r.Key))
-	p.call.NoteObject(r.Key, r.VersionID)
+	p.request.NoteObject(r.Key, r.VersionID)
 	return fsm.ObjectRef{Bucket: p.path(r.Path), Key: r.Key, Version: r.VersionID}
 }
 
@@ -103,7 +103,7 @@ func objectOf(o *fsm.Object) protocol.Object {
 	return shown
 }
 
-func (n *Namespace) getObject(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getObject(c *api.Request) (api.Reply, error) {
 	version, err := dfs.ParseVersionID(c.Query.Get(protocol.QueryVersion))
 	content, bad := c.Flag(protocol.QueryContent)
 	if err := cmp.Or(err, bad); err != nil {
@@ -115,11 +115,11 @@ func (n *Namespace) getObject(c *api.Call) (api.Reply, error) {
 }
 
 // getObjects leaves the content of large objects, and what comes after batchChunks chunks, out.
-func (n *Namespace) getObjects(_ *api.Call, items []api.Item[frame.WantedObject, protocol.Object]) error {
+func (n *Namespace) getObjects(_ *api.Request, items []api.Item[frame.WantedObject, protocol.Object]) error {
 	locate, left := n.locatorForReaders(nil), batchChunks
 	for i := range items {
 		item := &items[i]
-		item.Answer, item.Err = n.object(&item.Call, item.Question, min(left, frame.MaxLocated), locate)
+		item.Answer, item.Err = n.object(&item.Request, item.Args, min(left, frame.MaxLocated), locate)
 		if item.Answer.Content != nil {
 			left -= len(item.Answer.Content.Chunks)
 		}
@@ -131,8 +131,8 @@ func (n *Namespace) getObjects(_ *api.Call, items []api.Item[frame.WantedObject,
 }
 
 // object returns a version, with its content if that is wanted and is at most so many whole chunks.
-func (n *Namespace) object(c *api.Call, wanted *frame.WantedObject, chunks int, locate locator) (protocol.Object, error) {
-	p := parser{call: c}
+func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks int, locate locator) (protocol.Object, error) {
+	p := parser{request: c}
 	ref := p.object(wanted.ObjectRef)
 	if p.err != nil {
 		return protocol.Object{}, p.err
@@ -169,7 +169,7 @@ func (n *Namespace) object(c *api.Call, wanted *frame.WantedObject, chunks int, 
 	return object, nil
 }
 
-func (n *Namespace) listObjects(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listObjects(c *api.Request) (api.Reply, error) {
 	limit, err := limitOf(c)
 	versions, badFlag := c.Flag(protocol.QueryVersions)
 	after, badVersion := dfs.ParseVersionID(c.Query.Get(protocol.QueryVersion))
@@ -187,7 +187,7 @@ func (n *Namespace) listObjects(c *api.Call) (api.Reply, error) {
 }
 
 // listObjectPages gives a batch as many bytes as one page has, and leaves the rest to plain calls.
-func (n *Namespace) listObjectPages(c *api.Call, items []api.Item[frame.ObjectQuery, protocol.ObjectPage]) error {
+func (n *Namespace) listObjectPages(c *api.Request, items []api.Item[frame.ObjectQuery, protocol.ObjectPage]) error {
 	if err := c.Account.Take(c.Context(), 2*objectPage); err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (n *Namespace) listObjectPages(c *api.Call, items []api.Item[frame.ObjectQu
 	for i := range items {
 		item, size := &items[i], int64(0)
 		if item.Err = frame.ErrAlone; used < objectPage {
-			item.Answer, size, item.Err = n.objectPage(&item.Call, item.Question)
+			item.Answer, size, item.Err = n.objectPage(&item.Request, item.Args)
 		}
 		if slices.ContainsFunc(item.Answer.Objects, func(o protocol.Object) bool { return o.Closed }) {
 			item.Err = frame.ErrAlone
@@ -205,7 +205,7 @@ func (n *Namespace) listObjectPages(c *api.Call, items []api.Item[frame.ObjectQu
 	return nil
 }
 
-func (n *Namespace) objectPage(c *api.Call, q *frame.ObjectQuery) (page protocol.ObjectPage, size int64, err error) {
+func (n *Namespace) objectPage(c *api.Request, q *frame.ObjectQuery) (page protocol.ObjectPage, size int64, err error) {
 	bucket, err := c.ParsePath(q.Path)
 	if err != nil {
 		return page, 0, err

@@ -38,7 +38,7 @@ func (n *Namespace) defaultReplication(path dfs.Path, terms *dfs.Terms) (replica
 
 // enterPolicy returns a state that is not stale, for a caller who has a right at a path and whose turn
 // it is to have all files looked at.
-func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l *leader.Leader, state *fsm.State, leave func(), err error) {
+func (n *Namespace) enterPolicy(c *api.Request, right dfs.Right, path dfs.Path) (l *leader.Leader, state *fsm.State, leave func(), err error) {
 	if l = n.Leading(); l == nil {
 		return nil, nil, nil, api.NotLeader()
 	}
@@ -59,7 +59,7 @@ func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l 
 	return l, n.State.Freeze(), leave, nil
 }
 
-func (n *Namespace) getPolicy(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getPolicy(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -72,7 +72,7 @@ func (n *Namespace) getPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(policyReply(c, l, state, path)), nil
 }
 
-func policyReply(c *api.Call, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
+func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
 	sources := make(map[string]string)
 	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
 		for name := range own {
@@ -111,7 +111,7 @@ func policyReply(c *api.Call, l *leader.Leader, state *fsm.State, path dfs.Path)
 }
 
 // setPolicy changes the storage policy of a directory.
-func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
+func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 	var request protocol.PolicyRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -147,7 +147,7 @@ func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	l.Stripes.Changed()
@@ -162,12 +162,12 @@ func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-func applyPolicy(c *api.Call, l *leader.Leader, dir dfs.Path, lower bool) (more bool, err error) {
+func applyPolicy(c *api.Request, l *leader.Leader, dir dfs.Path, lower bool) (more bool, err error) {
 	mode := fsm.RaiseToDirectory
 	if lower {
 		mode = fsm.MatchDirectory
 	}
-	more, err = l.Policies.Apply(c.Context(), fsm.Asked{By: c.By}, dir, mode)
+	more, err = l.Policies.Apply(c.Context(), fsm.RequestInfo{By: c.By}, dir, mode)
 	if err != nil {
 		return false, dfs.Errorf(dfs.CodeOf(err), "the policy is set, but not every file has its replication yet; set it again: %w", err)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // preflight checks changes without making them. It locks the state for one at a time.
-func (n *Namespace) preflight(c *api.Call) (api.Reply, error) {
+func (n *Namespace) preflight(c *api.Request) (api.Reply, error) {
 	var request protocol.PreflightRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -34,8 +34,8 @@ func (n *Namespace) preflight(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-func (n *Namespace) checkPlanned(c *api.Call, change dfs.Planned, pending map[uint64]dfs.Usage) error {
-	p := parser{call: c}
+func (n *Namespace) checkPlanned(c *api.Request, change dfs.Planned, pending map[uint64]dfs.Usage) error {
+	p := parser{request: c}
 	change.Path = p.path(change.Path.String())
 	if change.Op == dfs.PlanRename || change.Op == dfs.PlanCopy {
 		change.To = p.path(change.To.String())
@@ -51,7 +51,7 @@ func (n *Namespace) checkPlanned(c *api.Call, change dfs.Planned, pending map[ui
 }
 
 // addRoom says how much lies in a directory, and how much more fits.
-func (n *Namespace) addRoom(c *api.Call, dir string, reply *protocol.PreflightReply) error {
+func (n *Namespace) addRoom(c *api.Request, dir string, reply *protocol.PreflightReply) error {
 	path, err := c.ParsePath(dir)
 	if err != nil {
 		return err

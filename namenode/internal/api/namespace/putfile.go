@@ -18,7 +18,7 @@ import (
 
 // handOut answers an upload of a single chunk with one in stock, without a log
 // entry, or refuses it as Apply would. It is not done when the stock is empty.
-func (n *Namespace) handOut(c *api.Call, command *fsm.BeginUpload) (answer api.Reply, done bool, err error) {
+func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (answer api.Reply, done bool, err error) {
 	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, true, api.NotLeader()
@@ -51,7 +51,7 @@ func (n *Namespace) handOut(c *api.Call, command *fsm.BeginUpload) (answer api.R
 
 // handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a
 // file may be made is judged when it is put.
-func (n *Namespace) handOutAhead(c *api.Call, items []api.Item[int, frame.Reserved]) error {
+func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Reserved]) error {
 	l := n.Leading()
 	if l == nil {
 		return api.NotLeader()
@@ -68,12 +68,12 @@ func (n *Namespace) handOutAhead(c *api.Call, items []api.Item[int, frame.Reserv
 		return err
 	}
 	for i := range items {
-		items[i].Answer, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Question, dfs.DefaultReplication))
+		items[i].Answer, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Args, dfs.DefaultReplication))
 	}
 	return nil
 }
 
-func (n *Namespace) reserve(c *api.Call, l *leader.Leader, locate locator, replication int) (r frame.Reserved, err error) {
+func (n *Namespace) reserve(c *api.Request, l *leader.Leader, locate locator, replication int) (r frame.Reserved, err error) {
 	plan, err := n.placeAroundSlow(l, plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
 	if err != nil {
 		return r, n.namingTrash(c, err)
@@ -90,8 +90,8 @@ func (n *Namespace) reserve(c *api.Call, l *leader.Leader, locate locator, repli
 // smallFile is a whole file on its way into the log.
 type smallFile struct {
 	member.Proposal
-	call    *api.Call
-	asked   *protocol.PutRequest
+	request *api.Request
+	req     *protocol.PutRequest
 	command *fsm.PutFile
 	chunk   *preallocated // nil for an empty file
 }
@@ -100,15 +100,15 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 	if f.Err != nil {
 		return protocol.PutReply{}, f.chunk.refusal(f.Err)
 	}
-	f.call.NoteObject("", f.Result.Version)
+	f.request.NoteObject("", f.Result.Version)
 	return protocol.PutReply{
-		Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version, Replication: f.command.Replication,
+		Path: f.request.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version, Replication: f.command.Replication,
 	}, nil
 }
 
-func (n *Namespace) putFile(c *api.Call) (api.Reply, error) {
-	files := []smallFile{{call: c, asked: new(protocol.PutRequest)}}
-	files[0].Err = c.Decode(files[0].asked)
+func (n *Namespace) putFile(c *api.Request) (api.Reply, error) {
+	files := []smallFile{{request: c, req: new(protocol.PutRequest)}}
+	files[0].Err = c.Decode(files[0].req)
 	n.put(c.Context(), c.Context(), n.askerFor(c), files)
 	reply, err := files[0].reply()
 	return api.OK(reply), err
@@ -117,11 +117,11 @@ func (n *Namespace) putFile(c *api.Call) (api.Reply, error) {
 // batchPatience is how long the files of a batch wait for the DataNode of one of them.
 const batchPatience = 250 * time.Millisecond
 
-func (n *Namespace) putFiles(c *api.Call, items []api.Item[frame.File, protocol.PutReply]) error {
+func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protocol.PutReply]) error {
 	files := make([]smallFile, len(items))
 	for i := range items {
-		files[i] = smallFile{call: &items[i].Call, asked: &items[i].Question.PutRequest}
-		files[i].Err = items[i].Identify(items[i].Question.RequestID, files[i].asked)
+		files[i] = smallFile{request: &items[i].Request, req: &items[i].Args.PutRequest}
+		files[i].Err = items[i].Identify(items[i].Args.RequestID, files[i].req)
 	}
 	asking, cancel := context.WithTimeout(c.Context(), batchPatience)
 	defer cancel()
@@ -133,8 +133,8 @@ func (n *Namespace) putFiles(c *api.Call, items []api.Item[frame.File, protocol.
 }
 
 // putCommand checks what was asked for and fills in the defaults.
-func putCommand(c *api.Call, request *protocol.PutRequest) (*fsm.PutFile, error) {
-	p := parser{call: c}
+func putCommand(c *api.Request, request *protocol.PutRequest) (*fsm.PutFile, error) {
+	p := parser{request: c}
 	path, terms := p.path(request.Path), p.terms(request.Terms)
 	if p.err != nil {
 		return nil, p.err
@@ -158,7 +158,7 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 		if f.Err != nil || n.answered(f) {
 			continue
 		}
-		if f.asked.Replication != nil {
+		if f.req.Replication != nil {
 			if f.Err = n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) }); f.Err != nil {
 				continue
 			}
@@ -176,7 +176,7 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 			f.command.Chunk, f.Err = f.chunk.stored, f.chunk.err
 		}
 		if f.Err == nil {
-			f.Command = n.withReplication(f.command, f.asked.Replication)
+			f.Command = n.withReplication(f.command, f.req.Replication)
 			ready = append(ready, &f.Proposal)
 		}
 	}
@@ -191,19 +191,19 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 // answered makes the command of a file, and tells whether the file has its outcome already:
 // the request makes no sense, or was answered before.
 func (n *Namespace) answered(f *smallFile) (known bool) {
-	if f.command, f.Err = putCommand(f.call, f.asked); f.Err != nil {
+	if f.command, f.Err = putCommand(f.request, f.req); f.Err != nil {
 		return true
 	}
-	if f.Err = n.checkLock(f.asked.Terms); f.Err != nil {
+	if f.Err = n.checkLock(f.req.Terms); f.Err != nil {
 		return true
 	}
-	if f.asked.Replication == nil {
+	if f.req.Replication == nil {
 		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Terms)
 	}
-	if request := f.asked; request.Chunk != nil {
-		f.chunk = newPreallocated(f.call, request.Pool, request.Claim, request.Chunk, f.command.Replication, f.command.ChunkSize)
+	if request := f.req; request.Chunk != nil {
+		f.chunk = newPreallocated(f.request, request.Pool, request.Claim, request.Chunk, f.command.Replication, f.command.ChunkSize)
 	}
-	f.Command, f.Request = f.command, f.call.Asked()
+	f.Command, f.Request = f.command, f.request.RequestInfo()
 	f.Result, f.Err, known = n.State.Remembered(f.Request, f.command)
 	return known
 }

@@ -23,13 +23,13 @@ const (
 )
 
 // targetOf reads the parameters path and inode.
-func targetOf(c *api.Call) (fsm.Target, error) {
+func targetOf(c *api.Request) (fsm.Target, error) {
 	path, err := c.Path()
 	inode, bad := c.Index(protocol.QueryInode)
 	return fsm.Target{Path: path, Inode: inode}, cmp.Or(err, bad)
 }
 
-func limitOf(c *api.Call) (int, error) {
+func limitOf(c *api.Request) (int, error) {
 	text := c.Query.Get(protocol.QueryLimit)
 	if text == "" {
 		return protocol.DefaultListLimit, nil
@@ -41,7 +41,7 @@ func limitOf(c *api.Call) (int, error) {
 	return wanted, nil
 }
 
-func (n *Namespace) listTree(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	limit, bad := limitOf(c)
 	delimiter := c.Query.Get(protocol.QueryDelimiter)
@@ -63,7 +63,7 @@ func (n *Namespace) listTree(c *api.Call) (api.Reply, error) {
 }
 
 // keys returns a page of a tree, which takes about shortPage at most.
-func (n *Namespace) keys(c *api.Call, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
+func (n *Namespace) keys(c *api.Request, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
 	size := int64(0)
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		return v.Keys(path, page.Prefix, page.Cursor, page.Shallow, func(e fsm.Entry) bool {
@@ -78,19 +78,19 @@ func (n *Namespace) keys(c *api.Call, path dfs.Path, page frame.Keys) (entries [
 }
 
 // listTrees is listAll for trees.
-func (n *Namespace) listTrees(c *api.Call, items []api.Item[frame.Keys, protocol.Listing]) error {
+func (n *Namespace) listTrees(c *api.Request, items []api.Item[frame.Keys, protocol.Listing]) error {
 	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
 		return err
 	}
 	left := int64(shortPage)
 	for i := range items {
 		item := &items[i]
-		path, err := item.ParsePath(item.Question.Path)
+		path, err := item.ParsePath(item.Args.Path)
 		if err != nil || left <= 0 {
 			item.Err = cmp.Or(err, frame.ErrAlone)
 			continue
 		}
-		entries, more, err := n.keys(c, path, *item.Question)
+		entries, more, err := n.keys(c, path, *item.Args)
 		left -= sizeOf(entries)
 		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
@@ -103,7 +103,7 @@ func (n *Namespace) listTrees(c *api.Call, items []api.Item[frame.Keys, protocol
 	return nil
 }
 
-func (n *Namespace) getUsage(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getUsage(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -117,7 +117,7 @@ func (n *Namespace) getUsage(c *api.Call) (api.Reply, error) {
 }
 
 // listTrash shows what the caller has deleted at or below a path; with all, whatever it may restore.
-func (n *Namespace) listTrash(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	all, bad := c.Flag(protocol.QueryAll)
 	if err := cmp.Or(err, bad); err != nil {
@@ -148,7 +148,7 @@ func (n *Namespace) listTrash(c *api.Call) (api.Reply, error) {
 // namedSnapshots is how many of its snapshots an item of the trash names.
 const namedSnapshots = 5
 
-func (n *Namespace) trashed(c *api.Call, v fsm.View, item *fsm.Trashed) protocol.Trashed {
+func (n *Namespace) trashed(c *api.Request, v fsm.View, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
 		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, RestoreOnly: !v.OwnsTrashed(&item.Trashed),
@@ -161,7 +161,7 @@ func (n *Namespace) trashed(c *api.Call, v fsm.View, item *fsm.Trashed) protocol
 	return shown
 }
 
-func (n *Namespace) listLocks(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listLocks(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err

@@ -50,7 +50,7 @@ func (s *served) mkdir(t *testing.T, text string) (inode uint64) {
 func (s *served) serveBelow(t *testing.T, root string) {
 	t.Helper()
 	path := fsmtest.Path(t, root)
-	s.serveWith(t, func(c *api.Call) { c.Root = path })
+	s.serveWith(t, func(c *api.Request) { c.Root = path })
 }
 
 func TestNoInodeLeadsOutOfTheRootOfAKey(t *testing.T) {

@@ -22,20 +22,20 @@ const bytesPerReplica = 100
 // replicaPage is an answer to GET /replicas in the making.
 type replicaPage struct {
 	protocol.ReplicasReply
-	call   *api.Call
-	state  *fsm.State
-	locate locator
-	bytes  int // about, of the paths and stripes in it
+	request *api.Request
+	state   *fsm.State
+	locate  locator
+	bytes   int // about, of the paths and stripes in it
 }
 
 // listReplicas says who holds the chunks of a file or a tree, or some chunks and which files use them.
-func (n *Namespace) listReplicas(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listReplicas(c *api.Request) (api.Reply, error) {
 	path, chunks, cursor := c.Query.Get(protocol.QueryPath), c.Query.Get(protocol.QueryChunks), c.Query.Get(protocol.QueryCursor)
 	if (path == "") == (chunks == "") || chunks != "" && cursor != "" {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "give either path, with the cursor of the page before, or chunks")
 	}
 	state := n.State.Freeze()
-	p := &replicaPage{call: c, state: state, locate: newLocator(state.Nodes())}
+	p := &replicaPage{request: c, state: state, locate: newLocator(state.Nodes())}
 	p.Chunks = []protocol.ReplicatedChunk{}
 	if path != "" {
 		err := p.addPath(cursor)
@@ -56,7 +56,7 @@ func (n *Namespace) listReplicas(c *api.Call) (api.Reply, error) {
 // addPath fills the page. A cursor is "COUNT:KEY": so many chunks of the file with that key,
 // which is its path from the top on, are behind, and so is all that comes before it.
 func (p *replicaPage) addPath(cursor string) error {
-	top, err := p.call.Path()
+	top, err := p.request.Path()
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 	if err != nil {
 		return err
 	}
-	use := protocol.Use{Path: p.call.Shown(text), Replication: file.Replication}
+	use := protocol.Use{Path: p.request.Shown(text), Replication: file.Replication}
 	for i := range file.Contents {
 		if file.Extents != nil {
 			use.Offset = file.Extents[i].Offset

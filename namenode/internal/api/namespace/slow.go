@@ -95,7 +95,7 @@ func (n *Namespace) timedHolds(node fsm.Node, ids []dfs.ChunkID) (Holding, error
 		n.slow.clear(node.ID)
 	case slices.Contains(n.slow.list(), node.ID): // no commit will name it, so ask again
 		n.workers.Start(func() {
-			_, _ = n.questions.begin(context.Background(), node, ids[:1])() // only the time counts
+			_, _ = n.nodeRequests.begin(context.Background(), node, ids[:1])() // only the time counts
 		})
 	}
 	return held, err

@@ -85,7 +85,7 @@ func TestPlacementGoesAroundSlowNodes(t *testing.T) {
 				t.Errorf("%s: placed on %v, want %v", when, got, want)
 			}
 		}
-		// The writer has gone around dn2, so only the leader's own question can find it slow.
+		// The writer has gone around dn2, so only the leader's own request can find it slow.
 		upload, _ := allocate()
 		chunk := s.store(upload.Chunks[0], "data")
 		chunk.Nodes = []dfs.NodeID{"dn1", "dn3"}

@@ -9,7 +9,7 @@ import (
 )
 
 // snapshotSizes answers for one directory, or with QueryAll for a page of those at and below it.
-func (n *Namespace) snapshotSizes(c *api.Call) (api.Reply, error) {
+func (n *Namespace) snapshotSizes(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	all, badAll := c.Flag(protocol.QueryAll)
 	after, badCursor := c.Index(protocol.QueryCursor)

@@ -109,7 +109,7 @@ func (l *solo) Depose() { l.EndTerm() }
 // Apply proposes a command that has to succeed.
 func (l *solo) Apply(command fsm.Command) fsm.Result {
 	l.t.Helper()
-	result, err := l.State.Propose(l.t.Context(), command, fsm.Asked{})
+	result, err := l.State.Propose(l.t.Context(), command, fsm.RequestInfo{})
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // checkStop counts the chunks that could not be read if some DataNodes were stopped. It does not
 // rely on another DataNode that is suspect; one that is to be stopped may still be serving.
-func (n *Namespace) checkStop(c *api.Call) (api.Reply, error) {
+func (n *Namespace) checkStop(c *api.Request) (api.Reply, error) {
 	ids := func(name string) []string {
 		return strings.FieldsFunc(c.Query.Get(name), func(r rune) bool { return r == ',' })
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // createFile begins an upload.
-func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
+func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	var request protocol.CreateRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -35,7 +35,7 @@ func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
 	if request.Replication == nil && !request.Editing {
 		command.Replication = n.defaultReplication(command.Path, command.Terms)
 	}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
 			command.Targets, err = n.place(c, plan.PlaceRequest{
@@ -52,7 +52,7 @@ func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
 				return answer, err
 			}
 		}
-		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.Asked())
+		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.RequestInfo())
 	}
 	if err != nil {
 		return api.Reply{}, err
@@ -61,7 +61,7 @@ func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
 }
 
 // sizeToStore returns how many bytes a new upload is certain to store, or 0.
-func (n *Namespace) sizeToStore(c *api.Call, target dfs.Path) (int64, error) {
+func (n *Namespace) sizeToStore(c *api.Request, target dfs.Path) (int64, error) {
 	text := c.Header.Get(protocol.HeaderFileSize)
 	if text == "" || target.IsZero() {
 		return 0, nil
@@ -91,7 +91,7 @@ func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
 }
 
 // mayBegin refuses an upload that the caller may not begin, before room is kept for it.
-func (n *Namespace) mayBegin(c *api.Call, command *fsm.BeginUpload) error {
+func (n *Namespace) mayBegin(c *api.Request, command *fsm.BeginUpload) error {
 	return n.State.Confirmed(c.Context(), func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Permit(command) })
 	})
@@ -108,8 +108,8 @@ func roomFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 }
 
 // beginCommand checks what was asked for and fills in the defaults.
-func beginCommand(c *api.Call, request *protocol.CreateRequest) (*fsm.BeginUpload, error) {
-	p := parser{call: c}
+func beginCommand(c *api.Request, request *protocol.CreateRequest) (*fsm.BeginUpload, error) {
+	p := parser{request: c}
 	command := &fsm.BeginUpload{Path: p.path(request.Path), Overwrite: request.Overwrite, Terms: p.terms(request.Terms)}
 	var err error
 	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
@@ -149,7 +149,7 @@ func checkCount(count int64, exclude []dfs.NodeID) error {
 // place chooses DataNodes for chunks. A replication that the caller asked for
 // by number must be one that the registered nodes can give; the default makes
 // do with fewer, and the missing replicas are made when there are more nodes.
-func (n *Namespace) place(c *api.Call, request plan.PlaceRequest, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
+func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
 	err = n.State.Confirmed(c.Context(), func() error {
 		l := n.Leading()
 		if l == nil {
@@ -175,7 +175,7 @@ func (n *Namespace) place(c *api.Call, request plan.PlaceRequest, explicit, movi
 }
 
 // allocation describes the chunks that a command allocated.
-func (n *Namespace) allocation(c *api.Call, result fsm.Result) (api.Reply, error) {
+func (n *Namespace) allocation(c *api.Request, result fsm.Result) (api.Reply, error) {
 	var upload fsm.Upload
 	var nodes []fsm.Node
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
@@ -194,7 +194,7 @@ func (n *Namespace) allocation(c *api.Call, result fsm.Result) (api.Reply, error
 }
 
 // describe says what is to be known of an upload, with all its chunks.
-func (n *Namespace) describe(c *api.Call, upload *fsm.Upload, nodes []fsm.Node) protocol.Allocation {
+func (n *Namespace) describe(c *api.Request, upload *fsm.Upload, nodes []fsm.Node) protocol.Allocation {
 	locate := newLocator(nodes)
 	answer := protocol.Allocation{
 		Path: c.Shown(upload.Path), ChunkSize: upload.ChunkSize, Replication: upload.Replication,
@@ -212,7 +212,7 @@ func (n *Namespace) describe(c *api.Call, upload *fsm.Upload, nodes []fsm.Node) 
 }
 
 // addChunks allocates more chunks for an upload, or takes a sign of life.
-func (n *Namespace) addChunks(c *api.Call) (api.Reply, error) {
+func (n *Namespace) addChunks(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -225,12 +225,12 @@ func (n *Namespace) addChunks(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.AddChunks{Upload: id}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
 		if command.Targets, err = n.placeMore(c, id, &request); err != nil {
 			return api.Reply{}, err
 		}
-		result, err = n.State.Propose(c.Context(), command, c.Asked())
+		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	}
 	if err != nil {
 		return api.Reply{}, err
@@ -238,7 +238,7 @@ func (n *Namespace) addChunks(c *api.Call) (api.Reply, error) {
 	return n.allocation(c, result)
 }
 
-func (n *Namespace) placeMore(c *api.Call, id dfs.UploadID, request *protocol.AddChunksRequest) ([][]fsm.NodeNum, error) {
+func (n *Namespace) placeMore(c *api.Request, id dfs.UploadID, request *protocol.AddChunksRequest) ([][]fsm.NodeNum, error) {
 	upload, err := n.openUpload(c, id)
 	if err == nil {
 		err = n.mayAllocate(id, int(request.NumChunks))
@@ -260,7 +260,7 @@ func (n *Namespace) mayAllocate(id dfs.UploadID, count int) (err error) {
 }
 
 // openUpload finds an upload of the caller, or makes sure that there is none.
-func (n *Namespace) openUpload(c *api.Call, id dfs.UploadID) (upload fsm.Upload, err error) {
+func (n *Namespace) openUpload(c *api.Request, id dfs.UploadID) (upload fsm.Upload, err error) {
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		return err
@@ -269,7 +269,7 @@ func (n *Namespace) openUpload(c *api.Call, id dfs.UploadID) (upload fsm.Upload,
 }
 
 // upload finds an upload of the caller in a state that may be stale.
-func (n *Namespace) upload(c *api.Call, id dfs.UploadID) (upload fsm.Upload, err error) {
+func (n *Namespace) upload(c *api.Request, id dfs.UploadID) (upload fsm.Upload, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		upload, err = v.Upload(id)
 		return err
@@ -279,7 +279,7 @@ func (n *Namespace) upload(c *api.Call, id dfs.UploadID) (upload fsm.Upload, err
 
 // commitUpload makes the file appear, after its chunks were seen where the
 // caller says they are.
-func (n *Namespace) commitUpload(c *api.Call) (api.Reply, error) {
+func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -300,7 +300,7 @@ func (n *Namespace) commitUpload(c *api.Call) (api.Reply, error) {
 
 // committed answers a commit. An answer that is repeated says where the file is now, so
 // it leaves out a path that the caller has no business with.
-func (n *Namespace) committed(c *api.Call, result fsm.Result) api.Reply {
+func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 	c.NoteObject("", result.Version)
 	path, unreachable := dfs.ParsePath(result.Path)
 	if unreachable == nil {
@@ -314,7 +314,7 @@ func (n *Namespace) committed(c *api.Call, result fsm.Result) api.Reply {
 	return api.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID, VersionID: result.Version})
 }
 
-func (n *Namespace) commit(c *api.Call, id dfs.UploadID, request *protocol.CommitRequest) (fsm.Result, error) {
+func (n *Namespace) commit(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest) (fsm.Result, error) {
 	if err := n.checkLock(request.Terms); err != nil {
 		return fsm.Result{}, err
 	}
@@ -322,7 +322,7 @@ func (n *Namespace) commit(c *api.Call, id dfs.UploadID, request *protocol.Commi
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	result, err := n.State.Propose(c.Context(), last, c.Asked())
+	result, err := n.State.Propose(c.Context(), last, c.RequestInfo())
 	if err == nil {
 		n.index(result.Path)
 	}
@@ -332,12 +332,12 @@ func (n *Namespace) commit(c *api.Call, id dfs.UploadID, request *protocol.Commi
 	return result, err
 }
 
-func (n *Namespace) abortUpload(c *api.Call) (api.Reply, error) {
+func (n *Namespace) abortUpload(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.State.Propose(c.Context(), &fsm.AbortUpload{Upload: id}, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), &fsm.AbortUpload{Upload: id}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil

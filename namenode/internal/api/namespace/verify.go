@@ -16,7 +16,7 @@ import (
 
 // committing returns the upload that is to be committed and the nodes that the
 // commit names, or what is wrong with it as far as the state tells.
-func (n *Namespace) committing(c *api.Call, id dfs.UploadID, chunks []protocol.CommittedChunk) (upload fsm.Upload, nodes map[dfs.NodeID]fsm.Node, err error) {
+func (n *Namespace) committing(c *api.Request, id dfs.UploadID, chunks []protocol.CommittedChunk) (upload fsm.Upload, nodes map[dfs.NodeID]fsm.Node, err error) {
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		if err == nil {
@@ -152,7 +152,7 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for id, ids := range pending {
-		wait := n.questions.begin(ctx, nodes[id], ids)
+		wait := n.nodeRequests.begin(ctx, nodes[id], ids)
 		go func() {
 			held, err := wait()
 			responses <- response{id, held, err}
@@ -238,7 +238,7 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 
 // findHolders tells a caller whose commit stays refused where its chunks still are, so
 // that it can fetch them back and store them anew.
-func (n *Namespace) findHolders(c *api.Call) (api.Reply, error) {
+func (n *Namespace) findHolders(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err

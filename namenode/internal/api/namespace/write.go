@@ -17,8 +17,8 @@ func linkCommand(p *parser, r *protocol.LinkRequest) fsm.Command {
 	return &fsm.Link{Source: p.target(r.FileRef), To: p.path(r.To)}
 }
 
-func writeCommand(c *api.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
-	p := parser{call: c}
+func writeCommand(c *api.Request, r *protocol.WriteRequest) (*fsm.Write, error) {
+	p := parser{request: c}
 	command := &fsm.Write{
 		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
 	}
@@ -40,7 +40,7 @@ func writeCommand(c *api.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
 }
 
 // write edits a file, after the chunks were seen where the caller says they are.
-func (n *Namespace) write(c *api.Call) (api.Reply, error) {
+func (n *Namespace) write(c *api.Request) (api.Reply, error) {
 	var request protocol.WriteRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -79,7 +79,7 @@ func (n *Namespace) write(c *api.Call) (api.Reply, error) {
 }
 
 // finishSave spares the log entry where it would have no effect, as for most files.
-func (n *Namespace) finishSave(c *api.Call, command *fsm.FinishSave) error {
+func (n *Namespace) finishSave(c *api.Request, command *fsm.FinishSave) error {
 	if err := n.State.ReadIndex(c.Context()); err != nil {
 		return err
 	}
@@ -89,12 +89,12 @@ func (n *Namespace) finishSave(c *api.Call, command *fsm.FinishSave) error {
 		return v.Permit(command)
 	})
 	if err == nil && awaited {
-		_, err = n.State.Propose(c.Context(), command, c.Asked())
+		_, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	}
 	return err
 }
 
-func preallocatedOfWrite(c *api.Call, request *protocol.WriteRequest) (*preallocated, error) {
+func preallocatedOfWrite(c *api.Request, request *protocol.WriteRequest) (*preallocated, error) {
 	replication, _, err := orDefaults(request.Replication, nil)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func preallocatedOfWrite(c *api.Call, request *protocol.WriteRequest) (*prealloc
 }
 
 // proposeWrite gives the command its payload: the chunk, unless that is nil, or those of its upload.
-func (n *Namespace) proposeWrite(c *api.Call, command *fsm.Write, request *protocol.WriteRequest, chunk *preallocated) (fsm.Result, error) {
+func (n *Namespace) proposeWrite(c *api.Request, command *fsm.Write, request *protocol.WriteRequest, chunk *preallocated) (fsm.Result, error) {
 	mayLackReplicas := command.Source != nil
 	switch {
 	case chunk != nil:

@@ -25,7 +25,7 @@ import (
 const unconfirmedAfter = storage.UnconfirmedGrace * time.Millisecond
 
 // heartbeat takes in what a DataNode reports.
-func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
+func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -221,7 +221,7 @@ func (t *Table) registered(ctx context.Context, l *leader.Leader, request *proto
 	result, err := t.State.Propose(ctx, &fsm.RegisterNode{
 		ID: request.ID, URL: request.URL, Rack: request.Rack,
 		Instance: request.Instance, Incarnation: request.Incarnation,
-	}, fsm.Asked{})
+	}, fsm.RequestInfo{})
 	if err == nil {
 		t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // drainNode has a DataNode emptied.
-func (t *Table) drainNode(c *api.Call) (api.Reply, error) {
+func (t *Table) drainNode(c *api.Request) (api.Reply, error) {
 	return t.changeService(c, func(s fsm.Service) fsm.Service {
 		if s == fsm.Drained {
 			return s
@@ -22,13 +22,13 @@ func (t *Table) drainNode(c *api.Call) (api.Reply, error) {
 }
 
 // undrainNode puts a DataNode back into service.
-func (t *Table) undrainNode(c *api.Call) (api.Reply, error) {
+func (t *Table) undrainNode(c *api.Request) (api.Reply, error) {
 	return t.changeService(c, func(fsm.Service) fsm.Service { return fsm.InService })
 }
 
 // changeService sets the service of a DataNode to what change makes of it, and
 // answers with the node. To ask for what is so already is no error.
-func (t *Table) changeService(c *api.Call, change func(fsm.Service) fsm.Service) (api.Reply, error) {
+func (t *Table) changeService(c *api.Request, change func(fsm.Service) fsm.Service) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -47,7 +47,7 @@ func (t *Table) changeService(c *api.Call, change func(fsm.Service) fsm.Service)
 			return api.Reply{}, err
 		}
 	}
-	node, err := l.Services.Change(c.Context(), id, change, c.Asked())
+	node, err := l.Services.Change(c.Context(), id, change, c.RequestInfo())
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -55,7 +55,7 @@ func (t *Table) changeService(c *api.Call, change func(fsm.Service) fsm.Service)
 }
 
 // setMaintenance has repair wait for a DataNode, or no longer.
-func (t *Table) setMaintenance(c *api.Call) (api.Reply, error) {
+func (t *Table) setMaintenance(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -69,12 +69,12 @@ func (t *Table) setMaintenance(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = string(id)
-	until, err := l.Services.SetMaintenance(c.Context(), &request, c.Asked())
+	until, err := l.Services.SetMaintenance(c.Context(), &request, c.RequestInfo())
 	return api.OK(protocol.MaintenanceReply{Until: until.UTC()}), err
 }
 
 // forgetNode takes a DataNode that never comes back out of the node table.
-func (t *Table) forgetNode(c *api.Call) (api.Reply, error) {
+func (t *Table) forgetNode(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -91,15 +91,15 @@ func (t *Table) forgetNode(c *api.Call) (api.Reply, error) {
 	if request.Lose != nil && *request.Lose < 0 {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "%d chunks cannot be lost", *request.Lose)
 	}
-	return api.OK(protocol.Empty{}), l.Services.Forget(c.Context(), id, request.Lose, c.Asked())
+	return api.OK(protocol.Empty{}), l.Services.Forget(c.Context(), id, request.Lose, c.RequestInfo())
 }
 
 // listNodes shows the node table.
-func (t *Table) listNodes(*api.Call) (api.Reply, error) { return api.OK(t.DescribeNodes()), nil }
+func (t *Table) listNodes(*api.Request) (api.Reply, error) { return api.OK(t.DescribeNodes()), nil }
 
 // reportUnreachable takes a client's word that it cannot reach DataNodes, as a
 // reason to look.
-func (t *Table) reportUnreachable(c *api.Call) (api.Reply, error) {
+func (t *Table) reportUnreachable(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -144,7 +144,7 @@ func (t *Table) readdress(ctx context.Context, request *protocol.ReaddressReques
 		return err
 	}
 	incarnation := max(answer.Incarnation, node.Incarnation) // a DataNode with the short heartbeat has none
-	_, err = t.State.Propose(ctx, &fsm.RegisterNode{ID: node.ID, URL: request.URL, Rack: node.Rack, Instance: node.Instance, Incarnation: incarnation}, fsm.Asked{})
+	_, err = t.State.Propose(ctx, &fsm.RegisterNode{ID: node.ID, URL: request.URL, Rack: node.Rack, Instance: node.Instance, Incarnation: incarnation}, fsm.RequestInfo{})
 	if err != nil {
 		return err
 	}

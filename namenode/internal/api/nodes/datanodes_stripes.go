@@ -29,7 +29,7 @@ func signStripe(accessTokens *accesstoken.Mint, kind string, stripe *protocol.St
 
 // findStripe tells a DataNode that holds parity of a chunk where the other shards are, if a reader
 // with a valid access token has asked it for that chunk.
-func (t *Table) findStripe(c *api.Call) (api.Reply, error) {
+func (t *Table) findStripe(c *api.Request) (api.Reply, error) {
 	var request protocol.StripeRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -61,7 +61,7 @@ func (t *Table) findStripe(c *api.Call) (api.Reply, error) {
 }
 
 // findSiblings tells a DataNode which of its chunks must stay on different disks.
-func (t *Table) findSiblings(c *api.Call) (api.Reply, error) {
+func (t *Table) findSiblings(c *api.Request) (api.Reply, error) {
 	var request protocol.SiblingsRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

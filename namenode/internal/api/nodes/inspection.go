@@ -15,9 +15,9 @@ type Inspection struct {
 // Endpoints says which calls are answered here.
 func (i *Inspection) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
-		{Route: protocol.GetLogLevel, Serve: func(*api.Call) (api.Reply, error) { return api.OK(i.Inspector.LogLevel()), nil }},
+		{Route: protocol.GetLogLevel, Serve: func(*api.Request) (api.Reply, error) { return api.OK(i.Inspector.LogLevel()), nil }},
 		{Route: protocol.SetLogLevel, Serve: i.setLogLevel},
-		{Route: protocol.About, Serve: func(*api.Call) (api.Reply, error) { return api.OK(i.Inspector.About()), nil }},
+		{Route: protocol.About, Serve: func(*api.Request) (api.Reply, error) { return api.OK(i.Inspector.About()), nil }},
 		{Route: protocol.RecentLog, Serve: i.recentLog},
 		{Route: protocol.Profile, Serve: i.profile},
 
@@ -37,7 +37,7 @@ func (i *Inspection) Endpoints() []api.Endpoint {
 	}
 }
 
-func (i *Inspection) setLogLevel(c *api.Call) (api.Reply, error) {
+func (i *Inspection) setLogLevel(c *api.Request) (api.Reply, error) {
 	var request protocol.LogLevelRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -46,14 +46,14 @@ func (i *Inspection) setLogLevel(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-func (i *Inspection) recentLog(c *api.Call) (api.Reply, error) {
+func (i *Inspection) recentLog(c *api.Request) (api.Reply, error) {
 	if err := c.Bill(int(protocol.RecentLog.Answer.Bytes)); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(api.Bytes{ContentType: protocol.PlainText, Content: i.Inspector.RecentLog()}), nil
 }
 
-func (i *Inspection) profile(c *api.Call) (api.Reply, error) {
+func (i *Inspection) profile(c *api.Request) (api.Reply, error) {
 	wanted, err := inspect.ParseProfile(c.PathValue("name"), c.Query)
 	if err != nil {
 		return api.Reply{}, err

@@ -20,7 +20,7 @@ const relayTimeout = 5 * time.Second // besides the time that a profile takes
 
 // relayed is a call on its way to a DataNode.
 type relayed struct {
-	peer.Call
+	peer.Request
 	body        json.RawMessage // which the DataNode judges; nil for none
 	contentType string          // of the answer: no DataNode chooses what a browser makes of it
 	timeout     time.Duration
@@ -28,7 +28,7 @@ type relayed struct {
 
 // relay makes a call to a DataNode for the caller, whose key no DataNode is to see.
 func (i *Inspection) relay(route protocol.Route) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
+	return func(c *api.Request) (api.Reply, error) {
 		var node fsm.Node
 		i.Machine.Read(func(state *fsm.State) { node, _ = state.Node(dfs.NodeID(c.PathValue("id"))) })
 		if node.URL == "" {
@@ -47,7 +47,7 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 	}
 }
 
-func prepare(c *api.Call, route protocol.Route, to protocol.Target) (*relayed, error) {
+func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed, error) {
 	r := &relayed{Route: route, Role: dfs.RoleDataNode, To: to, contentType: "application/json", timeout: relayTimeout}
 	switch name := c.PathValue("name"); route {
 	case protocol.Metrics:
@@ -74,7 +74,7 @@ func prepare(c *api.Call, route protocol.Route, to protocol.Target) (*relayed, e
 func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	x, err := i.Peers.Begin(ctx, r.Call)
+	x, err := i.Peers.Begin(ctx, r.Request)
 	if err != nil {
 		return api.Reply{}, r.silent(err)
 	}

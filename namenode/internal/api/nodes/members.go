@@ -26,7 +26,7 @@ func (m *Members) Endpoints() []api.Endpoint {
 	}
 }
 
-func (m *Members) getLeader(*api.Call) (api.Reply, error) {
+func (m *Members) getLeader(*api.Request) (api.Reply, error) {
 	members, err := m.DescribeMembers()
 	if err != nil {
 		return api.Reply{}, err

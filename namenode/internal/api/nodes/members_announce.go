@@ -16,7 +16,7 @@ import (
 
 // announce takes note of where a member is, and refuses one that comes back
 // without its memory.
-func (m *Members) announce(c *api.Call) (api.Reply, error) {
+func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	var request protocol.AnnounceRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

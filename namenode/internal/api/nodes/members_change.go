@@ -18,7 +18,7 @@ import (
 )
 
 // joinCluster lets a NameNode in, without a vote until it has caught up.
-func (m *Members) joinCluster(c *api.Call) (api.Reply, error) {
+func (m *Members) joinCluster(c *api.Request) (api.Reply, error) {
 	var request protocol.JoinRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -103,7 +103,7 @@ func (m *Members) checkJoiner(ctx context.Context, joiner protocol.Target) error
 	ctx, cancel := context.WithTimeout(ctx, joinerTimeout)
 	defer cancel()
 	var reply protocol.MemberStatusReply
-	if err := m.Peers.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: joiner}, nil, &reply); err != nil {
+	if err := m.Peers.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: joiner}, nil, &reply); err != nil {
 		return dfs.Errorf(dfs.Conflict, "%s cannot be added: this cluster requires encryption, and it does not say whether its meta-dir is encrypted: %s", joiner.ID, dfs.MessageOf(err))
 	}
 	if !reply.NameNode.Encryption.Encrypted() {
@@ -174,7 +174,7 @@ func notThere(joiner *fsm.SeatMember, err error) error {
 
 // removeMember removes a NameNode for good. The leader hands leadership over
 // first, and the caller is sent to the new one.
-func (m *Members) removeMember(c *api.Call) (api.Reply, error) {
+func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 	var request protocol.MemberRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -197,7 +197,7 @@ func (m *Members) removeMember(c *api.Call) (api.Reply, error) {
 	if err != nil && (dfs.CodeOf(err) != dfs.NotFound || !m.recorded(id)) {
 		return api.Reply{}, err
 	}
-	if _, err := m.State.Propose(c.Context(), &fsm.RemoveMember{ID: id}, c.Asked()); err != nil {
+	if _, err := m.State.Propose(c.Context(), &fsm.RemoveMember{ID: id}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	m.Logger.Info("NameNode removed", "id", id)
@@ -209,7 +209,7 @@ func (m *Members) recorded(id dfs.NodeID) (known bool) {
 	return known
 }
 
-func (m *Members) transferLead(c *api.Call) (api.Reply, error) {
+func (m *Members) transferLead(c *api.Request) (api.Reply, error) {
 	var request protocol.MemberRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -228,7 +228,7 @@ func (m *Members) transferLead(c *api.Call) (api.Reply, error) {
 
 // readdress takes an operator's word for where a NameNode or DataNode is now,
 // after it was reached there.
-func (m *Members) readdress(c *api.Call) (api.Reply, error) {
+func (m *Members) readdress(c *api.Request) (api.Reply, error) {
 	l := m.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()

@@ -39,7 +39,7 @@ func (m *Members) serverPlan() *protocol.ServerPlan {
 
 // mayBeServer tells a server, which shows the certificate of the secret, from a program with a key.
 // An operator with the secret shows the same, but the command line sends no limit.
-func mayBeServer(c *api.Call) bool { return c.Peer.Role == dfs.RoleOperator }
+func mayBeServer(c *api.Request) bool { return c.Peer.Role == dfs.RoleOperator }
 
 // joinServer lets in the NameNode of the server that is invited. It is called with Resizing held.
 func (m *Members) joinServer(ctx context.Context, l *leader.Leader, command fsm.SeatMember) error {

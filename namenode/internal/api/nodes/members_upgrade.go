@@ -49,12 +49,12 @@ func (m *Members) askDataNode(ctx context.Context, node *fsm.Node) protocol.Upgr
 }
 
 // getUpgrade says what the daemons of the cluster support, and what that means.
-func (m *Members) getUpgrade(c *api.Call) (api.Reply, error) {
+func (m *Members) getUpgrade(c *api.Request) (api.Reply, error) {
 	return m.upgradeReply(c.Context())
 }
 
 // finalize raises the level now, or says why that cannot be.
-func (m *Members) finalize(c *api.Call) (api.Reply, error) {
+func (m *Members) finalize(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
 			return api.Reply{}, err

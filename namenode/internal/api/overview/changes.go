@@ -67,7 +67,7 @@ var changes = []change{
 }
 
 // describeChange returns the event for a call of an admin, or of a server that acts by itself.
-func describeChange(route protocol.Route, c *api.Call) health.Event {
+func describeChange(route protocol.Route, c *api.Request) health.Event {
 	did, subject := "called "+route.Pattern+" #", c.Subject
 	if i := slices.IndexFunc(changes, func(known change) bool { return known.route == route }); i >= 0 {
 		did = changes[i].did

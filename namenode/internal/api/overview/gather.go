@@ -351,8 +351,8 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var reply protocol.MemberStatusReply
-	asked := o.WallClock()
-	err := o.Others.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
+	requestedAt := o.WallClock()
+	err := o.Others.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
 	answered := o.WallClock()
 	switch {
 	case dfs.CodeOf(err) == dfs.NotFound:
@@ -362,7 +362,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	}
 	reply.NameNode.Reachable = true
 	o.State.Read(func(s *fsm.State) { reply.NameNode.Outdated = reply.NameNode.Level < max(dfs.FloorLevel, s.Level()) })
-	reply.NameNode.ClockOffset = probe.Skew(reply.Time, asked, answered).Seconds()
+	reply.NameNode.ClockOffset = probe.Skew(reply.Time, requestedAt, answered).Seconds()
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}
 	}

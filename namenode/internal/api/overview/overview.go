@@ -33,7 +33,7 @@ const (
 
 // Asker sends a request to another NameNode: a *peer.Client.
 type Asker interface {
-	Ask(ctx context.Context, call peer.Call, request, response any) error
+	Ask(ctx context.Context, req peer.Request, request, response any) error
 }
 
 // Config is what an Overview gathers its facts from.
@@ -80,7 +80,7 @@ func (o *Overview) Endpoints() []api.Endpoint {
 	}
 }
 
-func (o *Overview) getStatus(c *api.Call) (api.Reply, error) {
+func (o *Overview) getStatus(c *api.Request) (api.Reply, error) {
 	own, err := c.Flag(protocol.QueryOwn)
 	if err != nil {
 		return api.Reply{}, err
@@ -105,7 +105,7 @@ func (o *Overview) getStatus(c *api.Call) (api.Reply, error) {
 }
 
 // showStatus leaves out the directories that the caller may not read.
-func (o *Overview) showStatus(c *api.Call, status health.Status) (api.Reply, error) {
+func (o *Overview) showStatus(c *api.Request, status health.Status) (api.Reply, error) {
 	hidden := func(text string) (hidden bool) {
 		path, badPath := dfs.ParsePath(text)
 		o.State.Read(func(state *fsm.State) {
@@ -130,8 +130,8 @@ func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.S
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	var status health.Status
-	call := peer.Call{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
-	if err := o.Others.Ask(ctx, call, nil, &status); err != nil || status.Leader == "" {
+	request := peer.Request{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
+	if err := o.Others.Ask(ctx, request, nil, &status); err != nil || status.Leader == "" {
 		o.Logger.Debug("the leader gave no status", "leader", leader.ID, "error", err)
 		return nil
 	}
@@ -139,7 +139,7 @@ func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.S
 	return &status
 }
 
-func (o *Overview) getHistory(c *api.Call) (api.Reply, error) {
+func (o *Overview) getHistory(c *api.Request) (api.Reply, error) {
 	since, err := sinceOf(c)
 	if err == nil {
 		_, err = o.Status(c.Context()) // which fetches the news of the others
@@ -151,7 +151,7 @@ func (o *Overview) getHistory(c *api.Call) (api.Reply, error) {
 	return api.OK(history), err
 }
 
-func (o *Overview) isAdmin(c *api.Call) (is bool) {
+func (o *Overview) isAdmin(c *api.Request) (is bool) {
 	o.State.Read(func(s *fsm.State) {
 		view, err := s.As(c.By)
 		is = err == nil && view.Rights.Admin()
@@ -159,7 +159,7 @@ func (o *Overview) isAdmin(c *api.Call) (is bool) {
 	return is
 }
 
-func (o *Overview) memberStatus(c *api.Call) (api.Reply, error) {
+func (o *Overview) memberStatus(c *api.Request) (api.Reply, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
 	defer cancel()
 	o.Raft.RetryLinks(ctx)
@@ -172,7 +172,7 @@ func (o *Overview) memberStatus(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-func sinceOf(c *api.Call) (since time.Time, err error) {
+func sinceOf(c *api.Request) (since time.Time, err error) {
 	if text := c.Query.Get(protocol.QuerySince); text != "" {
 		if since, err = time.Parse(time.RFC3339, text); err != nil {
 			return since, dfs.Errorf(dfs.Invalid, "since is a time like 2026-01-31T12:00:00Z, not %.40q", text)
@@ -192,7 +192,7 @@ func (o *Overview) Noting(e api.Endpoint) api.Endpoint {
 		return e
 	}
 	serve := e.Serve
-	e.Serve = func(c *api.Call) (api.Reply, error) {
+	e.Serve = func(c *api.Request) (api.Reply, error) {
 		admin := o.isAdmin(c) // before the call, which may remove or renew its own key
 		reply, err := serve(c)
 		if err == nil && admin {

@@ -218,7 +218,7 @@ func (l shortLog) ReadIndex(context.Context) error {
 // followerAt is a follower of nn1 that has seen an index committed.
 type followerAt uint64
 
-func (index followerAt) Ask(_ context.Context, _ peer.Call, _, response any) error {
+func (index followerAt) Ask(_ context.Context, _ peer.Request, _, response any) error {
 	reply := response.(*protocol.MemberStatusReply)
 	reply.NameNode.Follows, reply.CommittedIndex = "nn1", uint64(index)
 	return nil

@@ -14,14 +14,14 @@ import (
 )
 
 // exportAccess returns all keys, imported credentials, webhooks and identity providers with their secrets.
-func (s *Security) exportAccess(c *api.Call) (api.Reply, error) {
+func (s *Security) exportAccess(c *api.Request) (api.Reply, error) {
 	if c.Mode.HasSecret() {
 		return s.secured(s.unsealAll)(c)
 	}
 	return s.unsealAll(c)
 }
 
-func (s *Security) unsealAll(c *api.Call) (api.Reply, error) {
+func (s *Security) unsealAll(c *api.Request) (api.Reply, error) {
 	var keys []*access.Key
 	var credentials []*access.Credential
 	var webhooks []fsm.Webhook
@@ -116,7 +116,7 @@ func adaptDetails(details *dfs.UserDetails) error {
 	return nil
 }
 
-func (s *Security) restoreKey(c *api.Call) (api.Reply, error) {
+func (s *Security) restoreKey(c *api.Request) (api.Reply, error) {
 	var request dfs.ArchivedKey
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
@@ -153,6 +153,6 @@ func (s *Security) restoreKey(c *api.Call) (api.Reply, error) {
 	_, err = s.State.Propose(c.Context(), &fsm.RestoreKey{
 		Key:   fsm.AddKey{ID: request.ID, Secret: sealed, Root: root, Grants: grants},
 		Maker: string(request.Maker), Policy: request.Policy, Buckets: buckets, Forms: forms, Status: status,
-	}, c.Asked())
+	}, c.RequestInfo())
 	return api.OK(protocol.Empty{}), err
 }

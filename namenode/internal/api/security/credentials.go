@@ -28,7 +28,7 @@ func (s *Security) bucketsDir() (dir string) {
 	return dir
 }
 
-func (s *Security) importKey(c *api.Call) (api.Reply, error) {
+func (s *Security) importKey(c *api.Request) (api.Reply, error) {
 	var request protocol.ImportRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
@@ -109,7 +109,7 @@ func (s *Security) sealCredential(k *api.Keyring, id, secret string) (access.Sea
 
 func credentialLabel(id string) string { return "credential " + id }
 
-func (s *Security) getKeyPolicy(c *api.Call) (api.Reply, error) {
+func (s *Security) getKeyPolicy(c *api.Request) (api.Reply, error) {
 	id, err := dfs.ParseKeyID(c.PathValue("id"))
 	if err != nil {
 		return api.Reply{}, err
@@ -121,7 +121,7 @@ func (s *Security) getKeyPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(protocol.KeyPolicyReply{Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String()}), nil
 }
 
-func (s *Security) listCredentials(*api.Call) (api.Reply, error) {
+func (s *Security) listCredentials(*api.Request) (api.Reply, error) {
 	var all []*access.Credential
 	s.State.Read(func(state *fsm.State) { all = state.Credentials() })
 	k := s.Guard.Keyring()
@@ -137,7 +137,7 @@ func (s *Security) listCredentials(*api.Call) (api.Reply, error) {
 	}}), nil
 }
 
-func (s *Security) removeCredential(c *api.Call) (api.Reply, error) {
+func (s *Security) removeCredential(c *api.Request) (api.Reply, error) {
 	var request protocol.NameRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -166,7 +166,7 @@ func (s *Security) resealTexts(ctx context.Context, k *api.Keyring, tasks *errgr
 		tasks.Go(func() error {
 			sealed, err := k.SealText(label, text)
 			if err == nil {
-				_, err = s.State.Propose(ctx, command(sealed), fsm.Asked{})
+				_, err = s.State.Propose(ctx, command(sealed), fsm.RequestInfo{})
 			}
 			return err
 		})

@@ -18,7 +18,7 @@ func shown(key *access.Key) protocol.Key {
 	return protocol.Key{ID: key.ID, Grants: dfs.FormatGrants(key.Grants), Root: key.Root.String(), Unix: key.Unix}
 }
 
-func (s *Security) whoami(c *api.Call) (api.Reply, error) {
+func (s *Security) whoami(c *api.Request) (api.Reply, error) {
 	answer := protocol.WhoamiReply{Mode: c.Mode, Role: c.Peer.Role}
 	for _, secret := range slices.Backward(s.Guard.Keyring().Policy.Secrets) {
 		answer.Fingerprints = append(answer.Fingerprints, secret.Fingerprint)
@@ -57,7 +57,7 @@ func addCredentialGrants(listed *protocol.ListedKey, credentials []*access.Key) 
 	}
 }
 
-func (s *Security) listKeys(c *api.Call) (api.Reply, error) {
+func (s *Security) listKeys(c *api.Request) (api.Reply, error) {
 	var keys []*access.Key
 	credentials := make(map[dfs.KeyID][]*access.Key)
 	now := s.Guard.Time().UnixMilli()
@@ -87,7 +87,7 @@ func (s *Security) listKeys(c *api.Call) (api.Reply, error) {
 }
 
 // revealKey gives a key to whoever could also renew it. To check a signature of S3 takes the secret.
-func (s *Security) revealKey(c *api.Call) (api.Reply, error) {
+func (s *Security) revealKey(c *api.Request) (api.Reply, error) {
 	id, err := dfs.ParseKeyID(c.PathValue("id"))
 	if err != nil {
 		return api.Reply{}, err
@@ -111,7 +111,7 @@ func (s *Security) revealKey(c *api.Call) (api.Reply, error) {
 }
 
 // decodeAbout decodes a request about the key that id points to.
-func decodeAbout(c *api.Call, request any, id *dfs.KeyID) error {
+func decodeAbout(c *api.Request, request any, id *dfs.KeyID) error {
 	if err := c.Decode(request); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func decodeAbout(c *api.Call, request any, id *dfs.KeyID) error {
 	return err
 }
 
-func (s *Security) addKey(c *api.Call) (api.Reply, error) {
+func (s *Security) addKey(c *api.Request) (api.Reply, error) {
 	var request protocol.Key
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
@@ -136,7 +136,7 @@ func (s *Security) addKey(c *api.Call) (api.Reply, error) {
 	if request.Unix != nil {
 		command = &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix), New: key}
 	}
-	result, err := s.State.Propose(c.Context(), command, c.Asked())
+	result, err := s.State.Propose(c.Context(), command, c.RequestInfo())
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -159,7 +159,7 @@ func (s *Security) textOf(id dfs.KeyID, made fsm.Result) (string, error) {
 	return key.Text(), err
 }
 
-func (s *Security) renewKey(c *api.Call) (api.Reply, error) {
+func (s *Security) renewKey(c *api.Request) (api.Reply, error) {
 	var request protocol.KeyRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
@@ -188,7 +188,7 @@ func (s *Security) renewKey(c *api.Call) (api.Reply, error) {
 // endCredentials removes the S3 credentials of a key, and returns their IDs. That comes before the
 // renewal, which a caller who renews its own key cannot repeat. The lost ones do not work, and stay as
 // the list of what has to be imported again.
-func (s *Security) endCredentials(c *api.Call, renewal *fsm.RenewKey) (ids []string, _ error) {
+func (s *Security) endCredentials(c *api.Request, renewal *fsm.RenewKey) (ids []string, _ error) {
 	k := s.Guard.Keyring()
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		if v.Permit(renewal) != nil {
@@ -205,7 +205,7 @@ func (s *Security) endCredentials(c *api.Call, renewal *fsm.RenewKey) (ids []str
 		return nil, err
 	}
 	for _, id := range ids {
-		if _, err := s.State.Propose(c.Context(), &fsm.RemoveCredential{ID: id}, fsm.Asked{}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+		if _, err := s.State.Propose(c.Context(), &fsm.RemoveCredential{ID: id}, fsm.RequestInfo{}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 			return nil, err
 		}
 	}
@@ -214,7 +214,7 @@ func (s *Security) endCredentials(c *api.Call, renewal *fsm.RenewKey) (ids []str
 
 // checkNotLastAdmin keeps the only working admin key from locking itself out. Whoever else takes its
 // rights is an admin too, or has the secret of the cluster.
-func (s *Security) checkNotLastAdmin(c *api.Call, command fsm.Command) error {
+func (s *Security) checkNotLastAdmin(c *api.Request, command fsm.Command) error {
 	isAdmin := func(g dfs.Grant) bool { return g.Right == dfs.RightAdmin }
 	var loser dfs.KeyID
 	switch command := command.(type) {
@@ -244,7 +244,7 @@ func (s *Security) checkNotLastAdmin(c *api.Call, command fsm.Command) error {
 	})
 }
 
-func (s *Security) removeKey(c *api.Call) (api.Reply, error) {
+func (s *Security) removeKey(c *api.Request) (api.Reply, error) {
 	var request protocol.KeyRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
@@ -254,7 +254,7 @@ func (s *Security) removeKey(c *api.Call) (api.Reply, error) {
 }
 
 func (s *Security) disableKey(disabled bool) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
+	return func(c *api.Request) (api.Reply, error) {
 		var request protocol.KeyRequest
 		if err := decodeAbout(c, &request, &request.ID); err != nil {
 			return api.Reply{}, err
@@ -264,7 +264,7 @@ func (s *Security) disableKey(disabled bool) api.Handler {
 	}
 }
 
-func (s *Security) changeGrants(c *api.Call) (api.Reply, error) {
+func (s *Security) changeGrants(c *api.Request) (api.Reply, error) {
 	var request protocol.GrantsRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
@@ -281,7 +281,7 @@ func (s *Security) changeGrants(c *api.Call) (api.Reply, error) {
 	return api.OK(answer), err
 }
 
-func (s *Security) setUnixUser(c *api.Call) (api.Reply, error) {
+func (s *Security) setUnixUser(c *api.Request) (api.Reply, error) {
 	var request protocol.UnixUserRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err

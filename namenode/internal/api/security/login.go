@@ -17,7 +17,7 @@ import (
 // loginTries is how often a login is proposed while others take the name that it expects.
 const loginTries = 3
 
-func (s *Security) loginOptions(c *api.Call) (api.Reply, error) {
+func (s *Security) loginOptions(c *api.Request) (api.Reply, error) {
 	reply := protocol.LoginOptions{DashboardURL: s.DashboardURL, Providers: []string{}}
 	for _, p := range s.allProviders() {
 		if p.ClientID != "" && c.Mode == dfs.ModeSecured {
@@ -29,7 +29,7 @@ func (s *Security) loginOptions(c *api.Call) (api.Reply, error) {
 
 // loginStep serves callers who have no credentials yet, and gives the audit log the reason of a refusal.
 func (s *Security) loginStep(serve api.Handler) api.Handler {
-	return func(c *api.Call) (reply api.Reply, err error) {
+	return func(c *api.Request) (reply api.Reply, err error) {
 		if err = s.admitLogin(c); err == nil {
 			reply, err = serve(c)
 		}
@@ -43,7 +43,7 @@ func (s *Security) loginStep(serve api.Handler) api.Handler {
 	}
 }
 
-func (s *Security) admitLogin(c *api.Call) error {
+func (s *Security) admitLogin(c *api.Request) error {
 	switch {
 	case c.Mode != dfs.ModeSecured:
 		return dfs.Errorf(dfs.Conflict, "signing in needs a secured cluster; see docs/security.md")
@@ -64,7 +64,7 @@ func (s *Security) loginProvider(name, dashboardURL string, ttlSeconds int64) (*
 	return p, base + protocol.CallbackPath, cmp.Or(badTTL, badURL)
 }
 
-func (s *Security) beginLogin(c *api.Call) (api.Reply, error) {
+func (s *Security) beginLogin(c *api.Request) (api.Reply, error) {
 	var request protocol.AuthorizeRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -79,7 +79,7 @@ func (s *Security) beginLogin(c *api.Call) (api.Reply, error) {
 	return api.OK(protocol.AuthorizeReply{URL: url}), err
 }
 
-func (s *Security) loginWithCode(c *api.Call) (api.Reply, error) {
+func (s *Security) loginWithCode(c *api.Request) (api.Reply, error) {
 	var request protocol.CodeRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -110,7 +110,7 @@ func (s *Security) loginWithCode(c *api.Call) (api.Reply, error) {
 	return s.logIn(c, p, verified, protocol.Session{TTLSeconds: request.TTLSeconds}, true)
 }
 
-func (s *Security) loginWithToken(c *api.Call) (api.Reply, error) {
+func (s *Security) loginWithToken(c *api.Request) (api.Reply, error) {
 	var request protocol.JWTRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -178,7 +178,7 @@ func (s *Security) noRule(p *access.Provider, claims federation.Verified) error 
 }
 
 // logIn issues a credential for claims that were verified.
-func (s *Security) logIn(c *api.Call, p *access.Provider, claims federation.Verified, session protocol.Session, login bool) (api.Reply, error) {
+func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.Verified, session protocol.Session, login bool) (api.Reply, error) {
 	c.Person.Sub = claims.Subject
 	usual := defaultS3TTL
 	if login {
@@ -209,7 +209,7 @@ func (s *Security) logIn(c *api.Call, p *access.Provider, claims federation.Veri
 }
 
 // proposeLogin completes a command by the state. It spares the log a refusal that changes nothing.
-func (s *Security) proposeLogin(c *api.Call, p *access.Provider, claims federation.Verified, command *fsm.LogIn) (fsm.Result, error) {
+func (s *Security) proposeLogin(c *api.Request, p *access.Provider, claims federation.Verified, command *fsm.LogIn) (fsm.Result, error) {
 	key, old, err := s.userFor(p, claims)
 	if old != nil || len(key.Grants) > 0 {
 		c.Subject = string(key.ID)
@@ -223,5 +223,5 @@ func (s *Security) proposeLogin(c *api.Call, p *access.Provider, claims federati
 	if command.Secret, err = k.Seal(key.ID, credential.NewKeySecret()); err != nil {
 		return fsm.Result{}, err
 	}
-	return s.State.Propose(c.Context(), command, fsm.Asked{}) // a retry issues another credential, which does no harm
+	return s.State.Propose(c.Context(), command, fsm.RequestInfo{}) // a retry issues another credential, which does no harm
 }

@@ -14,7 +14,7 @@ import (
 
 // enroll gives a DataNode its certificate and its keys for access tokens. The handshake has
 // proved that it has its private key; the join string is needed only the first time.
-func (s *Security) enroll(c *api.Call) (api.Reply, error) {
+func (s *Security) enroll(c *api.Request) (api.Reply, error) {
 	var request protocol.EnrollRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -50,7 +50,7 @@ func inBase64(all [][]byte) (texts []string) {
 }
 
 // pin puts a key into the state that is not there yet, if it comes with a join string.
-func (s *Security) pin(c *api.Call, node dfs.NodeID, key dfs.Fingerprint, proofs []string) error {
+func (s *Security) pin(c *api.Request, node dfs.NodeID, key dfs.Fingerprint, proofs []string) error {
 	k := s.Guard.Keyring()
 	if known, _ := k.Policy.Node(node); known.Key == key || slices.Contains(known.Waiting, key) {
 		return nil
@@ -58,14 +58,14 @@ func (s *Security) pin(c *api.Call, node dfs.NodeID, key dfs.Fingerprint, proofs
 	for _, join := range k.File.Joins {
 		if _, believed := k.Secret(join.CA); believed && slices.ContainsFunc(proofs, func(proof string) bool { return join.Proves(proof, node, key) }) {
 			s.Logger.Info("a DataNode enrols", "id", node, "key", key.Short(), "from", c.RemoteAddr)
-			_, err := s.State.Propose(c.Context(), &fsm.EnrollNode{ID: node, Key: key}, fsm.Asked{})
+			_, err := s.State.Propose(c.Context(), &fsm.EnrollNode{ID: node, Key: key}, fsm.RequestInfo{})
 			return err
 		}
 	}
 	return s.Guard.RefuseJoin(c.Request)
 }
 
-func decodeNode(c *api.Call) (request protocol.NodeKeyRequest, err error) {
+func decodeNode(c *api.Request) (request protocol.NodeKeyRequest, err error) {
 	if err := c.Decode(&request); err != nil {
 		return request, err
 	}
@@ -77,7 +77,7 @@ func decodeNode(c *api.Call) (request protocol.NodeKeyRequest, err error) {
 	return request, err
 }
 
-func (s *Security) allowNode(c *api.Call) (api.Reply, error) {
+func (s *Security) allowNode(c *api.Request) (api.Reply, error) {
 	request, err := decodeNode(c)
 	if err != nil {
 		return api.Reply{}, err
@@ -87,7 +87,7 @@ func (s *Security) allowNode(c *api.Call) (api.Reply, error) {
 }
 
 // revokeNode also ends all access tokens: the DataNode has some for others, from its orders.
-func (s *Security) revokeNode(c *api.Call) (api.Reply, error) {
+func (s *Security) revokeNode(c *api.Request) (api.Reply, error) {
 	request, err := decodeNode(c)
 	if err != nil {
 		return api.Reply{}, err

@@ -41,7 +41,7 @@ func shownRules(p *access.Provider) (rules []dfs.ProviderRule) {
 	return rules
 }
 
-func (s *Security) listProviders(*api.Call) (api.Reply, error) {
+func (s *Security) listProviders(*api.Request) (api.Reply, error) {
 	reply := protocol.ProvidersReply{Providers: []protocol.Provider{}}
 	for _, p := range s.allProviders() {
 		reply.Providers = append(reply.Providers, protocol.Provider{ProviderSettings: p.ProviderSettings, Rules: shownRules(p), Problem: s.providers.Of(p).Problem()})
@@ -50,7 +50,7 @@ func (s *Security) listProviders(*api.Call) (api.Reply, error) {
 }
 
 // setProvider does not need the provider to be up: a restore must work without it.
-func (s *Security) setProvider(c *api.Call) (api.Reply, error) {
+func (s *Security) setProvider(c *api.Request) (api.Reply, error) {
 	var request protocol.ProviderRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -115,7 +115,7 @@ func (s *Security) hasSettings(p *access.Provider, request *protocol.ProviderReq
 	return err == nil && hmac.Equal([]byte(secret), []byte(request.ClientSecret))
 }
 
-func (s *Security) removeProvider(c *api.Call) (api.Reply, error) {
+func (s *Security) removeProvider(c *api.Request) (api.Reply, error) {
 	var request protocol.NameRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -128,7 +128,7 @@ func (s *Security) removeProvider(c *api.Call) (api.Reply, error) {
 	return api.OK(answer), err
 }
 
-func (s *Security) changeRule(c *api.Call) (api.Reply, error) {
+func (s *Security) changeRule(c *api.Request) (api.Reply, error) {
 	var request protocol.RuleRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -145,7 +145,7 @@ func (s *Security) changeRule(c *api.Call) (api.Reply, error) {
 }
 
 // checkToken goes through a login up to the point where it would change something.
-func (s *Security) checkToken(c *api.Call) (api.Reply, error) {
+func (s *Security) checkToken(c *api.Request) (api.Reply, error) {
 	var request protocol.CheckRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

@@ -33,7 +33,7 @@ type rotation struct {
 	next    dfs.Fingerprint // on offer; "" for none
 }
 
-func (s *Security) rotateSecret(c *api.Call) (api.Reply, error) {
+func (s *Security) rotateSecret(c *api.Request) (api.Reply, error) {
 	r := &rotation{Security: s}
 	err := c.Decode(&r.request)
 	if err != nil {
@@ -56,7 +56,7 @@ func (s *Security) rotateSecret(c *api.Call) (api.Reply, error) {
 	step, waiting, err := r.advance(c.Context())
 	if step == protocol.RotationDone || dfs.CodeOf(err) == dfs.Conflict {
 		r.known.mu.Lock()
-		r.known.asked = time.Time{} // which withdraws the offer
+		r.known.requestedAt = time.Time{} // which withdraws the offer
 		r.known.mu.Unlock()
 	}
 	policy = s.Guard.Keyring().Policy
@@ -119,7 +119,7 @@ func (r *rotation) look() *access.Policy {
 	if !v.rotating() {
 		v.began = time.Now()
 	}
-	v.asked = time.Now()
+	v.requestedAt = time.Now()
 	r.began, r.reports = v.began, maps.Clone(v.reports)
 	return policy
 }
@@ -222,7 +222,7 @@ func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err
 		return r.waitingFor(func(report) bool { return false }), nil // the next request starts anew
 	}
 	r.Logger.Info("the secret is rotated", "old", o.replaces.Short(), "new", o.name.Short(), "new_ca", r.request.NewCA)
-	_, err = r.State.Propose(ctx, command, fsm.Asked{})
+	_, err = r.State.Propose(ctx, command, fsm.RequestInfo{})
 	return nil, err
 }
 
@@ -234,7 +234,7 @@ func (r *rotation) drop(ctx context.Context, previous, inUse dfs.Fingerprint) (w
 	if waiting = r.awaitNodes(ctx); len(waiting) > 0 {
 		return waiting, nil
 	}
-	if _, err := r.State.Propose(ctx, &fsm.DropSecret{Fingerprint: previous}, fsm.Asked{}); err != nil {
+	if _, err := r.State.Propose(ctx, &fsm.DropSecret{Fingerprint: previous}, fsm.RequestInfo{}); err != nil {
 		return nil, err
 	}
 	_, err = r.askMembers(ctx) // so that none accepts it any more

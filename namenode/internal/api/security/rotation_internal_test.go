@@ -73,16 +73,16 @@ func TestFirstCALastsUntilTheRotationThatIsRefused(t *testing.T) {
 func TestOfferIsWithdrawnUnlessItWasProposed(t *testing.T) {
 	policy := &access.Policy{Secrets: []access.Secret{{Fingerprint: "old"}}}
 	for name, test := range map[string]struct {
-		offer offer
-		asked time.Time
-		stays bool
+		offer       offer
+		requestedAt time.Time
+		stays       bool
 	}{
 		"driven":    {offer{replaces: "old"}, time.Now(), true},
 		"abandoned": {offer{replaces: "old"}, time.Time{}, false},
 		"undecided": {offer{replaces: "old", proposed: true}, time.Time{}, true},
 		"overtaken": {offer{replaces: "older", proposed: true}, time.Now(), false},
 	} {
-		v := &servers{offer: &test.offer, asked: test.asked}
+		v := &servers{offer: &test.offer, requestedAt: test.requestedAt}
 		if stays := v.currentOffer(policy) != nil; stays != test.stays {
 			t.Errorf("%s: stays %t", name, stays)
 		}

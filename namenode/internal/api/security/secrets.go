@@ -21,7 +21,7 @@ import (
 
 const shortestFingerprint = 8 // digits that name a secret
 
-func (s *Security) getSecurity(c *api.Call) (api.Reply, error) {
+func (s *Security) getSecurity(c *api.Request) (api.Reply, error) {
 	members, err := s.askMembers(c.Context())
 	if err != nil {
 		return api.Reply{}, err
@@ -68,7 +68,7 @@ func (s *Security) allHave(ctx context.Context, wanted dfs.Fingerprint) error {
 }
 
 // require closes the cluster, unless that would lock out one of its own daemons.
-func (s *Security) require(c *api.Call) (api.Reply, error) {
+func (s *Security) require(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
 			return api.Reply{}, err
@@ -87,7 +87,7 @@ func (s *Security) require(c *api.Call) (api.Reply, error) {
 }
 
 // named finds the secret that a request names.
-func (s *Security) named(c *api.Call, k *api.Keyring) (dfs.Fingerprint, error) {
+func (s *Security) named(c *api.Request, k *api.Keyring) (dfs.Fingerprint, error) {
 	var request protocol.SecretRequest
 	if err := c.Decode(&request); err != nil {
 		return "", err
@@ -113,7 +113,7 @@ func useCommand(signer, next credential.Secret, previous dfs.Fingerprint) (*fsm.
 	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: previous, Certificate: base64.StdEncoding.EncodeToString(der)}, err
 }
 
-func (s *Security) useSecret(c *api.Call) (api.Reply, error) {
+func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 	k := s.Guard.Keyring()
 	name, err := s.named(c, k)
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *Security) useSecret(c *api.Call) (api.Reply, error) {
 	return answer, s.reseal(c.Context())
 }
 
-func (s *Security) dropSecret(c *api.Call) (api.Reply, error) {
+func (s *Security) dropSecret(c *api.Request) (api.Reply, error) {
 	name, err := s.named(c, s.Guard.Keyring())
 	if err != nil {
 		return api.Reply{}, err
@@ -170,7 +170,7 @@ func (s *Security) reseal(ctx context.Context) error {
 			}
 			sealed, err := k.Seal(key.ID, opened.Secret)
 			if err == nil {
-				_, err = s.State.Propose(ctx, &fsm.ResealKey{ID: key.ID, Generation: key.Generation, Secret: sealed}, fsm.Asked{})
+				_, err = s.State.Propose(ctx, &fsm.ResealKey{ID: key.ID, Generation: key.Generation, Secret: sealed}, fsm.RequestInfo{})
 			}
 			return err
 		})

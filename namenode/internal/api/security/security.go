@@ -99,7 +99,7 @@ func (s *Security) Endpoints() []api.Endpoint {
 // secured serves what needs a secret. It needs credentials even while the cluster is still
 // open: a stranger must not leave a key behind for later.
 func (s *Security) secured(serve api.Handler) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
+	return func(c *api.Request) (api.Reply, error) {
 		switch {
 		case !c.Mode.HasSecret():
 			return api.Reply{}, dfs.Errorf(dfs.Conflict, "NameNode %s has no secret, and so no keys: start all daemons with -secret-file, as docs/security.md says", s.Guard.ID)
@@ -143,7 +143,7 @@ func (s *Security) Establish(ctx context.Context) error {
 		commands = append(commands, use)
 	}
 	for _, command := range commands {
-		if _, err := s.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+		if _, err := s.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (s *Security) Run(ctx context.Context) {
 		if policy.InUse() == "" || time.Since(since) < s.Epoch || !s.Leads() {
 			return
 		}
-		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: epoch + 1}, fsm.Asked{}); err != nil {
+		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: epoch + 1}, fsm.RequestInfo{}); err != nil {
 			s.Logger.Debug("the epoch is advanced later", "error", err)
 		}
 	})

@@ -26,10 +26,10 @@ const (
 // servers is what a leader knows of the servers' secret files in one term. It is never stored, and
 // so a new secret reaches neither the log nor a snapshot.
 type servers struct {
-	mu           sync.Mutex
-	reports      map[dfs.NodeID]report
-	began, asked time.Time // the first and the last request of the rotation's command
-	offer        *offer    // nil for none
+	mu                 sync.Mutex
+	reports            map[dfs.NodeID]report
+	began, requestedAt time.Time // the first and the last request of the rotation's command
+	offer              *offer    // nil for none
 }
 
 type report struct {
@@ -63,7 +63,7 @@ func (s *Security) serversOfTerm(ctx context.Context) (*servers, error) {
 }
 
 // rotating tells whether a command drives a rotation. The caller holds mu.
-func (v *servers) rotating() bool { return time.Since(v.asked) < commandTimeout }
+func (v *servers) rotating() bool { return time.Since(v.requestedAt) < commandTimeout }
 
 // currentOffer forgets an offer that is used or abandoned. The caller holds mu, and has read the
 // policy while holding it.
@@ -75,7 +75,7 @@ func (v *servers) currentOffer(policy *access.Policy) *offer {
 }
 
 // syncSecret takes a server's report, and tells it what its secret file and its certificate should be.
-func (s *Security) syncSecret(c *api.Call) (api.Reply, error) {
+func (s *Security) syncSecret(c *api.Request) (api.Reply, error) {
 	var request protocol.SyncSecretRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

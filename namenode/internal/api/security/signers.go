@@ -12,7 +12,7 @@ import (
 
 // getSigners gives a gateway the secrets that may sign for an access key ID: those of a temporary or an
 // imported credential, and the key of this name as it was printed under each secret of the cluster.
-func (s *Security) getSigners(c *api.Call) (api.Reply, error) {
+func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
 	id := c.Query.Get(protocol.QueryAccessKey)
 	if err := dfs.CheckAccessKeyID(id); err != nil {
 		return api.Reply{}, err

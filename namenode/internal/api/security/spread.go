@@ -23,16 +23,16 @@ const (
 // change carries a command out, and waits until the NameNodes know it that can be reached. A command
 // that takes rights away also ends all access tokens, since an access token does not say whose it is. The DataNodes
 // learn of that with their next heartbeat; with now, it waits for them too.
-func (s *Security) change(c *api.Call, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
+func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
 	ctx := c.Context()
 	if err := s.checkNotLastAdmin(c, command); err != nil {
 		return result, answer, err
 	}
-	if result, err = s.State.Propose(ctx, command, c.Asked()); err != nil {
+	if result, err = s.State.Propose(ctx, command, c.RequestInfo()); err != nil {
 		return result, answer, err
 	}
 	if now || takesRights(command) {
-		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.Asked{}); err != nil {
+		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.RequestInfo{}); err != nil {
 			return result, answer, err
 		}
 	}
@@ -63,7 +63,7 @@ func takesRights(command fsm.Command) bool {
 }
 
 // changeEverywhere is change for what DataNodes have to know, too.
-func (s *Security) changeEverywhere(c *api.Call, command fsm.Command) (api.Reply, error) {
+func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Reply, error) {
 	_, answer, err := s.change(c, command, false)
 	if err != nil {
 		return api.Reply{}, err
@@ -91,7 +91,7 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 			if member.ID == s.Guard.ID {
 				answers[i], err = s.describeSelf()
 			} else {
-				err = s.Peers.Ask(ctx, peer.Call{Route: protocol.MemberSecurity, To: member, Target: target}, nil, &answers[i])
+				err = s.Peers.Ask(ctx, peer.Request{Route: protocol.MemberSecurity, To: member, Target: target}, nil, &answers[i])
 			}
 			if err != nil {
 				answers[i] = protocol.GuardedMember{ID: member.ID, Problem: dfs.MessageOf(err)}
@@ -102,7 +102,7 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 	return answers, nil
 }
 
-func (s *Security) memberSecurity(c *api.Call) (api.Reply, error) {
+func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
 	index, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {
 		return api.Reply{}, err

@@ -83,7 +83,7 @@ func (s *Security) newTemporary(session protocol.Session, usual, longest time.Du
 
 // issued returns the credential that a command has made, with its secrets. It goes by the state: the
 // call may be a retry, whose own ID was not used.
-func (s *Security) issued(c *api.Call, made fsm.Result) (protocol.Issued, error) {
+func (s *Security) issued(c *api.Request, made fsm.Result) (protocol.Issued, error) {
 	id := dfs.TemporaryID(made.ID).String()
 	var t *access.Temporary
 	var key *access.Key
@@ -112,7 +112,7 @@ func (s *Security) issued(c *api.Call, made fsm.Result) (protocol.Issued, error)
 	return reply, nil
 }
 
-func (s *Security) assumeRole(c *api.Call) (api.Reply, error) {
+func (s *Security) assumeRole(c *api.Request) (api.Reply, error) {
 	var request protocol.Session
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -128,7 +128,7 @@ func (s *Security) assumeRole(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	made, err := s.State.Propose(c.Context(), &fsm.AssumeRole{Credential: wanted}, c.Asked())
+	made, err := s.State.Propose(c.Context(), &fsm.AssumeRole{Credential: wanted}, c.RequestInfo())
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -136,7 +136,7 @@ func (s *Security) assumeRole(c *api.Call) (api.Reply, error) {
 	return api.Created(reply), err
 }
 
-func (s *Security) listTemporary(c *api.Call) (api.Reply, error) {
+func (s *Security) listTemporary(c *api.Request) (api.Reply, error) {
 	only, now := dfs.KeyID(c.Query.Get(protocol.QueryKey)), s.Guard.Time().UnixMilli()
 	var all []*access.Temporary
 	var keys []*access.Key
@@ -157,7 +157,7 @@ func (s *Security) listTemporary(c *api.Call) (api.Reply, error) {
 	}}), err
 }
 
-func (s *Security) endTemporary(c *api.Call) (api.Reply, error) {
+func (s *Security) endTemporary(c *api.Request) (api.Reply, error) {
 	var request protocol.NameRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -190,7 +190,7 @@ func (s *Security) deleteExpired(ctx context.Context) {
 			return nil
 		})
 		for batch := range slices.Chunk(expired, fsm.MaxExpiredCredentials) {
-			if _, err := s.State.Propose(ctx, &fsm.ExpireTemporary{IDs: batch}, fsm.Asked{}); err != nil {
+			if _, err := s.State.Propose(ctx, &fsm.ExpireTemporary{IDs: batch}, fsm.RequestInfo{}); err != nil {
 				s.Logger.Debug("expired credentials are deleted later", "error", err)
 				return
 			}
@@ -205,7 +205,7 @@ func (s *Security) removeIdleWorkloads(ctx context.Context) error {
 	more := false
 	s.State.Read(func(state *fsm.State) { more = state.HasIdleWorkloads() })
 	for more {
-		result, err := s.State.Propose(ctx, new(fsm.RemoveIdleWorkloads), fsm.Asked{})
+		result, err := s.State.Propose(ctx, new(fsm.RemoveIdleWorkloads), fsm.RequestInfo{})
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ func tokenInfo(t access.Token) protocol.TokenInfo {
 
 // addToken is for those who have the secret. A token yields it, so a key that could make one would
 // be worth as much as the secret, and a stolen one would outlive every rotation.
-func (s *Security) addToken(c *api.Call) (api.Reply, error) {
+func (s *Security) addToken(c *api.Request) (api.Reply, error) {
 	var request protocol.TokenRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -34,7 +34,7 @@ func (s *Security) addToken(c *api.Call) (api.Reply, error) {
 	}
 	c.Subject = request.Hash.Short()
 	expires := s.Guard.Time().Add(time.Duration(request.Seconds) * time.Second).UnixMilli()
-	if _, err := s.State.Propose(c.Context(), &fsm.AddToken{Hash: request.Hash, Expires: expires}, c.Asked()); err != nil {
+	if _, err := s.State.Propose(c.Context(), &fsm.AddToken{Hash: request.Hash, Expires: expires}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	token, there := s.Guard.Keyring().Policy.Token(request.Hash) // this may be a retry
@@ -44,7 +44,7 @@ func (s *Security) addToken(c *api.Call) (api.Reply, error) {
 	return api.Created(tokenInfo(token)), nil
 }
 
-func (s *Security) listTokens(*api.Call) (api.Reply, error) {
+func (s *Security) listTokens(*api.Request) (api.Reply, error) {
 	reply := protocol.TokensReply{Tokens: []protocol.TokenInfo{}}
 	for _, token := range s.Guard.Keyring().Policy.Tokens {
 		if info := tokenInfo(token); info.Expires.After(s.Guard.Time()) {
@@ -54,7 +54,7 @@ func (s *Security) listTokens(*api.Call) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-func (s *Security) revokeToken(c *api.Call) (api.Reply, error) {
+func (s *Security) revokeToken(c *api.Request) (api.Reply, error) {
 	var request protocol.RevokeTokenRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -66,12 +66,12 @@ func (s *Security) revokeToken(c *api.Call) (api.Reply, error) {
 	if i := slices.IndexFunc(tokens, func(t access.Token) bool { return t.Hash.Short() == request.ID }); i >= 0 {
 		command.Hash, c.Subject = tokens[i].Hash, request.ID
 	}
-	_, err := s.State.Propose(c.Context(), command, c.Asked()) // Apply refuses an unknown one, and remembers a retry
+	_, err := s.State.Propose(c.Context(), command, c.RequestInfo()) // Apply refuses an unknown one, and remembers a retry
 	return api.OK(protocol.Empty{}), err
 }
 
 // redeemToken gives the secret of the cluster to the holder of a valid token.
-func (s *Security) redeemToken(c *api.Call) (api.Reply, error) {
+func (s *Security) redeemToken(c *api.Request) (api.Reply, error) {
 	var request protocol.RedeemRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

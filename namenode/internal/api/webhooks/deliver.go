@@ -69,7 +69,7 @@ func (w *Webhooks) drain(ctx context.Context, name string) {
 		}
 		through, err := w.deliver(ctx, &all[i])
 		if through > 0 {
-			if _, err := w.State.Propose(ctx, &fsm.AcknowledgeEvents{Name: name, Through: through}, fsm.Asked{}); err != nil {
+			if _, err := w.State.Propose(ctx, &fsm.AcknowledgeEvents{Name: name, Through: through}, fsm.RequestInfo{}); err != nil {
 				w.Logger.Debug("delivered events will be delivered again", "webhook", name, "error", err)
 				return
 			}

@@ -39,7 +39,7 @@ func (w *Webhooks) bucketsDir() dfs.Path {
 	return dir
 }
 
-func parseListener(c *api.Call) (*fsm.Listener, error) {
+func parseListener(c *api.Request) (*fsm.Listener, error) {
 	root, err := c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), dfs.BucketsDir))
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func parseListener(c *api.Call) (*fsm.Listener, error) {
 }
 
 // listen responds with the next events of a listener. Without a position it responds at once, with the present one.
-func (w *Webhooks) listen(c *api.Call) (api.Reply, error) {
+func (w *Webhooks) listen(c *api.Request) (api.Reply, error) {
 	l, err := parseListener(c)
 	if err != nil {
 		return api.Reply{}, err
@@ -82,7 +82,7 @@ func (w *Webhooks) listen(c *api.Call) (api.Reply, error) {
 }
 
 // register has the events made that the listener wants. Errors: dfs.TooLate if saves went unannounced while it was away.
-func (w *Webhooks) register(c *api.Call, l *fsm.Listener, resumed bool) error {
+func (w *Webhooks) register(c *api.Request, l *fsm.Listener, resumed bool) error {
 	if _, _, err := w.Machine.Listen(c.By, l, ""); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (w *Webhooks) register(c *api.Call, l *fsm.Listener, resumed bool) error {
 }
 
 // await is Machine.Listen, and waits for an event for listenWait at most.
-func (w *Webhooks) await(c *api.Call, l *fsm.Listener, since string) ([]fsm.Notification, string, error) {
+func (w *Webhooks) await(c *api.Request, l *fsm.Listener, since string) ([]fsm.Notification, string, error) {
 	waiting, cancel := context.WithTimeout(c.Context(), listenWait)
 	defer cancel()
 	for {

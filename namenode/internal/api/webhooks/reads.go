@@ -33,7 +33,7 @@ func (w *Webhooks) announceReads(ctx context.Context) {
 			for len(w.reads) > 0 && len(reads) < readsPerEntry {
 				reads = append(reads, *<-w.reads)
 			}
-			if _, err := w.State.Propose(ctx, &fsm.AnnounceReads{Reads: reads}, fsm.Asked{}); err != nil && ctx.Err() == nil {
+			if _, err := w.State.Propose(ctx, &fsm.AnnounceReads{Reads: reads}, fsm.RequestInfo{}); err != nil && ctx.Err() == nil {
 				w.Logger.Warn("the events of some reads may be lost", "reads", len(reads), "error", err)
 			}
 		}

@@ -74,7 +74,7 @@ func (w *Webhooks) all() (all []fsm.Webhook) {
 	return all
 }
 
-func (w *Webhooks) list(*api.Call) (api.Reply, error) {
+func (w *Webhooks) list(*api.Request) (api.Reply, error) {
 	reply := protocol.WebhooksReply{Webhooks: []protocol.Webhook{}}
 	for _, hook := range w.all() {
 		shown := protocol.Webhook{Name: hook.Name, ARN: iam.WebhookARN(hook.Name), URL: hook.URL, Queued: len(hook.Events), Dropped: hook.Dropped}
@@ -89,7 +89,7 @@ func (w *Webhooks) list(*api.Call) (api.Reply, error) {
 }
 
 // parseName also takes MinIO's name for a webhook that has none.
-func parseName(c *api.Call, name string) error {
+func parseName(c *api.Request, name string) error {
 	if _, err := dfs.ParseNodeID(name); err != nil && name != "_" {
 		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a webhook: use 1 to %d letters, digits, '.', '_' or '-'", name, dfs.MaxNodeIDLength)
 	}
@@ -97,7 +97,7 @@ func parseName(c *api.Call, name string) error {
 	return nil
 }
 
-func (w *Webhooks) set(c *api.Call) (api.Reply, error) {
+func (w *Webhooks) set(c *api.Request) (api.Reply, error) {
 	var request protocol.WebhookRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -121,7 +121,7 @@ func (w *Webhooks) set(c *api.Call) (api.Reply, error) {
 		}
 	}
 	reply := protocol.Webhook{Name: request.Name, ARN: iam.WebhookARN(request.Name), URL: request.URL, Unchanged: w.has(&request)}
-	_, err = w.State.Propose(c.Context(), command, c.Asked())
+	_, err = w.State.Propose(c.Context(), command, c.RequestInfo())
 	return api.OK(reply), err
 }
 
@@ -136,7 +136,7 @@ func (w *Webhooks) has(request *protocol.WebhookRequest) bool {
 	return false
 }
 
-func (w *Webhooks) remove(c *api.Call) (api.Reply, error) {
+func (w *Webhooks) remove(c *api.Request) (api.Reply, error) {
 	var request protocol.NameRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -144,12 +144,12 @@ func (w *Webhooks) remove(c *api.Call) (api.Reply, error) {
 	if err := parseName(c, request.Name); err != nil {
 		return api.Reply{}, err
 	}
-	_, err := w.State.Propose(c.Context(), &fsm.RemoveWebhook{Name: request.Name}, c.Asked())
+	_, err := w.State.Propose(c.Context(), &fsm.RemoveWebhook{Name: request.Name}, c.RequestInfo())
 	return api.OK(protocol.Empty{}), err
 }
 
 // skip drops only the oldest event, so a mistyped number loses nothing.
-func (w *Webhooks) skip(c *api.Call) (api.Reply, error) {
+func (w *Webhooks) skip(c *api.Request) (api.Reply, error) {
 	var request protocol.SkipEventRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -158,7 +158,7 @@ func (w *Webhooks) skip(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.AcknowledgeEvents{Name: request.Name, Through: request.Sequence}
-	if _, err, known := w.State.Remembered(c.Asked(), command); known {
+	if _, err, known := w.State.Remembered(c.RequestInfo(), command); known {
 		return api.OK(protocol.Empty{}), err
 	}
 	all := w.all()
@@ -169,7 +169,7 @@ func (w *Webhooks) skip(c *api.Call) (api.Reply, error) {
 	case len(all[i].Events) == 0 || all[i].Events[0].Sequence != request.Sequence:
 		return api.Reply{}, dfs.Errorf(dfs.Conflict, "event %d is not the oldest that waits for webhook %s; see 'dfs admin webhook ls'", request.Sequence, request.Name)
 	}
-	_, err := w.State.Propose(c.Context(), command, c.Asked())
+	_, err := w.State.Propose(c.Context(), command, c.RequestInfo())
 	if e := all[i].Events[0]; err == nil {
 		w.Logger.Warn("an admin has skipped an event", "webhook", request.Name, "sequence", e.Sequence, "event", e.Name, "object", dfs.Printable(e.Bucket+"/"+e.Key))
 	}

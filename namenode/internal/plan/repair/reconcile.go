@@ -33,7 +33,7 @@ type Reconciliation struct {
 
 // ReconcileFor looks at all files of a frozen state. A raise that nobody has just asked for is planned only
 // if its replicas fit.
-func ReconcileFor(s *fsm.State, by fsm.Asked, path dfs.Path, mode fsm.PolicyMode) *Reconciliation {
+func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.PolicyMode) *Reconciliation {
 	p := new(Reconciliation)
 	view, err := s.As(by.By)
 	if err != nil {
@@ -77,7 +77,7 @@ func (p *Reconciliation) add(dir dfs.Path, mode fsm.PolicyMode, gap *fsm.PolicyG
 
 // Waiting tells why files at and below a path have a lower replication than their policy.
 func Waiting(s *fsm.State, path dfs.Path) (all []protocol.PolicyWaiting) {
-	p := ReconcileFor(s, fsm.Asked{}, path, fsm.RaiseToPolicies)
+	p := ReconcileFor(s, fsm.RequestInfo{}, path, fsm.RaiseToPolicies)
 	add := func(bytes int64, cause, state, reason string) {
 		if bytes > 0 {
 			all = append(all, protocol.PolicyWaiting{Cause: cause, State: state, Bytes: bytes, Reason: "these files have a lower replication than their policy" + reason})

@@ -48,7 +48,7 @@ func TestFilesAreRaisedAsFarAsTheyFit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			u, raised := newUpgraded(t, test.free), 0
 			for range 3 {
-				for _, c := range ReconcileFor(u.Freeze(), fsm.Asked{}, dfs.Root, fsm.RaiseToPolicies).Commands {
+				for _, c := range ReconcileFor(u.Freeze(), fsm.RequestInfo{}, dfs.Root, fsm.RaiseToPolicies).Commands {
 					raised += u.Apply(c).Count
 				}
 			}

@@ -7,23 +7,23 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// Asked is who asked for a change, and for what: the digest is of all that the caller
+// RequestInfo is who asked for a change, and for what: the digest is of all that the caller
 // sent, so that one request ID is not taken for another request. What this NameNode
 // adds, such as where chunks go, is left out, and so are headers: a retry says how old
 // it is.
-func (c *Call) Asked() fsm.Asked {
+func (c *Request) RequestInfo() fsm.RequestInfo {
 	// An ID that was made up here is in the audit log, where a holder of a key may find it.
 	if !c.given && (c.requestID == "" || !c.Mode.HasSecret()) {
-		return fsm.Asked{ID: c.requestID, By: c.By}
+		return fsm.RequestInfo{ID: c.requestID, By: c.By}
 	}
 	if c.digest == 0 {
 		c.digest = c.sum()
 	}
-	return fsm.Asked{ID: c.requestID, Digest: c.digest, By: c.By}
+	return fsm.RequestInfo{ID: c.requestID, Digest: c.digest, By: c.By}
 }
 
 // sum is never 0, which stands for a digest that is not known.
-func (c *Call) sum() uint64 {
+func (c *Request) sum() uint64 {
 	h := sha256.New()
 	if c.By.Key != "" { // so that no key gets the answer that another was given
 		h.Write(binary.LittleEndian.AppendUint64([]byte(c.By.Key+":"), c.By.Generation))

@@ -27,8 +27,8 @@ const (
 	sideBySide = 32      // calls that one request makes at once
 )
 
-// call is one request. Its handler runs when the signature is verified.
-type call struct {
+// request is one request. Its handler runs when the signature is verified.
+type request struct {
 	*gateway.Exchange
 	protocol *Protocol
 	op       *operation
@@ -47,7 +47,7 @@ type call struct {
 	out        response
 }
 
-func (c *call) serve() (err error) {
+func (c *request) serve() (err error) {
 	if err := c.parse(); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (c *call) serve() (err error) {
 }
 
 // parse reads what the URL names.
-func (c *call) parse() (err error) {
+func (c *request) parse() (err error) {
 	size := len(c.Request.Host)
 	for name, values := range c.header {
 		for _, value := range values {
@@ -174,7 +174,7 @@ func checkKeyText(key string) error {
 
 // explain names the cause of a failure. It asks whether the bucket exists only when something in
 // it was not found.
-func (c *call) explain(err error) error {
+func (c *request) explain(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -201,7 +201,7 @@ func (c *call) explain(err error) error {
 }
 
 // location returns the URL of the object.
-func (c *call) location() string {
+func (c *request) location() string {
 	scheme, bucket := "http://", "/"+c.bucket.name
 	if c.Request.TLS != nil {
 		scheme = "https://"

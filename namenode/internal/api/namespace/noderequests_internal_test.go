@@ -25,7 +25,7 @@ func TestQuestionsAreShared(t *testing.T) {
 			failed chan error
 		}
 		begun := make(chan call, 100)
-		q := &questions{start: w.Start, ask: func(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
+		q := &nodeRequests{start: w.Start, ask: func(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
 			if node.ID == "slow" {
 				c := call{ids, make(chan error)}
 				begun <- c

@@ -20,22 +20,22 @@ const (
 // shortened keeps a method or a path that no route has from filling the log.
 func shortened(text string) string { return dfs.Printable(text[:min(len(text), 200)]) }
 
-// CallLog writes one line for each call that has ended, with its trace ID. It is safe for
+// RequestLog writes one line for each call that has ended, with its trace ID. It is safe for
 // concurrent use.
-type CallLog struct {
+type RequestLog struct {
 	logger   hclog.Logger
 	warnings *rate.Limiter
 }
 
-// NewCallLog returns a CallLog that writes to logger.
-func NewCallLog(logger hclog.Logger) *CallLog {
-	return &CallLog{logger, rate.NewLimiter(warningsPerSecond, warningBurst)}
+// NewRequestLog returns a RequestLog that writes to logger.
+func NewRequestLog(logger hclog.Logger) *RequestLog {
+	return &RequestLog{logger, rate.NewLimiter(warningsPerSecond, warningBurst)}
 }
 
 // Ended is a call that is over, or an item of a batch.
 type Ended struct {
 	Request *http.Request
-	Item    int         // its place in the batch, or dfs.WholeCall
+	Item    int         // its place in the batch, or dfs.WholeRequest
 	Paths   []dfs.Path  // of the namespace, that it names
 	Chunk   dfs.ChunkID // of an item; other calls name theirs in the URL
 	Status  int
@@ -44,7 +44,7 @@ type Ended struct {
 }
 
 // TraceOf returns the trace ID of a request, "" when it has none that can be logged.
-func TraceOf(r *http.Request) string { return traceOf(r, dfs.WholeCall) }
+func TraceOf(r *http.Request) string { return traceOf(r, dfs.WholeRequest) }
 
 func traceOf(r *http.Request, item int) string {
 	if sent := r.Header[protocol.HeaderTrace]; len(sent) == 1 {
@@ -55,7 +55,7 @@ func traceOf(r *http.Request, item int) string {
 
 // Note logs a call. The route of an item is that of the plain call which it stands for. A call
 // that succeeds while debug is off costs one look at the level.
-func (l *CallLog) Note(route *protocol.Route, e Ended) {
+func (l *RequestLog) Note(route *protocol.Route, e Ended) {
 	if e.Err == nil && !l.logger.IsDebug() {
 		return
 	}
@@ -65,7 +65,7 @@ func (l *CallLog) Note(route *protocol.Route, e Ended) {
 		return
 	}
 	method, path := e.Request.Method, e.Request.URL.Path
-	if e.Item != dfs.WholeCall {
+	if e.Item != dfs.WholeRequest {
 		method, path = route.Method, route.Pattern
 	}
 	args := []any{"method", shortened(method), "path", shortened(path), "status", e.Status, "took", e.Took, "from", e.Request.RemoteAddr}
@@ -88,7 +88,7 @@ func (l *CallLog) Note(route *protocol.Route, e Ended) {
 }
 
 // judge says how much a call matters.
-func (l *CallLog) judge(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
+func (l *RequestLog) judge(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
 	switch dfs.CodeOf(err) {
 	case "":
 		// The items of a batch have their own lines, and heartbeats and probes would bury all others.

@@ -13,23 +13,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxQuestions is how many questions a DataNode is asked at once. Each may be
+// maxNodeRequests is how many requests a DataNode is asked at once. Each may be
 // for many commits, and with more of them at once each would be for fewer.
-const maxQuestions = 1
+const maxNodeRequests = 1
 
 // Holding is what a DataNode says that it holds.
 type Holding = map[dfs.ChunkID]protocol.ChunkInfo
 
-// questions lets commits that ask a DataNode at the same time share a question.
+// nodeRequests lets commits that ask a DataNode at the same time share a request.
 // Each DataNode has a queue of its own, so that a slow one only keeps those
-// waiting who ask it. A question goes off after everybody in it has asked: what
+// waiting who ask it. A request goes off after everybody in it has asked: what
 // the answer says was so when the commit had already come.
-type questions struct {
+type nodeRequests struct {
 	start func(func()) bool                              // as that of a batcher
 	ask   func(fsm.Node, []dfs.ChunkID) (Holding, error) // ends by itself, in bounded time
 
 	mu     sync.Mutex
-	queues map[nodeAddress]*questionQueue // those in use; guarded by mu
+	queues map[nodeAddress]*nodeRequestQueue // those in use; guarded by mu
 }
 
 // nodeAddress tells DataNodes apart, also from what they were before.
@@ -38,19 +38,19 @@ type nodeAddress struct {
 	url string
 }
 
-type questionQueue struct {
-	batch.Batcher[[]dfs.ChunkID, questionAnswer]
+type nodeRequestQueue struct {
+	batch.Batcher[[]dfs.ChunkID, nodeResponse]
 	users int // guarded by the mutex of the questions
 }
 
-type questionAnswer struct {
-	held Holding // of all who share the question
+type nodeResponse struct {
+	held Holding // of all who share the request
 	err  error
 }
 
 // begin asks a node about chunks. The caller must call wait, which returns what the node
 // holds of them, and maybe of others.
-func (q *questions) begin(ctx context.Context, node fsm.Node, ids []dfs.ChunkID) (wait func() (Holding, error)) {
+func (q *nodeRequests) begin(ctx context.Context, node fsm.Node, ids []dfs.ChunkID) (wait func() (Holding, error)) {
 	if node.URL == "" {
 		ids = nil // a node without an address has taken no chunk
 	}
@@ -77,20 +77,20 @@ func (q *questions) begin(ctx context.Context, node fsm.Node, ids []dfs.ChunkID)
 }
 
 // take returns the queue of a node.
-func (q *questions) take(node fsm.Node) *questionQueue {
+func (q *nodeRequests) take(node fsm.Node) *nodeRequestQueue {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	key := nodeAddress{node.ID, node.URL}
 	queue := q.queues[key]
 	if queue == nil {
-		queue = new(questionQueue)
-		queue.Start, queue.Limit, queue.Fit = q.start, maxQuestions, fittingChunks
-		queue.Carry = func(batch [][]dfs.ChunkID) []questionAnswer {
+		queue = new(nodeRequestQueue)
+		queue.Start, queue.Limit, queue.Fit = q.start, maxNodeRequests, fittingChunks
+		queue.Carry = func(batch [][]dfs.ChunkID) []nodeResponse {
 			held, err := q.ask(node, slices.Concat(batch...))
-			return slices.Repeat([]questionAnswer{{held, err}}, len(batch))
+			return slices.Repeat([]nodeResponse{{held, err}}, len(batch))
 		}
 		if q.queues == nil {
-			q.queues = make(map[nodeAddress]*questionQueue)
+			q.queues = make(map[nodeAddress]*nodeRequestQueue)
 		}
 		q.queues[key] = queue
 	}
@@ -98,7 +98,7 @@ func (q *questions) take(node fsm.Node) *questionQueue {
 	return queue
 }
 
-func (q *questions) giveBack(node fsm.Node, queue *questionQueue) {
+func (q *nodeRequests) giveBack(node fsm.Node, queue *nodeRequestQueue) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if queue.users--; queue.users == 0 {
@@ -107,7 +107,7 @@ func (q *questions) giveBack(node fsm.Node, queue *questionQueue) {
 }
 
 // fittingChunks returns how many lists of chunks, from the first on, fit into a
-// question. Each fits alone.
+// request. Each fits alone.
 func fittingChunks(lists [][]dfs.ChunkID) int {
 	total := 0
 	for i, ids := range lists {

@@ -14,7 +14,7 @@ import (
 )
 
 func call(trace string, code dfs.Code) inspect.Ended {
-	e := inspect.Ended{Request: httptest.NewRequest("GET", "/stat", nil), Item: dfs.WholeCall}
+	e := inspect.Ended{Request: httptest.NewRequest("GET", "/stat", nil), Item: dfs.WholeRequest}
 	if trace != "" {
 		e.Request.Header.Set(protocol.HeaderTrace, trace)
 	}
@@ -46,7 +46,7 @@ func TestLevelsOfCalls(t *testing.T) {
 		{protocol.Stat, "", dfs.Corrupt, "[ERROR]"},
 	} {
 		var log bytes.Buffer
-		inspect.NewCallLog(hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: &log})).Note(&test.route, call(test.trace, test.code))
+		inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: &log})).Note(&test.route, call(test.trace, test.code))
 		if line := log.String(); !strings.Contains(line, test.want) || strings.Contains(line, "t1") != (test.trace == "t1") {
 			t.Errorf("%s with trace %q and code %q: %q; want %s", test.route.Pattern, test.trace, test.code, line, test.want)
 		}
@@ -55,9 +55,9 @@ func TestLevelsOfCalls(t *testing.T) {
 
 func TestNobodyFlushesTheLogWithTraces(t *testing.T) {
 	var log bytes.Buffer
-	calls, refused := inspect.NewCallLog(hclog.New(&hclog.LoggerOptions{Output: &log})), call("t1", dfs.Unauthenticated)
+	requestLog, refused := inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Output: &log})), call("t1", dfs.Unauthenticated)
 	for range 10000 {
-		calls.Note(&protocol.Stat, refused)
+		requestLog.Note(&protocol.Stat, refused)
 	}
 	if lines := strings.Count(log.String(), "\n"); lines < 100 || lines > 1000 {
 		t.Errorf("%d lines for 10000 refusals", lines)
@@ -65,10 +65,10 @@ func TestNobodyFlushesTheLogWithTraces(t *testing.T) {
 }
 
 func TestCallsAllocateNothingWithoutDebug(t *testing.T) {
-	calls, answered := inspect.NewCallLog(hclog.New(&hclog.LoggerOptions{Output: t.Output()})), call("t1", "")
+	requestLog, answered := inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Output: t.Output()})), call("t1", "")
 	allocations := testing.AllocsPerRun(100, func() {
 		route := protocol.Stat // a DataNode has its copy on the stack
-		calls.Note(&route, answered)
+		requestLog.Note(&route, answered)
 	})
 	if allocations != 0 {
 		t.Errorf("%v allocations", allocations)
