@@ -44,9 +44,9 @@ func clusterWith(t *testing.T, data []byte) *client.Client {
 }
 
 var badReplicas = map[string]func(http.ResponseWriter, *http.Request) bool{
-	"corrupt":   answerWith(make([]byte, chunkSize)),
-	"short":     answerWith(make([]byte, chunkSize-1)),
-	"long":      answerWith(make([]byte, chunkSize+1)),
+	"corrupt":   respondWith(make([]byte, chunkSize)),
+	"short":     respondWith(make([]byte, chunkSize-1)),
+	"long":      respondWith(make([]byte, chunkSize+1)),
 	"endless":   func(w http.ResponseWriter, _ *http.Request) bool { return endless(w) },
 	"missing":   refuse(dfs.NotFound),
 	"damaged":   refuse(dfs.Corrupt),
@@ -431,7 +431,7 @@ func TestDownloadFileThatFails(t *testing.T) {
 				t.Errorf("%s: got %v, want %s", local, err, want)
 			}
 		}
-		f.nodes[0].setBefore(answerWith(make([]byte, chunkSize)))
+		f.nodes[0].setBefore(respondWith(make([]byte, chunkSize)))
 		if _, err := c.DownloadFile(t.Context(), path, precious, client.DownloadOptions{}); dfs.CodeOf(err) != dfs.Corrupt {
 			t.Errorf("got %v", err)
 		}

@@ -85,7 +85,7 @@ func outcome(err error) error {
 func (f *failure) Unwrap() error { return f.error }
 
 // Is compares codes. Only that of the failure as a whole counts: an upload of
-// which nothing is stored is not of unknown outcome because an answer was lost
+// which nothing is stored is not of unknown outcome because a response was lost
 // on the way.
 func (f *failure) Is(target error) bool {
 	code := dfs.CodeOf(f.error)

@@ -458,7 +458,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		protocol.WriteError(w, dfs.Errorf(dfs.NotFound, "%s has no chunk %s", n.id, id))
 		return
 	}
-	answerHonestly(w, r, data)
+	respondHonestly(w, r, data)
 }
 
 // suspected takes a reader's suspicion.
@@ -487,8 +487,8 @@ func (n *fakeNode) suspicions() []dfs.ChunkID {
 	return slices.Sorted(slices.Values(n.told))
 }
 
-// answerHonestly sends a chunk, or a range of it.
-func answerHonestly(w http.ResponseWriter, r *http.Request, data []byte) {
+// respondHonestly sends a chunk, or a range of it.
+func respondHonestly(w http.ResponseWriter, r *http.Request, data []byte) {
 	if r.Header.Get(protocol.HeaderWantBlocks) == protocol.WantBlocks {
 		w.Header().Set(protocol.HeaderBlocks, protocol.FormatBlocks(blocksOf(data)))
 	}
@@ -605,7 +605,7 @@ func dripping(w http.ResponseWriter, r *http.Request) bool {
 	}
 }
 
-func answerWith(data []byte) func(http.ResponseWriter, *http.Request) bool {
+func respondWith(data []byte) func(http.ResponseWriter, *http.Request) bool {
 	return func(w http.ResponseWriter, _ *http.Request) bool {
 		w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 		_, _ = w.Write(data)

@@ -149,7 +149,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 		ended, running := make(chan frame.Outcome[R], manyFiles), 0
 		downTo := func(most int) bool {
 			for ; running > most || len(ended) > 0; running-- {
-				if one := <-ended; !yield(one.Answer, outcome(one.Err)) {
+				if one := <-ended; !yield(one.Response, outcome(one.Err)) {
 					return false
 				}
 			}
@@ -160,7 +160,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			workers.Go(func() {
 				batch.GrowStack()
 				result, err := work(ctx, item)
-				ended <- frame.Outcome[R]{Answer: result, Err: err}
+				ended <- frame.Outcome[R]{Response: result, Err: err}
 			})
 			if !downTo(manyFiles - 1) {
 				return

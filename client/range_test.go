@@ -67,13 +67,13 @@ var lies = map[string]liar{
 	"another block": func(w http.ResponseWriter, r *http.Request, data []byte) {
 		send(w, r, data, turned(data), blocksOf(data))
 	},
-	"another chunk": func(w http.ResponseWriter, r *http.Request, data []byte) { answerHonestly(w, r, damaged(data)) },
+	"another chunk": func(w http.ResponseWriter, r *http.Request, data []byte) { respondHonestly(w, r, damaged(data)) },
 	"zeros": func(w http.ResponseWriter, r *http.Request, data []byte) {
-		answerHonestly(w, r, make([]byte, len(data)))
+		respondHonestly(w, r, make([]byte, len(data)))
 	},
-	"a shorter chunk": func(w http.ResponseWriter, r *http.Request, data []byte) { answerHonestly(w, r, data[:len(data)-1]) },
+	"a shorter chunk": func(w http.ResponseWriter, r *http.Request, data []byte) { respondHonestly(w, r, data[:len(data)-1]) },
 	"a longer chunk": func(w http.ResponseWriter, r *http.Request, data []byte) {
-		answerHonestly(w, r, append(slices.Clone(data), 0))
+		respondHonestly(w, r, append(slices.Clone(data), 0))
 	},
 	"no list":         withList(func([]dfs.Checksum) string { return "" }),
 	"an unclear list": withList(func([]dfs.Checksum) string { return "????" }),
@@ -297,7 +297,7 @@ func liesOfTwo(t *testing.T, f *fakeCluster, seed uint64) {
 			honest, name := random.IntN(2) == 0, names[random.IntN(len(names))]
 			mu.Unlock()
 			if honest {
-				answerHonestly(w, r, data)
+				respondHonestly(w, r, data)
 				return
 			}
 			lies[name](w, r, data)

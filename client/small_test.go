@@ -232,7 +232,7 @@ func TestSmallFileRefusals(t *testing.T) {
 	})
 }
 
-// What the second way is refused is the answer.
+// What the second way is refused is the response.
 func TestRefusalOfTheSecondUpload(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		f := newStockCluster(t, 3)
@@ -250,7 +250,7 @@ func TestRefusalOfTheSecondUpload(t *testing.T) {
 	})
 }
 
-// An answer that is lost once is asked for again under the same request ID; when
+// A response that is lost once is asked for again under the same request ID; when
 // it stays lost, that is said. The file is not uploaded in another way as long as
 // it may have been put, whatever later tries are told.
 func TestLostPutAnswer(t *testing.T) {
@@ -386,7 +386,7 @@ func TestOddHandOuts(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		target := []protocol.Target{{ID: "dn1", URL: "http://127.0.0.1:1"}}
 		chunk := protocol.AllocatedChunk{ID: 1, Targets: target}
-		for name, answer := range map[string]protocol.Allocation{
+		for name, response := range map[string]protocol.Allocation{
 			"nothing":               {ChunkSize: chunkSize},
 			"a pool, and an upload": {ChunkSize: chunkSize, UploadID: 1, Pool: 2, Chunks: []protocol.AllocatedChunk{chunk}},
 			"a pool, and no chunk":  {ChunkSize: chunkSize, Pool: 2},
@@ -395,7 +395,7 @@ func TestOddHandOuts(t *testing.T) {
 		} {
 			f := newStockCluster(t, 3)
 			f.setBefore(func(w http.ResponseWriter, r *http.Request) bool {
-				protocol.WriteJSON(w, http.StatusCreated, answer)
+				protocol.WriteJSON(w, http.StatusCreated, response)
 				return false
 			})
 			_, err := f.client().Upload(t.Context(), "/file", strings.NewReader("x"), client.UploadOptions{})

@@ -19,7 +19,7 @@ const probeTimeout = 3 * time.Second // of one question to one daemon
 func (c *Client) checkDataNode(ctx context.Context, baseURL string) error {
 	return c.probe(ctx, baseURL, protocol.Health, func(response *http.Response) error {
 		var health protocol.HealthReply
-		if err := protocol.DecodeJSON(response.Body, protocol.Health.Answer.Bytes, false, &health); err != nil {
+		if err := protocol.DecodeJSON(response.Body, protocol.Health.ResponseLimit.Bytes, false, &health); err != nil {
 			return dfs.Errorf(dfs.Unavailable, "its status response at %s is invalid: %w", baseURL, err)
 		}
 		if response.StatusCode != http.StatusOK {
@@ -35,7 +35,7 @@ func (c *Client) metrics(ctx context.Context, baseURL string) (text string, err 
 		if response.StatusCode != http.StatusOK {
 			return protocol.ReadError(response)
 		}
-		all, err := io.ReadAll(io.LimitReader(response.Body, protocol.Metrics.Answer.Bytes))
+		all, err := io.ReadAll(io.LimitReader(response.Body, protocol.Metrics.ResponseLimit.Bytes))
 		if err != nil {
 			return dfs.Errorf(dfs.Unavailable, "its response at %s is incomplete: %s", baseURL, peer.Reason(err))
 		}

@@ -116,7 +116,7 @@ type UploadResult struct {
 
 // Upload stores what r gives, to its end, as the file path. The file appears
 // whole when Upload returns nil, and not at all when it fails; the one
-// exception is ErrUnknownOutcome, when the answer to the last request was
+// exception is ErrUnknownOutcome, when the response to the last request was
 // lost. Memory is bounded by the chunk size times (parallelism + 1), and 64 KiB:
 // unless more than that is announced, so much is read before anybody is asked
 // for anything, because a file of at most that size takes less work.

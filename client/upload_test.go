@@ -349,7 +349,7 @@ func TestCancelWhileTheSourceBlocks(t *testing.T) {
 	})
 }
 
-// The answer to a commit that is lost once is asked for again under the same
+// The response to a commit that is lost once is asked for again under the same
 // request ID; when it stays lost, that is said, and the upload is not aborted.
 func TestLostCommitAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 const enqueueTimeout = 5 * time.Second
 
 // Apply puts entry into the replicated log, waits until the state machine of
-// this node has applied it and returns its answer; an answer that is an error
+// this node has applied it and returns its response; a response that is an error
 // comes back as err. Other errors:
 //
 //   - dfs.NotLeader, dfs.Unavailable, dfs.Timeout, dfs.TooLarge, dfs.NoSpace: the entry

@@ -137,7 +137,7 @@ type Config struct {
 	// HoldsBack tells a leader not to give a fit member its vote yet. Optional.
 	HoldsBack func(id dfs.NodeID) bool
 	// Check tells whether the directory is still the one that was opened. It is
-	// asked every second, and before each snapshot; an error, or no answer within DiskTimeout, is reported
+	// asked every second, and before each snapshot; an error, or no response within DiskTimeout, is reported
 	// to Fatal. Optional.
 	Check func() error
 	// Moved is told of each piece of a snapshot that was received, verified or written: what is

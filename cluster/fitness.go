@@ -110,14 +110,14 @@ func (w *fitnessWatch) notReachedSince(since time.Time) (due []raft.Server) {
 }
 
 // probe asks members at once, and notes each response as it comes.
-func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftport.Answer {
-	answers := make([]raftport.Answer, len(servers))
+func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftport.Response {
+	responses := make([]raftport.Response, len(servers))
 	var probes sync.WaitGroup
 	for i, s := range servers {
 		probes.Go(func() {
 			began := time.Now()
 			info, err := w.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
-			answers[i] = raftport.Answer{Info: info, Err: err}
+			responses[i] = raftport.Response{Info: info, Err: err}
 			w.limits.noteLimit(info)
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -130,7 +130,7 @@ func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftp
 		})
 	}
 	probes.Wait()
-	return answers
+	return responses
 }
 
 // followers returns the other voters that have just responded to this node as their leader.

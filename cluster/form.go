@@ -134,11 +134,11 @@ func (f *formation) callRoll(ctx context.Context) (roll, error) {
 		return s.ID == raft.ServerID(f.cfg.ID)
 	})
 	var found roll
-	for i, answer := range f.port.ProbeAll(ctx, others) {
-		info := answer.Info
+	for i, response := range f.port.ProbeAll(ctx, others) {
+		info := response.Info
 		switch {
-		case answer.Err != nil:
-			f.port.NoteRefusal(string(others[i].Address), answer.Err)
+		case response.Err != nil:
+			f.port.NoteRefusal(string(others[i].Address), response.Err)
 			found.silent = append(found.silent, dfs.NodeID(others[i].ID))
 		case info.ClusterID != "" && found.cluster != "" && info.ClusterID != found.cluster:
 			return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)

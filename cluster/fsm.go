@@ -42,7 +42,7 @@ func (m *stateMachine) Apply(entry *raft.Log) any {
 // ApplyBatch is part of raft.BatchingFSM. Only commands are passed on.
 func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	began := time.Now()
-	answers := make([]any, len(entries))
+	responses := make([]any, len(entries))
 	commands := make([]*raft.Log, 0, len(entries))
 	places := make([]int, 0, len(entries))
 	var bytes int64
@@ -59,15 +59,15 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 			commands, places = append(commands, entry), append(places, i)
 		}
 	}
-	for i, answer := range m.applyCommands(commands) {
-		answers[places[i]] = answer
+	for i, response := range m.applyCommands(commands) {
+		responses[places[i]] = response
 	}
 	if len(commands) > 0 {
 		m.lastCommand.Store(commands[len(commands)-1].Index)
 	}
 	m.growth.add(bytes, time.Since(began))
 	m.checkHalted()
-	return answers
+	return responses
 }
 
 // halting is a state machine that may meet an entry which it cannot carry out,
@@ -91,11 +91,11 @@ func (m *stateMachine) applyCommands(commands []*raft.Log) []any {
 	if batching, ok := m.inner.(raft.BatchingFSM); ok && len(commands) > 0 {
 		return batching.ApplyBatch(commands)
 	}
-	answers := make([]any, len(commands))
+	responses := make([]any, len(commands))
 	for i, command := range commands {
-		answers[i] = m.inner.Apply(command)
+		responses[i] = m.inner.Apply(command)
 	}
-	return answers
+	return responses
 }
 
 // Snapshot is part of raft.FSM.

@@ -46,9 +46,9 @@ func TestApply(t *testing.T) {
 		leader := leaderOf(t, nodes...)
 		ctx := testContext(t)
 
-		answer, err := leader.Apply(ctx, []byte("a"))
-		if err != nil || answer != 1 {
-			t.Fatalf("answer %v, error %v", answer, err)
+		response, err := leader.Apply(ctx, []byte("a"))
+		if err != nil || response != 1 {
+			t.Fatalf("answer %v, error %v", response, err)
 		}
 		awaitEntryOnAll(t, nodes, "a")
 		_, err = leader.Apply(ctx, []byte("refuse"))

@@ -99,9 +99,9 @@ func (n *identity) unmet() (members []raft.Server) {
 func (n *identity) checkGeneration(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, generationWait)
 	defer cancel()
-	for _, answer := range n.port.ProbeAll(ctx, n.unmet()) {
-		if answer.Err == nil && answer.Info.Generation > n.generation() {
-			return dfs.Errorf(dfs.Conflict, "%s is of generation %d of the cluster: a restore or a recovery has replaced this Raft group, whose members can only join as new members", answer.Info.ID, answer.Info.Generation)
+	for _, response := range n.port.ProbeAll(ctx, n.unmet()) {
+		if response.Err == nil && response.Info.Generation > n.generation() {
+			return dfs.Errorf(dfs.Conflict, "%s is of generation %d of the cluster: a restore or a recovery has replaced this Raft group, whose members can only join as new members", response.Info.ID, response.Info.Generation)
 		}
 	}
 	return nil
@@ -219,9 +219,9 @@ func (n *identity) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
 		servers[i] = raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.RaftAddr)}
 	}
 	infos := make([]MemberInfo, len(members))
-	for i, answer := range n.port.ProbeAll(ctx, servers) {
-		infos[i] = MemberInfo{Member: members[i], PeerInfo: answer.Info, Err: answer.Err}
-		if answer.Err == nil && members[i].ID == n.state.id && answer.Info.Incarnation.Nonce != n.incarnation.Nonce {
+	for i, response := range n.port.ProbeAll(ctx, servers) {
+		infos[i] = MemberInfo{Member: members[i], PeerInfo: response.Info, Err: response.Err}
+		if response.Err == nil && members[i].ID == n.state.id && response.Info.Incarnation.Nonce != n.incarnation.Nonce {
 			infos[i].Err = dfs.Errorf(dfs.Conflict, "another process responds at %s", members[i].RaftAddr)
 		}
 	}

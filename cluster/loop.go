@@ -9,16 +9,16 @@ import (
 // follows or looks for votes, a loop that goes on answers at once, or, as a
 // leader whom nobody hears, when it steps down.
 func (g *Group) AskLoop(ctx context.Context) {
-	answered := make(chan struct{})
+	responded := make(chan struct{})
 	requested := g.spawn(func() {
 		_ = g.raft.VerifyLeader().Error() // whatever it says, it was the loop that said it
-		close(answered)
+		close(responded)
 	})
 	if !requested {
 		return
 	}
 	select {
-	case <-answered:
+	case <-responded:
 	case <-ctx.Done():
 	case <-g.lost:
 	}

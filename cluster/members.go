@@ -250,8 +250,8 @@ func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, r
 func (m *membershipChanges) checkRemaining(ctx context.Context, id dfs.NodeID) error {
 	others := m.state.otherVoters(raft.ServerID(id))
 	var silent []string
-	for i, answer := range m.port.ProbeAll(ctx, others) {
-		if answer.Err != nil {
+	for i, response := range m.port.ProbeAll(ctx, others) {
+		if response.Err != nil {
 			silent = append(silent, string(others[i].ID))
 		}
 	}

@@ -29,7 +29,7 @@ func newReadIndex(id dfs.NodeID, life *lifecycle, leader *leadership, r *raft.Ra
 }
 
 // ReadIndex returns nil when the state machine of this node may be read now and
-// the answer is linearizable. It returns dfs.NotLeader when this node does not
+// the response is linearizable. It returns dfs.NotLeader when this node does not
 // lead, and dfs.Timeout when ctx ends first.
 //
 // It makes sure that this node was the leader at some moment after the call
@@ -56,7 +56,7 @@ func (x *readIndex) ReadIndex(ctx context.Context) error {
 // began, that this node leads in the term of an effective reign.
 //
 // VerifyLeader makes heartbeats go out at once, and that is what it is called
-// for: what it waits for may be the answers to earlier ones. To call it again
+// for: what it waits for may be the responses to earlier ones. To call it again
 // until it waited for the right ones would send more of them each time, so the
 // answers are looked at as they come.
 func (x *readIndex) confirmLeadership() error {
@@ -70,12 +70,12 @@ func (x *readIndex) confirmLeadership() error {
 	if !x.life.spawn(func() { requested <- x.raft.VerifyLeader().Error() }) {
 		return errShuttingDown()
 	}
-	for answer := requested; ; {
+	for response := requested; ; {
 		var err error
 		select {
 		case <-heard:
-		case err = <-answer:
-			answer = nil // once is enough: what was asked for is on its way
+		case err = <-response:
+			response = nil // once is enough: what was asked for is on its way
 		case <-r.ctx.Done():
 			err = r.ctx.Err()
 		case <-x.life.lost:

@@ -69,19 +69,19 @@ func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidate
 // judge asks the candidates once. Behind says that one lacks only progress. Refusal says what those
 // lack that are no successors.
 func (l *leadership) judge(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, refusal error) {
-	answers := l.fitness.probe(ctx, candidates)
+	responses := l.fitness.probe(ctx, candidates)
 	needs := l.fitness.needs()
 	var reasons []string
 	var silence error
-	for i, answer := range answers {
-		id, member := candidates[i].ID, judged(answer.Info)
-		if answer.Err != nil {
-			silence = answer.Err
+	for i, response := range responses {
+		id, member := candidates[i].ID, judged(response.Info)
+		if response.Err != nil {
+			silence = response.Err
 			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))
 			continue
 		}
 		behind = behind || needs.Lack(member) == fitness.Progress
-		s := successor{server: candidates[i], grade: needs.Grade(member), unreached: len(needs.Unreached(member)), applied: answer.Info.AppliedIndex}
+		s := successor{server: candidates[i], grade: needs.Grade(member), unreached: len(needs.Unreached(member)), applied: response.Info.AppliedIndex}
 		if member.Facts != nil {
 			s.applied = member.Facts.Applied
 		}

@@ -80,7 +80,7 @@ type Dashboard struct {
 	serving iolock.Mutex // held for reading by each request
 }
 
-// route answers with what it returns, as JSON, unless it has begun an answer itself.
+// route answers with what it returns, as JSON, unless it has begun a response itself.
 type route struct {
 	places *admission.Places
 	serve  func(*request) (any, error)
@@ -227,15 +227,15 @@ func (d *Dashboard) Close() {
 
 // request is one request of a viewer.
 type request struct {
-	ctx      context.Context
-	w        http.ResponseWriter
-	r        *http.Request
-	query    url.Values
-	key      string // the viewer's; "" where none is needed; the cluster's fingerprint during a sign-in
-	client   *client.Client
-	admin    *admin.Client
-	unread   bool // some of the body has not come
-	answered bool // the status has been sent
+	ctx       context.Context
+	w         http.ResponseWriter
+	r         *http.Request
+	query     url.Values
+	key       string // the viewer's; "" where none is needed; the cluster's fingerprint during a sign-in
+	client    *client.Client
+	admin     *admin.Client
+	unread    bool // some of the body has not come
+	responded bool // the status has been sent
 }
 
 func (c *request) path() string { return c.query.Get("path") }
@@ -255,12 +255,12 @@ func (c *request) body(limit int64) ([]byte, error) {
 }
 
 // begin sends the status, and returns the writer of a body that has to be taken at a pace.
-func (c *request) begin(contentType string) *admission.Answer {
-	c.answered = true
+func (c *request) begin(contentType string) *admission.Response {
+	c.responded = true
 	c.w.Header().Set("Content-Type", contentType)
 	c.allowWriting(time.Now().Add(pace.Idle))
 	c.w.WriteHeader(http.StatusOK)
-	return pace.Answer(edge.Gathering(c.w, c.r))
+	return pace.Response(edge.Gathering(c.w, c.r))
 }
 
 func (c *request) allowWriting(until time.Time) {
@@ -273,8 +273,8 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer d.serving.RUnlock()
 	c := &request{w: w, r: r, unread: r.ContentLength != 0}
 	defer d.bind(c)()
-	answer, err := d.serve(c)
-	if c.answered {
+	response, err := d.serve(c)
+	if c.responded {
 		if err != nil {
 			d.logger.Debug("a response was cut off", "route", dfs.Printable(r.URL.Path), "error", err)
 			panic(http.ErrAbortHandler) // a part of a file must not look like all of it
@@ -290,7 +290,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c.allowWriting(time.Now().Add(pace.Idle))
 	if err == nil {
-		protocol.WriteJSON(w, http.StatusOK, answer)
+		protocol.WriteJSON(w, http.StatusOK, response)
 		return
 	}
 	if dfs.CodeOf(err) == dfs.Internal && c.ctx.Err() == nil {
@@ -394,7 +394,7 @@ func (d *Dashboard) serveFile(c *request) error {
 			}
 			c.w.Header().Set("Location", "https://"+c.r.Host+"/") // before anybody types a key
 			c.w.WriteHeader(http.StatusTemporaryRedirect)
-			c.answered = true
+			c.responded = true
 			return nil
 		}
 	}

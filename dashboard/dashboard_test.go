@@ -101,7 +101,7 @@ func (s *site) send(line string, body io.Reader, headers ...string) *http.Respon
 	return response
 }
 
-// expect holds the headers and the body of an answer against a status and a text, and returns the body.
+// expect holds the headers and the body of a response against a status and a text, and returns the body.
 func (s *site) expect(status int, text, line string, body io.Reader, headers ...string) []byte {
 	s.t.Helper()
 	response := s.send(line, body, headers...)
@@ -118,7 +118,7 @@ func (s *site) downloadToken(path, key string) string {
 	return "GET " + decode[link](s, "POST download?path="+path, nil, key).URL
 }
 
-// breakUpload sends the start of a body and then fails, which must get no answer.
+// breakUpload sends the start of a body and then fails, which must get no response.
 func (s *site) breakUpload(target string, start []byte, key string) {
 	s.t.Helper()
 	body := io.MultiReader(bytes.NewReader(start), iotest.ErrReader(io.ErrClosedPipe))
@@ -232,8 +232,8 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 		}
 		reader := s.key("reader", "read:/")
 		s.expect(200, `"members":["https://`, "GET session", nil, reader)
-		if answer := s.expect(200, "", "GET session", nil, reader, "Host: dfs.example"); bytes.Contains(answer, []byte("members")) {
-			t.Errorf("a page under another name learns of members: %s", answer)
+		if response := s.expect(200, "", "GET session", nil, reader, "Host: dfs.example"); bytes.Contains(response, []byte("members")) {
+			t.Errorf("a page under another name learns of members: %s", response)
 		}
 		if layout := s.expect(200, `"locations"`, "GET layout?path=/private", nil, boss); bytes.Contains(layout, []byte("ticket")) {
 			t.Errorf("the page is given tickets for chunks: %s", layout)

@@ -14,7 +14,7 @@ import (
 
 // One request does a bounded piece of work, however large the directory or the cluster.
 const (
-	pageSize    = 100    // rows of an answer
+	pageSize    = 100    // rows of a response
 	searchNames = 20_000 // that a search looks at before it answers
 	usageNames  = 2_000  // that are looked at for directories
 

@@ -21,10 +21,10 @@ import (
 
 type link struct{ URL, Ticket string }
 
-func decode[T any](s *site, line string, body io.Reader, key string) (answer T) {
+func decode[T any](s *site, line string, body io.Reader, key string) (response T) {
 	s.t.Helper()
-	must(s.t, json.Unmarshal(s.expect(200, "", line, body, key), &answer))
-	return answer
+	must(s.t, json.Unmarshal(s.expect(200, "", line, body, key), &response))
+	return response
 }
 
 // offered returns the actions of each row of a list, like "delete download".
@@ -47,12 +47,12 @@ func (s *site) offered(line, key string) (rows []string) {
 
 // outcome waits for the end of a download, which the server notes after the last byte.
 func (s *site) outcome(l link, key string) string {
-	var answer []byte
+	var response []byte
 	virtual.Eventually(s.t, "the download has ended", func() bool {
-		answer = s.expect(200, "", "GET download/outcome?ticket="+l.Ticket, nil, key)
-		return !bytes.Contains(answer, []byte(`"done":false`))
+		response = s.expect(200, "", "GET download/outcome?ticket="+l.Ticket, nil, key)
+		return !bytes.Contains(response, []byte(`"done":false`))
 	})
-	return strings.TrimSpace(string(answer))
+	return strings.TrimSpace(string(response))
 }
 
 func TestObjectsByKey(t *testing.T) {

@@ -26,8 +26,8 @@ func TestNoPageGivesWhatIsPrivate(t *testing.T) {
 			return string(content)
 		}
 		for route, name := range map[string]string{"GET list": "/s3/plain/study/ward", "GET search": "/s3", "GET content": "/s3/plain/study/diary", "GET objects": "/s3/plain/study/ward"} {
-			if answer := ask(p.Nurse, route, name); !p.Leaks(answer) {
-				t.Errorf("a leak through %s would be overlooked: %s", route, answer)
+			if response := ask(p.Nurse, route, name); !p.Leaks(response) {
+				t.Errorf("a leak through %s would be overlooked: %s", route, response)
 			}
 		}
 		for _, route := range dashboard.RouteNames() {

@@ -173,11 +173,11 @@ func listTrash(c *request) (any, error) {
 			listed.Next = listed.Rows[pageSize-1].ID
 		}
 	}
-	answer := struct {
+	response := struct {
 		page[*trashRow]
 		Cut bool `json:"cut,omitempty"`
 	}{listed, cut}
-	return answer, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
+	return response, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
 }
 
 // hasFiles is true for a directory whose content the viewer may not count.

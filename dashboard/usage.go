@@ -62,49 +62,49 @@ func usage(c *request) (any, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "%.40q is not the cursor of a page", row)
 	}
-	answer := usagePage{Total: space{Path: cmp.Or(c.path(), "/")}}
-	if err := c.measure(&answer.Total); err != nil {
+	response := usagePage{Total: space{Path: cmp.Or(c.path(), "/")}}
+	if err := c.measure(&response.Total); err != nil {
 		return nil, err
 	}
-	for c.path() == "" && answer.Total.Usage == nil {
-		below, _, err := c.directoriesIn(answer.Total.Path, "")
+	for c.path() == "" && response.Total.Usage == nil {
+		below, _, err := c.directoriesIn(response.Total.Path, "")
 		if err != nil {
 			return nil, err
 		}
 		if len(below) != 1 {
 			break
 		}
-		answer.Total = below[0]
+		response.Total = below[0]
 	}
-	all, more, err := c.directoriesIn(answer.Total.Path, after)
+	all, more, err := c.directoriesIn(response.Total.Path, after)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.addTrash(&answer, all); err != nil {
+	if err := c.addTrash(&response, all); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(all, func(a, b space) int { return cmp.Compare(b.together(), a.together()) })
 	start := min(int(first), len(all))
 	end := min(start+pageSize, len(all))
-	answer.Rows, answer.Seen, answer.Grouped = all[start:end], len(all), after != "" || more != ""
+	response.Rows, response.Seen, response.Grouped = all[start:end], len(all), after != "" || more != ""
 	checks := c.checks()
-	answer.Total.MayLimit = checks.pass(checks.Limit(answer.Total.Path))
-	owns := checks.owns(answer.Total.Path)
-	for i := range answer.Rows {
-		answer.Rows[i].MayLimit = owns
+	response.Total.MayLimit = checks.pass(checks.Limit(response.Total.Path))
+	owns := checks.owns(response.Total.Path)
+	for i := range response.Rows {
+		response.Rows[i].MayLimit = owns
 	}
 	if end < len(all) {
-		answer.Next = strconv.Itoa(end) + "/" + after
+		response.Next = strconv.Itoa(end) + "/" + after
 	} else if more != "" {
-		answer.Next = "0/" + more
+		response.Next = "0/" + more
 	}
-	return answer, checks.failure()
+	return response, checks.failure()
 }
 
 // addTrash adds up the items that the viewer may see, by their original paths. The cluster keeps such
 // a sum only for the root and for directories with a quota; it also has the items of other keys.
-func (c *request) addTrash(answer *usagePage, rows []space) error {
-	top := path.Join("/", answer.Total.Path)
+func (c *request) addTrash(response *usagePage, rows []space) error {
+	top := path.Join("/", response.Total.Path)
 	byName, items := make(map[string]int64), 0
 	for item, err := range c.client.Trash(c.ctx, top, true) {
 		if refused(err) {
@@ -114,7 +114,7 @@ func (c *request) addTrash(answer *usagePage, rows []space) error {
 			return err
 		}
 		if items++; items > searchNames {
-			answer.MoreTrash = true
+			response.MoreTrash = true
 			break
 		}
 		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(item.Path, top), "/"), "/")
@@ -129,7 +129,7 @@ func (c *request) addTrash(answer *usagePage, rows []space) error {
 	for _, bytes := range byName {
 		sum += bytes
 	}
-	answer.Total.Trashed = max(answer.Total.Trashed, sum)
+	response.Total.Trashed = max(response.Total.Trashed, sum)
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 const maxAwaited = 64
 
 // arrivals lets the question about an early commit wait until its chunk is durable. It only delays
-// the question: the answer comes from the store. The zero value is ready.
+// the question: the response comes from the store. The zero value is ready.
 type arrivals struct {
 	mu      sync.Mutex
 	waiting []*awaited // guarded by mu

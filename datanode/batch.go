@@ -31,7 +31,7 @@ func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 			s.metrics.received.Add(float64(len(c.Data)))
 		}
 		for i, err := range s.store.PutTogether(admitted) {
-			outcomes[i].Answer = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
+			outcomes[i].Response = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
 			outcomes[i].Err = cmp.Or(outcomes[i].Err, err)
 			if outcomes[i].Err == nil {
 				s.arrivals.stored(chunks[i].ID)
@@ -61,7 +61,7 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 			if admitted[i].IsDecompressed() {
 				errs[i] = chunkstore.ErrAlone
 			}
-			outcomes[i].Answer, outcomes[i].Err = data[i], cmp.Or(outcomes[i].Err, errs[i])
+			outcomes[i].Response, outcomes[i].Err = data[i], cmp.Or(outcomes[i].Err, errs[i])
 			s.metrics.sent.Add(float64(len(data[i])))
 		}
 		return nil
@@ -97,13 +97,13 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	for i := range outcomes {
 		outcomes[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&queries[i]), Took: took, Err: outcomes[i].Err})
 	}
-	answer := kind.EncodeOutcomes(outcomes)
+	response := kind.EncodeOutcomes(outcomes)
 	if signer, ok := w.(protocol.Signer); ok && kind.Route.Is(protocol.Proven) {
-		signer.Sign(http.StatusOK, answer)
+		signer.Sign(http.StatusOK, response)
 	}
 	w.Header().Set("Content-Type", frame.ContentType)
-	w.Header().Set("Content-Length", strconv.Itoa(len(answer)))
-	_, _ = admission.Calls.Answer(w).Write(answer) // fails when the caller is gone
+	w.Header().Set("Content-Length", strconv.Itoa(len(response)))
+	_, _ = admission.Calls.Response(w).Write(response) // fails when the caller is gone
 	return nil
 }
 
@@ -119,7 +119,7 @@ func (s *server) itemEnded(route *protocol.Route, item inspect.Ended) error {
 	case route.Mutates():
 		item.Status = http.StatusCreated
 	}
-	s.metrics.answered(route.Pattern, item.Status, item.Took)
+	s.metrics.responded(route.Pattern, item.Status, item.Took)
 	s.requestLog.Note(route, item)
 	return item.Err
 }

@@ -40,9 +40,9 @@ func TestCloseOnADiskThatHangs(t *testing.T) {
 		awaitLoaded(t, d.store)
 		store(t, d.store, 1)
 		hangs.Store(true)
-		answered := make(chan struct{})
+		responded := make(chan struct{})
 		go func() {
-			defer close(answered)
+			defer close(responded)
 			if response, err := host.Client(t).Get(d.URL() + protocol.GetChunk.Path(dfs.ChunkID(1).String())); err == nil {
 				t.Errorf("answered %s", response.Status)
 				_ = response.Body.Close()
@@ -57,7 +57,7 @@ func TestCloseOnADiskThatHangs(t *testing.T) {
 		if err := d.Wait(); err != nil {
 			t.Error(err)
 		}
-		<-answered
+		<-responded
 		close(goOn)
 		<-d.gate.close()
 		d.goroutines.Wait()

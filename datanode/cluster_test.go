@@ -46,7 +46,7 @@ type nameNode struct {
 	want        map[dfs.NodeID]bool              // whose inventory is asked for, once
 	held        map[dfs.NodeID]map[uint64]bool   // what inventories and changes told
 	pages       map[dfs.NodeID][]inventoryResult // inventories as they came in
-	orders      map[dfs.NodeID][]protocol.Order  // for the next answer
+	orders      map[dfs.NodeID][]protocol.Order  // for the next response
 	corrupt     map[dfs.NodeID][]dfs.ChunkID     // what was reported so, ever
 	inventories map[dfs.NodeID]int               // how many have come to their last page
 	term        uint64
@@ -177,7 +177,7 @@ func (n *nameNode) heard(t testing.TB, id dfs.NodeID, what string, wanted func(h
 	return last
 }
 
-// order puts orders into the next answer to a node, and waits until it has read them.
+// order puts orders into the next response to a node, and waits until it has read them.
 func (n *nameNode) order(t testing.TB, id dfs.NodeID, orders ...protocol.Order) {
 	t.Helper()
 	var before int
@@ -189,7 +189,7 @@ func (n *nameNode) order(t testing.TB, id dfs.NodeID, orders ...protocol.Order) 
 	time.Sleep(delivery)
 }
 
-// orderAndSlowDown puts orders into the next answer to a node, which also makes its heartbeats
+// orderAndSlowDown puts orders into the next response to a node, which also makes its heartbeats
 // rare. The check fails if the next regular one may have come by then.
 func (n *nameNode) orderAndSlowDown(t *testing.T, id dfs.NodeID, orders ...protocol.Order) (checkPrompt func()) {
 	const interval = time.Minute
@@ -324,13 +324,13 @@ func three(t *testing.T, change func(*datanode.Config)) (*nameNode, []*datanode.
 	return n, nodes
 }
 
-type answer struct {
+type reply struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-func (a answer) code(t *testing.T) dfs.Code {
+func (a reply) code(t *testing.T) dfs.Code {
 	t.Helper()
 	if a.status < 400 {
 		return ""
@@ -342,22 +342,22 @@ func (a answer) code(t *testing.T) dfs.Code {
 	return reply.Error.Code
 }
 
-func do(t testing.TB, r *http.Request) answer {
+func do(t testing.TB, r *http.Request) reply {
 	t.Helper()
 	a, err := try(t, r)
 	succeeds(t, err)
 	return a
 }
 
-func try(t testing.TB, r *http.Request) (answer, error) {
+func try(t testing.TB, r *http.Request) (reply, error) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: network.DialFunc(port.Network(t), new(net.Dialer))}
 	response, err := transport.RoundTrip(r)
 	if err != nil {
-		return answer{}, err
+		return reply{}, err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	return answer{response.StatusCode, response.Header, body}, err
+	return reply{response.StatusCode, response.Header, body}, err
 }
 
 func request(t testing.TB, method, url string, header http.Header, body []byte) *http.Request {
@@ -368,7 +368,7 @@ func request(t testing.TB, method, url string, header http.Header, body []byte) 
 	return r
 }
 
-func get(t testing.TB, url string, header http.Header) answer {
+func get(t testing.TB, url string, header http.Header) reply {
 	t.Helper()
 	return do(t, request(t, http.MethodGet, url, header, nil))
 }

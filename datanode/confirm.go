@@ -61,7 +61,7 @@ func (s *server) mayConfirm() error {
 	return nil
 }
 
-// verifyChunk takes a reader's suspicion. The answer does not tell what becomes
+// verifyChunk takes a reader's suspicion. The response does not tell what becomes
 // of it.
 func (s *server) verifyChunk(w http.ResponseWriter, r *http.Request) error {
 	id, err := dfs.ParseChunkID(r.PathValue("id"))

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
 
-// heldBytes is how much of an answer a connection keeps back at most.
+// heldBytes is how much of a response a connection keeps back at most.
 const heldBytes = 8 << 10
 
 // corked is a connection of the server. It sends a chunk of 4 KiB and its header in one write, and

@@ -19,7 +19,7 @@ func TestAnswersOnOneConnection(t *testing.T) {
 	_, d, _ := one(t)
 	conn := dial(t, d)
 	r := bufio.NewReader(conn)
-	answered := func(method string) (int, string) {
+	responded := func(method string) (int, string) {
 		t.Helper()
 		response, err := http.ReadResponse(r, &http.Request{Method: method})
 		if err != nil {
@@ -35,27 +35,27 @@ func TestAnswersOnOneConnection(t *testing.T) {
 		id, data := dfs.ChunkID(i+1), content(byte(i), size)
 		fmt.Fprintf(conn, "PUT /chunks/%s HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: %d\r\n%s: %s\r\n\r\n",
 			id, size, protocol.HeaderChecksum, dfs.ChecksumOf(data))
-		if status, _ := answered("PUT"); status != http.StatusContinue {
+		if status, _ := responded("PUT"); status != http.StatusContinue {
 			t.Fatalf("%d bytes: %d", size, status)
 		}
 		if _, err := conn.Write(data); err != nil {
 			t.Fatal(err)
 		}
-		if status, body := answered("PUT"); status != http.StatusCreated {
+		if status, body := responded("PUT"); status != http.StatusCreated {
 			t.Fatalf("%d bytes: %d %s", size, status, body)
 		}
 		for _, method := range []string{"GET", "HEAD", "GET"} {
 			fmt.Fprintf(conn, "%s /chunks/%s HTTP/1.1\r\nHost: x\r\n\r\n", method, id)
-			status, body := answered(method)
+			status, body := responded(method)
 			if status != http.StatusOK || method == "GET" && body != string(data) {
 				t.Fatalf("%s of %d bytes: %d, %d bytes", method, size, status, len(body))
 			}
 		}
 		fmt.Fprintf(conn, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\nGET /none HTTP/1.1\r\nHost: x\r\n\r\n") // the first one in chunks
-		if status, body := answered("GET"); status != http.StatusOK || !strings.Contains(body, "dfs_datanode") {
+		if status, body := responded("GET"); status != http.StatusOK || !strings.Contains(body, "dfs_datanode") {
 			t.Fatalf("metrics: %d %.100s", status, body)
 		}
-		if status, _ := answered("GET"); status != http.StatusNotFound {
+		if status, _ := responded("GET"); status != http.StatusNotFound {
 			t.Fatalf("nothing: %d", status)
 		}
 	}

@@ -42,7 +42,7 @@ func newDirectory(caller caller) *directory {
 	return &directory{caller: caller, urls: make(map[dfs.NodeID]string), failed: make(map[dfs.NodeID]time.Time)}
 }
 
-// learn takes over the list of a heartbeat's answer.
+// learn takes over the list of a heartbeat's response.
 func (d *directory) learn(nodes []protocol.Target) {
 	urls := make(map[dfs.NodeID]string, len(nodes))
 	for _, node := range nodes {

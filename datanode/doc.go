@@ -14,7 +14,7 @@
 // first of them, together with the names of the rest. So a slow or dead node
 // further down neither slows the local write nor costs memory, all disks of a
 // pipeline fsync at the same time, and a node that fails is passed over: the
-// file is there to begin again with the next one. The answer names the nodes
+// file is there to begin again with the next one. The response names the nodes
 // that hold the chunk durably. A small chunk is received into memory, and is
 // written and passed on from there. Going around a node that is merely slow is left
 // to the client, which sends hedged PUTs to each node of a pipeline that takes too long.

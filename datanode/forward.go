@@ -277,11 +277,11 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 	if err != nil {
 		return reply, unreachable(x, id, limit, err)
 	}
-	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
+	defer response.Body.Close() // a response that was not read wholly costs the connection, nothing else
 	if response.StatusCode != http.StatusCreated {
 		return reply, ofAnother(id, protocol.ReadError(response))
 	}
-	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, &reply); err != nil {
+	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
 		return reply, dfs.Errorf(dfs.Unavailable, "DataNode %s sent an invalid response%w", id, dfs.Private(err, ""))
 	}
 	if reply.ID != t.up.id || reply.Size != t.up.size || !t.isChecksum(reply.CRC32C) || !slices.Contains(reply.Nodes, id) {

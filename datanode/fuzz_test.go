@@ -35,7 +35,7 @@ func peersOver(transport http.RoundTripper) *peer.Client {
 
 var seededChunks = []dfs.ChunkID{1, 2, 3} // which hold "data"
 
-// FuzzHeartbeatReply feeds what a NameNode may answer to a heartbeat. Only an answer of
+// FuzzHeartbeatReply feeds what a NameNode may answer to a heartbeat. Only a response of
 // this cluster and of a term that is not over is believed; only its orders are obeyed.
 func FuzzHeartbeatReply(f *testing.F) {
 	sum := dfs.ChecksumOf([]byte("data")).String()
@@ -69,7 +69,7 @@ func FuzzHeartbeatReply(f *testing.F) {
 		reply.Term = before.Term + uint64(step%3) - 1 // of the past, the present or the future
 		h, s := heartbeaterOn(t, st)
 		h.standing.accept()
-		s.answer = replies(reply)
+		s.response = replies(reply)
 		if pause := h.beat(t.Context()); pause < 0 || pause > refusedFactor*longestInterval || h.interval < shortestInterval || h.interval > longestInterval {
 			t.Fatalf("the next heartbeat comes after %s, then every %s", pause, h.interval)
 		}
@@ -151,7 +151,7 @@ func checkOutcome(t *testing.T, got outcome, pipeline []dfs.NodeID) {
 	}
 }
 
-// deadlines is an answer on a connection that has deadlines.
+// deadlines is a response on a connection that has deadlines.
 type deadlines struct{ *httptest.ResponseRecorder }
 
 func (deadlines) SetReadDeadline(time.Time) error  { return nil }
@@ -204,7 +204,7 @@ func FuzzRequest(f *testing.F) {
 		}
 		w := deadlines{httptest.NewRecorder()}
 		handler.ServeHTTP(w, request.WithContext(t.Context()))
-		checkAnswer(t, st, request, w.Result(), body)
+		checkResponse(t, st, request, w.Result(), body)
 		for _, id := range seededChunks {
 			if _, held := st.Stat(id); !held {
 				t.Fatalf("chunk %s is gone", id)
@@ -223,20 +223,20 @@ func headersOf(lines string) http.Header {
 	return header
 }
 
-func checkAnswer(t *testing.T, st *chunkstore.Store, request *http.Request, answer *http.Response, sent []byte) {
+func checkResponse(t *testing.T, st *chunkstore.Store, request *http.Request, response *http.Response, sent []byte) {
 	t.Helper()
-	if answer.StatusCode/100 == 3 {
+	if response.StatusCode/100 == 3 {
 		return // net/http puts the path in order
 	}
-	body, err := io.ReadAll(answer.Body)
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
 	id, _ := dfs.ParseChunkID(strings.TrimPrefix(request.URL.Path, "/chunks/")) // 0 for none
 	switch {
-	case answer.StatusCode == http.StatusInternalServerError:
+	case response.StatusCode == http.StatusInternalServerError:
 		t.Fatalf("%s", body)
-	case answer.StatusCode == http.StatusCreated:
+	case response.StatusCode == http.StatusCreated:
 		want := chunkstore.Info{ID: id, Size: int64(len(sent)), CRC32C: dfs.ChecksumOf(sent)}
 		want.Size = min(want.Size, request.ContentLength)
 		want.CRC32C = dfs.ChecksumOf(sent[:want.Size])
@@ -249,25 +249,25 @@ func checkAnswer(t *testing.T, st *chunkstore.Store, request *http.Request, answ
 		if err := st.Remove(id); err != nil {
 			t.Fatal(err)
 		}
-	case answer.StatusCode >= 400 && request.URL.Path != "/health" && request.URL.Path != "/ready":
+	case response.StatusCode >= 400 && request.URL.Path != "/health" && request.URL.Path != "/ready":
 		if err := protocol.ReadError(&http.Response{Status: "no code", Body: io.NopCloser(bytes.NewReader(body))}); strings.Contains(err.Error(), "no code") {
-			t.Fatalf("%d says %q", answer.StatusCode, body)
+			t.Fatalf("%d says %q", response.StatusCode, body)
 		}
 		if _, held := st.Stat(id); held && !slices.Contains(seededChunks, id) {
-			t.Fatalf("chunk %s was refused with %d and is held", id, answer.StatusCode)
+			t.Fatalf("chunk %s was refused with %d and is held", id, response.StatusCode)
 		}
 	case id != 0 && request.Method == http.MethodGet:
-		checkSent(t, request, answer, body)
+		checkSent(t, request, response, body)
 	}
 }
 
-func checkSent(t *testing.T, request *http.Request, answer *http.Response, body []byte) {
+func checkSent(t *testing.T, request *http.Request, response *http.Response, body []byte) {
 	t.Helper()
 	const content = "data"
 	var first, last, size int
 	want := content
-	if answer.StatusCode == http.StatusPartialContent {
-		place := answer.Header.Get("Content-Range")
+	if response.StatusCode == http.StatusPartialContent {
+		place := response.Header.Get("Content-Range")
 		if n, err := fmt.Sscanf(place, "bytes %d-%d/%d", &first, &last, &size); n != 3 || err != nil || size != len(content) || first < 0 || first > last || last >= size {
 			t.Fatalf("the range is %q", place)
 		}
@@ -277,7 +277,7 @@ func checkSent(t *testing.T, request *http.Request, answer *http.Response, body 
 	if request.Header.Get(protocol.HeaderWantBlocks) == protocol.WantBlocks && request.Header.Get(protocol.HeaderExactRange) == "" {
 		blocks = protocol.FormatBlocks([]dfs.Checksum{dfs.ChecksumOf([]byte(content))})
 	}
-	if string(body) != want || answer.Header.Get(protocol.HeaderBlocks) != blocks || answer.Header.Get("Content-Length") != fmt.Sprint(len(want)) {
-		t.Fatalf("%d: %q with %v; want %q", answer.StatusCode, body, answer.Header, want)
+	if string(body) != want || response.Header.Get(protocol.HeaderBlocks) != blocks || response.Header.Get("Content-Length") != fmt.Sprint(len(want)) {
+		t.Fatalf("%d: %q with %v; want %q", response.StatusCode, body, response.Header, want)
 	}
 }

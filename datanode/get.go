@@ -20,7 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// readPatience is how much longer than its deadline a piece of an answer may take
+// readPatience is how much longer than its deadline a piece of a response may take
 // before it is the disk that hangs: the peer would have been cut off.
 const readPatience = 10 * time.Second
 
@@ -99,7 +99,7 @@ func wantedPart(w http.ResponseWriter, r *http.Request, chunk protocol.ChunkInfo
 	return part, err == nil
 }
 
-// writeHead begins the answer with a part of a chunk.
+// writeHead begins the response with a part of a chunk.
 func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int64, blocks []dfs.Checksum) {
 	header := w.Header()
 	if part.outer != nil {
@@ -118,7 +118,7 @@ func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int6
 }
 
 // send copies from the chunk in pieces, each with a deadline that follows from what
-// was taken so far; the last one holds until the answer is out.
+// was taken so far; the last one holds until the response is out.
 func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
 	if s.gathering.Take(place.address) == nil {
 		defer s.gathering.Give(place.address)
@@ -159,7 +159,7 @@ func (s *server) sendBytes(w http.ResponseWriter, r *http.Request, place *slot, 
 	return nil
 }
 
-// sendError is for the log: the answer has begun, and cutting it off tells the
+// sendError is for the log: the response has begun, and cutting it off tells the
 // caller enough. A file that ends early or cannot be read is this node's fault.
 func sendError(id dfs.ChunkID, at int64, err error) error {
 	code := dfs.Unavailable

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
-// idleCaller is a caller who tells how long the first piece of its answer is, and takes nothing
+// idleCaller is a caller who tells how long the first piece of its response is, and takes nothing
 // until goOn is closed.
 type idleCaller struct {
 	direct

@@ -57,7 +57,7 @@ type heartbeater struct {
 	interval  time.Duration
 	seq       uint64
 	era       chunkstore.Era // the latest seen, in earlier runs too
-	failures  int            // heartbeats without an answer, in a row
+	failures  int            // heartbeats without a response, in a row
 	silent    bool           // no disk answers
 	loading   bool           // the last report was made before the directories had been read
 	inventory inventory
@@ -120,7 +120,7 @@ func (h *heartbeater) run(ctx context.Context) {
 // answers is to be taken for one that is down, so that what it holds is copied from
 // elsewhere: to say that it lives would be all that it still can do.
 func (h *heartbeater) works() bool {
-	err := h.store.Answers()
+	err := h.store.Responds()
 	if (err != nil) != h.silent {
 		h.silent = err != nil
 		if h.silent {
@@ -272,7 +272,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	return request
 }
 
-// accept takes over what an answer says, or finds that it must not be believed.
+// accept takes over what a response says, or finds that it must not be believed.
 func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 	era := eraOf(reply)
 	if era.Before(h.era) {
@@ -337,12 +337,12 @@ func (h *heartbeater) planNext(report *chunkstore.Report, reply protocol.Heartbe
 	return h.interval
 }
 
-// eraOf is what the leader that gave an answer speaks under.
+// eraOf is what the leader that gave a response speaks under.
 func eraOf(reply protocol.HeartbeatReply) chunkstore.Era {
 	return chunkstore.Era{Generation: reply.Generation, Term: reply.Term}
 }
 
-// obey hands the orders of an answer on, once its term is noted where a restart
+// obey hands the orders of a response on, once its term is noted where a restart
 // finds it: an order of an earlier one is refused from then on.
 func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	era := eraOf(reply)

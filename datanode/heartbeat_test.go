@@ -31,7 +31,7 @@ type script struct {
 	taken      []orderOf
 	heartbeats []protocol.HeartbeatRequest
 	queries    int // for the nodes
-	answer     responder
+	response   responder
 	nodes      []protocol.NodeInfo
 	nodesErr   error
 }
@@ -44,7 +44,7 @@ func (s *script) Do(_ context.Context, route protocol.Route, request leader.Requ
 	}
 	h := request.Body.(protocol.HeartbeatRequest)
 	s.heartbeats = append(s.heartbeats, h)
-	reply, err := s.answer(len(s.heartbeats), h)
+	reply, err := s.response(len(s.heartbeats), h)
 	*request.Out.(*protocol.HeartbeatReply) = reply
 	return err
 }
@@ -123,7 +123,7 @@ func awaitLoaded(t testing.TB, store *chunkstore.Store) {
 
 func heartbeaterOn(t testing.TB, store *chunkstore.Store) (*heartbeater, *script) {
 	t.Helper()
-	s := &script{answer: yes}
+	s := &script{response: yes}
 	config, err := Config{ID: "dn1", DataDirs: []string{"x"}, NameNodes: []string{"http://nn:8000"}, Limits: Limits{ReportSize: 3}}.complete()
 	if err != nil {
 		t.Fatal(err)
@@ -181,13 +181,13 @@ func TestHeartbeatsCarryChanges(t *testing.T) {
 	checkHeartbeat(t, s.last(), 3, nil, nil, 1, 2)
 
 	store(t, st, 3)
-	s.answer = lost
+	s.response = lost
 	h.beat(t.Context())
 	checkHeartbeat(t, s.last(), 4, chunks(3), nil, 1, 2, 3)
 	if err := st.Remove(1); err != nil {
 		t.Fatal(err)
 	}
-	s.answer = yes
+	s.response = yes
 	h.beat(t.Context())
 	checkHeartbeat(t, s.last(), 5, chunks(3), chunks(1), 2, 3)
 }
@@ -220,8 +220,8 @@ func TestInventoryPages(t *testing.T) {
 	for h.beat(t.Context()) == 0 {
 	}
 	var pages []string
-	next := func(answer responder) time.Duration {
-		s.answer = answer
+	next := func(response responder) time.Duration {
+		s.response = response
 		pause := h.beat(t.Context())
 		if p := s.last().Inventory; p != nil {
 			pages = append(pages, fmt.Sprintf("%d-%x %v %v", p.After, p.Through, len(p.Chunks), p.Last))
@@ -262,8 +262,8 @@ func TestInventoryPages(t *testing.T) {
 
 func TestHeartbeatRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
-		answer  responder
-		refused dfs.Code // "" when it is only a failure
+		response responder
+		refused  dfs.Code // "" when it is only a failure
 	}{
 		"cloned":                     {fails(dfs.Conflict, "dn1 is alive elsewhere"), dfs.Conflict},
 		"another cluster's endpoint": {fails(dfs.WrongCluster, "two clusters"), dfs.WrongCluster},
@@ -281,7 +281,7 @@ func TestHeartbeatRefusals(t *testing.T) {
 				h.beat(t.Context())
 			}
 			store(t, st, 1)
-			s.answer = c.answer
+			s.response = c.response
 			pause := h.beat(t.Context())
 			if got := dfs.CodeOf(h.standing.refused()); got != c.refused {
 				t.Errorf("refused: %q", got)
@@ -289,7 +289,7 @@ func TestHeartbeatRefusals(t *testing.T) {
 			if slow := pause > h.interval; slow != (c.refused != "") {
 				t.Errorf("pause %s", pause)
 			}
-			s.answer = yes
+			s.response = yes
 			if pause := h.beat(t.Context()); pause > h.interval || h.standing.check() != nil {
 				t.Errorf("after being accepted: pause %s, %v", pause, h.standing.check())
 			}
@@ -309,7 +309,7 @@ func TestWritableOnlyOnceAccepted(t *testing.T) {
 	refused := fails(dfs.Unreachable, "set -self")
 	h, s, _ := newTestHeartbeater(t)
 	for i, step := range []struct {
-		answer   responder
+		response responder
 		writable bool
 		pause    time.Duration
 	}{
@@ -321,7 +321,7 @@ func TestWritableOnlyOnceAccepted(t *testing.T) {
 		{yes, false, shortestInterval},
 		{yes, true, defaultInterval},
 	} {
-		s.answer = step.answer
+		s.response = step.response
 		takes := h.standing.check() == nil
 		pause := h.beat(t.Context())
 		if said := s.last(); takes != step.writable || said.Unwritable == takes || said.Starting == takes || pause != step.pause {
@@ -345,7 +345,7 @@ func TestHeartbeatInterval(t *testing.T) {
 		asked int64
 		want  time.Duration
 	}{{0, defaultInterval}, {-5, defaultInterval}, {500, 500 * time.Millisecond}, {0, 500 * time.Millisecond}, {1, shortestInterval}, {1 << 40, longestInterval}} {
-		s.answer = replies(protocol.HeartbeatReply{ClusterID: clusterA, Interval: c.asked})
+		s.response = replies(protocol.HeartbeatReply{ClusterID: clusterA, Interval: c.asked})
 		if got := h.beat(t.Context()); got != c.want {
 			t.Errorf("asked for %d ms, got %s", c.asked, got)
 		}
@@ -357,7 +357,7 @@ func TestHeartbeatLoopEnds(t *testing.T) {
 		h, s, _ := newTestHeartbeater(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		began := time.Now()
-		s.answer = func(n int, r protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
+		s.response = func(n int, r protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
 			if n == 4 {
 				cancel()
 			}
@@ -407,7 +407,7 @@ func TestNoHeartbeatsWhenNoDiskAnswers(t *testing.T) {
 		h, s := heartbeaterOn(t, st)
 		store(t, st, 1)
 		var sent atomic.Int64
-		s.answer = func(n int, r protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
+		s.response = func(n int, r protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
 			sent.Add(1)
 			return yes(n, r)
 		}

@@ -45,10 +45,10 @@ func newInspector(n node) *inspect.Inspector {
 	})
 }
 
-// told makes the handler of a call without a body whose answer is JSON.
-func told(answer func(*http.Request) (any, error)) handler {
+// told makes the handler of a call without a body whose response is JSON.
+func told(respond func(*http.Request) (any, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		reply, err := answer(r)
+		reply, err := respond(r)
 		if err == nil {
 			protocol.WriteJSON(w, http.StatusOK, reply)
 		}
@@ -57,7 +57,7 @@ func told(answer func(*http.Request) (any, error)) handler {
 }
 
 // jsonHandler makes the handler of a call whose body and answer are JSON.
-func jsonHandler[Q, A any](s *server, route protocol.Route, answer func(Q) (A, error)) handler {
+func jsonHandler[Q, A any](s *server, route protocol.Route, respond func(Q) (A, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		var request Q
 		account := s.budget.Open(admission.Address(r.RemoteAddr))
@@ -65,7 +65,7 @@ func jsonHandler[Q, A any](s *server, route protocol.Route, answer func(Q) (A, e
 		if err := s.decode(w, r, route, &account, &request); err != nil {
 			return err
 		}
-		return told(func(*http.Request) (any, error) { return answer(request) })(w, r)
+		return told(func(*http.Request) (any, error) { return respond(request) })(w, r)
 	}
 }
 
@@ -93,7 +93,7 @@ func (s *server) profile(w http.ResponseWriter, r *http.Request) error {
 func writeBytes(w http.ResponseWriter, contentType string, content []byte) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(content)))
-	_, _ = admission.Calls.Answer(w).Write(content) // fails when the caller is gone
+	_, _ = admission.Calls.Response(w).Write(content) // fails when the caller is gone
 }
 
 // places says where chunks lie, with paths that hold in any working directory.

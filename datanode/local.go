@@ -178,7 +178,7 @@ func (r *localReplica) Close() {
 		if r.err != nil {
 			status = protocol.StatusOf(dfs.CodeOf(r.err))
 		}
-		s.metrics.answered(protocol.GetChunk.Pattern, status, r.took)
+		s.metrics.responded(protocol.GetChunk.Pattern, status, r.took)
 		if r.readWell { // only now: a disk that fails in the middle of each chunk must not seem well
 			s.store.ReadEnded(r.chunk, nil)
 		}

@@ -75,7 +75,7 @@ func newMetrics(store *chunkstore.Store) *metrics {
 	return m
 }
 
-func (m *metrics) answered(route string, status int, took time.Duration) {
+func (m *metrics) responded(route string, status int, took time.Duration) {
 	m.requests.WithLabelValues(route, strconv.Itoa(status)).Inc()
 	m.seconds.WithLabelValues(route).Observe(took.Seconds())
 }

@@ -153,7 +153,7 @@ func TestRoutes(t *testing.T) {
 	})
 }
 
-// A client that was given a DataNode's address must not take the answer for a
+// A client that was given a DataNode's address must not take the response for a
 // file that is missing.
 func TestRoutesOfANameNode(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -176,7 +176,7 @@ func TestStatChunks(t *testing.T) {
 		for id := dfs.ChunkID(1); id <= 3; id++ {
 			put(t, d, id, content(byte(id), int(id)*10), "")
 		}
-		ask := func(body string) answer {
+		ask := func(body string) reply {
 			return do(t, request(t, "POST", d.URL()+"/chunks/stat", nil, []byte(body)))
 		}
 		a := ask(`{"ids":["0000000000000003","0000000000000009","0000000000000001"]}`)
@@ -323,7 +323,7 @@ func TestCloseLetsTransfersFinish(t *testing.T) {
 		if _, err := conn.Write(data[140_000:]); err != nil {
 			t.Fatal(err)
 		}
-		if a := readAnswer(t, conn); a.status != http.StatusCreated {
+		if a := readResponse(t, conn); a.status != http.StatusCreated {
 			t.Errorf("%d %s", a.status, a.body)
 		}
 		<-closed

@@ -42,7 +42,7 @@ func TestTermIsNotedBeforeItsOrders(t *testing.T) {
 	beat := func(term uint64, wantWrites, wantQueued int, ids ...dfs.ChunkID) {
 		t.Helper()
 		writes = 0
-		s.answer = ordered(term, verifyOrders(ids...)...)
+		s.response = ordered(term, verifyOrders(ids...)...)
 		h.beat(t.Context())
 		if writes != wantWrites || len(s.taken) != wantQueued {
 			t.Errorf("term %d: %d writes, %d orders in the queue; want %d, %d", term, writes, len(s.taken), wantWrites, wantQueued)
@@ -80,7 +80,7 @@ func TestADoubtedLeaderOnlyAddsReplicas(t *testing.T) {
 	h, s, _ := newTestHeartbeater(t)
 	for doubted, want := range map[bool]int{true: 1, false: 5} {
 		s.taken, h.doubts = nil, func() bool { return doubted }
-		s.answer = ordered(1, protocol.Order{Kind: protocol.OrderVerify}, protocol.Order{Kind: protocol.OrderCopy},
+		s.response = ordered(1, protocol.Order{Kind: protocol.OrderVerify}, protocol.Order{Kind: protocol.OrderCopy},
 			protocol.Order{Kind: protocol.OrderTrim}, protocol.Order{Kind: protocol.OrderDelete}, protocol.Order{Kind: protocol.OrderTrimShards})
 		if h.beat(t.Context()); len(s.taken) != want {
 			t.Errorf("doubted %t: %v are taken, want %d", doubted, s.taken, want)
@@ -93,9 +93,9 @@ func TestHeartbeatsReportOnCommands(t *testing.T) {
 	h, s, _ := newTestHeartbeater(t)
 	h.standing.accept()
 	h.doubts = func() bool { return true }
-	beat := func(answer responder, received uint64, results int) {
+	beat := func(response responder, received uint64, results int) {
 		t.Helper()
-		s.answer = answer
+		s.response = response
 		h.beat(t.Context())
 		if said := s.last().Commands; said.Received != received || len(said.Results) != results {
 			t.Errorf("the heartbeat says %+v; want %d received and %d results", said, received, results)
@@ -116,7 +116,7 @@ func TestGenerationsCountBeforeTerms(t *testing.T) {
 	h, s := heartbeaterOn(t, st)
 	beat := func(generation, term uint64, believed bool, queued int, ids ...dfs.ChunkID) {
 		t.Helper()
-		s.answer = replies(protocol.HeartbeatReply{ClusterID: clusterA, Generation: generation, Term: term, Orders: verifyOrders(ids...)})
+		s.response = replies(protocol.HeartbeatReply{ClusterID: clusterA, Generation: generation, Term: term, Orders: verifyOrders(ids...)})
 		h.beat(t.Context())
 		if (h.failures == 0) != believed || len(s.taken) != queued {
 			t.Errorf("generation %d, term %d: %d failures, %d orders in the queue", generation, term, h.failures, len(s.taken))
@@ -154,9 +154,9 @@ func TestGenerationsCountBeforeTerms(t *testing.T) {
 func TestUrgentHeartbeats(t *testing.T) {
 	refusal := fails(dfs.Conflict, "dn1 is alive elsewhere")
 	for name, c := range map[string]struct {
-		answer responder
-		news   []time.Duration
-		want   []time.Duration // when heartbeats are sent
+		response responder
+		news     []time.Duration
+		want     []time.Duration // when heartbeats are sent
 	}{
 		"none":          {yes, nil, []time.Duration{0, 2 * time.Second, 4 * time.Second}},
 		"together":      {yes, []time.Duration{10 * time.Millisecond, 20 * time.Millisecond, 199 * time.Millisecond}, []time.Duration{0, urgentInterval, urgentInterval + 2*time.Second, urgentInterval + 4*time.Second}},
@@ -170,9 +170,9 @@ func TestUrgentHeartbeats(t *testing.T) {
 				h.standing.accept()
 				began := time.Now()
 				var sent []time.Duration
-				s.answer = func(n int, r protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
+				s.response = func(n int, r protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
 					sent = append(sent, time.Since(began))
-					return c.answer(n, r)
+					return c.response(n, r)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 4900*time.Millisecond)
 				defer cancel()

@@ -97,7 +97,7 @@ func TestStalledDownstream(t *testing.T) {
 			size     int
 			pipeline string
 		}{
-			{1000, "dn2,dn3"},    // it fits into the buffers of the kernel: the answer never comes
+			{1000, "dn2,dn3"},    // it fits into the buffers of the kernel: the response never comes
 			{8 << 20, "dn2,dn3"}, // it does not: the body never goes
 			{1000, "dn3,dn2"},    // the last one hangs: the one before it says so, and is not blamed
 		}
@@ -120,9 +120,9 @@ func TestLyingDownstream(t *testing.T) {
 		data := content(1, 1000)
 		var next dfs.ChunkID
 		for name, c := range map[string]struct {
-			answer  func(id string) string
-			durable []dfs.NodeID
-			failed  map[dfs.NodeID]dfs.Code
+			response func(id string) string
+			durable  []dfs.NodeID
+			failed   map[dfs.NodeID]dfs.Code
 		}{
 			"names strangers": {func(id string) string {
 				return fmt.Sprintf(`{"id":%q,"size":1000,"crc32c":%q,"nodes":["dn2","dn1","dn7"]}`, id, dfs.ChecksumOf(data))
@@ -139,7 +139,7 @@ func TestLyingDownstream(t *testing.T) {
 			liar := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body) // whatever came
 				w.WriteHeader(http.StatusCreated)
-				_, _ = io.WriteString(w, c.answer(filepath.Base(r.URL.Path)))
+				_, _ = io.WriteString(w, c.response(filepath.Base(r.URL.Path)))
 			})).URL
 			n.told(t, "dn2", liar)
 			next++
@@ -160,7 +160,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 		n, nodes := three(t, nil)
 		data := content(1, 1000)
 		var next dfs.ChunkID
-		answer := func(status int, body string) string {
+		respond := func(status int, body string) string {
 			return port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body) // whatever came
 				w.Header().Set("X-Marker", marker)
@@ -169,12 +169,12 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 			})).URL
 		}
 		for name, url := range map[string]string{
-			"an error of ours":         answer(507, `{"error":{"code":"no_space","message":"`+marker+`"}}`),
-			"an error of a later kind": answer(409, `{"error":{"code":"`+marker+`","message":"`+marker+`"}}`),
-			"another server":           answer(404, "<html>"+marker),
-			"no JSON":                  answer(201, marker),
-			"another field":            answer(201, `{"`+marker+`":1,"id":"`+marker+`"}`),
-			"of those behind it": answer(201, `{"id":"ID","size":1000,"crc32c":"`+dfs.ChecksumOf(data).String()+
+			"an error of ours":         respond(507, `{"error":{"code":"no_space","message":"`+marker+`"}}`),
+			"an error of a later kind": respond(409, `{"error":{"code":"`+marker+`","message":"`+marker+`"}}`),
+			"another server":           respond(404, "<html>"+marker),
+			"no JSON":                  respond(201, marker),
+			"another field":            respond(201, `{"`+marker+`":1,"id":"`+marker+`"}`),
+			"of those behind it": respond(201, `{"id":"ID","size":1000,"crc32c":"`+dfs.ChecksumOf(data).String()+
 				`","nodes":["dn2"],"failed":[{"id":"dn3","error":{"code":"`+marker+`","message":"`+marker+`"}}]}`),
 			"nobody":           nobodyListens(t),
 			"no such host":     "http://" + marker + ".invalid:9000",
@@ -261,8 +261,8 @@ func TestBadUploads(t *testing.T) {
 	})
 }
 
-// raw sends bytes as they are, ends the sending side, and reads the answer.
-func raw(t *testing.T, d *datanode.DataNode, head string, body []byte) answer {
+// raw sends bytes as they are, ends the sending side, and reads the response.
+func raw(t *testing.T, d *datanode.DataNode, head string, body []byte) reply {
 	t.Helper()
 	conn := dial(t, d)
 	defer conn.Close()
@@ -270,7 +270,7 @@ func raw(t *testing.T, d *datanode.DataNode, head string, body []byte) answer {
 		t.Fatal(err)
 	}
 	succeeds(t, conn.CloseWrite())
-	return readAnswer(t, conn)
+	return readResponse(t, conn)
 }
 
 func dial(t *testing.T, d *datanode.DataNode) port.Conn {
@@ -278,14 +278,14 @@ func dial(t *testing.T, d *datanode.DataNode) port.Conn {
 	return port.Dial(t, strings.TrimPrefix(d.URL(), "http://"))
 }
 
-func readAnswer(t *testing.T, conn net.Conn) answer {
+func readResponse(t *testing.T, conn net.Conn) reply {
 	t.Helper()
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	succeeds(t, err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	succeeds(t, err)
-	return answer{response.StatusCode, response.Header, body}
+	return reply{response.StatusCode, response.Header, body}
 }
 
 // A sender that goes away in the middle leaves nothing anywhere.
@@ -322,7 +322,7 @@ func TestSlowBodyIsCut(t *testing.T) {
 		if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\nX-DFS-CRC32C: 12345678\r\n\r\nsome"); err != nil {
 			t.Fatal(err)
 		}
-		if a := readAnswer(t, conn); a.code(t) != dfs.Timeout {
+		if a := readResponse(t, conn); a.code(t) != dfs.Timeout {
 			t.Errorf("status %d: %s", a.status, a.body)
 		}
 		checkHoldsNot(t, d, 1)

@@ -12,7 +12,7 @@ import (
 )
 
 // recorder remembers the status and sees to it that nobody holds a connection
-// for ever, by a body that does not come or an answer that is not read. It
+// for ever, by a body that does not come or a response that is not read. It
 // passes ReadFrom on, without which nothing is sent straight from the page
 // cache.
 type recorder struct {
@@ -20,7 +20,7 @@ type recorder struct {
 	status int
 	body   *body
 	cork   *corked
-	limit  time.Duration // for the rest of the body, and for the answer; transfers extend it piece by piece
+	limit  time.Duration // for the rest of the body, and for the response; transfers extend it piece by piece
 	pass   enrolment.Pass
 }
 
@@ -28,7 +28,7 @@ type recorder struct {
 // returns.
 func record(w http.ResponseWriter, r *http.Request, limit time.Duration) (*recorder, *http.Request) {
 	control := http.NewResponseController(w)
-	_ = control.SetWriteDeadline(time.Time{}) // the last answer's; fails only when the connection is closed
+	_ = control.SetWriteDeadline(time.Time{}) // the last response's; fails only when the connection is closed
 	rec := &recorder{ResponseWriter: w, body: &body{done: true}, cork: corkOf(r), limit: limit}
 	if r.Body == nil || r.Body == http.NoBody {
 		return rec, r
@@ -57,11 +57,11 @@ func (r *recorder) WriteHeader(status int) {
 // Sign implements protocol.Signer.
 func (r *recorder) Sign(status int, body []byte) {
 	if signature := r.pass.Signature; !signature.IsZero() {
-		r.Header().Set(protocol.HeaderAnswerMAC, signature.OfAnswer(status, body))
+		r.Header().Set(protocol.HeaderResponseMAC, signature.OfResponse(status, body))
 	}
 }
 
-// finish puts the answer on its way.
+// finish puts the response on its way.
 func (r *recorder) finish() {
 	_ = http.NewResponseController(r.ResponseWriter).Flush() // fails when the caller is gone
 	_ = r.cork.release()                                     // the same

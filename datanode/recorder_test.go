@@ -23,7 +23,7 @@ func dialPatiently(t *testing.T, d *datanode.DataNode) net.Conn {
 	return conn
 }
 
-// A body that never comes keeps neither the answer back nor the connection open.
+// A body that never comes keeps neither the response back nor the connection open.
 func TestBodyThatNeverComes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		_, d, _ := one(t)

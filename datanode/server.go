@@ -151,7 +151,7 @@ func (s *server) handler() http.Handler {
 			if err != nil {
 				e = endpoint{protocol.Route{Pattern: pattern}, refuse(err)}
 			}
-			s.answer(w, r, e)
+			s.respond(w, r, e)
 		})
 	}
 	for _, pattern := range nameNodePatterns() {
@@ -168,7 +168,7 @@ func (s *server) handler() http.Handler {
 
 func (s *server) refuseUnknown(why func(path string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s.answer(w, r, endpoint{protocol.Route{Pattern: protocol.Unknown.Pattern}, refuse(why(r.URL.Path))})
+		s.respond(w, r, endpoint{protocol.Route{Pattern: protocol.Unknown.Pattern}, refuse(why(r.URL.Path))})
 	}
 }
 
@@ -210,8 +210,8 @@ func refuseDelete(http.ResponseWriter, *http.Request) error {
 	return dfs.Errorf(dfs.Forbidden, "only the NameNode leader can have chunks deleted; delete the file instead")
 }
 
-// answer is what every request goes through.
-func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
+// respond is what every request goes through.
+func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 	w.Header().Set(protocol.HeaderNodeID, string(s.id))
 	if cluster := s.store.Identity().ClusterID; cluster != "" {
 		w.Header().Set(protocol.HeaderClusterID, string(cluster))
@@ -230,11 +230,11 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 	started := time.Now()
 	var err error
 	defer func() {
-		// Connections may be closed as soon as the gate is empty, and an answer
+		// Connections may be closed as soon as the gate is empty, and a response
 		// must be on its way by then.
 		recorder.finish()
 		took := time.Since(started)
-		s.metrics.answered(e.Pattern, recorder.status, took)
+		s.metrics.responded(e.Pattern, recorder.status, took)
 		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
 			s.maintenance.ServedClient(took)
 		}
@@ -256,7 +256,7 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 			s.log.Error("a handler panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 			err = errors.New("panic")
 			if w.status != 0 {
-				panic(http.ErrAbortHandler) // the answer has begun: only cutting it off tells of the failure
+				panic(http.ErrAbortHandler) // the response has begun: only cutting it off tells of the failure
 			}
 		}
 	}()

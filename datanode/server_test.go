@@ -38,7 +38,7 @@ func newTestServer(t testing.TB) (*server, *chunkstore.Store) {
 func TestPanicIsSurvived(t *testing.T) {
 	s, _ := newTestServer(t)
 	w := httptest.NewRecorder()
-	s.answer(w, httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(http.ResponseWriter, *http.Request) error { panic("oh") }})
+	s.respond(w, httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(http.ResponseWriter, *http.Request) error { panic("oh") }})
 	var reply protocol.ErrorReply
 	if err := json.Unmarshal(w.Body.Bytes(), &reply); err != nil || w.Code != 500 || reply.Error.Code != dfs.Internal {
 		t.Errorf("%d %s", w.Code, w.Body)
@@ -49,7 +49,7 @@ func TestPanicIsSurvived(t *testing.T) {
 				t.Error("an answer that has begun is not cut off")
 			}
 		}()
-		s.answer(httptest.NewRecorder(), httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(w http.ResponseWriter, _ *http.Request) error {
+		s.respond(httptest.NewRecorder(), httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(w http.ResponseWriter, _ *http.Request) error {
 			w.WriteHeader(200)
 			panic("oh")
 		}})

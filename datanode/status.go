@@ -125,7 +125,7 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 }
 
 // health is bad when a person has to do something before this node works.
-// While some directories serve it does work, and the answer names the others.
+// While some directories serve it does work, and the response names the others.
 func (s *server) health(w http.ResponseWriter, _ *http.Request) error {
 	err := s.standing.ill()
 	reading := s.store.Ready()

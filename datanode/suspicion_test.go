@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-func suspect(t *testing.T, d *datanode.DataNode, id dfs.ChunkID) answer {
+func suspect(t *testing.T, d *datanode.DataNode, id dfs.ChunkID) reply {
 	t.Helper()
 	return do(t, request(t, http.MethodPost, chunkURL(d, id)+"/verify", http.Header{protocol.HeaderNodeID: {string(d.ID())}}, nil))
 }

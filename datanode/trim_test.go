@@ -267,7 +267,7 @@ func trimsOver(t *testing.T, d *datanode.DataNode) (sum int) {
 	return sum
 }
 
-func verifying(t *testing.T, d *datanode.DataNode, ids ...dfs.ChunkID) answer {
+func verifying(t *testing.T, d *datanode.DataNode, ids ...dfs.ChunkID) reply {
 	t.Helper()
 	body, err := json.Marshal(protocol.StatChunksRequest{IDs: ids, Verify: true})
 	succeeds(t, err)
@@ -317,17 +317,17 @@ func TestConfirmations(t *testing.T) {
 		came(t, d, "trim", "failed", 1)
 		checkHolds(t, d, 1, data)
 
-		answerNow, asked := make(chan struct{}), make(chan struct{})
+		responseNow, asked := make(chan struct{}), make(chan struct{})
 		n.order(t, "dn1", trimOrder(4, data, 1, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
 			close(asked)
-			<-answerNow
+			<-responseNow
 			protocol.WriteError(w, dfs.Errorf(dfs.Unavailable, "not now"))
 		})))
 		<-asked
 		if got := confirmed(t, d, 4, 2); !slices.Equal(got, []protocol.ChunkInfo{infoOf(2, data)}) {
 			t.Errorf("while chunk 4 is going: confirmed %v", got)
 		}
-		close(answerNow)
+		close(responseNow)
 		came(t, d, "trim", "failed", 2)
 		if got := confirmed(t, d, 4); !slices.Equal(got, []protocol.ChunkInfo{infoOf(4, data)}) {
 			t.Errorf("after all chunk 4 stays: confirmed %v", got)
@@ -344,16 +344,16 @@ func TestTermEndsDuringATrim(t *testing.T) {
 		n, d, _ := one(t)
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
-		answerNow, asked := make(chan struct{}), make(chan struct{})
+		responseNow, asked := make(chan struct{}), make(chan struct{})
 		n.order(t, "dn1", trimOrder(1, data, 1, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
 			close(asked)
-			<-answerNow
+			<-responseNow
 			has(infoOf(1, data))(w, r)
 		})))
 		<-asked
 		n.set(func(n *nameNode) { n.term++ })
 		n.order(t, "dn1")
-		close(answerNow)
+		close(responseNow)
 		came(t, d, "trim", "refused", 1)
 		checkHolds(t, d, 1, data)
 	})

@@ -97,7 +97,7 @@ func TestKeyWithoutGrantsChangesNothing(t *testing.T) {
 func TestRefusalsTellNothing(t *testing.T) {
 	r := securedRig(t)
 	k := r.key("k", "write:/t1")
-	answers := func() (all []string) {
+	responses := func() (all []string) {
 		for _, text := range []string{"/t12", "/t12/f", "/t12/f/below"} {
 			p := r.path(text)
 			for _, c := range []Command{
@@ -113,9 +113,9 @@ func TestRefusalsTellNothing(t *testing.T) {
 		}
 		return all
 	}
-	with := answers()
+	with := responses()
 	_, err := r.apply(&Delete{Path: r.path("/t12"), Recursive: true})
-	if without := answers(); err != nil || !slices.Equal(with, without) {
+	if without := responses(); err != nil || !slices.Equal(with, without) {
 		t.Errorf("the answers differ (%v):\n%q\n%q", err, with, without)
 	}
 }

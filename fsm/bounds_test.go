@@ -54,8 +54,8 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 				if refused := dfs.CodeOf(err) == dfs.Invalid; refused != test.refused || !refused && result.Index != first.Index {
 					t.Fatalf("the second is answered %+v, %v; want a refusal: %t", result, err, test.refused)
 				}
-				if _, answer, known := r.m.Freeze().Answer(RequestInfo{ID: "once", Digest: test.second}, other); !known || (answer != nil) != test.refused {
-					t.Fatalf("it is remembered as %v, %t", answer, known)
+				if _, response, known := r.m.Freeze().Response(RequestInfo{ID: "once", Digest: test.second}, other); !known || (response != nil) != test.refused {
+					t.Fatalf("it is remembered as %v, %t", response, known)
 				}
 				r.wantTree("/a")
 			})
@@ -100,7 +100,7 @@ func TestRememberedAnswersAreSmall(t *testing.T) {
 	check := func() {
 		t.Helper()
 		r.m.Read(func(s *State) {
-			s.requests.Scan(func(known *request.Answer) bool {
+			s.requests.Scan(func(known *request.Response) bool {
 				size := len(known.Result.Path) + 8*len(known.Result.NeedInventory)
 				if known.Err != nil {
 					size += len(known.Err.Message)

@@ -376,7 +376,7 @@ func checkNames(s *State) error {
 func checkRequests(s *State) error {
 	var faults []error
 	last, ordered := uint64(0), 0
-	s.requests.Scan(func(known *request.Answer) bool {
+	s.requests.Scan(func(known *request.Response) bool {
 		ordered++
 		id := known.ID
 		if found, _ := s.requests.Get(id); found != known {
@@ -574,7 +574,7 @@ func TestInvariantsAreSeen(t *testing.T) {
 			r, _ := s.requests.Get("request-4")
 			r.Index = s.applied + 1
 		}},
-		{"requests out of order", "comes after", func(s *State) { s.requests.Add(&request.Answer{ID: "late", Index: 1}) }},
+		{"requests out of order", "comes after", func(s *State) { s.requests.Add(&request.Response{ID: "late", Index: 1}) }},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -603,7 +603,7 @@ func TestDamagedReplicas(t *testing.T) {
 			one.Corrupt, one.Removed = one.Removed, nil
 		}
 		r.beat(one)
-		r.beat(one) // the answer was lost: the same again
+		r.beat(one) // the response was lost: the same again
 	}
 	for i, step := range []struct {
 		node     NodeNum

@@ -269,7 +269,7 @@ func referenceFiles(t testing.TB, s *State) []byte {
 		return d.record(poolJSON{id, p.Touched, p.First, p.Reserved, p.Left})
 	})
 	d.begin("requests")
-	s.requests.Scan(func(known *request.Answer) bool {
+	s.requests.Scan(func(known *request.Response) bool {
 		r := requestJSON{
 			ID: known.ID, Index: known.Index, Command: number(known.Command), At: known.Result.Index, Upload: uint64(known.Result.Upload),
 			First: uint64(known.Result.First), Count: known.Result.Count, Path: known.Result.Path, Size: known.Result.Size,
@@ -404,10 +404,10 @@ func TestDocumentsAreWhatEncodingJSONWrites(t *testing.T) {
 		n.URL, n.Rack = "\"\\/\b\f\n\r\t\x00\x1f\x7f", "<&>\u2028\u2029\xff\u00e9\U0001f600"
 		s.clock = -5
 		sameAsReference(t, s)
-		s.requests.Add(&request.Answer{ID: "x", Index: 1<<64 - 1, Result: Result{
+		s.requests.Add(&request.Response{ID: "x", Index: 1<<64 - 1, Result: Result{
 			Index: 1<<64 - 1, Upload: 1<<64 - 1, First: 1<<64 - 1, Count: -1, Size: -1, Node: 5, NeedInventory: []NodeNum{1, 4}, More: true,
 		}})
-		s.requests.Add(&request.Answer{ID: "y", Err: &dfs.Error{Message: "a message without a code"}})
+		s.requests.Add(&request.Response{ID: "y", Err: &dfs.Error{Message: "a message without a code"}})
 		sameAsReference(t, s)
 	})
 }

@@ -199,7 +199,7 @@ func FuzzApplySequence(f *testing.F) {
 			}
 			index++
 			entry := d.next()
-			first, second := answerOf(straight.Apply(index, entry)), answerOf(broken.Apply(index, entry))
+			first, second := respondOf(straight.Apply(index, entry)), respondOf(broken.Apply(index, entry))
 			if !reflect.DeepEqual(first, second) {
 				t.Fatalf("entry %d, %q: one answers %+v and one %+v", index, entry, first, second)
 			}

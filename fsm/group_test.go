@@ -36,13 +36,13 @@ func TestGroup(t *testing.T) {
 	}
 	grouped, single := newRig(t), newRig(t)
 	var entries [][]byte
-	var want []answer
+	var want []response
 	for i, a := range asks(grouped) {
 		entry := Encode(a.command, a.request, epoch.Add(time.Duration(i)*time.Second))
 		entries = append(entries, entry)
-		want = append(want, answersOf(single.m.ApplyGroup(1, entry))...)
+		want = append(want, respondsOf(single.m.ApplyGroup(1, entry))...)
 	}
-	got := answersOf(grouped.applyGroup(entries...))
+	got := respondsOf(grouped.applyGroup(entries...))
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("the group answers\n%+v; one by one it is\n%+v", got, want)
 	}
@@ -57,9 +57,9 @@ func TestGroup(t *testing.T) {
 	compare(t, grouped.m.Freeze(), single.m.Freeze())
 	compare(t, grouped.m.Freeze(), restored(t, grouped.m).Freeze())
 
-	// The whole group again, as after a lost answer, in another order.
-	again := answersOf(grouped.applyGroup(entries[5], entries[1], entries[0]))
-	if !reflect.DeepEqual(again, []answer{want[5], want[1], want[0]}) {
+	// The whole group again, as after a lost response, in another order.
+	again := respondsOf(grouped.applyGroup(entries[5], entries[1], entries[0]))
+	if !reflect.DeepEqual(again, []response{want[5], want[1], want[0]}) {
 		t.Fatalf("a retry got %+v", again)
 	}
 }

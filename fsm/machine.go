@@ -53,7 +53,7 @@ type Outcome struct {
 }
 
 // Apply carries out the log entry at index, which asks for one command, and
-// returns its outcome. The same request ID gets the first answer again.
+// returns its outcome. The same request ID gets the first response again.
 func (m *Machine) Apply(index uint64, data []byte) (Result, error) {
 	outcomes, err := m.ApplyGroup(index, data)
 	if err != nil {
@@ -122,7 +122,7 @@ func (m *Machine) Halted() error {
 	return m.halted
 }
 
-// execute gives a known request its first answer again and carries out any
+// execute gives a known request its first response again and carries out any
 // other.
 func (m *Machine) execute(index uint64, e entry) (Result, error) {
 	s := m.state
@@ -141,7 +141,7 @@ func (m *Machine) execute(index uint64, e entry) (Result, error) {
 	if e.Request != "" {
 		s.remember(&e, index, result, err)
 	}
-	result.Parent = 0 // the first answer has the whole path
+	result.Parent = 0 // the first response has the whole path
 	return result, err
 }
 
@@ -190,10 +190,10 @@ func (m *Machine) endTransaction() {
 	m.tx = transaction{} // or it would keep a replaced state in memory
 }
 
-// remember keeps the answer to a request. From level 2 on that takes little,
+// remember keeps the response to a request. From level 2 on that takes little,
 // whatever was asked, and what there was no room for may be asked again.
 func (s *tables) remember(e *entry, index uint64, result Result, err error) {
-	r := &request.Answer{ID: e.Request, Index: index, Command: e.Number, Result: result}
+	r := &request.Response{ID: e.Request, Index: index, Command: e.Number, Result: result}
 	if err != nil {
 		r.Err = dfs.ErrorOf(err)
 		if s.level < dfs.Level012 {
@@ -212,9 +212,9 @@ func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 	s.requests.Add(r)
 }
 
-// repeat gives a request the answer that it was given first. Where a file is that
-// it made, the answer says as of now; nothing when its directory is gone.
-func (s *tables) repeat(r *request.Answer, command number, digest uint64) (Result, error) {
+// repeat gives a request the response that it was given first. Where a file is that
+// it made, the response says as of now; nothing when its directory is gone.
+func (s *tables) repeat(r *request.Response, command number, digest uint64) (Result, error) {
 	switch {
 	case requestKind(r.Command) != requestKind(command):
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used for another kind of call; take a new one for each mutation")

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxBytesPerFile is what a file of one chunk may take in memory, the answers
+// maxBytesPerFile is what a file of one chunk may take in memory, the responses
 // that are remembered for a while not counted. It took 158 when this was written.
 const maxBytesPerFile = 200
 

@@ -16,7 +16,7 @@ const (
 )
 
 // Copy copies without moving a byte, also out of a snapshot, and makes missing parents. A file
-// takes one command. For a directory the answer has More and an ID, and the same Copy is
+// takes one command. For a directory the response has More and an ID, and the same Copy is
 // proposed with that as its Job until More is gone. The last one shows the whole tree, as it
 // was at the first. A job is a lease, so one that nobody goes on with leaves nothing behind.
 type Copy struct {

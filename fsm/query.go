@@ -153,9 +153,9 @@ func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, m
 	return s.page(path, after, limit)
 }
 
-// Answer returns what the request was answered, if it is remembered. An ID that
+// Response returns what the request was answered, if it is remembered. An ID that
 // was used to ask for something else gets the refusal that Apply would give.
-func (s *State) Answer(request RequestInfo, command Command) (result Result, err error, known bool) {
+func (s *State) Response(request RequestInfo, command Command) (result Result, err error, known bool) {
 	r, ok := s.requests.Get(request.ID)
 	if !ok || request.ID == "" {
 		return Result{}, nil, false
@@ -174,7 +174,7 @@ func (s *State) Memory() (oldest uint64, whole bool) {
 	return oldest, false
 }
 
-// Remembers tells whether the answer to a request is remembered.
+// Remembers tells whether the response to a request is remembered.
 func (s *State) Remembers(id dfs.RequestID) bool {
 	_, ok := s.requests.Get(id)
 	return ok

@@ -530,7 +530,7 @@ func TestSameLogSameState(t *testing.T) {
 			d.renew(straight, broken)
 			compare(t, straight.Freeze(), broken.Freeze())
 		}
-		first, second := answersOf(straight.ApplyGroup(index, entry)), answersOf(broken.ApplyGroup(index, entry))
+		first, second := respondsOf(straight.ApplyGroup(index, entry)), respondsOf(broken.ApplyGroup(index, entry))
 		if !reflect.DeepEqual(first, second) {
 			t.Fatalf("entry %d, %q: one answers %+v and one %+v", index, entry, first, second)
 		}

@@ -10,32 +10,32 @@ import (
 )
 
 // answers are what a client can tell apart.
-type answer struct {
+type response struct {
 	result  Result
 	code    dfs.Code
 	message string
 }
 
-func answerOf(result Result, err error) answer {
+func respondOf(result Result, err error) response {
 	if err != nil {
-		return answer{result, dfs.CodeOf(err), dfs.MessageOf(err)}
+		return response{result, dfs.CodeOf(err), dfs.MessageOf(err)}
 	}
-	return answer{result: result}
+	return response{result: result}
 }
 
-// answersOf an entry; of one that was refused as a whole, a single one.
-func answersOf(outcomes []Outcome, err error) []answer {
+// respondsOf an entry; of one that was refused as a whole, a single one.
+func respondsOf(outcomes []Outcome, err error) []response {
 	if err != nil {
-		return []answer{answerOf(Result{}, err)}
+		return []response{respondOf(Result{}, err)}
 	}
-	var answers []answer
+	var responses []response
 	for _, o := range outcomes {
-		answers = append(answers, answerOf(o.Result, o.Err))
+		responses = append(responses, respondOf(o.Result, o.Err))
 	}
-	return answers
+	return responses
 }
 
-// A retry gets the first answer, word for word, and changes nothing: at once,
+// A retry gets the first response, word for word, and changes nothing: at once,
 // after a snapshot, and when the world has moved on.
 func TestRetryGetsTheFirstAnswer(t *testing.T) {
 	tests := []struct {
@@ -80,7 +80,7 @@ func TestRetryGetsTheFirstAnswer(t *testing.T) {
 			r.nodes(2)
 			r.write("/d/f", 1)
 			c := test.make(r)
-			first := answerOf(r.applyAs("again", c))
+			first := respondOf(r.applyAs("again", c))
 			if first.code != test.code {
 				t.Fatalf("the first answer is %+v; want %q", first, test.code)
 			}
@@ -92,14 +92,14 @@ func TestRetryGetsTheFirstAnswer(t *testing.T) {
 			} {
 				disturb()
 				before := content(t, r.m.Freeze())
-				if again := answerOf(r.applyAs("again", c)); !reflect.DeepEqual(again, first) {
+				if again := respondOf(r.applyAs("again", c)); !reflect.DeepEqual(again, first) {
 					t.Fatalf("the answer was %+v and is %+v", first, again)
 				}
 				if string(before) != string(content(t, r.m.Freeze())) {
 					t.Fatal("a retry took effect")
 				}
-				result, err, known := r.m.Freeze().Answer(RequestInfo{ID: "again"}, c)
-				if !known || !reflect.DeepEqual(answerOf(result, err), first) {
+				result, err, known := r.m.Freeze().Response(RequestInfo{ID: "again"}, c)
+				if !known || !reflect.DeepEqual(respondOf(result, err), first) {
 					t.Fatalf("it is remembered as %+v, %v, %t", result, err, known)
 				}
 			}
@@ -119,10 +119,10 @@ func TestRequestIDOfAnotherCall(t *testing.T) {
 	if _, err := r.applyAs("once", &Mkdir{Path: r.path("/a")}); err != nil {
 		t.Fatalf("the misuse has spoilt the memory: %v", err)
 	}
-	if _, _, known := r.m.Freeze().Answer(RequestInfo{ID: "never"}, &Mkdir{}); known {
+	if _, _, known := r.m.Freeze().Response(RequestInfo{ID: "never"}, &Mkdir{}); known {
 		t.Fatal("a request that never came is known")
 	}
-	if _, _, known := r.m.Freeze().Answer(RequestInfo{ID: ""}, &Mkdir{}); known {
+	if _, _, known := r.m.Freeze().Response(RequestInfo{ID: ""}, &Mkdir{}); known {
 		t.Fatal("the request without ID is known")
 	}
 }
@@ -172,7 +172,7 @@ func TestRequestsAreForgottenInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range map[int]bool{0: false, 18: false, 19: true, 20: false, 21: true, request.Max + 19: true} {
-		if _, _, known := s.Answer(RequestInfo{ID: dfs.RequestID(fmt.Sprint(i))}, &Mkdir{}); known != want {
+		if _, _, known := s.Response(RequestInfo{ID: dfs.RequestID(fmt.Sprint(i))}, &Mkdir{}); known != want {
 			t.Errorf("request %d is remembered: %t; want %t", i, known, want)
 		}
 	}

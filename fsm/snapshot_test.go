@@ -331,8 +331,8 @@ func TestSnapshotComesInPieces(t *testing.T) {
 	s := r.m.Freeze()
 	long := strings.Repeat("<ü>\"\\ 0123456789", 3*65536/10)
 	id := dfs.RequestID("long")
-	answer := &request.Answer{ID: id, Index: s.applied, Command: uint64(numberOf(&Mkdir{})), Err: &dfs.Error{Code: dfs.Exists, Message: long}}
-	s.requests.Add(answer)
+	response := &request.Response{ID: id, Index: s.applied, Command: uint64(numberOf(&Mkdir{})), Err: &dfs.Error{Code: dfs.Exists, Message: long}}
+	s.requests.Add(response)
 	want := bothDocuments(t, s)
 	snapshot := snapshotOf(t, s)
 	for name, pieces := range map[string]func(io.Reader) io.Reader{

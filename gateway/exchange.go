@@ -44,7 +44,7 @@ var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 
 
 // Protocol speaks a protocol on top of HTTP.
 type Protocol interface {
-	// Serve answers, or returns why it cannot. An error cuts off an answer that has begun.
+	// Serve answers, or returns why it cannot. An error cuts off a response that has begun.
 	Serve(x *Exchange) error
 	// Refuse answers with an error.
 	Refuse(x *Exchange, err error)
@@ -95,7 +95,7 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 	return nil
 }
 
-// Exchange is one request and its answer. It is the io.Reader of the body and the
+// Exchange is one request and its response. It is the io.Reader of the body and the
 // http.ResponseWriter, and holds both to a pace. A transfer that fails may leave a Read or a Write
 // behind; that does no harm.
 type Exchange struct {
@@ -111,17 +111,17 @@ type Exchange struct {
 	cleanup []func()
 	objects []audit.Object
 
-	reading         iolock.Mutex // guards body, bodyErr and Record.In
-	body            admission.Body
-	bodyErr         error
-	expected        bool
-	streams         bool
-	whole, answered atomic.Bool
-	stalled         atomic.Bool // the body has not kept the pace
+	reading          iolock.Mutex // guards body, bodyErr and Record.In
+	body             admission.Body
+	bodyErr          error
+	expected         bool
+	streams          bool
+	whole, responded atomic.Bool
+	stalled          atomic.Bool // the body has not kept the pace
 
-	writing iolock.Mutex        // guards what follows, and Record.Out
-	w       http.ResponseWriter // nil after the end
-	answer  *admission.Answer
+	writing  iolock.Mutex        // guards what follows, and Record.Out
+	w        http.ResponseWriter // nil after the end
+	response *admission.Response
 }
 
 // run serves the request, unless there is a reason to refuse it already.
@@ -145,7 +145,7 @@ func (x *Exchange) run(protocol Protocol, refusal error) {
 		err = x.BodyErr()
 	}
 	if err != nil {
-		if x.Err = err; x.answered.Load() {
+		if x.Err = err; x.responded.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool {
@@ -212,7 +212,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		return 0, x.bodyErr
 	case x.whole.Load():
 		return 0, io.EOF
-	case x.answered.Load():
+	case x.responded.Load():
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := x.body.Read(p)
@@ -252,7 +252,7 @@ func (x *Exchange) Header() http.Header { return x.w.Header() }
 func (x *Exchange) WriteHeader(status int) {
 	x.writing.Lock()
 	defer x.writing.Unlock()
-	if x.w == nil || x.answered.Swap(true) {
+	if x.w == nil || x.responded.Swap(true) {
 		return
 	}
 	if !x.whole.Load() {
@@ -262,7 +262,7 @@ func (x *Exchange) WriteHeader(status int) {
 		x.Header().Set("Retry-After", "1")
 	}
 	x.Header().Set("X-Content-Type-Options", "nosniff")
-	x.Code, x.answer = strconv.Itoa(status), pace.Answer(edge.Gathering(x.w, x.Request))
+	x.Code, x.response = strconv.Itoa(status), pace.Response(edge.Gathering(x.w, x.Request))
 	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
 	x.w.WriteHeader(status)
 }
@@ -275,7 +275,7 @@ func (x *Exchange) Write(p []byte) (int, error) {
 	if x.w == nil {
 		return 0, net.ErrClosed
 	}
-	n, err := x.answer.Write(p)
+	n, err := x.response.Write(p)
 	x.Out += int64(n)
 	return n, untaken(err)
 }

@@ -244,7 +244,7 @@ func (g *Gateway) ServeMetrics(ctx context.Context, listener net.Listener) error
 // Record is one request, for the metrics and the audit log.
 type Record struct {
 	Protocol, Operation string // from small sets
-	Code                string // of the answer; likewise
+	Code                string // of the response; likewise
 	ID                  string // the trace ID
 	Key                 string // name of the one that was proved
 	Address, Subject    string

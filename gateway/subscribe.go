@@ -38,8 +38,8 @@ func (x *Exchange) Push(part []byte) error {
 	if x.w == nil {
 		return net.ErrClosed
 	}
-	x.answer.Restart()
-	n, err := x.answer.Write(part)
+	x.response.Restart()
+	n, err := x.response.Write(part)
 	x.Out += int64(n)
 	if err == nil {
 		err = http.NewResponseController(x.w).Flush()

@@ -23,7 +23,7 @@ func (j *judge) either(servers, daemons string) string {
 func (j *judge) moreMachines(forDaemons string) string {
 	var silent []string
 	for _, n := range j.DataNodes {
-		if !n.answers() && n.Service != "drained" {
+		if !n.responds() && n.Service != "drained" {
 			silent = append(silent, n.ID)
 		}
 	}

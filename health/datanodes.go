@@ -9,8 +9,8 @@ import (
 // usualReplication is how many replicas a file has unless somebody says otherwise.
 const usualReplication = 3
 
-// answers tells whether its heartbeats arrive.
-func (n *DataNode) answers() bool { return n.State != "down" && n.State != "suspect" }
+// responds tells whether its heartbeats arrive.
+func (n *DataNode) responds() bool { return n.State != "down" && n.State != "suspect" }
 
 func (j *judge) dataNodes() {
 	serving := 0
@@ -18,7 +18,7 @@ func (j *judge) dataNodes() {
 		n := &j.DataNodes[i]
 		j.dataNode(n)
 		j.maintenance(n)
-		if n.answers() {
+		if n.responds() {
 			j.disks(n)
 		}
 		if n.Service == "in_service" && !n.Healed {
@@ -45,7 +45,7 @@ func (j *judge) dataNode(n *DataNode) {
 		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
 			fmt.Sprintf("%s %s, or put it back into service with `dfs admin undrain %s`.", p.either("Remove it with", "Shut it down and run"), p.removal(), n.ID))
 	case n.Outdated: // it has a finding of its own
-	case n.Unreachable != "" && (n.answers() || n.Refused):
+	case n.Unreachable != "" && (n.responds() || n.Refused):
 		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s sends heartbeats, but cannot be reached: %s.", n.ID, n.Unreachable),
 			fmt.Sprintf("Open its port in the firewall, or set its %s that every node can reach; `dfs nodes` shows the result.", p.either("--advertise to a host", "-self to a URL")))
 	case n.State == "down" && n.Healed:
@@ -171,7 +171,7 @@ func (j *judge) disks(n *DataNode) {
 func (j *judge) diskless() (ids []string) {
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
-		if n.answers() && n.Reason == "broken" {
+		if n.responds() && n.Reason == "broken" {
 			ids = append(ids, n.ID)
 		}
 	}

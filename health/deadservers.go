@@ -19,7 +19,7 @@ func (j *judge) foldDeadServers() {
 
 func (j *judge) isDead(s *ServerStatus) bool {
 	n := s.DataNode
-	if n == nil || n.answers() || n.Refused || n.Service == "drained" || j.ofDataNode(n).server == "" {
+	if n == nil || n.responds() || n.Refused || n.Service == "drained" || j.ofDataNode(n).server == "" {
 		return false
 	}
 	return s.NameNode == nil || !s.NameNode.Reachable && !s.NameNode.Conflict

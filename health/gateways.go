@@ -22,7 +22,7 @@ const expiresSoon = 14 * day
 func (j *judge) gateways() {
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
-		if n.Server != nil && n.answers() {
+		if n.Server != nil && n.responds() {
 			j.gateway(j.ofDataNode(n), n.Server.Gateways)
 			j.gatewayFull(j.ofDataNode(n), n.Server.TurnedAway)
 			j.certificate(j.ofDataNode(n), n.Server.Certificates)

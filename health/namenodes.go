@@ -149,7 +149,7 @@ func (j *judge) nameNodes() {
 	for i := range j.servers {
 		s := &j.servers[i]
 		isMemberAndRuns := s.NameNode != nil && (s.NameNode.Reachable || s.NameNode.Conflict)
-		if s.Report.NameNodeProblem != "" && s.DataNode.answers() && !isMemberAndRuns {
+		if s.Report.NameNodeProblem != "" && s.DataNode.responds() && !isMemberAndRuns {
 			j.failedNameNode(s)
 			explained[s.NameNode] = true
 		}
@@ -257,7 +257,7 @@ func (j *judge) clocks() {
 	}
 	for _, n := range j.DataNodes {
 		sameServer := slices.ContainsFunc(clocks, func(c clock) bool { return c.id == n.ID })
-		if n.answers() && n.Version != "" && !sameServer { // without a version, the leader has not dialled it yet
+		if n.responds() && n.Version != "" && !sameServer { // without a version, the leader has not dialled it yet
 			clocks, offsets = append(clocks, clock{"DataNode", n.ID, n.URL, n.ClockOffset}), append(offsets, n.ClockOffset)
 		}
 	}
@@ -295,7 +295,7 @@ func (j *judge) versions() {
 		versions[n.Version], level = true, min(level, n.Level)
 	}
 	for _, n := range j.DataNodes {
-		if n.answers() {
+		if n.responds() {
 			versions[n.Version] = true
 		}
 	}

@@ -7,7 +7,7 @@ func (j *judge) pairs() {
 	var unchecked []string
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
-		if !n.answers() {
+		if !n.responds() {
 			continue
 		}
 		if n.PairsUnchecked {

@@ -32,7 +32,7 @@ func (j *judge) byRack() map[string][]*ServerStatus {
 // downRacks names the racks in which no DataNode responds.
 func (j *judge) downRacks() (names []string) {
 	for name, servers := range j.byRack() {
-		if name != "" && !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.answers() }) {
+		if name != "" && !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() }) {
 			names = append(names, name)
 		}
 	}
@@ -64,7 +64,7 @@ func (j *judge) rack(name string, servers []*ServerStatus) Rack {
 		}
 	}
 	slices.SortFunc(rack.Servers, compareNames)
-	rack.Down = !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.answers() })
+	rack.Down = !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() })
 	rack.KeepsQuorum = carrying <= j.spareVotes()
 	rack.KeepsFiles = j.chunksWithout(rack.Servers) == "" || j.spreadOverRacks()
 	effect := "stops nothing"

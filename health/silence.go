@@ -43,7 +43,7 @@ func (j *judge) silenceOf(n *NameNode) silence {
 func (j *judge) unresolvedNames() {
 	var names, servers []string
 	for _, s := range j.servers {
-		if len(s.Report.Unresolved) > 0 && s.DataNode.answers() {
+		if len(s.Report.Unresolved) > 0 && s.DataNode.responds() {
 			names = append(names, s.Report.Unresolved...)
 			servers = append(servers, s.Name)
 		}

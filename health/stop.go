@@ -122,7 +122,7 @@ func (j *judge) machines() (machines []Machine) {
 		n := &j.DataNodes[i]
 		m := of(j.ofDataNode(n))
 		m.dataNodes = append(m.dataNodes, n.ID)
-		m.running = m.running || n.answers()
+		m.running = m.running || n.responds()
 	}
 	for name, m := range all {
 		if !m.running {
@@ -149,7 +149,7 @@ func (s *Status) writesWithout() string {
 	var writable []string
 	for i := range s.DataNodes {
 		n := &s.DataNodes[i]
-		if n.answers() && n.Writable && n.Service == "in_service" {
+		if n.responds() && n.Writable && n.Service == "in_service" {
 			writable = append(writable, n.ID)
 		}
 	}

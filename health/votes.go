@@ -54,7 +54,7 @@ func (j *judge) failedSpares(needed bool) {
 	}
 	for _, failure := range j.Votes.Failures {
 		for _, s := range j.servers {
-			if s.Name != failure.Server || s.DataNode == nil || !s.DataNode.answers() {
+			if s.Name != failure.Server || s.DataNode == nil || !s.DataNode.responds() {
 				continue
 			}
 			p := j.ofDataNode(s.DataNode)
@@ -71,7 +71,7 @@ func (j *judge) keptOut(needed bool) (count int) {
 		state = AtRisk
 	}
 	for _, s := range j.servers {
-		if !s.Report.KeptOut || s.NameNode != nil || !s.DataNode.answers() || s.DataNode.Service != "in_service" {
+		if !s.Report.KeptOut || s.NameNode != nil || !s.DataNode.responds() || s.DataNode.Service != "in_service" {
 			continue
 		}
 		j.add(ServerKeptOut, state, s.Name, fmt.Sprintf("Server %s takes no vote: it was removed from the Raft group, or the cluster was recovered or restored without it.", s.Name),

@@ -29,9 +29,9 @@ type pendingWrite struct {
 	by         fuse.Caller
 	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
-	// answered is set by whoever comes first then: the draft that has its outcome, or the caller that reports a success.
-	answered atomic.Bool
-	ended    atomic.Bool // the draft has taken the bytes, or refused them
+	// responded is set by whoever comes first then: the draft that has its outcome, or the caller that reports a success.
+	responded atomic.Bool
+	ended     atomic.Bool // the draft has taken the bytes, or refused them
 }
 
 // Write implements fuse.RawFileSystem.
@@ -91,7 +91,7 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 		defer buffers.Put(buffer)
 		defer w.ended.Store(true)
 		n, failure = fs.write(ctx, h, w)
-		if w.answered.Swap(true) && failure != nil {
+		if w.responded.Swap(true) && failure != nil {
 			h.LoseWrite(&w.Write, failure)
 		}
 		return failure
@@ -106,7 +106,7 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	switch {
 	case !buffered:
 		return 0, err // its outcome is not known
-	case w.answered.Swap(true):
+	case w.responded.Swap(true):
 		return n, failure
 	}
 	return len(data), nil // the draft waits for the cluster, and is going to have the bytes

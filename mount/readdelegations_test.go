@@ -24,7 +24,7 @@ func TestDefaultMountDelegates(t *testing.T) {
 	b.run("search-path", searchPathAsksForNoMissingName)
 	b.run("edit-elsewhere", oneEditDoesNotSlowTheNextBuild)
 	b.run("new-files", newFileIsNotLookedUpFirst)
-	b.run("links", delegationAnswersForLinks)
+	b.run("links", delegationResponsesForLinks)
 	b.run("revoked-before-the-read", revokedBeforeTheRead)
 	b.run("renamed-during-the-open", renamedDuringTheOpen)
 	b.run("turned-off", delegationsCanBeTurnedOff)
@@ -99,8 +99,8 @@ func newFileIsNotLookedUpFirst(b bed, root string) {
 	b.stored(fmt.Sprint(root, "/project/c/", projectFiles-1), "unpacked")
 }
 
-// delegationAnswersForLinks is a release behind the link current, which another machine then switches.
-func delegationAnswersForLinks(b bed, root string) {
+// delegationResponsesForLinks is a release behind the link current, which another machine then switches.
+func delegationResponsesForLinks(b bed, root string) {
 	const opens = 200
 	b.put(root+"/1/f", "one")
 	b.put(root+"/2/f", "two")

@@ -65,17 +65,17 @@ func TestBackupsAreBounded(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
 		end := n.ServeBackups()
-		answers := make(chan int, 8)
+		responses := make(chan int, 8)
 		for range 8 {
 			go func() {
 				response, err := n.http.Get(n.URL() + "/cluster/backup")
 				if err != nil {
-					answers <- 0
+					responses <- 0
 					return
 				}
 				_, _ = io.Copy(io.Discard, response.Body)
 				_ = response.Body.Close()
-				answers <- response.StatusCode
+				responses <- response.StatusCode
 			}()
 		}
 		virtual.Eventually(t, "all of them wait", func() bool { return n.CallersForBackups() == 8 })
@@ -85,7 +85,7 @@ func TestBackupsAreBounded(t *testing.T) {
 		n.must(http.MethodPost, "/mkdir", `{"path":"/meanwhile"}`, nil)
 		end()
 		for range 8 {
-			if status := <-answers; status != http.StatusOK {
+			if status := <-responses; status != http.StatusOK {
 				t.Fatal(status)
 			}
 		}

@@ -23,9 +23,9 @@ import (
 // benchGroup is a group of three with real HTTP and real disks, its DataNodes
 // (which only answer for chunks), and callers that all share one Caller.
 type benchGroup struct {
-	b      *testing.B
-	names  *leader.Caller
-	answer atomic.Pointer[protocol.ChunkInfo] // what the DataNodes say of any chunk
+	b        *testing.B
+	names    *leader.Caller
+	response atomic.Pointer[protocol.ChunkInfo] // what the DataNodes say of any chunk
 }
 
 func newBenchGroup(b *testing.B) *benchGroup {
@@ -138,7 +138,7 @@ func benchCreate(b *testing.B, callers int, chunks int64) {
 	g := newBenchGroup(b)
 	g.register(4)
 	info := protocol.ChunkInfo{Size: 4096, CRC32C: 0x12345678}
-	g.answer.Store(&info)
+	g.response.Store(&info)
 	g.run(callers, func(i int64) {
 		path := fmt.Sprintf("/files/%d/%d", i/1000, i)
 		var allocation protocol.Allocation
@@ -164,7 +164,7 @@ func benchPut(b *testing.B, callers int, chunks int64) {
 	g := newBenchGroup(b)
 	g.register(4)
 	info := protocol.ChunkInfo{Size: 4096, CRC32C: 0x12345678}
-	g.answer.Store(&info)
+	g.response.Store(&info)
 	var begun atomic.Int64
 	g.run(callers, func(i int64) {
 		put := protocol.PutRequest{Path: fmt.Sprintf("/files/%d/%d", i/1000, i)}
@@ -222,11 +222,11 @@ func (g *benchGroup) statChunks(w http.ResponseWriter, r *http.Request) {
 		protocol.WriteError(w, err)
 		return
 	}
-	answer := protocol.StatChunksReply{Chunks: make([]protocol.ChunkInfo, len(request.IDs))}
+	response := protocol.StatChunksReply{Chunks: make([]protocol.ChunkInfo, len(request.IDs))}
 	for i, id := range request.IDs {
-		answer.Chunks[i] = *g.answer.Load()
-		answer.Chunks[i].ID = id
+		response.Chunks[i] = *g.response.Load()
+		response.Chunks[i].ID = id
 	}
 	w.Header().Set(protocol.HeaderNodeID, r.Header.Get(protocol.HeaderNodeID))
-	protocol.WriteJSON(w, http.StatusOK, answer)
+	protocol.WriteJSON(w, http.StatusOK, response)
 }

@@ -63,17 +63,17 @@ func TestRequestIDWithAnotherRequest(t *testing.T) {
 	})
 }
 
-// stable is an answer without what is drawn anew for each caller.
-func stable(t *testing.T, answer []byte) string {
+// stable is a response without what is drawn anew for each caller.
+func stable(t *testing.T, response []byte) string {
 	t.Helper()
 	var fields map[string]any
-	if err := json.Unmarshal(answer, &fields); err != nil {
-		t.Fatalf("%q: %v", answer, err)
+	if err := json.Unmarshal(response, &fields); err != nil {
+		t.Fatalf("%q: %v", response, err)
 	}
 	return fmt.Sprint(fields)
 }
 
-// A commit that is repeated gets the first answer; with other chunks it is refused,
+// A commit that is repeated gets the first response; with other chunks it is refused,
 // also when the first was lost.
 func TestCommitWithAnotherBody(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestMemoryOfTheNamespace(t *testing.T) {
 		if failure.Code != dfs.NoSpace || !strings.Contains(failure.Message, "memory") || made < 100 {
 			t.Fatalf("after %d directories: %+v", made, failure)
 		}
-		n.must(http.MethodPost, "/mkdir", protocol.MkdirRequest{Path: "/0"}, nil, protocol.HeaderRequestID, "id0") // the answer is remembered
+		n.must(http.MethodPost, "/mkdir", protocol.MkdirRequest{Path: "/0"}, nil, protocol.HeaderRequestID, "id0") // the response is remembered
 		for _, call := range []struct{ method, path, body string }{
 			{http.MethodPut, "/files", `{"path":"/f"}`}, {http.MethodPost, "/files", `{"path":"/f","num_chunks":0}`},
 		} {

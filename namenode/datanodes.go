@@ -36,13 +36,13 @@ func (d *dataNodeClient) Await(ctx context.Context, node fsm.Node, id dfs.ChunkI
 }
 
 func (d *dataNodeClient) askHolding(ctx context.Context, node fsm.Node, request protocol.StatChunksRequest) (namespace.Holding, error) {
-	var answer protocol.StatChunksReply
+	var response protocol.StatChunksReply
 	req := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: node.ID, URL: node.URL}}
-	if err := d.peers.Ask(ctx, req, request, &answer); err != nil {
+	if err := d.peers.Ask(ctx, req, request, &response); err != nil {
 		return nil, err
 	}
-	held := make(namespace.Holding, len(answer.Chunks))
-	for _, info := range answer.Chunks {
+	held := make(namespace.Holding, len(response.Chunks))
+	for _, info := range response.Chunks {
 		held[info.ID] = info
 	}
 	return held, nil

@@ -39,12 +39,12 @@ func everyChunk(r *http.Request) (*http.Response, error) {
 	if err := protocol.DecodeJSON(r.Body, 1<<20, true, &request); err != nil {
 		return nil, err
 	}
-	var answer protocol.StatChunksReply
+	var response protocol.StatChunksReply
 	for _, id := range request.IDs {
-		answer.Chunks = append(answer.Chunks, protocol.ChunkInfo{ID: id, Size: 4, CRC32C: dfs.ChecksumOf([]byte("data"))})
+		response.Chunks = append(response.Chunks, protocol.ChunkInfo{ID: id, Size: 4, CRC32C: dfs.ChecksumOf([]byte("data"))})
 	}
 	recorder.Header().Set(protocol.HeaderNodeID, r.Header.Get(protocol.HeaderNodeID))
-	protocol.WriteJSON(recorder, http.StatusOK, answer)
+	protocol.WriteJSON(recorder, http.StatusOK, response)
 	return recorder.Result(), nil
 }
 
@@ -157,7 +157,7 @@ func fuzzedRoutes() []protocol.Route {
 }
 
 // FuzzRequest lets a leading NameNode answer arbitrary requests. It is never at
-// fault, and puts nothing into the log that cannot be read; its answers are JSON,
+// fault, and puts nothing into the log that cannot be read; its responses are JSON,
 // and pages and files in them add up; a change
 // that is asked for again with the same request ID is answered the same; and
 // the state that comes of it all can be written and read.
@@ -220,13 +220,13 @@ func FuzzRequest(f *testing.F) {
 			header.Set(protocol.HeaderRequestID, string(dfs.NewRequestID()))
 		}
 		w := n.serve(route, id, query, header, body)
-		checkAnswer(t, route, query, w)
+		checkResponse(t, route, query, w)
 		var handedOut protocol.Allocation // from the stock: nothing was changed, and a retry gets another
 		if route == protocol.CreateFile && w.Code == http.StatusCreated {
-			decodeAnswer(t, &httptest.ResponseRecorder{Body: bytes.NewBuffer(w.Body.Bytes())}, &handedOut)
+			decodeResponse(t, &httptest.ResponseRecorder{Body: bytes.NewBuffer(w.Body.Bytes())}, &handedOut)
 		}
 		if again := route.Mutates() && route.Permission == protocol.Write && w.Code < 500 && handedOut.Pool == 0; again {
-			if w2 := n.serve(route, id, query, header, body); !sameAnswer(w, w2) {
+			if w2 := n.serve(route, id, query, header, body); !sameResponse(w, w2) {
 				t.Fatalf("first %d %s\nthen %d %s", w.Code, w.Body, w2.Code, w2.Body)
 			}
 		}
@@ -242,9 +242,9 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// sameAnswer compares the answers to a request and to its retry. Of a long error message
+// sameResponse compares the responses to a request and to its retry. Of a long error message
 // the state keeps only the beginning and the end.
-func sameAnswer(first, retry *httptest.ResponseRecorder) bool {
+func sameResponse(first, retry *httptest.ResponseRecorder) bool {
 	if first.Code != retry.Code {
 		return false
 	}
@@ -255,7 +255,7 @@ func sameAnswer(first, retry *httptest.ResponseRecorder) bool {
 	return whole == retry.Body.String()
 }
 
-func checkAnswer(t *testing.T, route protocol.Route, query string, w *httptest.ResponseRecorder) {
+func checkResponse(t *testing.T, route protocol.Route, query string, w *httptest.ResponseRecorder) {
 	t.Helper()
 	switch {
 	case w.Code == http.StatusInternalServerError:
@@ -287,7 +287,7 @@ func checkAnswer(t *testing.T, route protocol.Route, query string, w *httptest.R
 	switch route {
 	case protocol.List:
 		var page protocol.Listing
-		decodeAnswer(t, w, &page)
+		decodeResponse(t, w, &page)
 		values, _ := url.ParseQuery(query) // as the server does, which takes what is well-formed
 		previous := values.Get(protocol.QueryCursor)
 		for _, entry := range page.Entries {
@@ -301,7 +301,7 @@ func checkAnswer(t *testing.T, route protocol.Route, query string, w *httptest.R
 		}
 	case protocol.GetFile:
 		var file protocol.File
-		decodeAnswer(t, w, &file)
+		decodeResponse(t, w, &file)
 		for _, chunk := range file.Chunks {
 			file.Size -= chunk.Size
 		}
@@ -311,7 +311,7 @@ func checkAnswer(t *testing.T, route protocol.Route, query string, w *httptest.R
 	}
 }
 
-func decodeAnswer(t *testing.T, w *httptest.ResponseRecorder, v any) {
+func decodeResponse(t *testing.T, w *httptest.ResponseRecorder, v any) {
 	t.Helper()
 	if err := protocol.DecodeJSON(w.Body, 1<<30, true, v); err != nil {
 		t.Fatal(err)

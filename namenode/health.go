@@ -24,34 +24,34 @@ func (n *NameNode) ready(c *api.Request) (api.Reply, error) {
 	if n.progress.standstill() != nil {
 		return n.health(c) // without asking what stands still
 	}
-	answer := protocol.HealthReply{ID: n.config.ID, ClusterID: n.member.ClusterID(), Status: "ok"}
+	response := protocol.HealthReply{ID: n.config.ID, ClusterID: n.member.ClusterID(), Status: "ok"}
 	_, hasLeader := n.member.KnownLeader()
 	member, err := n.isMember()
 	switch {
 	case n.member.HasFailed():
-		answer.Status = dfs.MessageOf(n.member.Failure())
+		response.Status = dfs.MessageOf(n.member.Failure())
 	case !member && n.config.Server:
-		answer.Status = "waiting to be added, which the server asks for by itself"
+		response.Status = "waiting to be added, which the server asks for by itself"
 	case !member && len(n.config.Join) > 0:
-		answer.Status = "waiting to be added: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.member.URL()
+		response.Status = "waiting to be added: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.member.URL()
 	case err != nil:
-		answer.Status = dfs.MessageOf(err)
+		response.Status = dfs.MessageOf(err)
 	case !hasLeader:
-		answer.Status = "no NameNode is the leader"
+		response.Status = "no NameNode is the leader"
 	default:
-		return api.OK(answer), nil
+		return api.OK(response), nil
 	}
-	return api.Reply{Status: http.StatusServiceUnavailable, Body: answer}, nil
+	return api.Reply{Status: http.StatusServiceUnavailable, Body: response}, nil
 }
 
 // discreet tells only those who have the secret more than a status: the sentences name
 // directories and addresses.
 func discreet(serve api.Handler) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
-		answer, err := serve(c)
+		response, err := serve(c)
 		if c.By.Key != "" {
-			answer.Body = protocol.BareHealth(answer.Status == http.StatusOK)
+			response.Body = protocol.BareHealth(response.Status == http.StatusOK)
 		}
-		return answer, err
+		return response, err
 	}
 }

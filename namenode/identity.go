@@ -28,9 +28,9 @@ func (n *NameNode) reachFor(c *api.Request) (api.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
-	answer, err := n.desk.Reach(c.Context(), request)
+	response, err := n.desk.Reach(c.Context(), request)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }

@@ -181,7 +181,7 @@ func leaderOf(nodes []*nameNode) *nameNode {
 	return nil
 }
 
-// call makes one call, without following redirects, and decodes the answer.
+// call makes one call, without following redirects, and decodes the response.
 func (n *nameNode) call(method, path string, body, out any, headers ...string) (status int, failure protocol.ErrorBody) {
 	n.t.Helper()
 	response, content := n.raw(method, path, encode(n.t, body), headers...)
@@ -305,9 +305,9 @@ func (d *fakeDataNode) stat(w http.ResponseWriter, r *http.Request) {
 			protocol.WriteError(w, dfs.Errorf(dfs.Unavailable, "nobody is here"))
 			return
 		}
-		answer := d.identity
-		answer.Time = time.Now().UnixMilli()
-		protocol.WriteJSON(w, http.StatusOK, answer)
+		response := d.identity
+		response.Time = time.Now().UnixMilli()
+		protocol.WriteJSON(w, http.StatusOK, response)
 		return
 	}
 	var request protocol.StatChunksRequest
@@ -317,14 +317,14 @@ func (d *fakeDataNode) stat(w http.ResponseWriter, r *http.Request) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	answer := protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{}}
+	response := protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{}}
 	for _, id := range request.IDs {
 		if info, ok := d.held[id]; ok {
-			answer.Chunks = append(answer.Chunks, info)
+			response.Chunks = append(response.Chunks, info)
 		}
 	}
 	w.Header().Set(protocol.HeaderNodeID, string(d.identity.ID))
-	protocol.WriteJSON(w, http.StatusOK, answer)
+	protocol.WriteJSON(w, http.StatusOK, response)
 }
 
 func (d *fakeDataNode) hold(id dfs.ChunkID, data string) {

@@ -196,7 +196,7 @@ func (w *membershipWatch) announceOnce(ctx context.Context) {
 	}
 }
 
-// announce tells the leader where this NameNode is, and learns from its answer
+// announce tells the leader where this NameNode is, and learns from its response
 // when it may not go on: it was removed, or it has lost its memory. The leader
 // answers that only after it has made sure that it leads.
 func (w *membershipWatch) announce(ctx context.Context) (done bool) {

@@ -69,7 +69,7 @@ func (w *writer) file() {
 
 // BenchmarkMillionFiles reports how long the backup of a million files takes, the
 // longest that an Apply took meanwhile, and how long it takes from the backup to
-// the first answer of a NameNode that was restored. One round is enough.
+// the first response of a NameNode that was restored. One round is enough.
 func BenchmarkMillionFiles(b *testing.B) {
 	for b.Loop() {
 		w := &writer{b: b, m: fsm.New(nil)}

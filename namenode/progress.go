@@ -96,11 +96,11 @@ func (p *progress) run(ctx context.Context) {
 func (p *progress) yield(ctx context.Context, still error) {
 	waiting, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	answer := make(chan error, 1)
-	go func() { answer <- p.group.Yield(waiting) }() // ends with what it may wait for, which may be what stands still
+	response := make(chan error, 1)
+	go func() { response <- p.group.Yield(waiting) }() // ends with what it may wait for, which may be what stands still
 	var err error
 	select {
-	case err = <-answer:
+	case err = <-response:
 	case <-waiting.Done():
 		err = dfs.Errorf(dfs.Timeout, "it did not complete within %s", handOverTime)
 	}

@@ -72,7 +72,7 @@ func cutApart(t *testing.T) {
 
 // TestExactlyOnceWhileLeadersChange: leaders lose their followers while entries
 // of several commands are on their way, so that nobody can say what becomes of
-// those. Whoever asks again gets the first answer: that a name is there already
+// those. Whoever asks again gets the first response: that a name is there already
 // would mean that a command took effect twice.
 func TestExactlyOnceWhileLeadersChange(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

@@ -87,21 +87,21 @@ type dataDisk struct {
 
 // lookAtDisks reads all directories at once. One that hangs has a fault, like one that is missing.
 func lookAtDisks(dirs []string) []dataDisk {
-	answers := make([]chan dataDisk, len(dirs))
+	responses := make([]chan dataDisk, len(dirs))
 	for i, dir := range dirs {
-		answers[i] = make(chan dataDisk, 2) // the answer and the timeout
+		responses[i] = make(chan dataDisk, 2) // the response and the timeout
 		timer := time.AfterFunc(diskTimeout, func() {
-			answers[i] <- dataDisk{Dir: dir, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
+			responses[i] <- dataDisk{Dir: dir, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
 		})
 		defer timer.Stop()
 		go func() { // on a disk that hangs, it ends with the process
 			document, err := chunkstore.ReadIdentity(dir)
-			answers[i] <- dataDisk{Dir: dir, IdentityDocument: document, fault: err}
+			responses[i] <- dataDisk{Dir: dir, IdentityDocument: document, fault: err}
 		}()
 	}
 	disks := make([]dataDisk, len(dirs))
 	for i := range disks {
-		disks[i] = <-answers[i]
+		disks[i] = <-responses[i]
 	}
 	return disks
 }

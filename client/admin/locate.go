@@ -113,7 +113,7 @@ func (c *Client) replicas(ctx context.Context, query url.Values, fresh Freshness
 	return page, err
 }
 
-// nodePlaces is a question to one DataNode, and its answer.
+// nodePlaces is a question to one DataNode, and its response.
 type nodePlaces struct {
 	protocol.PlacesRequest
 	found map[dfs.ChunkID]protocol.Place

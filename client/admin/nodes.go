@@ -42,7 +42,7 @@ type Node struct {
 	Problem       string    `json:"problem,omitempty"` // a sentence: it cannot be reached, or its clock is wrong
 }
 
-// Freshness says whose word an answer may be.
+// Freshness says whose word a response may be.
 type Freshness int
 
 const (

@@ -13,7 +13,7 @@ import (
 
 // What the servers answer is passed on whole, and looks the same as JSON.
 func TestResultsAreThoseOfTheProtocol(t *testing.T) {
-	for _, pair := range []struct{ result, answer any }{
+	for _, pair := range []struct{ result, response any }{
 		{client.Entry{}, protocol.Entry{}},
 		{client.Layout{}, protocol.File{}},
 		{admin.Security{}, protocol.SecurityReply{}},
@@ -25,7 +25,7 @@ func TestResultsAreThoseOfTheProtocol(t *testing.T) {
 		{admin.Member{}, protocol.Member{}},
 		{admin.Address{}, protocol.ReaddressRequest{}},
 	} {
-		compare(t, reflect.TypeOf(pair.result), reflect.TypeOf(pair.answer))
+		compare(t, reflect.TypeOf(pair.result), reflect.TypeOf(pair.response))
 	}
 }
 
@@ -39,33 +39,33 @@ func fieldsOf(of reflect.Type) []reflect.StructField {
 
 // compare goes through two types in step. Texts are plain strings in a result,
 // whatever type they have inside.
-func compare(t *testing.T, result, answer reflect.Type) {
+func compare(t *testing.T, result, response reflect.Type) {
 	t.Helper()
-	if result.Kind() == reflect.Slice && answer.Kind() == reflect.Slice {
-		result, answer = result.Elem(), answer.Elem()
+	if result.Kind() == reflect.Slice && response.Kind() == reflect.Slice {
+		result, response = result.Elem(), response.Elem()
 	}
-	if answer.Kind() == reflect.Pointer && result.Kind() == reflect.Struct {
-		answer = answer.Elem()
+	if response.Kind() == reflect.Pointer && result.Kind() == reflect.Struct {
+		response = response.Elem()
 	}
 	if result == reflect.TypeFor[client.Attributes]() {
 		result = result.Field(0).Type
 	}
-	if result.Kind() != reflect.Struct || result == answer {
-		if result != answer && result.Kind() != reflect.String {
-			t.Errorf("%s stands for %s", result, answer)
+	if result.Kind() != reflect.Struct || result == response {
+		if result != response && result.Kind() != reflect.String {
+			t.Errorf("%s stands for %s", result, response)
 		}
 		return
 	}
-	results, answers := fieldsOf(result), fieldsOf(answer)
-	if len(results) != len(answers) {
-		t.Errorf("%s has %d fields, %s has %d", result, len(results), answer, len(answers))
+	results, responses := fieldsOf(result), fieldsOf(response)
+	if len(results) != len(responses) {
+		t.Errorf("%s has %d fields, %s has %d", result, len(results), response, len(responses))
 		return
 	}
 	tag := strings.NewReplacer("omitzero", "omitempty").Replace // either leaves out what is not there
 	for i, got := range results {
-		want := answers[i]
+		want := responses[i]
 		if got.Name != want.Name || tag(got.Tag.Get("json")) != tag(want.Tag.Get("json")) {
-			t.Errorf("%s.%s is %q, not %q as %s.%s", result, got.Name, got.Tag.Get("json"), want.Tag.Get("json"), answer, want.Name)
+			t.Errorf("%s.%s is %q, not %q as %s.%s", result, got.Name, got.Tag.Get("json"), want.Tag.Get("json"), response, want.Name)
 		}
 		compare(t, got.Type, want.Type)
 	}

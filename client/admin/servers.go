@@ -64,11 +64,11 @@ func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Rout
 	return c.session.Outcome(c.session.NameNodes.Do(ctx, route, request))
 }
 
-// fetch is askDaemon for an answer that is taken as it is.
+// fetch is askDaemon for a response that is taken as it is.
 func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Route, request leader.Request) (content []byte, err error) {
 	request.Read = func(r io.Reader) (err error) {
-		if content, err = io.ReadAll(io.LimitReader(r, own.Answer.Bytes+1)); int64(len(content)) > own.Answer.Bytes {
-			return dfs.Errorf(dfs.TooLarge, "the response has more than %d bytes", own.Answer.Bytes)
+		if content, err = io.ReadAll(io.LimitReader(r, own.ResponseLimit.Bytes+1)); int64(len(content)) > own.ResponseLimit.Bytes {
+			return dfs.Errorf(dfs.TooLarge, "the response has more than %d bytes", own.ResponseLimit.Bytes)
 		}
 		return err
 	}

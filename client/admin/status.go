@@ -24,13 +24,13 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer cancel()
-	type answer struct {
+	type response struct {
 		status health.Status
 		err    error
 	}
 	endpoints := c.session.NameNodes.Endpoints()
-	answers := make(chan answer, len(endpoints))
-	var best *answer
+	responses := make(chan response, len(endpoints))
+	var best *response
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for requested, heard := 0, 0; heard < len(endpoints); {
@@ -41,13 +41,13 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 			}
 			endpoint := endpoints[requested]
 			asking.Go(func() {
-				var a answer
+				var a response
 				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Request{Out: &a.status})
-				answers <- a
+				responses <- a
 			})
 			requested++
 			next.Reset(time.Second / 2)
-		case a := <-answers:
+		case a := <-responses:
 			if a.err == nil && a.status.Leader != "" {
 				return a.status, nil
 			}

@@ -46,12 +46,12 @@ func (i *impostor) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	return conn, nil
 }
 
-// Greet sends a greeting, and returns the answer to it.
+// Greet sends a greeting, and returns the response to it.
 func Greet(conn net.Conn, h wire.Hello) (wire.Welcome, error) {
 	if _, err := conn.Write(h.Marshal()); err != nil {
 		return wire.Welcome{}, err
 	}
-	if err := conn.SetReadDeadline(time.Now().Add(forAnswer)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(forResponse)); err != nil {
 		return wire.Welcome{}, err
 	}
 	body, err := wire.ReadFrame(conn)
@@ -78,7 +78,7 @@ func New(t testing.TB, greeting wire.Hello) *raft.NetworkTransport {
 func NewOn(t testing.TB, over network.Network, greeting wire.Hello) *raft.NetworkTransport {
 	t.Helper()
 	tr := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: &impostor{network: over, greeting: greeting, closed: make(chan struct{})}, MaxPool: 1, Timeout: forAnswer, Logger: hclog.NewNullLogger(),
+		Stream: &impostor{network: over, greeting: greeting, closed: make(chan struct{})}, MaxPool: 1, Timeout: forResponse, Logger: hclog.NewNullLogger(),
 	})
 	t.Cleanup(func() {
 		tr.CloseStreams()
@@ -87,8 +87,8 @@ func NewOn(t testing.TB, over network.Network, greeting wire.Hello) *raft.Networ
 	return tr
 }
 
-// forAnswer is for what must come, on a machine that may be slow.
-const forAnswer = 60 * time.Second
+// forResponse is for what must come, on a machine that may be slow.
+const forResponse = 60 * time.Second
 
 // Greeting is what a member of the group says of itself, or who takes its part.
 func Greeting(id dfs.NodeID, cluster dfs.ClusterID, addr string) wire.Hello {

@@ -17,8 +17,8 @@ const MaxEntrySize = 256 << 10
 
 // What a connection carries after the handshake is raft's own protocol, as in
 // raft v1.7.3: a byte that says which message it is, and the message; for a
-// snapshot its bytes follow. The answer is a sentence, empty when all went well,
-// and the answer proper. Old and new versions understand each other, so nothing of
+// snapshot its bytes follow. The response is a sentence, empty when all went well,
+// and the response proper. Old and new versions understand each other, so nothing of
 // it changes but what is believed.
 const (
 	messageAppend   byte = 0
@@ -44,8 +44,8 @@ const (
 	MaxTerm          = 1 << 60  // far from where counting ends
 	MaxIndex         = 1 << 60  // likewise
 	maxSnapshotSize  = 1 << 40  // bytes
-	maxErrorText     = 512      // bytes of a sentence in an answer
-	MaxAnswer        = 64 << 10 // bytes that a peer may answer with
+	maxErrorText     = 512      // bytes of a sentence in a response
+	MaxResponse      = 64 << 10 // bytes that a peer may answer with
 	maxPeerHeader    = 255      // bytes of an ID
 	maxMoment        = 16       // bytes of a time
 )
@@ -301,11 +301,11 @@ func (u *unpacker) server() (s raft.Server) {
 	return s
 }
 
-// PackAnswer writes an answer behind b.
-func PackAnswer(b []byte, answer raft.RPCResponse) []byte {
+// PackResponse writes a response behind b.
+func PackResponse(b []byte, response raft.RPCResponse) []byte {
 	sentence := ""
-	if answer.Error != nil {
-		if sentence = answer.Error.Error(); len(sentence) > maxErrorText {
+	if response.Error != nil {
+		if sentence = response.Error.Error(); len(sentence) > maxErrorText {
 			sentence = sentence[:maxErrorText]
 		}
 		if sentence == "" {
@@ -321,7 +321,7 @@ func PackAnswer(b []byte, answer raft.RPCResponse) []byte {
 	}
 	number := func(name string, v uint64) { b = packUint(packText(b, name), v) }
 	yes := func(name string, v bool) { b = packBool(packText(b, name), v) }
-	switch a := answer.Response.(type) {
+	switch a := response.Response.(type) {
 	case *raft.AppendEntriesResponse:
 		begin(4, a.RPCHeader)
 		number("Term", a.Term)

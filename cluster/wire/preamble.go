@@ -15,7 +15,7 @@ import (
 //	magic "DFSR" | version 1 byte | length of the body, 2 bytes | body
 //
 // Numbers are big-endian; a string is one length byte and its bytes. The body
-// from the dialler is a hello, the body of the answer a welcome.
+// from the dialler is a hello, the body of the response a welcome.
 //
 // Whoever reads a body ignores what follows the fields that it knows, so that
 // more can be said without another version.
@@ -101,7 +101,7 @@ type Hello struct {
 	Address string     // where the dialler can be dialled; "" when it does not say
 }
 
-// Welcome is the answer.
+// Welcome is the response.
 type Welcome struct {
 	Status Status
 	Reason string // a sentence, when refused

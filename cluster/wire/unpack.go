@@ -310,7 +310,7 @@ func (u *unpacker) discard(n uint64) {
 	}
 }
 
-// The answers are written in the same way.
+// The responses are written in the same way.
 
 func packText(b []byte, s string) []byte {
 	switch n := len(s); {

@@ -73,7 +73,7 @@ func (set *volumeSet) lookAt() (attachment, error) {
 
 // named says of which directory a disk does not answer.
 func named(v *volume, err error) error {
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be used: %w; repair or exchange the disk, and start this DataNode again", v.Dir, err)
 	}
 	return err

@@ -84,7 +84,7 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 		case c.unready != nil:
 			errs[i] = c.unready
 			continue
-		case busy, held && (!e.Packed() || !volumes[e.Volume].Answers()):
+		case busy, held && (!e.Packed() || !volumes[e.Volume].Responds()):
 			errs[i] = ErrAlone
 			continue
 		case !held:

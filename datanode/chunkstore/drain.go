@@ -91,7 +91,7 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 	}
 	chunks := s.nextToMove(v)
 	switch {
-	case !v.Answers():
+	case !v.Responds():
 		err = errors.New("its disk does not respond")
 	case len(chunks) > 0:
 		err = s.moveOrShed(ctx, v, chunks)
@@ -120,7 +120,7 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error {
 	before := s.tally(v.Index).Count
 	err := s.checkRoomFor(v)
-	var stripes answer
+	var stripes response
 	if err == nil {
 		stripes, err = s.askLeader(ctx, infosOf(chunks))
 	}

@@ -112,7 +112,7 @@ func (set *volumeSet) Find(id dfs.ChunkID) (Info, error) {
 	}
 	// The file was found by its name, which the last process may not have made durable.
 	v := set.volumes()[e.Volume]
-	if !v.Answers() || v.Failure() != nil {
+	if !v.Responds() || v.Failure() != nil {
 		return Info{}, errLoading
 	}
 	err = v.Within(disk.HangTimeout, "sync a directory", func() error {

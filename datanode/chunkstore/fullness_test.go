@@ -281,7 +281,7 @@ func TestSilentForMinutes(t *testing.T) {
 	if v := s.Volumes()[1]; v.Gone || v.Obstacle != disk.Silent {
 		t.Fatalf("%+v", v)
 	}
-	if err := s.Answers(); err != nil {
+	if err := s.Responds(); err != nil {
 		t.Error(err) // the other disk does
 	}
 	s.Probe()
@@ -315,16 +315,16 @@ func TestAnswers(t *testing.T) {
 	s := openTrash(t, nil, t.TempDir())
 	reading, writing := s.volumes()[0].NewReading("a test"), s.volumes()[0].NewTask("a test")
 	_ = writing.GiveUp()
-	if err := s.Answers(); err != nil {
+	if err := s.Responds(); err != nil {
 		t.Error(err) // it is read from
 	}
 	_ = reading.GiveUp()
-	if dfs.CodeOf(s.Answers()) != dfs.Unavailable {
+	if dfs.CodeOf(s.Responds()) != dfs.Unavailable {
 		t.Error("no disk answers")
 	}
 	reading.End(nil)
 	writing.End(nil)
-	if err := s.Answers(); err != nil {
+	if err := s.Responds(); err != nil {
 		t.Error(err)
 	}
 }

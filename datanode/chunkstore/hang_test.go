@@ -186,7 +186,7 @@ func openWhere(t *testing.T, op disk.Op) (h *hanging, s *Store, here, there dfs.
 	return h, s, here, there
 }
 
-func checkAnswers(t *testing.T, want dfs.Code, limit time.Duration, ask func() error) {
+func checkResponses(t *testing.T, want dfs.Code, limit time.Duration, ask func() error) {
 	t.Helper()
 	began := time.Now()
 	if err := ask(); dfs.CodeOf(err) != want || time.Since(began) != limit {
@@ -206,24 +206,24 @@ func TestChunksOnADiskThatHangs(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, s, here, there := openWhere(t, op)
 				h.on.Store(true)
-				checkAnswers(t, dfs.Unavailable, disk.HangTimeout, func() error { return ask(s, here) })
+				checkResponses(t, dfs.Unavailable, disk.HangTimeout, func() error { return ask(s, here) })
 				checkStalled(t, s, true)
 				if op == disk.OpRename {
 					if _, held := s.Stat(here); held {
 						t.Error("what is being removed is still held")
 					}
-					checkAnswers(t, dfs.Unavailable, disk.WriteTimeout, func() error { return s.Remove(here) })
+					checkResponses(t, dfs.Unavailable, disk.WriteTimeout, func() error { return s.Remove(here) })
 				} else {
-					checkAnswers(t, dfs.Unavailable, 0, func() error { return ask(s, here) })
+					checkResponses(t, dfs.Unavailable, 0, func() error { return ask(s, here) })
 				}
-				checkAnswers(t, "", 0, func() error { return s.Verify(there) })
-				checkAnswers(t, "", 0, func() error { return s.Remove(there) })
+				checkResponses(t, "", 0, func() error { return s.Verify(there) })
+				checkResponses(t, "", 0, func() error { return s.Remove(there) })
 				h.release()
 				checkStalled(t, s, false)
 				if op == disk.OpRename {
-					checkAnswers(t, dfs.NotFound, 0, func() error { return s.Verify(here) })
+					checkResponses(t, dfs.NotFound, 0, func() error { return s.Verify(here) })
 				} else {
-					checkAnswers(t, "", 0, func() error { return s.Verify(here) })
+					checkResponses(t, "", 0, func() error { return s.Verify(here) })
 				}
 			})
 		})
@@ -243,12 +243,12 @@ func TestLateRemovalFails(t *testing.T) {
 		}, t.TempDir())
 		mustPutBytes(t, s, 1, 10)
 		hangs.Store(true)
-		checkAnswers(t, dfs.Unavailable, disk.HangTimeout, func() error { return s.Remove(1) })
+		checkResponses(t, dfs.Unavailable, disk.HangTimeout, func() error { return s.Remove(1) })
 		close(goOn)
 		synctest.Wait()
 		hangs.Store(false)
-		checkAnswers(t, "", 0, func() error { return s.Verify(1) })
-		checkAnswers(t, "", 0, func() error { return s.Remove(1) })
+		checkResponses(t, "", 0, func() error { return s.Verify(1) })
+		checkResponses(t, "", 0, func() error { return s.Remove(1) })
 	})
 }
 
@@ -277,11 +277,11 @@ func TestWritersOnADiskThatHangs(t *testing.T) {
 				want := dfs.Code(dfs.Unavailable)
 				if op == disk.OpRemove {
 					want = dfs.Invalid // the temporary file is what it hangs on
-					checkAnswers(t, want, disk.WriteTimeout, func() error { return put(1) })
+					checkResponses(t, want, disk.WriteTimeout, func() error { return put(1) })
 				} else {
-					checkAnswers(t, want, disk.WriteTimeout, func() error { return put(dfs.ChecksumOf(data)) })
+					checkResponses(t, want, disk.WriteTimeout, func() error { return put(dfs.ChecksumOf(data)) })
 				}
-				checkAnswers(t, dfs.Internal, 0, func() error { return put(1) })
+				checkResponses(t, dfs.Internal, 0, func() error { return put(1) })
 				h.release()
 				if left, err := os.ReadDir(s.volumes()[0].files.TempDir()); err != nil || len(left) > 0 {
 					t.Errorf("left behind: %v, %v", left, err)
@@ -289,7 +289,7 @@ func TestWritersOnADiskThatHangs(t *testing.T) {
 				if l := s.volumes()[0].Load(); l.Writers != 0 || l.Writing != 0 || !l.Writable {
 					t.Errorf("%+v", l)
 				}
-				checkAnswers(t, "", 0, func() error { return put(dfs.ChecksumOf(data)) })
+				checkResponses(t, "", 0, func() error { return put(dfs.ChecksumOf(data)) })
 			})
 		})
 	}
@@ -312,10 +312,10 @@ func TestReadingHangs(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		checkStalled(t, s, true)
-		checkAnswers(t, dfs.Unavailable, 0, func() error { return s.Verify(here) })
+		checkResponses(t, dfs.Unavailable, 0, func() error { return s.Verify(here) })
 		done()
 		checkStalled(t, s, false)
-		checkAnswers(t, "", 0, func() error { return s.Verify(here) })
+		checkResponses(t, "", 0, func() error { return s.Verify(here) })
 	})
 }
 
@@ -339,9 +339,9 @@ func TestLoadingHangs(t *testing.T) {
 		if status := s.Volumes(); status[0].Failure != nil || !status[1].Gone {
 			t.Errorf("%+v", status)
 		}
-		checkAnswers(t, "", 0, func() error { return s.Verify(there) })
-		checkAnswers(t, dfs.NotFound, 0, func() error { return s.Verify(here) })
-		checkAnswers(t, dfs.Internal, disk.HangTimeout, s.Close)
+		checkResponses(t, "", 0, func() error { return s.Verify(there) })
+		checkResponses(t, dfs.NotFound, 0, func() error { return s.Verify(here) })
+		checkResponses(t, dfs.Internal, disk.HangTimeout, s.Close)
 		h.on.Store(false)
 		_, err = Open(config)
 		if dfs.CodeOf(err) != dfs.Conflict {
@@ -356,8 +356,8 @@ func TestLoadingHangs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkAnswers(t, "", 0, func() error { return s.Verify(here) })
-		checkAnswers(t, "", 0, s.Close)
+		checkResponses(t, "", 0, func() error { return s.Verify(here) })
+		checkResponses(t, "", 0, s.Close)
 	})
 }
 
@@ -378,14 +378,14 @@ func TestStartHangs(t *testing.T) {
 		if err := s.WaitLoaded(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		checkAnswers(t, "", 0, func() error { return s.Verify(there) })
-		checkAnswers(t, "", 0, func() error { return s.Verify(here) }) // it is only written to that hangs
+		checkResponses(t, "", 0, func() error { return s.Verify(there) })
+		checkResponses(t, "", 0, func() error { return s.Verify(here) }) // it is only written to that hangs
 		if status := s.Volumes(); status[0].Failure != nil || status[1].Failure == nil {
 			t.Errorf("%+v", status)
 		}
 		close(h.goOn)
 		synctest.Wait()
-		checkAnswers(t, "", 0, s.Close)
+		checkResponses(t, "", 0, s.Close)
 	})
 }
 
@@ -415,8 +415,8 @@ func TestSettlingDuplicatesHangs(t *testing.T) {
 		h.release()
 		checkStalled(t, s, false)
 		for id := range dfs.ChunkID(3) {
-			checkAnswers(t, "", 0, func() error { return s.Verify(id + 1) })
+			checkResponses(t, "", 0, func() error { return s.Verify(id + 1) })
 		}
-		checkAnswers(t, "", 0, s.Close)
+		checkResponses(t, "", 0, s.Close)
 	})
 }

@@ -56,9 +56,9 @@ func (set *volumeSet) Writable() error {
 	return err
 }
 
-// Answers tells whether chunks can be read: nil while the disk of a directory
+// Responds tells whether chunks can be read: nil while the disk of a directory
 // answers, and Unavailable while none does.
-func (set *volumeSet) Answers() error {
+func (set *volumeSet) Responds() error {
 	serving := false
 	for _, v := range set.volumes() {
 		switch serves, reads := v.Serves(), v.Reads(); {

@@ -51,7 +51,7 @@ func (l *Location) Uncache() error {
 	}
 	file := l.File
 	err := l.volume.NewReading("drop a chunk from the cache").Run(disk.HangTimeout, func(*disk.Task) error { return disk.Uncache(file) }, nil)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(l.ID)
 	}
 	return err

@@ -88,7 +88,7 @@ func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error 
 		}
 		return v.prepare(true)
 	})
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return dfs.Errorf(dfs.Invalid, "%s cannot be added: its disk does not respond", v.Dir)
 	}
 	if err != nil {
@@ -277,7 +277,7 @@ func isNoRoom(err error) bool {
 // service first, so that it does not vouch for a disk that has just failed. It fails with NotFound.
 func (s *Store) Dir(ctx context.Context, dir string) (status VolumeStatus, removed bool, err error) {
 	if v := s.find(dir); v != nil {
-		if v.Answers() && !v.Draining() {
+		if v.Responds() && !v.Draining() {
 			_ = v.Within(disk.HangTimeout, "probe", func() error { // the status tells what has come of it
 				v.probe(s.catchUp, true)
 				return nil

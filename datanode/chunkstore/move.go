@@ -22,7 +22,7 @@ const movesAtATime = 2
 
 // moveOff moves chunks of a volume to the others, and returns the first failure. Chunks that are
 // removed or found damaged meanwhile are none.
-func (s *Store) moveOff(v *volume, chunks []found, stripes answer) error {
+func (s *Store) moveOff(v *volume, chunks []found, stripes response) error {
 	var packed []found
 	var files errgroup.Group
 	files.SetLimit(movesAtATime)
@@ -135,7 +135,7 @@ func (s *Store) copyData(w *Writer, source *Chunk) error {
 			_, err := source.ReadAt(piece, at)
 			return err
 		}, nil)
-		if errors.As(err, new(*disk.NoAnswer)) {
+		if errors.As(err, new(*disk.NoResponse)) {
 			return disk.Unanswered(source.ID)
 		}
 		if err != nil {

@@ -102,7 +102,7 @@ func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 		c.file, c.blocks, err = v.segments.Open(e.Record(id), e.Segment)
 		return err
 	}, c.discard)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return nil, disk.Unanswered(id)
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 		err = v.NewReading("read a chunk").Run(disk.HangTimeout, func(*disk.Task) error {
 			return v.segments.ReadInto(e.Record(id), e.Segment, c.buffer)
 		}, nil)
-		if errors.As(err, new(*disk.NoAnswer)) {
+		if errors.As(err, new(*disk.NoResponse)) {
 			return nil, disk.Unanswered(id) // and the buffer is the task's
 		}
 	}

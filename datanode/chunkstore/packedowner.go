@@ -47,7 +47,7 @@ func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, erro
 	release()
 	var bad disk.Damage
 	switch {
-	case errors.As(err, new(*disk.NoAnswer)), dfs.CodeOf(err) == dfs.Unavailable:
+	case errors.As(err, new(*disk.NoResponse)), dfs.CodeOf(err) == dfs.Unavailable:
 		return nil, disk.Unanswered(r.ID)
 	case errors.As(err, &bad):
 		_ = v.condemn(r.ID, e.Place, err) // it says what was known

@@ -34,8 +34,8 @@ import (
 const (
 	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its orders time out sooner.
 	leaderLag = 5 * time.Minute
-	// answerLifetime is how long after the question to the leader a move may take effect.
-	answerLifetime = 5 * time.Minute
+	// responseLifetime is how long after the question to the leader a move may take effect.
+	responseLifetime = 5 * time.Minute
 	// maxRemembered bounds the chunks with remembered partners. Beyond it no pair is confirmed.
 	maxRemembered = 1 << 19
 )
@@ -68,7 +68,7 @@ func (p *partners) remember(a, b dfs.ChunkID) bool {
 	if now.Sub(p.expired) > time.Minute {
 		p.expired = now
 		maps.DeleteFunc(p.remembered, func(_ dfs.ChunkID, list []rememberedPartner) bool {
-			return now.Sub(list[len(list)-1].at) > leaderLag+answerLifetime
+			return now.Sub(list[len(list)-1].at) > leaderLag+responseLifetime
 		})
 	}
 	if len(p.remembered) >= maxRemembered {
@@ -90,15 +90,15 @@ func (s *Store) SetPairs(enabled bool) error {
 	return s.savePairs(enabled)
 }
 
-// answer is what the leader has said of the stripes of some chunks.
-type answer struct {
+// response is what the leader has said of the stripes of some chunks.
+type response struct {
 	requestedAt time.Time
 	given       bool // false if the leader did not have to be asked
 	siblings    map[dfs.ChunkID]protocol.Siblings
 }
 
 // mayRelyOn tells whether the leader may rely on a remembered pair, or begin to.
-func (a answer) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
+func (a response) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
 	if a.given && partner.at.Before(a.requestedAt) && !slices.Contains(a.siblings[id].Others, partner.id) {
 		return false
 	}
@@ -106,8 +106,8 @@ func (a answer) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
 }
 
 // askLeader asks about at most protocol.MaxSiblingChunks chunks. Those of one block are never shards.
-func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
-	a := answer{requestedAt: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
+func (s *Store) askLeader(ctx context.Context, chunks []Info) (response, error) {
+	a := response{requestedAt: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
 	var ids []dfs.ChunkID
 	for _, chunk := range chunks {
 		if chunk.Size > dfs.BlockSize {
@@ -133,31 +133,31 @@ func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
 
 // moveRule names the chunks whose disks a move is to avoid.
 type moveRule struct {
-	answer
+	response
 	avoid           []dfs.ChunkID
 	avoidIfPossible []dfs.ChunkID
 	inReserve       bool // the move may take a part of the target's reserve
 }
 
 // forDrain lets a chunk join other shards as a last resort, unless the stripe relies on their disks.
-func (a answer) forDrain(id dfs.ChunkID) moveRule {
+func (a response) forDrain(id dfs.ChunkID) moveRule {
 	siblings := a.siblings[id]
 	if siblings.Needed {
-		return moveRule{answer: a, avoid: siblings.Others}
+		return moveRule{response: a, avoid: siblings.Others}
 	}
-	return moveRule{answer: a, avoidIfPossible: siblings.Others}
+	return moveRule{response: a, avoidIfPossible: siblings.Others}
 }
 
 // forBalancing never lets a chunk join other shards: another chunk can move instead.
-func (a answer) forBalancing(id dfs.ChunkID) moveRule {
-	return moveRule{answer: a, avoid: a.siblings[id].Others}
+func (a response) forBalancing(id dfs.ChunkID) moveRule {
+	return moveRule{response: a, avoid: a.siblings[id].Others}
 }
 
 // forSeparation keeps a chunk away only from its partners. A node with two disks may hold four shards
 // until the others are trimmed. The reserve lets coding continue on full disks.
-func (a answer) forSeparation(id, partner dfs.ChunkID) moveRule {
+func (a response) forSeparation(id, partner dfs.ChunkID) moveRule {
 	siblings := a.siblings[id]
-	return moveRule{answer: a, avoid: []dfs.ChunkID{partner, siblings.Partner}, avoidIfPossible: siblings.Others, inReserve: true}
+	return moveRule{response: a, avoid: []dfs.ChunkID{partner, siblings.Partner}, avoidIfPossible: siblings.Others, inReserve: true}
 }
 
 // heldOn returns the volume of a chunk, or nil.
@@ -225,7 +225,7 @@ func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
 	s.partners.mu.Lock()
 	var refusal error
 	switch age := time.Since(rule.requestedAt); {
-	case s.partners.enabled.Load() && age > answerLifetime:
+	case s.partners.enabled.Load() && age > responseLifetime:
 		refusal = dfs.Errorf(dfs.Timeout, "the move of chunk %s took %s, so its stripe may have changed", w.id, age.Round(time.Second))
 	case !s.mayMove(w.id, source.volume.Disk, w.volume.Disk, rule):
 		refusal = errPartnerInTheWay

@@ -436,7 +436,7 @@ func TestAMoveYieldsToAConfirmation(t *testing.T) {
 	}
 }
 
-// The leader has begun the stripe only after its answer, and a moment later it has dropped it.
+// The leader has begun the stripe only after its response, and a moment later it has dropped it.
 func TestAConfirmedPairHoldsUpADrainOnlyWhileItsStripeMayExist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withPairs(t, 0, "a", "b")

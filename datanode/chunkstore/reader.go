@@ -171,7 +171,7 @@ func (s *Store) openFile(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 		c.file, foot, err = v.files.Open(id)
 		return err
 	}, c.discard)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return nil, disk.Unanswered(id)
 	}
 	if err = c.checkOpened(e, foot, err); err != nil {
@@ -239,7 +239,7 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	err = v.NewReading("read a chunk").Run(disk.HangTimeout, func(t *disk.Task) error {
 		return v.files.Check(c.file, c.start, chunkfile.Footer{Info: c.Info, Blocks: c.blocks}, t.Moved)
 	}, c.discard)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(id)
 	}
 	defer c.Close() // only read from
@@ -301,7 +301,7 @@ func (s *Store) Steady(id dfs.ChunkID) error {
 		}
 		return nil
 	})
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(id)
 	}
 	return err

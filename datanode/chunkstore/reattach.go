@@ -93,7 +93,7 @@ func (s *Store) lookFor(old *volume) error {
 		old.absence.lookout = disk.New(disk.Config{Dir: old.Dir, Hook: s.config.Hook, Logger: s.log})
 	}
 	lookout := old.absence.lookout
-	if !lookout.Answers() {
+	if !lookout.Responds() {
 		return errors.New("its disk does not respond")
 	}
 	return lookout.Within(disk.HangTimeout, "look for the directory", func() error {

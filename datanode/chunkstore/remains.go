@@ -17,7 +17,7 @@ func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length in
 	}
 	var all []chunkfile.Remnant
 	for _, v := range s.volumes() {
-		if !v.Answers() {
+		if !v.Responds() {
 			continue
 		}
 		var found []chunkfile.Remnant

@@ -23,7 +23,7 @@ func (s *Store) Remove(id dfs.ChunkID) error {
 		return err
 	}
 	e, err := s.entry(id)
-	if err == nil && !s.volumes()[e.Volume].Answers() {
+	if err == nil && !s.volumes()[e.Volume].Responds() {
 		err = disk.Unanswered(id) // or it has just gone
 	}
 	if err != nil {
@@ -66,7 +66,7 @@ func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
 // ended lets a claim go after a task on a chunk, unless the task still runs, and
 // turns its error into one for the caller.
 func ended(id dfs.ChunkID, err error, release func()) error {
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(id)
 	}
 	release()

@@ -68,7 +68,7 @@ func (d ScrubDir) Save(state ScrubState) error {
 	if err != nil {
 		return fmt.Errorf("encode the state of the scrubber: %w", err)
 	}
-	if !d.v.Answers() {
+	if !d.v.Responds() {
 		return dfs.Errorf(dfs.Internal, "%s in %s cannot be written: the disk does not respond", scrubFile, d.v.Dir)
 	}
 	err = d.v.Within(disk.HangTimeout, "write "+scrubFile, func() error {

@@ -45,7 +45,7 @@ func (set *volumeSet) LoadScrub() (ScrubState, error) {
 	var newest ScrubState
 	var failure error
 	for _, v := range set.volumes() {
-		if !v.Answers() {
+		if !v.Responds() {
 			continue
 		}
 		state, err := ScrubDir{v}.Load()
@@ -117,7 +117,7 @@ func decodeScrub(content []byte) (ScrubState, error) {
 func (set *volumeSet) SaveScrub(state ScrubState) error {
 	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", scrubFile)
 	for _, v := range set.volumes() {
-		if !v.Answers() {
+		if !v.Responds() {
 			continue
 		}
 		if failure = (ScrubDir{v}).Save(state); failure == nil {

@@ -176,19 +176,19 @@ func TestGroupCommit(t *testing.T) {
 		mustPutBytes(t, s, 1000, 10)
 		hangs.Store(true)
 		syncs.Store(0)
-		var answered atomic.Int64
+		var responded atomic.Int64
 		var wg sync.WaitGroup
 		for id := range dfs.ChunkID(writers) {
 			wg.Go(func() {
 				if err := putBytes(s, id+1, 100); err != nil {
 					t.Error(err)
 				}
-				answered.Add(1)
+				responded.Add(1)
 			})
 			synctest.Wait() // the first is alone, the others find it waiting
 		}
-		if n := s.Totals().Count; answered.Load() != 0 || n != 1 || syncs.Load() != 1 {
-			t.Errorf("%d answered and %d held before the fsync; %d fsyncs", answered.Load(), n, syncs.Load())
+		if n := s.Totals().Count; responded.Load() != 0 || n != 1 || syncs.Load() != 1 {
+			t.Errorf("%d answered and %d held before the fsync; %d fsyncs", responded.Load(), n, syncs.Load())
 		}
 		close(goOn)
 		wg.Wait()
@@ -853,8 +853,8 @@ func TestPackedOnADiskThatHangs(t *testing.T) {
 				}
 				h.on.Store(true)
 				if op == disk.OpRead {
-					checkAnswers(t, dfs.Unavailable, disk.HangTimeout, func() error { return s.Verify(here) })
-					checkAnswers(t, dfs.Unavailable, 0, func() error { return s.Verify(here) })
+					checkResponses(t, dfs.Unavailable, disk.HangTimeout, func() error { return s.Verify(here) })
+					checkResponses(t, dfs.Unavailable, 0, func() error { return s.Verify(here) })
 				} else {
 					began := time.Now()
 					var waiting sync.WaitGroup
@@ -874,16 +874,16 @@ func TestPackedOnADiskThatHangs(t *testing.T) {
 					}
 				}
 				checkStalled(t, s, true)
-				checkAnswers(t, "", 0, func() error { return s.Verify(there) })
-				checkAnswers(t, "", 0, func() error { return putBytes(s, 5000, 10) })
+				checkResponses(t, "", 0, func() error { return s.Verify(there) })
+				checkResponses(t, "", 0, func() error { return putBytes(s, 5000, 10) })
 				h.release()
 				checkStalled(t, s, false)
-				checkAnswers(t, "", 0, func() error { return s.Verify(here) })
+				checkResponses(t, "", 0, func() error { return s.Verify(here) })
 				if l := s.volumes()[1].Load(); l.Writers != 0 || l.Writing != 0 || !l.Writable || len(s.claims) != 0 {
 					t.Errorf("%+v, %d claims", l, len(s.claims))
 				}
 				if op != disk.OpRead { // it was written in the end
-					checkAnswers(t, "", 0, func() error { return s.Verify(next) })
+					checkResponses(t, "", 0, func() error { return s.Verify(next) })
 				}
 			})
 		})

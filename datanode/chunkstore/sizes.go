@@ -15,7 +15,7 @@ import (
 // It is to be called every few seconds, and ends with ctx.
 func (s *Store) CheckSizes(ctx context.Context, pace func(step func())) {
 	for _, v := range s.listed() {
-		if s.Ready() != nil || !v.Answers() || v.sizesChecked.Load() {
+		if s.Ready() != nil || !v.Responds() || v.sizesChecked.Load() {
 			continue
 		}
 		var page []found

@@ -54,7 +54,7 @@ func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
 	v.compacting.Lock()
 	defer v.compacting.Unlock()
 	for began := time.Now(); !v.spare.settled(); {
-		usable := v.Steady() == nil || v.Draining() && v.Answers() // a read-only disk must not leave with a copy that is needed
+		usable := v.Steady() == nil || v.Draining() && v.Responds() // a read-only disk must not leave with a copy that is needed
 		if ctx.Err() != nil || !usable || time.Since(began) > sparesSpell {
 			return false
 		}

@@ -61,7 +61,7 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 		switch err := outcomes[s.volumes()[r.entry.Volume]]; {
 		case err == nil:
 			errs[i] = r.err
-		case errors.As(err, new(*disk.NoAnswer)): // and the removal is the task's
+		case errors.As(err, new(*disk.NoResponse)): // and the removal is the task's
 			errs[i] = disk.Unanswered(r.id)
 		default:
 			errs[i] = err

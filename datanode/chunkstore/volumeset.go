@@ -181,7 +181,7 @@ func (set *volumeSet) EmptyTrash(now time.Time) {
 // others: see segments.Compact. It is to be called every few seconds, and ends with ctx.
 func (set *volumeSet) Compact(ctx context.Context) {
 	for _, v := range set.volumes() {
-		if v.Answers() && v.Writable() == nil && !v.Draining() && set.chunks.Ready() == nil {
+		if v.Responds() && v.Writable() == nil && !v.Draining() && set.chunks.Ready() == nil {
 			set.compact(ctx, v)
 		}
 	}

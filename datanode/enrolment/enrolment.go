@@ -228,7 +228,7 @@ func (e *Enrolment) Heard(stamp string) (hurry bool) {
 
 // Pass is what Admit has found out about a request.
 type Pass struct {
-	Signature accesstoken.Signature // to sign the answer with, unless it is zero
+	Signature accesstoken.Signature // to sign the response with, unless it is zero
 	Stranger  bool                  // is told no more than a status
 }
 

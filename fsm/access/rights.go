@@ -215,7 +215,7 @@ func (r Rights) Anywhere(right dfs.Right) bool {
 	return r.admin || slices.ContainsFunc(r.own.grants(), there) || slices.ContainsFunc(r.public.grants(), there)
 }
 
-// Demand refuses what the caller may not do. It looks at no file, so its answer tells
+// Demand refuses what the caller may not do. It looks at no file, so its response tells
 // nothing of what is there.
 func (r Rights) Demand(right dfs.Right, path dfs.Path) error {
 	switch {

@@ -1,7 +1,7 @@
 // Package request remembers what the last changes were answered, so that one which is sent
 // again takes effect once (Ongaro, "Consensus: Bridging Theory and Practice", section 6.3).
 //
-//   - answer.go: what is remembered of a request
+//   - response.go: what is remembered of a request
 //   - memory.go: the order in which answers are forgotten; table.go: how they are found
 //   - snapshot.go: their records in files.json
 package request

@@ -10,14 +10,14 @@ import (
 // docs/consistency.md.
 const Max = 1 << 17
 
-// Memory holds the answers to the last Max requests.
+// Memory holds the responses to the last Max requests.
 type Memory struct {
 	byID  *table
-	order ordered.Map[uint64, *Answer] // later ones have higher keys; where the keys begin does not matter
+	order ordered.Map[uint64, *Response] // later ones have higher keys; where the keys begin does not matter
 }
 
 // NewMemory returns a Memory without answers.
-func NewMemory() Memory { return Memory{newTable(), ordered.NewMap[uint64, *Answer]()} }
+func NewMemory() Memory { return Memory{newTable(), ordered.NewMap[uint64, *Response]()} }
 
 // Copy returns a Memory that later changes of m do not reach, in O(1).
 func (m Memory) Copy() Memory { return Memory{m.byID.Copy(), m.order.Copy()} }
@@ -25,11 +25,11 @@ func (m Memory) Copy() Memory { return Memory{m.byID.Copy(), m.order.Copy()} }
 // Len returns how many answers are remembered.
 func (m Memory) Len() int { return m.byID.Len() }
 
-// Get returns the answer to a request. It must not be changed.
-func (m Memory) Get(id dfs.RequestID) (*Answer, bool) { return m.byID.Get(id) }
+// Get returns the response to a request. It must not be changed.
+func (m Memory) Get(id dfs.RequestID) (*Response, bool) { return m.byID.Get(id) }
 
-// Add remembers the answer to a new request, and forgets the oldest beyond Max.
-func (m Memory) Add(a *Answer) {
+// Add remembers the response to a new request, and forgets the oldest beyond Max.
+func (m Memory) Add(a *Response) {
 	m.push(a)
 	for m.Len() > Max {
 		_, oldest, _ := m.order.PopMin()
@@ -37,7 +37,7 @@ func (m Memory) Add(a *Answer) {
 	}
 }
 
-func (m Memory) push(a *Answer) (twice bool) {
+func (m Memory) push(a *Response) (twice bool) {
 	newest, _, _ := m.order.Max()
 	m.order.Load(newest+1, a)
 	return m.byID.Set(a)
@@ -53,7 +53,7 @@ func (m Memory) Span() (oldest, newest uint64) {
 	return first.Index, last.Index
 }
 
-// Scan calls fn with the answers, oldest first, until it returns false.
-func (m Memory) Scan(fn func(*Answer) bool) {
-	m.order.Scan(func(_ uint64, a *Answer) bool { return fn(a) })
+// Scan calls fn with the responses, oldest first, until it returns false.
+func (m Memory) Scan(fn func(*Response) bool) {
+	m.order.Scan(func(_ uint64, a *Response) bool { return fn(a) })
 }

@@ -11,7 +11,7 @@ import (
 
 // record is a remembered answer. leveled tells whether it is of level 2 or above.
 type record struct {
-	*Answer
+	*Response
 	refusal dfs.Error
 	quota   dfs.QuotaExcess // of the refusal
 	leveled bool
@@ -48,7 +48,7 @@ func (r *record) code(x *document.Coder) {
 	}
 }
 
-// take puts an answer behind the others: they come in the order of the log.
+// take puts a response behind the others: they come in the order of the log.
 func (r *record) take(m Memory) error {
 	if r.refusal.Code != "" {
 		refusal := r.refusal
@@ -60,19 +60,19 @@ func (r *record) take(m Memory) error {
 	if _, newest := m.Span(); r.Index < newest {
 		return fmt.Errorf("a request of log entry %d comes after one of %d", r.Index, newest)
 	}
-	if m.push(r.Answer) {
+	if m.push(r.Response) {
 		return document.ErrTwice
 	}
 	return nil
 }
 
-// Code writes the answers into a snapshot, or reads them into a new Memory. leveled says
+// Code writes the responses into a snapshot, or reads them into a new Memory. leveled says
 // whether that snapshot is of level 2 or above.
 func (m Memory) Code(x *document.Coder, leveled bool) {
 	r := new(record) // for one after the other
 	x.Section("requests", func() {
-		m.Scan(func(a *Answer) bool {
-			*r = record{Answer: a, leveled: leveled}
+		m.Scan(func(a *Response) bool {
+			*r = record{Response: a, leveled: leveled}
 			if a.Err != nil {
 				r.refusal = *a.Err
 			}
@@ -83,7 +83,7 @@ func (m Memory) Code(x *document.Coder, leveled bool) {
 			return x.Good()
 		})
 	}, func() error {
-		*r = record{Answer: new(Answer), leveled: leveled}
+		*r = record{Response: new(Response), leveled: leveled}
 		if r.code(x); !x.Good() {
 			return nil // x has the fault
 		}

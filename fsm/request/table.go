@@ -29,7 +29,7 @@ type table struct {
 type page struct {
 	owner *pageOwner
 	tags  []uint32 // high bits of the hash of each
-	rows  []*Answer
+	rows  []*Response
 }
 
 func newTable() *table {
@@ -68,7 +68,7 @@ func (p *page) find(id dfs.RequestID, tag uint32) int {
 }
 
 // Get returns the request with an ID.
-func (t *table) Get(id dfs.RequestID) (*Answer, bool) {
+func (t *table) Get(id dfs.RequestID) (*Response, bool) {
 	number, tag := t.place(id)
 	p := t.pages[number]
 	if at := p.find(id, tag); at >= 0 {
@@ -79,7 +79,7 @@ func (t *table) Get(id dfs.RequestID) (*Answer, bool) {
 
 // Set puts r in the place of the request with its ID, if any, and tells whether
 // there was one.
-func (t *table) Set(r *Answer) (replaced bool) {
+func (t *table) Set(r *Response) (replaced bool) {
 	number, tag := t.place(r.ID)
 	p := t.own(number)
 	if at := p.find(r.ID, tag); at >= 0 {

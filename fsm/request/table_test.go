@@ -13,7 +13,7 @@ func TestRequestTable(t *testing.T) {
 	const count = 20 * pageCount
 	table := newTable()
 	for i := range count {
-		if table.Set(&Answer{ID: requestID(i), Index: uint64(i)}) {
+		if table.Set(&Response{ID: requestID(i), Index: uint64(i)}) {
 			t.Fatalf("%d was there already", i)
 		}
 	}
@@ -24,12 +24,12 @@ func TestRequestTable(t *testing.T) {
 		}
 	}
 	table.Delete(requestID(0)) // is gone
-	if !table.Set(&Answer{ID: requestID(1), Index: 2 * count}) {
+	if !table.Set(&Response{ID: requestID(1), Index: 2 * count}) {
 		t.Fatal("the other with the same ID was not there")
 	}
 	after := table.Copy()
 	for i := range count {
-		table.Set(&Answer{ID: requestID(i), Index: absent - 1})
+		table.Set(&Response{ID: requestID(i), Index: absent - 1})
 	}
 	later := func(i int) uint64 {
 		switch {

@@ -142,7 +142,7 @@ func (c *caller) part(upload string, number int, content []byte, headers ...stri
 	return c.want("200", "PUT", fmt.Sprint(upload, "&partNumber=", number), content, headers...).Header.Get("ETag")
 }
 
-// multipart stores an object by an upload of one part, and returns the answer to its completion.
+// multipart stores an object by an upload of one part, and returns the response to its completion.
 func (c *caller) multipart(target string, content []byte, headers ...string) gateways.Answer {
 	c.t.Helper()
 	upload := c.begin(target, headers...)

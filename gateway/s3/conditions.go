@@ -59,13 +59,13 @@ func checkRead(h http.Header, e client.Entry, prefix string) error {
 	if prefix != "" {
 		return s3err.PreconditionFailed(prefix + failed)
 	}
-	answer := s3err.ErrNotModified.WithHeader("ETag", gateway.ETag(e)).WithHeader("Last-Modified", modifiedAt(e).UTC().Format(http.TimeFormat))
+	response := s3err.ErrNotModified.WithHeader("ETag", gateway.ETag(e)).WithHeader("Last-Modified", modifiedAt(e).UTC().Format(http.TimeFormat))
 	for _, name := range []string{s3meta.AttrCache, s3meta.AttrExpires} {
 		if value := attribute(e, name); value != "" {
-			answer = answer.WithHeader(s3meta.Headers[name], value)
+			response = response.WithHeader(s3meta.Headers[name], value)
 		}
 	}
-	return answer
+	return response
 }
 
 // oneETag returns the ETag that the NameNodes are to compare for a header like If-Match. Of several it

@@ -133,9 +133,9 @@ func (c *request) deleteObjects() error {
 		w.Text("Key", o.Key)
 		w.Optional("VersionId", o.VersionID)
 		if failures[i] != nil {
-			answer := s3err.From(failures[i])
-			w.Text("Code", answer.Code)
-			w.Text("Message", answer.Message)
+			response := s3err.From(failures[i])
+			w.Text("Code", response.Code)
+			w.Text("Message", response.Message)
 		} else if deleted[i].DeleteMarker {
 			w.Flag("DeleteMarker", true)
 			w.Text("DeleteMarkerVersionId", deleted[i].VersionID)

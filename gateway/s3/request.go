@@ -193,7 +193,7 @@ func (c *request) explain(err error) error {
 			return gone
 		}
 	}
-	if answer := s3err.From(err); answer.Is(s3err.ErrNoSuchKey) && !answer.BucketExists || answer.Is(s3err.ErrNoSuchUpload) {
+	if response := s3err.From(err); response.Is(s3err.ErrNoSuchKey) && !response.BucketExists || response.Is(s3err.ErrNoSuchUpload) {
 		_, lacking := c.bucket.entry()
 		return cmp.Or(lacking, err)
 	}

@@ -91,13 +91,13 @@ func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 		x.Reply(refusal.Status, sts.ContentType, refusal.Document(x.ID))
 		return
 	}
-	answer := s3err.From(err)
-	for _, h := range answer.Headers {
+	response := s3err.From(err)
+	for _, h := range response.Headers {
 		x.Header().Set(h.Name, h.Value)
 	}
-	if answer.Status == http.StatusNotModified {
-		x.WriteHeader(answer.Status)
+	if response.Status == http.StatusNotModified {
+		x.WriteHeader(response.Status)
 		return
 	}
-	x.Reply(answer.Status, s3xml.ContentType, s3xml.Error(answer, x.ID))
+	x.Reply(response.Status, s3xml.ContentType, s3xml.Error(response, x.ID))
 }

@@ -44,7 +44,7 @@ func (c *request) serveSTS() error {
 		return c.refuseSTS(request.Action, err)
 	}
 	c.RoleARN = request.RoleARN
-	document, err := c.answerSTS(request, body)
+	document, err := c.respondSTS(request, body)
 	if err != nil {
 		return c.refuseSTS(request.Action, err)
 	}
@@ -60,7 +60,7 @@ func (c *request) refuseSTS(action sts.Action, err error) error {
 	return refusal
 }
 
-func (c *request) answerSTS(request sts.Request, body []byte) ([]byte, error) {
+func (c *request) respondSTS(request sts.Request, body []byte) ([]byte, error) {
 	if err := c.CheckQuorum(); err != nil {
 		return nil, err
 	}

@@ -163,7 +163,7 @@ func watch(ctx context.Context, conn ssh.Conn, end func()) {
 		case <-time.After(pulse):
 		}
 		silent := time.AfterFunc(4*pulse, end)
-		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any answer will do
+		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any response will do
 		silent.Stop()
 	}
 }
@@ -229,7 +229,7 @@ func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
 			session.Go(func() { c.serveSession(ctx, channel) })
 		}
 	}
-	// What has come is still served: sshfs sends its last close and leaves without the answer.
+	// What has come is still served: sshfs sends its last close and leaves without the response.
 	defer time.AfterFunc(lastPatience, end).Stop()
 	session.Wait()
 }

@@ -95,9 +95,9 @@ func (s *session) enter(request packet) packet {
 	return nil
 }
 
-func (s *session) leave(answer packet) {
-	if answer.kind() == kindHandle && s.file != nil {
-		handle, _ := answer.subject()
+func (s *session) leave(response packet) {
+	if response.kind() == kindHandle && s.file != nil {
+		handle, _ := response.subject()
 		s.files[handle] = s.file
 	}
 }

@@ -57,15 +57,15 @@ func cutString(data []byte) (string, []byte) {
 // Read is for one goroutine, and Write for another.
 type turnstile struct {
 	channel io.ReadWriter
-	// enter is told of each request. When it returns an answer, the library does not get to see it.
-	enter func(request packet) (answer packet)
+	// enter is told of each request. When it returns a response, the library does not get to see it.
+	enter func(request packet) (response packet)
 	// leave is told of each answer before it is sent.
-	leave func(answer packet)
+	leave func(response packet)
 
 	turn          chan struct{} // has a token while a request is served
 	request, rest []byte        // with its length; what the library has not read of it
 	err           error         // of reading
-	answer        []byte        // as far as the library has written it
+	response      []byte        // as far as the library has written it
 }
 
 // Read implements io.Reader. After an error it keeps the turn, since the library then closes files.
@@ -77,10 +77,10 @@ func (t *turnstile) Read(p []byte) (int, error) {
 		if t.turn <- struct{}{}; t.err != nil {
 			break
 		}
-		if answer := t.enter(t.request[4:]); answer == nil {
+		if response := t.enter(t.request[4:]); response == nil {
 			t.rest = t.request
 		} else { // that the client has gone is found out by reading
-			_, _ = t.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...))
+			_, _ = t.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
 		}
 	}
 	n := copy(p, t.rest)
@@ -104,13 +104,13 @@ func (t *turnstile) receive() error {
 
 // Write implements io.Writer.
 func (t *turnstile) Write(p []byte) (int, error) {
-	t.answer = append(t.answer, p...)
-	if len(t.answer) < 4 || len(t.answer)-4 < int(binary.BigEndian.Uint32(t.answer)) {
+	t.response = append(t.response, p...)
+	if len(t.response) < 4 || len(t.response)-4 < int(binary.BigEndian.Uint32(t.response)) {
 		return len(p), nil
 	}
-	t.leave(t.answer[4:])
-	_, err := t.channel.Write(t.answer)
-	t.answer = t.answer[:0]
+	t.leave(t.response[4:])
+	_, err := t.channel.Write(t.response)
+	t.response = t.response[:0]
 	<-t.turn
 	return len(p), err
 }
@@ -128,16 +128,16 @@ func (t *turnstile) between(do func()) {
 	}
 }
 
-// version is the answer to init. That of the library would promise no fsync.
+// version is the response to init. That of the library would promise no fsync.
 func version() packet {
-	answer := packet{kindVersion, 0, 0, 0, 3}
+	response := packet{kindVersion, 0, 0, 0, 3}
 	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {"hardlink@openssh.com", "1"}, {fsync, "1"}} {
-		answer = append(answer, ssh.Marshal(extension)...)
+		response = append(response, ssh.Marshal(extension)...)
 	}
-	return answer
+	return response
 }
 
-// statusOf is the answer to a request that has ended with err, which may be nil.
+// statusOf is the response to a request that has ended with err, which may be nil.
 func statusOf(request packet, err error) packet {
 	var status struct {
 		Code              uint32

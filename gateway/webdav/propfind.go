@@ -72,7 +72,7 @@ func (c *request) propfind() error {
 	if err := cmp.Or(q.fetchLocks(), q.fetchLockable(), q.fetchQuota()); err != nil {
 		return err
 	}
-	w := c.answer(http.StatusMultiStatus, xmlType)
+	w := c.respond(http.StatusMultiStatus, xmlType)
 	fmt.Fprintln(w, begin("multistatus"))
 	var batch []member
 	flush := func() error {

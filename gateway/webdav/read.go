@@ -161,9 +161,9 @@ func (c *request) members(visit func(name string, e client.Entry) error) error {
 	return nil
 }
 
-// answer returns the writer of one that may be long. The status goes with the first bufferBytes,
+// respond returns the writer of one that may be long. The status goes with the first bufferBytes,
 // so what fails early is refused properly. Once a write has failed, all others do.
-func (c *request) answer(status int, contentType string) *bufio.Writer {
+func (c *request) respond(status int, contentType string) *bufio.Writer {
 	c.Header().Set("Content-Type", contentType)
 	return bufio.NewWriterSize(withStatus{c.Exchange, status}, bufferBytes)
 }
@@ -181,7 +181,7 @@ func (w withStatus) Write(p []byte) (int, error) {
 // browse shows a directory to a browser.
 func (c *request) browse() error {
 	c.Header().Set("Content-Security-Policy", inert)
-	w := c.answer(http.StatusOK, "text/html; charset=utf-8")
+	w := c.respond(http.StatusOK, "text/html; charset=utf-8")
 	if c.Request.Method == http.MethodHead {
 		return nil
 	}

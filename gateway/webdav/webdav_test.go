@@ -89,9 +89,9 @@ func (s site) beginPut(path, headers string) (port.Conn, func() int) {
 	s.t.Helper()
 	conn := port.Dial(s.t, strings.TrimPrefix(s.url, "http://"))
 	fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic %s\r\nExpect: 100-continue\r\n%s\r\n\r\n", path, base64.StdEncoding.EncodeToString([]byte(s.user+":"+s.key)), headers)
-	answers := bufio.NewReader(conn)
+	responses := bufio.NewReader(conn)
 	status := func() int {
-		response, err := http.ReadResponse(answers, nil)
+		response, err := http.ReadResponse(responses, nil)
 		s.must(err)
 		return response.StatusCode
 	}

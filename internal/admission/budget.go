@@ -81,7 +81,7 @@ func (a *Account) take(ctx context.Context, bytes int64, patience time.Duration)
 	return nil
 }
 
-// Owe takes bytes whether there are any or not: for the answer to what has been done
+// Owe takes bytes whether there are any or not: for the response to what has been done
 // already. They are missing for others.
 func (a *Account) Owe(bytes int64) {
 	a.used += bytes

@@ -95,7 +95,7 @@ func (c *Connection) Conn() net.Conn {
 }
 
 // Busy says that a call is being served: the connection stays. It is quiet again when
-// the answer is sent.
+// the response is sent.
 func (c *Connection) Busy() {
 	if c == nil {
 		return

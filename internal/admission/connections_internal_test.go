@@ -160,9 +160,9 @@ func TestBusyConnectionsStay(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		d := newDoor(t, 2)
 		first, second := d.dial(t, "a"), d.dial(t, "a")
-		answered := make(chan bool, 2)
+		responded := make(chan bool, 2)
 		for _, conn := range []net.Conn{first, second} {
-			go func() { answered <- get(conn, "/busy") }()
+			go func() { responded <- get(conn, "/busy") }()
 		}
 		virtual.Eventually(t, "both are served", func() bool { return d.busy.Load() == 2 })
 		third := d.dial(t, "b")
@@ -172,7 +172,7 @@ func TestBusyConnectionsStay(t *testing.T) {
 		d.release <- struct{}{}
 		d.release <- struct{}{}
 		for range 2 {
-			if !<-answered {
+			if !<-responded {
 				t.Error("a call that was being served was not answered")
 			}
 		}

@@ -8,7 +8,7 @@
 //   - Budget bounds the bytes that bodies, decoded requests and answers take.
 //   - Connections bounds the connections, and closes quiet ones for new ones. It also
 //     bounds what the kernel holds for each, with BoundUnsent.
-//   - Pace bounds the time that a body may take to come, or an answer to be taken, by
+//   - Pace bounds the time that a body may take to come, or a response to be taken, by
 //     what has moved, never by what was announced.
 //
 // All of them are shared in the same way: an address is let have more as long as it

@@ -56,7 +56,7 @@ type Body struct {
 // Body returns the body of r, of at most limit bytes. Each byte that arrives takes
 // factor bytes from the account, unless that is nil: for what it is copied to and
 // decoded into. What is announced to be longer is refused at once. Whoever has it calls
-// Finish in the end, before the answer.
+// Finish in the end, before the response.
 //
 // Errors of Read: dfs.TooLarge, dfs.Timeout when it comes too slowly, those of the
 // account, and dfs.Invalid when the caller ends in the middle.
@@ -159,7 +159,7 @@ func (b *Body) Moved() int64 { return b.moved }
 
 // Finish is called when nobody reads the body any more. When its end has come, the
 // connection has no deadline any more: the server goes on reading, to notice when the
-// caller goes away. Else the connection ends with the answer.
+// caller goes away. Else the connection ends with the response.
 func (b *Body) Finish(w http.ResponseWriter) error {
 	if !b.finished {
 		TurnAway(w)
@@ -169,19 +169,19 @@ func (b *Body) Finish(w http.ResponseWriter) error {
 }
 
 // linger is how long a connection is kept for what comes of a body that nobody wants:
-// closing at once would take the answer away from who is still sending.
+// closing at once would take the response away from who is still sending.
 const linger = time.Second
 
-// TurnAway has the connection end with the answer that follows, without waiting for the
-// rest of the body. After the answer comes Linger.
+// TurnAway has the connection end with the response that follows, without waiting for the
+// rest of the body. After the response comes Linger.
 func TurnAway(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close")
 	// It fails only when the connection is closed.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(linger))
 }
 
-// Linger is called after the answer of a call that was turned away. It reads on for a
-// second at most, as closing a connection on which more comes would take the answer away
+// Linger is called after the response of a call that was turned away. It reads on for a
+// second at most, as closing a connection on which more comes would take the response away
 // from the caller.
 func Linger(w http.ResponseWriter, r *http.Request) {
 	if http.NewResponseController(w).Flush() == nil {
@@ -189,8 +189,8 @@ func Linger(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Answer is an answer that has to be taken at a pace.
-type Answer struct {
+// Response is a response that has to be taken at a pace.
+type Response struct {
 	pace    Pace
 	w       io.Writer
 	control *http.ResponseController
@@ -202,7 +202,7 @@ type Answer struct {
 }
 
 const (
-	// pieces is how much of an answer is written at a time, so that the time for one is short.
+	// pieces is how much of a response is written at a time, so that the time for one is short.
 	pieces = 64 << 10
 
 	// Wide pieces take fewer system calls. A caller gets them once it has taken provenBytes, which is
@@ -212,17 +212,17 @@ const (
 	fastPiece   = time.Second
 )
 
-// Answer returns a writer for the body of an answer.
-func (p Pace) Answer(w http.ResponseWriter) *Answer {
-	return &Answer{pace: p, w: w, control: http.NewResponseController(w), started: time.Now()}
+// Response returns a writer for the body of a response.
+func (p Pace) Response(w http.ResponseWriter) *Response {
+	return &Response{pace: p, w: w, control: http.NewResponseController(w), started: time.Now()}
 }
 
-// Restart begins the time anew, for an answer of which a part comes later.
-func (a *Answer) Restart() { a.started, a.set, a.moved = time.Now(), time.Time{}, 0 }
+// Restart begins the time anew, for a response of which a part comes later.
+func (a *Response) Restart() { a.started, a.set, a.moved = time.Now(), time.Time{}, 0 }
 
 // Write implements io.Writer. Errors: dfs.Timeout when the caller does not take it, or
 // what the connection says.
-func (a *Answer) Write(data []byte) (int, error) {
+func (a *Response) Write(data []byte) (int, error) {
 	written := 0
 	for written < len(data) {
 		now := time.Now()

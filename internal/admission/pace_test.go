@@ -39,7 +39,7 @@ func serve(t *testing.T, handle http.HandlerFunc) net.Conn {
 	return conn
 }
 
-// outcome waits for what became of a body or an answer.
+// outcome waits for what became of a body or a response.
 func outcome(t *testing.T, results <-chan error) error {
 	t.Helper()
 	select {
@@ -104,12 +104,12 @@ func TestSlowBodiesAreGivenUp(t *testing.T) {
 					if err := outcome(t, results); dfs.CodeOf(err) != dfs.Timeout {
 						t.Error(err)
 					}
-					answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
+					response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 					if err != nil {
 						t.Fatal(err)
 					}
-					answer.Body.Close()
-					if !answer.Close {
+					response.Body.Close()
+					if !response.Close {
 						t.Error("the connection stays open with half a body in it")
 					}
 					conn.Close()
@@ -206,9 +206,9 @@ func TestUnreadBodiesHoldNothing(t *testing.T) {
 		for _, header := range []string{"Content-Length: 1", "Content-Length: 100000000", "Transfer-Encoding: chunked"} {
 			conn := serve(t, refuseUnread)
 			fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\n%s\r\n\r\n", header)
-			answer, err := io.ReadAll(conn) // until the other side closes
-			if err != nil || !bytes.HasPrefix(answer, []byte("HTTP/1.1 400")) || !bytes.Contains(answer, []byte("Connection: close")) {
-				t.Errorf("%s: %q, %v", header, answer, err)
+			response, err := io.ReadAll(conn) // until the other side closes
+			if err != nil || !bytes.HasPrefix(response, []byte("HTTP/1.1 400")) || !bytes.Contains(response, []byte("Connection: close")) {
+				t.Errorf("%s: %q, %v", header, response, err)
 			}
 		}
 	})
@@ -222,13 +222,13 @@ func TestRefusalsArriveWhileTheBodyIsSent(t *testing.T) {
 		if _, err := conn.Write(make([]byte, 8<<20)); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		if answer.StatusCode != http.StatusBadRequest {
-			t.Error(answer.Status)
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusBadRequest {
+			t.Error(response.Status)
 		}
 	})
 }
@@ -257,11 +257,11 @@ func TestTheNextCallHasTimeOfItsOwn(t *testing.T) {
 			if <-gone {
 				t.Error("the caller is taken for gone when its body would have been late")
 			}
-			answer, err := http.ReadResponse(reader, nil)
+			response, err := http.ReadResponse(reader, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			answer.Body.Close()
+			response.Body.Close()
 		}
 	})
 }
@@ -270,11 +270,11 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		results := make(chan error, 1)
 		conn := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			answer := hurry.Answer(w)
+			response := hurry.Response(w)
 			data := make([]byte, 1<<20)
 			var err error
 			for range 64 { // more than any system keeps for a caller
-				if _, err = answer.Write(data); err != nil {
+				if _, err = response.Write(data); err != nil {
 					break
 				}
 			}
@@ -291,7 +291,7 @@ func TestAnswersThatAreTaken(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		want := bytes.Repeat([]byte("0123456789abcdef"), 1<<20)
 		server := memnet.For(t).Host("test").Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if n, err := leisure.Answer(w).Write(want); n != len(want) || err != nil {
+			if n, err := leisure.Response(w).Write(want); n != len(want) || err != nil {
 				t.Error(n, err)
 			}
 		}))

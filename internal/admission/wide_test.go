@@ -58,7 +58,7 @@ func TestOnlyFastCallersGetWidePieces(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				caller, began := &slowingCaller{fast: test.fast, rate: test.rate}, time.Now()
 				var cutAfter time.Duration
-				if _, err := pace.Answer(caller).Write(make([]byte, size)); err != nil {
+				if _, err := pace.Response(caller).Write(make([]byte, size)); err != nil {
 					cutAfter = time.Since(began)
 				}
 				if caller.widest != test.widest || caller.last != test.last || cutAfter != test.cutAfter {

@@ -21,7 +21,7 @@ type Batcher[Q, A any] struct {
 	Start func(func()) bool     // runs a function in the background; false when that is over
 	Limit int                   // batches under way at once
 	Fit   func(waiting []Q) int // how many, from the first on, can share a batch; at least one
-	Carry func(batch []Q) []A   // an answer for each request; ends by itself, in bounded time
+	Carry func(batch []Q) []A   // a response for each request; ends by itself, in bounded time
 
 	// Traced, if set, takes the place of Carry for a batch in which some request was asked
 	// with a trace ID. Traces is the list that dfs.ParseTrace reads.
@@ -41,13 +41,13 @@ type Batcher[Q, A any] struct {
 	company int              // counts down from lonely with each batch of one; guarded by mu
 }
 
-// Pending is a request whose answer has not been taken.
+// Pending is a request whose response has not been taken.
 type Pending[Q, A any] struct {
-	of     *Batcher[Q, A] // nil when the request was never queued
-	trace  string         // of who asks, if the batcher has Traced
-	begun  bool           // guarded by the mutex of the batcher
-	done   chan struct{}  // closed when answer is set
-	answer A
+	of       *Batcher[Q, A] // nil when the request was never queued
+	trace    string         // of who asks, if the batcher has Traced
+	begun    bool           // guarded by the mutex of the batcher
+	done     chan struct{}  // closed when answer is set
+	response A
 }
 
 // ErrClosed says that a request was not taken, because its Workers are closed.
@@ -62,7 +62,7 @@ func Together(ctx context.Context) context.Context {
 }
 
 // Ask is Submit and Wait for one request.
-func (b *Batcher[Q, A]) Ask(ctx context.Context, request Q) (answer A, begun bool, err error) {
+func (b *Batcher[Q, A]) Ask(ctx context.Context, request Q) (response A, begun bool, err error) {
 	return b.Submit(ctx, request)[0].Wait(ctx)
 }
 
@@ -107,25 +107,25 @@ func (b *Batcher[Q, A]) startSender(company bool) bool {
 	})
 }
 
-// Wait returns the answer. It fails with the error of ctx, and then begun tells whether the
+// Wait returns the response. It fails with the error of ctx, and then begun tells whether the
 // request is or was under way, and with ErrClosed when the process is about to end.
-func (p *Pending[Q, A]) Wait(ctx context.Context) (answer A, begun bool, err error) {
+func (p *Pending[Q, A]) Wait(ctx context.Context) (response A, begun bool, err error) {
 	if p.of == nil {
-		return answer, false, cmp.Or(ctx.Err(), ErrClosed)
+		return response, false, cmp.Or(ctx.Err(), ErrClosed)
 	}
 	select {
 	case <-p.done:
-		return p.answer, true, nil
+		return p.response, true, nil
 	case <-ctx.Done():
 	}
 	if p.Withdraw() {
-		return answer, false, ctx.Err()
+		return response, false, ctx.Err()
 	}
 	select {
 	case <-p.done: // came at the same moment
-		return p.answer, true, nil
+		return p.response, true, nil
 	default:
-		return answer, true, ctx.Err()
+		return response, true, ctx.Err()
 	}
 }
 
@@ -161,8 +161,8 @@ func (b *Batcher[Q, A]) send() {
 			return
 		}
 		inTime = b.patiently(func() {
-			for i, answer := range b.carry(batch, askers) {
-				askers[i].answer = answer
+			for i, response := range b.carry(batch, askers) {
+				askers[i].response = response
 				close(askers[i].done)
 			}
 		})
@@ -213,7 +213,7 @@ func (b *Batcher[Q, A]) handOver() {
 	}
 	b.mu.Unlock()
 	if !idle && !b.startSender(false) {
-		b.send() // those who wait need their answers also at the end
+		b.send() // those who wait need their responses also at the end
 	}
 }
 

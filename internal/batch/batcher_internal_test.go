@@ -12,7 +12,7 @@ import (
 )
 
 // held is a batcher of numbers whose batches stay under way until they are let
-// go. The answer to n is -n.
+// go. The response to n is -n.
 type held struct {
 	t *testing.T
 	*Batcher[int, int]
@@ -29,11 +29,11 @@ func newHeld(t *testing.T, limit, most int) *held {
 		Carry: func(batch []int) []int {
 			h.begun <- slices.Clone(batch)
 			<-h.free
-			answers := make([]int, len(batch))
+			responses := make([]int, len(batch))
 			for i := range batch {
-				answers[i] = -batch[i]
+				responses[i] = -batch[i]
 			}
-			return answers
+			return responses
 		},
 	}
 	t.Cleanup(h.crew.Close)
@@ -41,9 +41,9 @@ func newHeld(t *testing.T, limit, most int) *held {
 }
 
 type result struct {
-	answer int
-	begun  bool
-	err    error
+	response int
+	begun    bool
+	err      error
 }
 
 // put asks in the background, and returns when the request is in the queue or
@@ -51,8 +51,8 @@ type result struct {
 func (h *held) put(ctx context.Context, request int) <-chan result {
 	done := make(chan result, 1)
 	go func() {
-		answer, begun, err := h.Ask(ctx, request)
-		done <- result{answer, begun, err}
+		response, begun, err := h.Ask(ctx, request)
+		done <- result{response, begun, err}
 	}()
 	synctest.Wait()
 	return done
@@ -91,7 +91,7 @@ func TestBatcherGathersWhatComesMeanwhile(t *testing.T) {
 		h.free <- struct{}{}
 		h.free <- struct{}{}
 		for i, done := range results {
-			if got := <-done; got != (result{answer: -(i + 1), begun: true}) {
+			if got := <-done; got != (result{response: -(i + 1), begun: true}) {
 				t.Errorf("question %d: %+v", i+1, got)
 			}
 		}
@@ -123,7 +123,7 @@ func TestBatcherGivenUp(t *testing.T) {
 		h.wantBegun(2, 4)
 		close(h.free)
 		for want, done := range map[int]<-chan result{-2: second, -4: fourth} {
-			if got := <-done; got.answer != want || got.err != nil {
+			if got := <-done; got.response != want || got.err != nil {
 				t.Errorf("%+v; want %d", got, want)
 			}
 		}
@@ -155,9 +155,9 @@ func TestBatcherUnderRace(t *testing.T) {
 			if i%5 == 0 {
 				wg.Go(cancel)
 			}
-			answer, _, err := h.Ask(ctx, i)
-			if err == nil && answer != -i || err != nil && i%5 != 0 {
-				t.Errorf("question %d: %d, %v", i, answer, err)
+			response, _, err := h.Ask(ctx, i)
+			if err == nil && response != -i || err != nil && i%5 != 0 {
+				t.Errorf("question %d: %d, %v", i, response, err)
 			}
 		})
 	}

@@ -90,7 +90,7 @@ func (l *Lane[Q, A]) Begin(ctx context.Context, request Q) (done <-chan struct{}
 		if !begun {
 			err = frame.ErrAlone
 		}
-		return outcome.Answer, cmp.Or(err, outcome.Err)
+		return outcome.Response, cmp.Or(err, outcome.Err)
 	}
 }
 
@@ -101,7 +101,7 @@ func (l *Lane[Q, A]) Directly(send func()) bool { return l.queue.Directly(send) 
 func (l *Lane[Q, A]) Ask(ctx context.Context, request Q) (A, error) {
 	var outcome frame.Outcome[A]
 	if ctx.Err() == nil && l.Directly(func() { outcome = l.Carry(ctx, []Q{request})[0] }) {
-		return outcome.Answer, outcome.Err
+		return outcome.Response, outcome.Err
 	}
 	return l.Submit(ctx, request)()
 }

@@ -29,7 +29,7 @@ func echo(t *testing.T) (*batch.Lane[int, int], *batch.Crew, *atomic.Int32) {
 		}
 		time.Sleep(time.Millisecond)
 		for _, q := range requests[:min(len(requests), frame.MaxItems)] {
-			outcomes = append(outcomes, frame.Outcome[int]{Answer: q})
+			outcomes = append(outcomes, frame.Outcome[int]{Response: q})
 		}
 		return outcomes
 	}), crew, sent

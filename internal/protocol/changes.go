@@ -28,7 +28,7 @@ type DeleteRequest struct {
 	Expendable bool `json:"expendable,omitempty"` // is accepted, and has no effect
 }
 
-// CopyRequest is the body of POST /copy. While the answer has a Job, the request is sent again
+// CopyRequest is the body of POST /copy. While the response has a Job, the request is sent again
 // with that.
 type CopyRequest struct {
 	RenameRequest
@@ -134,7 +134,7 @@ type EmptyTrashRequest struct {
 	IDs []string `json:"ids" dfs:"required,max=256"`
 }
 
-// LeaseRequest is the body of POST /leases: a lock or, without a Path, a session. The answer
+// LeaseRequest is the body of POST /leases: a lock or, without a Path, a session. The response
 // is a Token.
 type LeaseRequest struct {
 	Path    string `json:"path,omitempty" dfs:"nonempty"`
@@ -177,7 +177,7 @@ type LocksReply struct {
 	Locks []Lock `json:"locks"`
 }
 
-// PinRequest is the body of POST /pins. The answer is a Pinned.
+// PinRequest is the body of POST /pins. The response is a Pinned.
 type PinRequest struct {
 	Session uint64 `json:"session" dfs:"required"`
 	Path    string `json:"path" dfs:"required"`

@@ -32,7 +32,7 @@ func DecodeJSON(body io.Reader, limit int64, strict bool, v any) error {
 // null, lists have no null and no more elements than the type allows, and numbers
 // fit. All that is seen before anything is made of it. When strict, names
 // that are not known and null for what is not nullable are refused, else they are
-// passed over: between daemons, and in answers, a later version may say more.
+// passed over: between daemons, and in responses, a later version may say more.
 func Decode(content []byte, strict bool, v any) error {
 	if !utf8.Valid(content) {
 		return dfs.Errorf(dfs.Invalid, "the body is not valid UTF-8")

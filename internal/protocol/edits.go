@@ -34,7 +34,7 @@ func (e *Entry) Content() uint64 { return cmp.Or(e.ContentVersion, e.Version) }
 // Content returns the version that changes only with the bytes.
 func (f *File) Content() uint64 { return cmp.Or(f.ContentVersion, f.Version) }
 
-// Window is the bytes of a file that an answer with extents describes.
+// Window is the bytes of a file that a response with extents describes.
 type Window struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
@@ -102,7 +102,7 @@ type LinkRequest struct {
 
 // AssembleRequest is the body of POST /assemble: a DataNode is to store a new chunk that is made of
 // ranges of others. The offsets of their extents are those in the new chunk, and the rest of it is
-// zeros. The answer is a ChunkInfo.
+// zeros. The response is a ChunkInfo.
 type AssembleRequest struct {
 	ID     dfs.ChunkID    `json:"id" dfs:"required"`
 	Size   int64          `json:"size" dfs:"required"`

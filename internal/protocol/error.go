@@ -18,7 +18,7 @@ type ErrorBody struct {
 	Quota   *dfs.QuotaExcess `json:"quota,omitempty"`
 }
 
-// ErrorReply is the body of every answer that is not 2xx.
+// ErrorReply is the body of every response that is not 2xx.
 type ErrorReply struct {
 	Error ErrorBody `json:"error"`
 }
@@ -74,7 +74,7 @@ func StatusOf(code dfs.Code) int {
 	return http.StatusInternalServerError
 }
 
-// StatusText writes a status of an answer in the usual words, whatever the server's.
+// StatusText writes a status of a response in the usual words, whatever the server's.
 func StatusText(status int) string {
 	return strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 }
@@ -141,7 +141,7 @@ func WriteError(w http.ResponseWriter, err error) {
 	WriteJSON(w, status, ErrorReply{body})
 }
 
-// Signer is an http.ResponseWriter that is shown the whole answer before WriteJSON sends it.
+// Signer is an http.ResponseWriter that is shown the whole response before WriteJSON sends it.
 type Signer interface {
 	Sign(status int, body []byte)
 }
@@ -166,7 +166,7 @@ func WriteJSON(w http.ResponseWriter, status int, body any) {
 
 const maxErrorBody = 64 << 10 // bytes
 
-// ReadError turns an answer that is not 2xx into an error with the code and
+// ReadError turns a response that is not 2xx into an error with the code and
 // the sentence that the server gave. It reads, but does not close, the body.
 func ReadError(response *http.Response) error {
 	var reply ErrorReply

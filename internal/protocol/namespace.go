@@ -7,7 +7,7 @@ import (
 )
 
 // MkdirRequest is the body of POST /mkdir. With Parents, missing parents are
-// made and a directory that exists is no error. The answer is a PathReply.
+// made and a directory that exists is no error. The response is a PathReply.
 type MkdirRequest struct {
 	Path       string         `json:"path" dfs:"required"`
 	Parents    bool           `json:"parents" dfs:"nullable"`
@@ -44,7 +44,7 @@ type ReplicationRequest struct {
 
 // CreateRequest is the body of POST /files: it begins an upload. A nil
 // Replication or ChunkSize takes the default. Single says that one chunk is all
-// there will be: then the answer may be a chunk in stock for PUT /files.
+// there will be: then the response may be a chunk in stock for PUT /files.
 type CreateRequest struct {
 	Path        string       `json:"path" dfs:"required"`
 	NumChunks   int64        `json:"num_chunks" dfs:"nullable"`
@@ -150,7 +150,7 @@ const (
 	TypeSymlink   = "symlink"
 )
 
-// Entry is one name in a directory, and the answer of GET /stat.
+// Entry is one name in a directory, and the response of GET /stat.
 type Entry struct {
 	Name        string         `json:"name"`
 	Path        string         `json:"path"`

@@ -132,7 +132,7 @@ const MaxQueuedOrders = 16384
 const OrderLifetime = 10 * time.Second
 
 // Order is something that the leader wants a DataNode to do. Orders travel only
-// in answers to heartbeats, under the answer's term, and a DataNode obeys none
+// in responses to heartbeats, under the response's term, and a DataNode obeys none
 // of a lower term than the highest it has seen. Each can be carried out twice
 // without harm. A later heartbeat has its OrderResult.
 //

@@ -25,7 +25,7 @@ type ObjectRef struct {
 	VersionID dfs.VersionID `json:"version_id,omitempty"` // else the current one
 }
 
-// DeleteObjectRequest is the body of POST /object/delete. The answer is an ObjectReply.
+// DeleteObjectRequest is the body of POST /object/delete. The response is an ObjectReply.
 type DeleteObjectRequest struct {
 	ObjectRef
 	Match  dfs.ObjectMatch `json:"match,omitzero"`
@@ -33,7 +33,7 @@ type DeleteObjectRequest struct {
 	Trash  bool            `json:"trash,omitempty"` // what would be destroyed goes into the trash
 }
 
-// UpdateObjectRequest is the body of POST /object. The answer is an ObjectReply.
+// UpdateObjectRequest is the body of POST /object. The response is an ObjectReply.
 type UpdateObjectRequest struct {
 	ObjectRef
 	Set       dfs.Attributes   `json:"set,omitempty"`

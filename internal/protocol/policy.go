@@ -1,6 +1,6 @@
 package protocol
 
-// PolicyRequest is the body of POST /policy. The answer is a PolicyReply.
+// PolicyRequest is the body of POST /policy. The response is a PolicyReply.
 type PolicyRequest struct {
 	Path        string            `json:"path" dfs:"required"`
 	Set         map[string]string `json:"set,omitempty"`          // values by the names of their settings; the others stay
@@ -47,7 +47,7 @@ type PolicyReply struct {
 	PolicyProgress
 }
 
-// PolicyProgress is what only the answer to POST /policy has.
+// PolicyProgress is what only the response to POST /policy has.
 type PolicyProgress struct {
 	Applied bool `json:"applied,omitempty"` // the leader gives the files their replication, so the caller need not
 	More    bool `json:"more,omitempty"`    // it has not reached all of them: send the request again

@@ -59,8 +59,8 @@ const (
 	Classes
 )
 
-// Answer is how much of an answer is believed: more than any can have.
-type Answer struct {
+// ResponseLimit is how much of a response is believed: more than any can have.
+type ResponseLimit struct {
 	Bytes    int64
 	List     string // the JSON name of the list that may be long; "" when there is none
 	Elements int    // of that list
@@ -82,7 +82,7 @@ const (
 	// anybody may be silent otherwise.
 	Slow
 	// Harmless is a change that does no harm when it is made in vain, as of a call
-	// whose answer was lost. Of others it has to be known what became of them.
+	// whose response was lost. Of others it has to be known what became of them.
 	Harmless
 	// Lenient calls may say more than is understood: what daemons of another version
 	// tell about themselves, so that they can be upgraded in any order. In all others
@@ -105,16 +105,16 @@ const ScanTimeout = time.Hour
 
 // Route is one call, and all that is to be known of it. It is comparable.
 type Route struct {
-	Method     string
-	Pattern    string   // of net/http.ServeMux
-	Server     dfs.Role // who answers it; "" for every daemon
-	Permission Permission
-	Rule       Rule
-	Class      Class
-	MaxBody    int64 // bytes of the request's body; 0: no body is read
-	Answer     Answer
-	Query      Parameters
-	Traits     Traits
+	Method        string
+	Pattern       string   // of net/http.ServeMux
+	Server        dfs.Role // who answers it; "" for every daemon
+	Permission    Permission
+	Rule          Rule
+	Class         Class
+	MaxBody       int64 // bytes of the request's body; 0: no body is read
+	ResponseLimit ResponseLimit
+	Query         Parameters
+	Traits        Traits
 }
 
 // Path fills the pattern's {wildcards}, in order, with args.
@@ -161,7 +161,7 @@ const (
 	QuerySeconds     = "seconds" // of a profile, like debug: as 'go tool pprof' sends them
 	QueryDebug       = "debug"
 	QueryGC          = "gc"
-	QueryAtLeast     = "at_least"   // a log index that the answer must not be behind
+	QueryAtLeast     = "at_least"   // a log index that the response must not be behind
 	QueryCompressed  = "compressed" // true: a backup may have format 2, and never a later one
 	QueryLeader      = "leader"     // true: only the leader answers, after it has made sure that it leads
 )
@@ -188,7 +188,7 @@ const (
 	HeaderBlocks        = "X-Dfs-Block-Crc32c"  // of each block of a chunk, as FormatBlocks writes it
 	HeaderGrant         = "X-Dfs-Grant"         // to DataNodes: an access token, or signatures made with access tokens
 	HeaderDigest        = "X-Dfs-Digest"        // SHA-256 of the JSON of a signed request
-	HeaderAnswerMAC     = "X-Dfs-Answer-Mac"    // the signature of a DataNode's answer
+	HeaderResponseMAC   = "X-Dfs-Answer-Mac"    // the signature of a DataNode's response
 	HeaderAuthorization = "Authorization"       // to NameNodes: "Bearer " and the key of a user
 )
 
@@ -198,7 +198,7 @@ const (
 	HeaderOuterChecksums = "X-Dfs-Outer-Crc32c" // with a response that has only those: of all bytes before them, and after them
 )
 
-// PlainText is the content type of an answer that is for people.
+// PlainText is the content type of a response that is for people.
 const PlainText = "text/plain; charset=utf-8"
 
 // WantBlocks is the value of HeaderWantBlocks that means yes.

@@ -47,7 +47,7 @@ const MaxShardHolders = 3
 func (s *Stripe) ID() dfs.ChunkID { return s.Shards[s.Data].ID }
 
 // StripeRequest is the body of POST /stripes, by which a DataNode that holds parity asks for the stripe
-// of a chunk that a reader wants. The answer is a Stripe.
+// of a chunk that a reader wants. The response is a Stripe.
 type StripeRequest struct {
 	ID      dfs.NodeID  `json:"id" dfs:"required"`
 	Chunk   dfs.ChunkID `json:"chunk" dfs:"required"`

@@ -52,11 +52,11 @@ func (s *StateMachine) Apply(l *raft.Log) any {
 
 // ApplyBatch applies entries in order. Barriers and configurations are mixed in.
 func (s *StateMachine) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	responses := make([]any, len(logs))
 	for i, l := range logs {
-		answers[i] = s.Apply(l)
+		responses[i] = s.Apply(l)
 	}
-	return answers
+	return responses
 }
 
 // Halted returns why no entry is carried out any more, nil while they are.

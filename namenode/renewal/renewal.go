@@ -162,21 +162,21 @@ func (r *renewal) seed(name string, s *fsm.State, renewed Renewed) error {
 // refuseLiving makes sure that nobody of the group as it was answers: two
 // histories of one cluster side by side would each delete what the other needs.
 func refuseLiving(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, members []backup.Member) error {
-	answers := make([]string, len(members))
+	responses := make([]string, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		wg.Go(func() { answers[i] = answersAt(ctx, own, group, m) })
+		wg.Go(func() { responses[i] = respondsAt(ctx, own, group, m) })
 	}
 	wg.Wait()
-	living := slices.DeleteFunc(answers, func(text string) bool { return text == "" })
+	living := slices.DeleteFunc(responses, func(text string) bool { return text == "" })
 	if len(living) == 0 {
 		return ctx.Err()
 	}
 	return dfs.Errorf(dfs.Conflict, "the cluster %s still runs: %s; nothing was changed; stop all its NameNodes first; if a majority of them is healthy, nothing needs to be restored: remove those that are lost, as 'dfs status' says, and let new ones join", group, strings.Join(living, ", "))
 }
 
-// answersAt says where the member of the group answers, "" for nowhere.
-func answersAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m backup.Member) string {
+// respondsAt says where the member of the group answers, "" for nowhere.
+func respondsAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m backup.Member) string {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	byRaft := make(chan bool, 1)

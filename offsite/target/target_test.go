@@ -96,7 +96,7 @@ var faults = map[string]fault{
 	},
 }
 
-func proxy(t *testing.T, upstream string, answer fault) string {
+func proxy(t *testing.T, upstream string, resp fault) string {
 	to, err := url.Parse(upstream)
 	check(t, err)
 	store := httputil.NewSingleHostReverseProxy(to)
@@ -104,7 +104,7 @@ func proxy(t *testing.T, upstream string, answer fault) string {
 	var attempts sync.Map
 	server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		count, _ := attempts.LoadOrStore(r.Method+r.RequestURI, new(atomic.Int32))
-		answer(w, r, int(count.(*atomic.Int32).Add(1)), func() *httptest.ResponseRecorder {
+		resp(w, r, int(count.(*atomic.Int32).Add(1)), func() *httptest.ResponseRecorder {
 			response := httptest.NewRecorder()
 			store.ServeHTTP(response, r)
 			return response
@@ -153,8 +153,8 @@ func TestEveryKindOfTarget(t *testing.T) {
 			"bucket":           bucket(endpoint, "plain", "direct"),
 			"versioned bucket": bucket(endpoint, "versioned", "direct"),
 		}
-		for name, answer := range faults {
-			stores["bucket with "+name] = bucket(proxy(t, endpoint, answer), "versioned", name)
+		for name, response := range faults {
+			stores["bucket with "+name] = bucket(proxy(t, endpoint, response), "versioned", name)
 		}
 		link, remote := clusterBehindLossyLink(t)
 		stores["cluster with lost responses"] = target.Cluster{Client: remote, Dir: "/far-archive"}

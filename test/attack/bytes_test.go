@@ -26,7 +26,7 @@ const (
 )
 
 // TestBytes: attackers who make the daemons hold many bytes: of bodies, of what
-// they become when they are decoded, and of answers that nobody takes.
+// they become when they are decoded, and of responses that nobody takes.
 func TestBytes(t *testing.T) {
 	suffer(t, []attack{
 		{name: "commits full of empty objects", do: bodies(32<<20, leading, "/uploads/0000000000000001/commit", `{"chunks":[`, `{}`)},
@@ -214,9 +214,9 @@ func (f *field) putFiles(t *testing.T, count int, of func(i int) string) {
 			return err
 		}
 		defer response.Body.Close()
-		answer, err := io.ReadAll(response.Body)
+		resp, err := io.ReadAll(response.Body)
 		if err == nil && response.StatusCode/100 != 2 {
-			err = fmt.Errorf("status %d: %s", response.StatusCode, answer)
+			err = fmt.Errorf("status %d: %s", response.StatusCode, resp)
 		}
 		return err
 	}

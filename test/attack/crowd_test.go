@@ -181,9 +181,9 @@ func (l *liar) claim(ctx context.Context, f *field, at string) {
 		ids := []dfs.ChunkID{}
 		for i := range honestWorkers {
 			for k := range honestFiles {
-				status, answer := l.h.ask(ctx, caller, "GET", fmt.Sprintf("%s%s?path=/honest-%d/f%d&consistency=stale", f.leader.url, protocol.GetFile.Path(), i+1, k), nil)
+				status, response := l.h.ask(ctx, caller, "GET", fmt.Sprintf("%s%s?path=/honest-%d/f%d&consistency=stale", f.leader.url, protocol.GetFile.Path(), i+1, k), nil)
 				var file protocol.File
-				if status == http.StatusOK && json.Unmarshal(answer, &file) == nil {
+				if status == http.StatusOK && json.Unmarshal(response, &file) == nil {
 					for _, chunk := range file.Chunks {
 						ids = append(ids, chunk.ID)
 					}

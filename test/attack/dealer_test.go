@@ -120,11 +120,11 @@ const mostKnown = 200 // of each kind
 
 var ids = regexp.MustCompile(`"(upload_id|pool|id|cursor)":"([^"]{1,300})"`)
 
-// learn remembers what is in an answer.
-func (k *known) learn(answer []byte) {
+// learn remembers what is in a response.
+func (k *known) learn(response []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, found := range ids.FindAllSubmatch(answer[:min(len(answer), 4096)], 8) {
+	for _, found := range ids.FindAllSubmatch(response[:min(len(response), 4096)], 8) {
 		list := &k.chunks
 		switch string(found[1]) {
 		case "upload_id", "pool":

@@ -27,16 +27,16 @@ import (
 )
 
 const (
-	dealers        = 6               // at a time
-	batchTime      = 2 * time.Second // after which everything is looked at
-	answerPatience = 30 * time.Second
+	dealers          = 6               // at a time
+	batchTime        = 2 * time.Second // after which everything is looked at
+	responsePatience = 30 * time.Second
 )
 
 // TestFuzzRequests makes up requests for all routes of all daemons, with damage.
 func TestFuzzRequests(t *testing.T) {
 	fuzz(t, false, func(ctx context.Context, f *field, d *dealer, r *reports) {
 		q := d.request(f)
-		r.answer(q, f.send(ctx, q, r), d.known)
+		r.respond(q, f.send(ctx, q, r), d.known)
 	})
 }
 
@@ -82,11 +82,11 @@ type request struct {
 	to     daemon
 	route  protocol.Route
 	bytes  []byte
-	proper bool // as HTTP, so that it gets an answer
+	proper bool // as HTTP, so that it gets a response
 }
 
-// answer is what came back.
-type answer struct {
+// reply is what came back.
+type reply struct {
 	status int
 	body   []byte
 }
@@ -310,17 +310,17 @@ func isRequest(data []byte) bool {
 	return err == nil && reader.Buffered() == 0
 }
 
-// send sends a request as it is. The answer is nil when there is none.
-func (f *field) send(ctx context.Context, q request, r *reports) *answer {
+// send sends a request as it is. The response is nil when there is none.
+func (f *field) send(ctx context.Context, q request, r *reports) *reply {
 	r.count(1)
-	dialer := net.Dialer{Timeout: answerPatience}
+	dialer := net.Dialer{Timeout: responsePatience}
 	conn, err := dialer.DialContext(context.WithoutCancel(ctx), "tcp", q.to.addr)
 	if err != nil {
 		r.fail("%s: %v", q.to.id, err)
 		return nil
 	}
 	defer conn.Close()
-	patience := answerPatience
+	patience := responsePatience
 	if !q.proper {
 		patience = 200 * time.Millisecond // it may have to wait for more
 	}
@@ -342,7 +342,7 @@ func (f *field) send(ctx context.Context, q request, r *reports) *answer {
 		r.fail("%s did not answer to the end: %v: %.300q", q.to.id, err, q.bytes)
 		return nil
 	}
-	return &answer{response.StatusCode, body}
+	return &reply{response.StatusCode, body}
 }
 
 // reports collects what is wrong.
@@ -380,8 +380,8 @@ func (r *reports) fail(format string, args ...any) {
 	}
 }
 
-// answer judges an answer.
-func (r *reports) answer(q request, a *answer, k *known) {
+// respond judges a response.
+func (r *reports) respond(q request, a *reply, k *known) {
 	if a == nil {
 		return
 	}

@@ -24,9 +24,9 @@ const (
 	rampTime    = 2 * time.Second // in which a crowd arrives
 	leastPause  = time.Second     // before a hostile connection that was ended comes again
 	mostPause   = 3 * time.Second // likewise
-	unreadFor   = 3 * time.Second // that an answer is left unread before the connection comes anew
+	unreadFor   = 3 * time.Second // that a response is left unread before the connection comes anew
 	dripEvery   = time.Second     // a byte of a slow body or header
-	smallBuffer = 4 << 10         // bytes that the kernel takes of an answer that nobody reads
+	smallBuffer = 4 << 10         // bytes that the kernel takes of a response that nobody reads
 	dialTimeout = 5 * time.Second
 )
 
@@ -38,12 +38,12 @@ type hostility struct {
 	most    atomic.Int64 // open at a time
 	refused atomic.Int64 // connections
 
-	mu      sync.Mutex
-	answers map[string]int // by status
-	report  string         // of the process that made the attack, if it was another
+	mu        sync.Mutex
+	responses map[string]int // by status
+	report    string         // of the process that made the attack, if it was another
 }
 
-func newHostility() *hostility { return &hostility{answers: make(map[string]int)} }
+func newHostility() *hostility { return &hostility{responses: make(map[string]int)} }
 
 // crowd lets n attackers do something again and again until ctx ends. They have
 // no mercy, but leave the machine to others between two attempts.
@@ -131,7 +131,7 @@ type sloth struct {
 	addr   string
 	begin  []byte // sent at once
 	drip   []byte // then a byte of it now and then, over and over; nil: nothing more
-	unread bool   // the answer is left where it is
+	unread bool   // the response is left where it is
 }
 
 // hold sends a slow request and stays until the other side hangs up.
@@ -154,7 +154,7 @@ func (h *hostility) hold(ctx context.Context, s sloth) {
 		}
 		return
 	}
-	// The answer may come while the request is still on its way.
+	// The response may come while the request is still on its way.
 	over, gone := context.WithCancel(ctx)
 	defer gone()
 	h.group.Go(func() {
@@ -181,7 +181,7 @@ func (h *hostility) dripTo(ctx context.Context, conn net.Conn, drip []byte) {
 	}
 }
 
-// listen reads all that comes, and counts what the answer is.
+// listen reads all that comes, and counts what the response is.
 func (h *hostility) listen(ctx context.Context, conn net.Conn) {
 	reader := bufio.NewReader(conn)
 	line, err := reader.ReadString('\n')
@@ -196,10 +196,10 @@ func (h *hostility) listen(ctx context.Context, conn net.Conn) {
 	_, _ = io.Copy(io.Discard, reader) // it ends with the connection, one way or the other
 }
 
-func (h *hostility) count(answer string) {
+func (h *hostility) count(response string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.answers[answer]++
+	h.responses[response]++
 }
 
 // caller is an HTTP client of attackers who keep their connections, from an
@@ -228,7 +228,7 @@ func (h *hostility) caller(ctx context.Context, from string) *http.Client {
 	return c
 }
 
-// ask makes one call, reads the answer, and returns its status; 0 when there was
+// ask makes one call, reads the response, and returns its status; 0 when there was
 // none.
 func (h *hostility) ask(ctx context.Context, c *http.Client, method, url string, body []byte, header ...string) (int, []byte) {
 	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
@@ -247,9 +247,9 @@ func (h *hostility) ask(ctx context.Context, c *http.Client, method, url string,
 		return 0, nil
 	}
 	defer response.Body.Close()
-	answer, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // what is missing is judged by whoever asks
+	resp, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // what is missing is judged by whoever asks
 	h.count(fmt.Sprint(response.StatusCode))
-	return response.StatusCode, answer
+	return response.StatusCode, resp
 }
 
 // elsewhere takes the report of another process that made the attack.
@@ -267,8 +267,8 @@ func (h *hostility) String() string {
 		return h.report
 	}
 	text := fmt.Sprintf("%d hostile connections, %d at a time, %d refused; answers", h.opened.Load(), h.most.Load(), h.refused.Load())
-	for _, answer := range slices.Sorted(maps.Keys(h.answers)) {
-		text += fmt.Sprintf(" %s: %d", answer, h.answers[answer])
+	for _, response := range slices.Sorted(maps.Keys(h.responses)) {
+		text += fmt.Sprintf(" %s: %d", response, h.responses[response])
 	}
 	return text
 }

@@ -248,13 +248,13 @@ func (h *hostility) speak(ctx context.Context, addr string, greeting, words []by
 		h.count("hung up on at once")
 		return
 	}
-	answer := make([]byte, binary.BigEndian.Uint16(header[5:]))
-	if _, err := io.ReadFull(conn, answer); err != nil || len(answer) == 0 {
+	response := make([]byte, binary.BigEndian.Uint16(header[5:]))
+	if _, err := io.ReadFull(conn, response); err != nil || len(response) == 0 {
 		h.count("greeted by half")
 		return
 	}
-	if answer[0] != 0 {
-		h.count(fmt.Sprintf("not welcome (%d)", answer[0]))
+	if response[0] != 0 {
+		h.count(fmt.Sprintf("not welcome (%d)", response[0]))
 		return
 	}
 	h.count("welcome")

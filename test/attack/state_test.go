@@ -54,9 +54,9 @@ func TestState(t *testing.T) {
 				path string
 				want int
 			}{{"/reused-one", http.StatusCreated}, {"/reused-other", http.StatusPreconditionFailed}, {"/reused-one", http.StatusCreated}} {
-				status, answer := newHostility().ask(t.Context(), http.DefaultClient, "POST", f.leader.url+protocol.Mkdir.Path(), fmt.Appendf(nil, `{"path":%q}`, row.path), protocol.HeaderRequestID, "reused-by-the-test")
+				status, response := newHostility().ask(t.Context(), http.DefaultClient, "POST", f.leader.url+protocol.Mkdir.Path(), fmt.Appendf(nil, `{"path":%q}`, row.path), protocol.HeaderRequestID, "reused-by-the-test")
 				if status != row.want && (row.want != http.StatusPreconditionFailed || status < 400 || status >= 500) {
-					t.Errorf("%s: %d %s; want %d", row.path, status, answer, row.want)
+					t.Errorf("%s: %d %s; want %d", row.path, status, response, row.want)
 				}
 			}
 		}},
@@ -101,7 +101,7 @@ func moreChunks(ctx context.Context, f *field, h *hostility) {
 			return
 		}
 		var allocation protocol.Allocation
-		if _, answer := h.ask(ctx, caller, "POST", f.leader.url+protocol.CreateFile.Path(), fmt.Appendf(nil, `{"path":"/more-%d","num_chunks":1,"chunk_size":1024}`, i)); json.Unmarshal(answer, &allocation) == nil {
+		if _, response := h.ask(ctx, caller, "POST", f.leader.url+protocol.CreateFile.Path(), fmt.Appendf(nil, `{"path":"/more-%d","num_chunks":1,"chunk_size":1024}`, i)); json.Unmarshal(response, &allocation) == nil {
 			uploads[i] = allocation.UploadID
 		}
 	})
@@ -128,9 +128,9 @@ func deepRenames(ctx context.Context, f *field, h *hostility) {
 		k := calls[i]
 		calls[i]++
 		if k < begun {
-			_, answer := h.ask(ctx, caller, "POST", f.leader.url+protocol.CreateFile.Path(), fmt.Appendf(nil, `{"path":"/deep-%d-0/u%d","num_chunks":0}`, i, k))
+			_, response := h.ask(ctx, caller, "POST", f.leader.url+protocol.CreateFile.Path(), fmt.Appendf(nil, `{"path":"/deep-%d-0/u%d","num_chunks":0}`, i, k))
 			var allocation protocol.Allocation
-			if json.Unmarshal(answer, &allocation) == nil && allocation.UploadID != 0 {
+			if json.Unmarshal(response, &allocation) == nil && allocation.UploadID != 0 {
 				uploads[i] = append(uploads[i], allocation.UploadID.String())
 			}
 			if k == begun-1 { // or there is nothing to move

@@ -92,7 +92,7 @@ func (n *simulatedNode) identify(w http.ResponseWriter, r *http.Request) {
 		ID: n.id, Role: dfs.RoleDataNode, Instance: n.instance, Incarnation: 1, Version: dfs.Version, MinLevel: 1, MaxLevel: fsm.MaxLevel, Time: time.Now().UnixMilli(),
 	})
 	if !pass.Signature.IsZero() {
-		w.Header().Set(protocol.HeaderAnswerMAC, pass.Signature.OfAnswer(http.StatusOK, body))
+		w.Header().Set(protocol.HeaderResponseMAC, pass.Signature.OfResponse(http.StatusOK, body))
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(body) // it fails only when the caller has left

@@ -36,7 +36,7 @@ func TestAnArchiveKeepsItsFolders(t *testing.T) {
 	w.press("Download folder")
 	w.dialogSays("private to other users:hers")
 	w.inspect("private-in-folder")
-	w.answer("Download the rest")
+	w.respond("Download the rest")
 	w.getsArchive("A_ Offers.zip", want)
 	w.visit("#files?path=" + url.QueryEscape(top+"/hers"))
 	w.waitFor("[role=alert]", "Its owner or an administrator can give you access.")

@@ -275,7 +275,7 @@ func (w *worker) shares() {
 		w.t.Errorf("the link is %s", link)
 	}
 	w.fetches(link, http.StatusOK, "a map")
-	w.answer("Done")
+	w.respond("Done")
 }
 
 func (w *worker) makesApplicationKey() {
@@ -292,7 +292,7 @@ func (w *worker) makesApplicationKey() {
 		w.t.Errorf("the secret has %d characters, for %s at %s", len(secret), signedFor, endpoint)
 	}
 	w.look("application-key")
-	w.answer("Done")
+	w.respond("Done")
 	w.waitFor(fmt.Sprintf(`tr[data-key="%s-shop"] .chip`, w.name), "write:/s3/"+w.name)
 	if w.isAdmin {
 		w.waitFor(row(w.name+"-shop"), access+"expires 2")
@@ -328,7 +328,7 @@ func (w *worker) publishes() {
 	w.press("Buckets", w.name, "Make public", "Make it public")
 	address := w.value("address")
 	w.look("public")
-	w.answer("Done")
+	w.respond("Done")
 	w.fetches(address+"map.png", http.StatusOK, "a map")
 	w.waitFor(".minor .badge", "public")
 	w.look("published")

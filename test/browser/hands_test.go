@@ -102,8 +102,8 @@ func (b *Tab) submit(confirm string, fields ...string) {
 	b.click("dialog", confirm)
 }
 
-// answer submits the dialog, and waits for its end.
-func (b *Tab) answer(confirm string, fields ...string) {
+// respond submits the dialog, and waits for its end.
+func (b *Tab) respond(confirm string, fields ...string) {
 	b.t.Helper()
 	b.submit(confirm, fields...)
 	b.waitUntil("the end of the dialog", func() bool {

@@ -106,7 +106,7 @@ func (p *person) movesFiles() {
 
 	p.local(dir, "tiles/north/n01.csv", []byte("1,2\n"))
 	p.drop(filepath.Join(dir, "tiles"), p.local(dir, "notes.md", []byte(notes)), p.local(dir, "old.log", nil))
-	p.answer("Replace")
+	p.respond("Replace")
 	p.uploaded("3 files uploaded")
 	p.holds("/projects/atlas/tiles/north/n01.csv", []byte("1,2\n"))
 	p.holds("/projects/atlas/notes.md", []byte(notes))
@@ -121,22 +121,22 @@ func (p *person) movesFiles() {
 func (p *person) tidiesUp() {
 	p.visit("#snapshots?path=/projects/atlas")
 	p.click("main", "Take a snapshot")
-	p.answer("Take it", "name", "before-cleanup")
+	p.respond("Take it", "name", "before-cleanup")
 	p.click("main", "Back to the files")
 	p.settle()
 	p.click("main", "New directory")
-	p.answer("Create", "name", "reports")
+	p.respond("Create", "name", "reports")
 	p.waitFor(".entry", "reports")
 	p.click(".listing", "Rename notes.md")
-	p.answer("Rename", "to", "README.md")
+	p.respond("Rename", "to", "README.md")
 	for _, name := range []string{"README.md", "old.log"} {
 		p.click(".listing", "Move "+name+" to the trash")
-		p.answer("Move to the trash")
+		p.respond("Move to the trash")
 		p.waitUntil(name+" to go", func() bool { return !slices.Contains(p.names(), name) })
 	}
 	p.click("nav", "Trash")
 	p.click(".trash tbody tr:last-child", "Restore")
-	p.answer("Restore")
+	p.respond("Restore")
 	p.click(".toast", "Dismiss")
 	p.holds("/projects/atlas/README.md", []byte(notes))
 	p.visit("#snapshots?path=/projects/atlas")
@@ -185,25 +185,25 @@ func (p *person) meetsHostileNames() {
 func (p *person) makesKeyAndQuota() {
 	p.visit("#quotas?path=/projects")
 	p.click(`tr[data-key="/projects/atlas"]`, "Set quota")
-	p.answer("Set it", "bytes", "20 MiB", "files", "1000")
+	p.respond("Set it", "bytes", "20 MiB", "files", "1000")
 	p.waitFor("td", "of 20.0\u00a0MiB")
 
 	p.click("nav", "Keys")
 	p.click("main", "New key")
-	p.answer("Create the key", "id", "alice", "grants", "write:/projects/atlas\nread:/pub")
+	p.respond("Create the key", "id", "alice", "grants", "write:/projects/atlas\nread:/pub")
 	p.waitFor("dialog [name=made]", "dfs-key-")
 	alice := eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)
-	p.answer("Done")
+	p.respond("Done")
 	p.waitFor(`tr[data-key="alice"]`, "") // it moves the rows below
 
 	// Who renews their own key is logged out, and still gets the new one.
 	p.MayFail(p.bed.NameNodes()...) // with the old key
 	p.click(`tr[data-key="ops"]`, "Renew")
-	p.answer("Renew")
+	p.respond("Renew")
 	p.waitFor("h1", "Log in")
 	p.waitFor("dialog [name=made]", "dfs-key-")
 	p.key = eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)
-	p.answer("Done")
+	p.respond("Done")
 	p.enter(p.key)
 	p.WaitForState("healthy")
 	p.setMayFail(nil)

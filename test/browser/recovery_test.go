@@ -94,7 +94,7 @@ func (r *rescuer) openTrash() {
 // confirms counts the last click of a dialog, which may still be loading.
 func (r *rescuer) confirms(label string) {
 	r.t.Helper()
-	r.answer(label)
+	r.respond(label)
 	r.clicks++
 }
 
@@ -210,7 +210,7 @@ func (r *rescuer) schedules() {
 
 	r.visit("#protection")
 	r.click("main", "Set a schedule: /home")
-	r.answer("Set the schedule", "keep", "48")
+	r.respond("Set the schedule", "keep", "48")
 	r.waitFor(`[data-key="Snapshot schedules"] tr[data-key="/home"]`, "48 and 7 daily")
 	r.told("The schedule is set")
 	r.look("protection")

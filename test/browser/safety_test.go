@@ -108,7 +108,7 @@ func (p *person) reads(pair, object, status string) {
 func (p *person) renewsApplicationKey() {
 	shownPair := func() string {
 		pair := p.value("access") + ":" + p.value("secret")
-		p.answer("Done")
+		p.respond("Done")
 		p.reads(pair, "/shop/price", "200")
 		return pair
 	}
@@ -116,13 +116,13 @@ func (p *person) renewsApplicationKey() {
 	p.visit("#bucket?path=/s3/shop")
 	p.click("main", "Key for an application")
 	p.click("dialog", "30 days")
-	p.answer("Create the key", "id", "till")
+	p.respond("Create the key", "id", "till")
 	leaked := shownPair()
 
 	p.visit("#keys")
 	p.click(row("till"), "Renew")
 	p.inspect("renew")
-	p.answer("Renew")
+	p.respond("Renew")
 	p.reads(leaked, "/shop/price", "403")
 	p.waitFor("dialog", "They expire at")
 	shownPair()
@@ -156,7 +156,7 @@ func (p *person) restoresWhileSuspended() {
 	p.dialogSays("the current content of", "will be lost permanently")
 	p.inspect("restore-suspended")
 	p.holds("/s3/drafts/plan", []byte("the only copy"))
-	p.answer("Replace permanently")
+	p.respond("Replace permanently")
 	p.holds("/s3/drafts/plan", []byte("the first"))
 }
 

@@ -43,7 +43,7 @@ func (p *person) makesBucketsPrivate() {
 		p.visit("#bucket?path=/s3/" + name)
 		p.offers("Make private")
 		p.click("main", "Make private")
-		p.answer("Make it private")
+		p.respond("Make it private")
 		p.done("is private")
 		p.fetches(address, http.StatusForbidden, "")
 	}
@@ -52,7 +52,7 @@ func (p *person) makesBucketsPrivate() {
 	p.visit("#bucket?path=/s3/site")
 	p.click("main", "Make private")
 	p.dialogSays("what a directory above makes public")
-	p.answer("Make it private")
+	p.respond("Make it private")
 	p.waitFor(".toast[data-tone=bad]", "See anonymous under Keys")
 	p.dfs("admin", "revoke", admin.Anonymous, "read:/s3")
 }
@@ -66,14 +66,14 @@ func (p *person) mistypesAddress() {
 	eval[bool](p.Tab, `document.querySelector('dialog details').open = true`)
 	p.fill("dialog [name=endpoint]", "not an address")
 	p.waitFor("dialog [role=alert]", "write the address")
-	p.answer("Done")
+	p.respond("Done")
 	p.click("main", "Key for an application")
-	p.answer("Create the key", "id", "atlas")
+	p.respond("Create the key", "id", "atlas")
 	if endpoint := p.value("endpoint"); endpoint != p.bed.S3URL("s1") {
 		p.t.Errorf("the application gets the endpoint %q", endpoint)
 	}
 	p.dialogSays("AWS_CA_BUNDLE")
-	p.answer("Done")
+	p.respond("Done")
 
 	p.click("main", "Share north")
 	p.dialogSays("curl --cacert ca.pem")
@@ -95,7 +95,7 @@ func (p *person) sharesFromFiles() {
 		p.waitFor("main", text)
 		p.click("main", "Share plan.txt")
 		p.fetches(p.value("link"), http.StatusOK, "2026/plan.txt")
-		p.answer("Done")
+		p.respond("Done")
 	}
 	p.visit("#files?path=/s3/team/2026")
 	p.inspect("files-in-bucket")
@@ -114,7 +114,7 @@ func (p *person) deletesVersionedBucket() {
 		return eval[bool](p.Tab, `/can go into|still has/.test(document.querySelector('dialog')?.textContent)`)
 	})
 	p.dialogSays("and their versions")
-	p.answer("Move it all to the trash")
+	p.respond("Move it all to the trash")
 	p.done("in the trash")
 	if _, err := p.cluster.Stat(ctx, "/s3/ledger"); client.CodeOf(err) != client.ErrNotFound {
 		p.t.Fatalf("the bucket is not gone: %v", err)
@@ -135,7 +135,7 @@ func (p *person) emptiesLastPage() {
 	p.visit("#bucket?path=/s3/logs")
 	p.click(".pager", "Next")
 	p.click(".listing", "Delete 100/")
-	p.answer("Delete")
+	p.respond("Delete")
 	p.waitFor(".job[data-done]", "")
 	p.settle()
 	if shown := len(p.names()); shown != 100 {
@@ -152,7 +152,7 @@ func (p *person) deletesUnconfirmed() {
 		fetch = async (url, options) => url.includes('object/delete') ? Response.json({error}, {status: 504}) : real(url, options);
 	}`, "it may have happened, but no NameNode confirmed it; look before you try again (https://s1:8000: no response)")
 	p.click(".listing", "Delete a")
-	p.answer("Delete")
+	p.respond("Delete")
 	p.waitFor(".job[data-done]", "1 not known")
 	p.waitForTexts(".failures .trouble", "It may or may not be deleted: the cluster has not confirmed it.")
 }

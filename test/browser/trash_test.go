@@ -58,7 +58,7 @@ func TestAFolderComesBackWhole(t *testing.T) {
 				t.Errorf("the row has %d buttons", offered)
 			}
 			p.click("tbody tr:first-child", "Restore")
-			p.answer("Restore")
+			p.respond("Restore")
 			p.waitFor(".toast", fmt.Sprint(test.shown, " files restored"))
 			p.click(".toast", "Dismiss")
 			for _, file := range files {
@@ -78,7 +78,7 @@ func TestAFolderComesBackWhole(t *testing.T) {
 		p.waitFor(`[data-key="Who deleted or moved it"]`, "deleted "+dir+"/d")
 		p.inspect("trash-of-a-folder")
 		p.click("main", "Restore all")
-		p.answer("Restore")
+		p.respond("Restore")
 		p.waitFor(".toast", "2 files restored")
 	})
 	t.Run("a double click", func(t *testing.T) {

@@ -28,10 +28,10 @@ func TestThePageWarnsAsTheCommandsDo(t *testing.T) {
 func (p *person) takesSettingBack() {
 	p.visit("#settings")
 	p.click(row("trash-expiry"), "Change")
-	p.answer("Set it", "value", "1m")
+	p.respond("Set it", "value", "1m")
 	p.waitFor("dialog", "longer than 1 minute is deleted for good")
 	p.inspect("loss")
-	p.answer("Change it")
+	p.respond("Change it")
 	p.done("trash-expiry is 1 minute")
 	p.waitFor(row("trash-expiry"), "24 hours still applies to what was stored before")
 	p.inspect("spared")
@@ -51,7 +51,7 @@ func (p *person) findsPublicBucket() {
 	}
 	p.visit("#bucket?path=/s3/reports")
 	p.click("main", "Edit the policy")
-	p.answer("Save the policy", "policy", publicPolicy)
+	p.respond("Save the policy", "policy", publicPolicy)
 	p.done("saved")
 	p.waitFor("dd", "lets in everybody")
 	p.visit("#buckets")

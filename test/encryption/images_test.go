@@ -90,9 +90,9 @@ func (m *markers) writeThroughProtocols(encrypted bool) {
 	s3 := gateways.NewS3(m.S3URL("s2"), "writer", key).Over(m.GatewayClient())
 	m.must(s3.Do(ctx, http.MethodPut, "/markers", nil).OK())
 	m.each("S3", func(name string, content []byte) {
-		answer := s3.Do(ctx, http.MethodPut, "/markers/"+name, content, "X-Amz-Meta-Note", m.mark(fmt.Sprint("S3 metadata ", len(content))))
-		m.must(answer.OK())
-		if got := answer.Header.Get("X-Amz-Server-Side-Encryption"); (got == "AES256") != encrypted {
+		response := s3.Do(ctx, http.MethodPut, "/markers/"+name, content, "X-Amz-Meta-Note", m.mark(fmt.Sprint("S3 metadata ", len(content))))
+		m.must(response.OK())
+		if got := response.Header.Get("X-Amz-Server-Side-Encryption"); (got == "AES256") != encrypted {
 			m.t.Errorf("S3 reports the encryption %q", got)
 		}
 	})

@@ -27,8 +27,8 @@ func TestExistingClusterBecomesEncryptedAndStaysSo(t *testing.T) {
 	for _, id := range s.Servers() {
 		s.awaitDirectories("all are reported", func(d health.Directory) bool { return d.Encryption.Method != "" })
 		s.refuses(s.Dirs(id)[0]+" of "+id+" is plain", s.Command("admin", "encryption", "require"))
-		if answer := putEncrypted(); answer.Status != http.StatusNotImplemented {
-			t.Errorf("SSE-S3 with plain directories: %s", answer)
+		if response := putEncrypted(); response.Status != http.StatusNotImplemented {
+			t.Errorf("SSE-S3 with plain directories: %s", response)
 		}
 		s.Stop(id)
 		s.migrate(append(s.Dirs(id), s.Dir(id)))
@@ -41,11 +41,11 @@ func TestExistingClusterBecomesEncryptedAndStaysSo(t *testing.T) {
 	}
 	s.awaitDirectories("all are encrypted", isFscrypt)
 	s.dfs("admin", "encryption", "require")
-	if answer := putEncrypted(); answer.OK() != nil || answer.Header.Get("X-Amz-Server-Side-Encryption") != "AES256" {
-		t.Errorf("SSE-S3 after require: %s", answer)
+	if response := putEncrypted(); response.OK() != nil || response.Header.Get("X-Amz-Server-Side-Encryption") != "AES256" {
+		t.Errorf("SSE-S3 after require: %s", response)
 	}
-	if answer := s3.Do(t.Context(), http.MethodHead, "/bucket/key", nil, "X-Amz-Server-Side-Encryption", "AES256"); answer.Status != http.StatusBadRequest {
-		t.Errorf("a read that asks for encryption: %s", answer)
+	if response := s3.Do(t.Context(), http.MethodHead, "/bucket/key", nil, "X-Amz-Server-Side-Encryption", "AES256"); response.Status != http.StatusBadRequest {
+		t.Errorf("a read that asks for encryption: %s", response)
 	}
 	s.expectStored()
 

@@ -56,15 +56,15 @@ func (r *rotationBed) roundTrip(client *http.Client, id, content string) (refuse
 	defer cancel()
 	s3 := gateways.NewS3(r.S3URL(id), "alice", r.alice).Over(client)
 	name := "/data/" + content
-	answer := s3.Do(ctx, "PUT", name, []byte(content))
-	if answer.Err == nil && answer.Status == http.StatusOK {
-		answer = s3.Do(ctx, "GET", name, nil)
+	response := s3.Do(ctx, "PUT", name, []byte(content))
+	if response.Err == nil && response.Status == http.StatusOK {
+		response = s3.Do(ctx, "GET", name, nil)
 	}
-	if answer.Err == nil && answer.Status == http.StatusOK && string(answer.Body) == content {
+	if response.Err == nil && response.Status == http.StatusOK && string(response.Body) == content {
 		return false, nil
 	}
-	refused = errors.As(answer.Err, new(*tls.CertificateVerificationError)) || answer.Err == nil && answer.Status < http.StatusInternalServerError
-	return refused, fmt.Errorf("S3 at %s: %d %.200q %v", id, answer.Status, answer.Body, answer.Err)
+	refused = errors.As(response.Err, new(*tls.CertificateVerificationError)) || response.Err == nil && response.Status < http.StatusInternalServerError
+	return refused, fmt.Errorf("S3 at %s: %d %.200q %v", id, response.Status, response.Body, response.Err)
 }
 
 // load works through some servers with the first ca.pem until stop is called. No request may be

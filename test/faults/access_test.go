@@ -60,8 +60,8 @@ func TestSecuredUnderLoad(t *testing.T) {
 	b.WaitReady()
 	stranger := asker{&http.Client{Timeout: askTimeout, Transport: &http.Transport{DisableKeepAlives: true}}}
 	for _, id := range all {
-		if status, answer := stranger.ask(http.MethodGet, b.URL(id)+protocol.Identity.Pattern, ""); status != http.StatusUnauthorized {
-			t.Errorf("%s answers a stranger: %d %s", id, status, answer)
+		if status, response := stranger.ask(http.MethodGet, b.URL(id)+protocol.Identity.Pattern, ""); status != http.StatusUnauthorized {
+			t.Errorf("%s answers a stranger: %d %s", id, status, response)
 		}
 	}
 	for _, id := range b.NameNodes() {

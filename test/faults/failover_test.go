@@ -12,7 +12,7 @@ import (
 )
 
 // step is a moment of an upload: a request of the client to the leader, before
-// it is passed on or before its answer is.
+// it is passed on or before its response is.
 type step struct {
 	name   string
 	method string
@@ -75,7 +75,7 @@ func (h *healing) failover(at step, path string) {
 			return false
 		}
 		if at.after {
-			f.proxy.ServeHTTP(discarded{}, r) // the answer is lost
+			f.proxy.ServeHTTP(discarded{}, r) // the response is lost
 		}
 		once.Do(func() { close(reached) })
 		<-dead
@@ -112,7 +112,7 @@ func (h *healing) failover(at step, path string) {
 	h.b.WaitReady()
 }
 
-// discarded takes an answer that nobody gets.
+// discarded takes a response that nobody gets.
 type discarded struct{}
 
 func (discarded) Header() http.Header         { return make(http.Header) }

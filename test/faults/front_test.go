@@ -21,7 +21,7 @@ type front struct {
 	*httptest.Server
 	proxy   *httputil.ReverseProxy
 	before  atomic.Pointer[url.URL]
-	change  atomic.Pointer[func(*http.Response) error]                               // of answers; nil leaves them alone
+	change  atomic.Pointer[func(*http.Response) error]                               // of responses; nil leaves them alone
 	instead atomic.Pointer[func(w http.ResponseWriter, r *http.Request) (done bool)] // of the node
 }
 
@@ -66,8 +66,8 @@ func (f *front) stand(t *testing.T, baseURL string) {
 	f.before.Store(u)
 }
 
-// answer has answers changed from now on, or left alone.
-func (f *front) answer(change func(*http.Response) error) {
+// respond has answers changed from now on, or left alone.
+func (f *front) respond(change func(*http.Response) error) {
 	if change == nil {
 		f.change.Store(nil)
 		return
@@ -84,7 +84,7 @@ func (f *front) do(instead func(w http.ResponseWriter, r *http.Request) bool) {
 	f.instead.Store(&instead)
 }
 
-// rewrite returns a change of answers that replaces their bodies.
+// rewrite returns a change of responses that replaces their bodies.
 func rewrite(change func(response *http.Response, body []byte) []byte) func(*http.Response) error {
 	return func(response *http.Response) error {
 		body, err := io.ReadAll(response.Body)

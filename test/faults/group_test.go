@@ -31,8 +31,8 @@ func TestFiveLoseTwo(t *testing.T) {
 	b.Kill(last[0])
 	a := newAsker(b, isolatedTimeout)
 	for range 3 { // a leader may take a moment to notice
-		if status, answer := a.ask(http.MethodPost, b.URL(next)+protocol.Mkdir.Pattern, `{"path":"/two-of-five"}`); status/100 == 2 {
-			t.Errorf("two of five acknowledged: %s", answer)
+		if status, response := a.ask(http.MethodPost, b.URL(next)+protocol.Mkdir.Pattern, `{"path":"/two-of-five"}`); status/100 == 2 {
+			t.Errorf("two of five acknowledged: %s", response)
 		}
 	}
 	b.StartAll()

@@ -26,7 +26,7 @@ const (
 	wakeRounds      = 12 // more than 500 tries
 )
 
-// asker asks one NameNode, and takes no other's word for an answer.
+// asker asks one NameNode, and takes no other's word for a response.
 type asker struct{ http *http.Client }
 
 func newAsker(b *faults.Bed, timeout time.Duration) asker {
@@ -38,8 +38,8 @@ func newAsker(b *faults.Bed, timeout time.Duration) asker {
 	}}
 }
 
-// ask returns the status and the body, or 0 when there was no answer.
-func (a asker) ask(method, address, body string) (status int, answer []byte) {
+// ask returns the status and the body, or 0 when there was no response.
+func (a asker) ask(method, address, body string) (status int, resp []byte) {
 	request, err := http.NewRequest(method, address, strings.NewReader(body))
 	if err != nil {
 		return 0, []byte(err.Error())
@@ -50,11 +50,11 @@ func (a asker) ask(method, address, body string) (status int, answer []byte) {
 		return 0, []byte(err.Error())
 	}
 	defer response.Body.Close() // read to its end
-	answer, err = io.ReadAll(io.LimitReader(response.Body, 1<<20))
+	resp, err = io.ReadAll(io.LimitReader(response.Body, 1<<20))
 	if err != nil {
 		return 0, []byte(err.Error())
 	}
-	return response.StatusCode, answer
+	return response.StatusCode, resp
 }
 
 // TestStoppedLeaderWakes stops the leader, lets another acknowledge something,
@@ -67,7 +67,7 @@ func TestStoppedLeaderWakes(t *testing.T) {
 	c := b.Client()
 	a := newAsker(b, askTimeout)
 	rounds := faults.Rounds(wakeRounds)
-	answers := make(map[int]int)
+	responses := make(map[int]int)
 	for round := range rounds {
 		old := b.LeaderAmong(b.NameNodes()...)
 		path := fmt.Sprintf("/round-%d", round)
@@ -80,28 +80,28 @@ func TestStoppedLeaderWakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for status, count := range askAtOnce(b, a, old, path, func() { b.Continue(old) }) {
-			answers[status] += count
+			responses[status] += count
 		}
 		if err := c.MkdirAll(t.Context(), path); err != nil {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("%d tries in %d rounds, by status: %v", rounds*triesPerRound, rounds, answers)
-	if answers[http.StatusNotFound] > 0 {
-		t.Errorf("%d stale reads: the old leader denied what was acknowledged", answers[http.StatusNotFound])
+	t.Logf("%d tries in %d rounds, by status: %v", rounds*triesPerRound, rounds, responses)
+	if responses[http.StatusNotFound] > 0 {
+		t.Errorf("%d stale reads: the old leader denied what was acknowledged", responses[http.StatusNotFound])
 	}
-	if answers[0] == rounds*triesPerRound {
+	if responses[0] == rounds*triesPerRound {
 		t.Error("the run is void: nothing was answered")
 	}
 }
 
 // askAtOnce asks one NameNode many times at once whether a path is there, and
-// counts the answers by status. It calls between, if set, when half of the
+// counts the responses by status. It calls between, if set, when half of the
 // questions are on their way.
 func askAtOnce(b *faults.Bed, a asker, id, path string, between func()) map[int]int {
 	var mu sync.Mutex
 	var tries sync.WaitGroup
-	answers := make(map[int]int)
+	responses := make(map[int]int)
 	address := b.URL(id) + protocol.Stat.Pattern + "?path=" + url.QueryEscape(path)
 	for i := range triesPerRound {
 		if i == triesPerRound/2 && between != nil {
@@ -111,11 +111,11 @@ func askAtOnce(b *faults.Bed, a asker, id, path string, between func()) map[int]
 			status, _ := a.ask(http.MethodGet, address, "")
 			mu.Lock()
 			defer mu.Unlock()
-			answers[status]++
+			responses[status]++
 		})
 	}
 	tries.Wait()
-	return answers
+	return responses
 }
 
 // TestIsolatedLeader cuts the leader's links to the other NameNodes under load,
@@ -172,13 +172,13 @@ func denyIsolated(t *testing.T, b *faults.Bed, l *ledger, old, name string) {
 	a := newAsker(b, isolatedTimeout)
 	path := name + "-isolated"
 	l.try(change{path: directory}, nil) // open: the entry may be in its log
-	status, answer := a.ask(http.MethodPost, b.URL(old)+protocol.Mkdir.Pattern, fmt.Sprintf(`{"path":%q}`, path))
+	status, response := a.ask(http.MethodPost, b.URL(old)+protocol.Mkdir.Pattern, fmt.Sprintf(`{"path":%q}`, path))
 	if status/100 == 2 {
-		t.Errorf("a leader without a majority acknowledged: %s", answer)
+		t.Errorf("a leader without a majority acknowledged: %s", response)
 	}
-	status, answer = a.ask(http.MethodGet, b.URL(old)+protocol.List.Pattern+"?path=/", "")
+	status, response = a.ask(http.MethodGet, b.URL(old)+protocol.List.Pattern+"?path=/", "")
 	if status/100 == 2 || status == http.StatusNotFound {
-		t.Errorf("a leader without a majority answered a read: %d %s", status, answer)
+		t.Errorf("a leader without a majority answered a read: %d %s", status, response)
 	}
 }
 

@@ -22,20 +22,20 @@ func TestLyingClient(t *testing.T) {
 	a := newAsker(b, askTimeout)
 	leader := b.URL(b.LeaderAmong(b.NameNodes()...))
 	var allocation protocol.Allocation
-	status, answer := a.ask(http.MethodPost, leader+protocol.CreateFile.Pattern, `{"path":"/lie","num_chunks":1}`)
-	if err := json.Unmarshal(answer, &allocation); err != nil || status != http.StatusCreated || len(allocation.Chunks) != 1 {
-		t.Fatalf("begin an upload: %d %s %v", status, answer, err)
+	status, response := a.ask(http.MethodPost, leader+protocol.CreateFile.Pattern, `{"path":"/lie","num_chunks":1}`)
+	if err := json.Unmarshal(response, &allocation); err != nil || status != http.StatusCreated || len(allocation.Chunks) != 1 {
+		t.Fatalf("begin an upload: %d %s %v", status, response, err)
 	}
-	status, answer = a.ask(http.MethodPost, leader+protocol.CommitUpload.Path(allocation.UploadID.String()),
+	status, response = a.ask(http.MethodPost, leader+protocol.CommitUpload.Path(allocation.UploadID.String()),
 		encode(t, protocol.CommitRequest{Chunks: []protocol.CommittedChunk{*neverSent(allocation)}}))
 	if status != http.StatusBadRequest {
-		t.Errorf("a commit of chunks that nobody has was not refused: %d %s", status, answer)
+		t.Errorf("a commit of chunks that nobody has was not refused: %d %s", status, response)
 	}
 
 	handed := fromStock(t, b, a, leader)
 	put := protocol.PutRequest{Path: handed.Path, Pool: handed.Pool, Base: handed.Base, Chunk: neverSent(handed)}
-	if status, answer = a.ask(http.MethodPut, leader+protocol.PutFile.Pattern, encode(t, put)); status != http.StatusBadRequest {
-		t.Errorf("a small file of a chunk that nobody has was not refused: %d %s", status, answer)
+	if status, response = a.ask(http.MethodPut, leader+protocol.PutFile.Pattern, encode(t, put)); status != http.StatusBadRequest {
+		t.Errorf("a small file of a chunk that nobody has was not refused: %d %s", status, response)
 	}
 
 	// Nor is a chunk taken that is there, when it is another file's.
@@ -44,16 +44,16 @@ func TestLyingClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	var honest protocol.File
-	status, answer = a.ask(http.MethodGet, leader+protocol.GetFile.Pattern+"?path=/honest", "")
-	if err := json.Unmarshal(answer, &honest); err != nil || status != http.StatusOK || len(honest.Chunks) != 1 {
-		t.Fatalf("look at a file: %d %s %v", status, answer, err)
+	status, response = a.ask(http.MethodGet, leader+protocol.GetFile.Pattern+"?path=/honest", "")
+	if err := json.Unmarshal(response, &honest); err != nil || status != http.StatusOK || len(honest.Chunks) != 1 {
+		t.Fatalf("look at a file: %d %s %v", status, response, err)
 	}
 	put.Chunk.ID, put.Chunk.Nodes = honest.Chunks[0].ID, nil
 	for _, location := range honest.Chunks[0].Locations {
 		put.Chunk.Nodes = append(put.Chunk.Nodes, location.ID)
 	}
-	if status, answer = a.ask(http.MethodPut, leader+protocol.PutFile.Pattern, encode(t, put)); status != http.StatusPreconditionFailed {
-		t.Errorf("a small file of another file's chunk was not refused: %d %s", status, answer)
+	if status, response = a.ask(http.MethodPut, leader+protocol.PutFile.Pattern, encode(t, put)); status != http.StatusPreconditionFailed {
+		t.Errorf("a small file of another file's chunk was not refused: %d %s", status, response)
 	}
 	for _, lie := range []string{"/lie", "/small-lie"} {
 		if _, err := b.Client().Stat(t.Context(), lie); dfs.CodeOf(err) != dfs.NotFound {
@@ -68,8 +68,8 @@ func fromStock(t *testing.T, b *faults.Bed, a asker, leader string) (allocation 
 	t.Helper()
 	b.WaitUntil("a chunk comes from the stock", func() bool {
 		allocation = protocol.Allocation{}
-		status, answer := a.ask(http.MethodPost, leader+protocol.CreateFile.Pattern, `{"path":"/small-lie","num_chunks":1,"single":true}`)
-		return status == http.StatusCreated && json.Unmarshal(answer, &allocation) == nil && allocation.Pool != 0 && len(allocation.Chunks) == 1
+		status, response := a.ask(http.MethodPost, leader+protocol.CreateFile.Pattern, `{"path":"/small-lie","num_chunks":1,"single":true}`)
+		return status == http.StatusCreated && json.Unmarshal(response, &allocation) == nil && allocation.Pool != 0 && len(allocation.Chunks) == 1
 	})
 	return allocation
 }

@@ -88,8 +88,8 @@ func TestLyingDataNode(t *testing.T) {
 	path := h.paths[0]
 	data := h.content(path)
 	for _, lie := range lies {
-		fronts["dn1"].answer(ofChunks(lie.tell))
-		fronts["dn2"].answer(ofChunks(lie.tell))
+		fronts["dn1"].respond(ofChunks(lie.tell))
+		fronts["dn2"].respond(ofChunks(lie.tell))
 		out := filepath.Join(t.TempDir(), "out")
 		if text, err := h.b.Command("download", "--no-progress", path, out).CombinedOutput(); err != nil {
 			t.Errorf("%s: dfs download: %v: %s", lie.name, err, text)
@@ -101,12 +101,12 @@ func TestLyingDataNode(t *testing.T) {
 		if err != nil || !bytes.Equal(piece, data[70000:90000]) {
 			t.Errorf("%s: dfs cat gave %d bytes, and should give the right 20000: %v", lie.name, len(piece), err)
 		}
-		fronts["dn3"].answer(ofChunks(lie.tell))
+		fronts["dn3"].respond(ofChunks(lie.tell))
 		h.refuseAll(lie.name, path)
-		fronts["dn3"].answer(nil)
+		fronts["dn3"].respond(nil)
 	}
 	for _, f := range fronts {
-		f.answer(nil)
+		f.respond(nil)
 	}
 	h.swallow(fronts["dn1"])
 	// The readers told the nodes, which found nothing wrong with their replicas.

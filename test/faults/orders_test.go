@@ -49,7 +49,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		t.Fatal(err)
 	}
 	var asked atomic.Int64
-	stale := answerAs(dfs.ClusterID(leader.ClusterID), earlier, all, &asked)
+	stale := respondAs(dfs.ClusterID(leader.ClusterID), earlier, all, &asked)
 	old.stand(t, h.b.URL("nn1")) // which is never asked
 	old.do(stale)
 	h.b.Kill(h.b.NameNodes()...)
@@ -71,9 +71,9 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 	h.waitFsck("nothing has happened", clean)
 }
 
-// answerAs answers heartbeats as a leader of the term would that takes the
+// respondAs answers heartbeats as a leader of the term would that takes the
 // chunks for garbage, and counts them.
-func answerAs(cluster dfs.ClusterID, term uint64, chunks []dfs.ChunkID, asked *atomic.Int64) func(http.ResponseWriter, *http.Request) bool {
+func respondAs(cluster dfs.ClusterID, term uint64, chunks []dfs.ChunkID, asked *atomic.Int64) func(http.ResponseWriter, *http.Request) bool {
 	return func(w http.ResponseWriter, r *http.Request) bool {
 		var request protocol.HeartbeatRequest
 		if r.URL.Path != protocol.Heartbeat.Pattern || json.NewDecoder(r.Body).Decode(&request) != nil {

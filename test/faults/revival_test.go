@@ -185,8 +185,8 @@ func (r *revival) denied(from map[string]int) {
 		address := r.b.URL(name) + protocol.Mkdir.Pattern
 		asking.Go(func() {
 			for ctx.Err() == nil {
-				if status, answer := a.ask(http.MethodPost, address, `{"path":"/forked","parents":true}`); status/100 == 2 {
-					r.t.Errorf("%s, of a history that was given up, has acknowledged: %s", name, answer)
+				if status, response := a.ask(http.MethodPost, address, `{"path":"/forked","parents":true}`); status/100 == 2 {
+					r.t.Errorf("%s, of a history that was given up, has acknowledged: %s", name, response)
 					return
 				}
 				time.Sleep(50 * time.Millisecond)

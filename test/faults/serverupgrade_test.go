@@ -246,11 +246,11 @@ func (r *serverRollout) request(turn int, method, target string, body []byte) ([
 	r.balancer.RLock()
 	defer r.balancer.RUnlock()
 	id := r.inPool[turn%len(r.inPool)]
-	answer := r.s3[id].Do(r.t.Context(), method, target, body)
-	if answer.Status != http.StatusOK {
-		return nil, fmt.Errorf("%s %s at %s: %v", method, target, id, answer)
+	response := r.s3[id].Do(r.t.Context(), method, target, body)
+	if response.Status != http.StatusOK {
+		return nil, fmt.Errorf("%s %s at %s: %v", method, target, id, response)
 	}
-	return answer.Body, nil
+	return response.Body, nil
 }
 
 func (r *serverRollout) expectObject(turn int, target string, want []byte) error {

@@ -10,7 +10,7 @@ import (
 )
 
 // secretName matches what the packages that hold secrets call them.
-var secretName = regexp.MustCompile(`(?i)(secret|proof|claim|claimOf|bearer|authorization|mac|^sum|^of|^OfAnswer)$`)
+var secretName = regexp.MustCompile(`(?i)(secret|proof|claim|claimOf|bearer|authorization|mac|^sum|^of|^OfResponse)$`)
 
 // comparisonBreaches finds secrets that are compared in a time that depends on them.
 func comparisonBreaches(file *source) (breaches []string) {

@@ -71,8 +71,8 @@ func TestArm64ServerBesideAmd64(t *testing.T) {
 	}
 	read := func(id string) {
 		for _, object := range objects {
-			if answer := s3(id).Do(t.Context(), http.MethodGet, object, nil); answer.OK() != nil || !bytes.Equal(answer.Body, content) {
-				t.Fatalf("%s at %s: %d bytes, %v", object, id, len(answer.Body), answer.OK())
+			if response := s3(id).Do(t.Context(), http.MethodGet, object, nil); response.OK() != nil || !bytes.Equal(response.Body, content) {
+				t.Fatalf("%s at %s: %d bytes, %v", object, id, len(response.Body), response.OK())
 			}
 		}
 	}

@@ -59,11 +59,11 @@ func throughS3(t *testing.T, s3 *gateways.S3) registers {
 	}
 	return registers{
 		read: func(name string) (string, bool) {
-			answer := do(http.MethodGet, name, "")
-			if answer.Status == http.StatusNotFound {
+			response := do(http.MethodGet, name, "")
+			if response.Status == http.StatusNotFound {
 				return "", true
 			}
-			return string(answer.Body), answer.Status == http.StatusOK
+			return string(response.Body), response.Status == http.StatusOK
 		},
 		write: func(name, value string) bool {
 			if value == "" {
@@ -114,7 +114,7 @@ func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
 	s3 := site.gateway("gateway").caller()
 	wantS3(t, s3, "200", "PUT", "/bucket", "")
 	var history gateways.History
-	var values, answered atomic.Int64
+	var values, responded atomic.Int64
 	// The bucket is /s3/bucket for all but S3.
 	work := func(r registers, prefix, dir string, calls int) {
 		for range calls {
@@ -133,7 +133,7 @@ func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
 				history.Wrote(key, value, began, ok)
 			}
 			if ok {
-				answered.Add(1)
+				responded.Add(1)
 			}
 		}
 	}
@@ -177,8 +177,8 @@ func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
 		site.WaitReady()
 	}
 	check(t, history.Check())
-	t.Logf("%d calls were answered", answered.Load())
-	if answered.Load() < 60 {
+	t.Logf("%d calls were answered", responded.Load())
+	if responded.Load() < 60 {
 		t.Error("that is too few to tell")
 	}
 }

@@ -68,7 +68,7 @@ func newStorm(t *testing.T, c *gateways.S3) *storm {
 // way writes an object, and tells whether that was acknowledged.
 type way func(ctx context.Context, name string, data []byte) bool
 
-// read returns an object, nil for none, or an error for no answer.
+// read returns an object, nil for none, or an error for no response.
 type read func(ctx context.Context, name string) ([]byte, error)
 
 func (s *storm) count(what string, ok bool) {

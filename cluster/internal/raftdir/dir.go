@@ -169,13 +169,13 @@ func (d *Dir) Watch(ctx context.Context) error {
 
 // checkInTime is Check, but does not wait for a disk that hangs.
 func (d *Dir) checkInTime() error {
-	answer := make(chan error, 1)
-	go func() { answer <- d.Check() }() // the last one, when it hangs: it ends with the disk's answer or the process
+	response := make(chan error, 1)
+	go func() { response <- d.Check() }() // the last one, when it hangs: it ends with the disk's response or the process
 	late := make(chan struct{})
 	patience := runclock.AfterFunc(d.Store.timeout, func() { close(late) })
 	defer patience.Stop()
 	select {
-	case err := <-answer:
+	case err := <-response:
 		return err
 	case <-late:
 		return dfs.Errorf(dfs.Internal, "the disk has not responded for %s to a check of %s; repair it, and start this NameNode again", d.Store.timeout, d.path)

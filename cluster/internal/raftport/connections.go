@@ -105,7 +105,7 @@ type trackedConn struct {
 	peer     dfs.NodeID
 	nonce    uint64
 	carried  bool // it talks raft to this node
-	greeting bool // it is to get an answer in any case
+	greeting bool // it is to get a response in any case
 	ended    bool // and to be closed after it
 }
 
@@ -123,8 +123,8 @@ func (c *connections) belongsTo(conn *trackedConn, id dfs.NodeID, nonce uint64) 
 	conn.peer, conn.nonce = id, nonce
 }
 
-// answered ends the greeting of a connection and tells whether it may go on.
-func (c *connections) answered(conn *trackedConn) bool {
+// responded ends the greeting of a connection and tells whether it may go on.
+func (c *connections) responded(conn *trackedConn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.greeting = false

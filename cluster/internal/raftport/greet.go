@@ -36,7 +36,7 @@ func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
 	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
 		return nil, err
 	}
-	if err := p.answerTLS(conn); err != nil {
+	if err := p.respondTLS(conn); err != nil {
 		return nil, err
 	}
 	body, err = wire.ReadFrame(conn)
@@ -55,31 +55,31 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 		return h, false
 	}
 	me := p.view.Self()
-	answer := wire.Welcome{Info: me}
+	response := wire.Welcome{Info: me}
 	h, err = wire.ParseHello(body)
 	if refusal := p.checkPeer(conn, h.ID); refusal != nil {
 		// A stranger learns the name of this node, and nothing of its state.
-		answer.Info, err = member.Info{ID: me.ID, Standing: nobody()}, refusal
+		response.Info, err = member.Info{ID: me.ID, Standing: nobody()}, refusal
 	}
 	if err != nil {
-		answer.Status, answer.Reason = wire.StatusInvalid, err.Error()
-	} else if answer.Status, answer.Reason = judge(h, me); answer.Status == wire.StatusOK {
-		answer.IsMember, answer.Answers = p.view.has(h.About)
-		answer.Status, answer.Reason = p.placeFor(conn, h)
+		response.Status, response.Reason = wire.StatusInvalid, err.Error()
+	} else if response.Status, response.Reason = judge(h, me); response.Status == wire.StatusOK {
+		response.IsMember, response.Answers = p.view.has(h.About)
+		response.Status, response.Reason = p.placeFor(conn, h)
 	}
-	if answer.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
+	if response.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
 		p.contact(h.Cluster)
 	}
-	if answer.Status == wire.StatusGeneration && h.Generation > me.Generation {
+	if response.Status == wire.StatusGeneration && h.Generation > me.Generation {
 		p.outcast(dfs.Errorf(dfs.Conflict, "%s", replacedHistory(h.ID, h.Generation, me.Generation)))
 	}
-	if answer.Status != wire.StatusOK {
-		p.logger.Debug("refused a Raft connection", "from", conn.RemoteAddr(), "node", h.ID, "reason", answer.Reason)
+	if response.Status != wire.StatusOK {
+		p.logger.Debug("refused a Raft connection", "from", conn.RemoteAddr(), "node", h.ID, "reason", response.Reason)
 	}
-	if _, err := conn.Write(answer.Marshal()); err != nil {
+	if _, err := conn.Write(response.Marshal()); err != nil {
 		return h, false
 	}
-	return h, p.connections.answered(conn) && answer.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
+	return h, p.connections.responded(conn) && response.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
 }
 
 // placeFor decides whether the dialler is a member, and the process that may act

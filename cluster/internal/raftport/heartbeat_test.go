@@ -28,9 +28,9 @@ func TestHeartbeatsBesideABusyLoop(t *testing.T) {
 		}
 	}
 	heartbeat := raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: h, Term: 5}}
-	answer, err := c.ask(heartbeat)
-	if got, ok := answer.Response.(*raft.AppendEntriesResponse); err != nil || !ok || !got.Success || got.Term != 5 {
-		t.Errorf("a heartbeat of this term: %+v, %v", answer.Response, err)
+	response, err := c.ask(heartbeat)
+	if got, ok := response.Response.(*raft.AppendEntriesResponse); err != nil || !ok || !got.Success || got.Term != 5 {
+		t.Errorf("a heartbeat of this term: %+v, %v", response.Response, err)
 	}
 
 	c.consume = make(chan raft.RPC, 1) // a loop that is ready

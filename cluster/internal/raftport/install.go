@@ -26,14 +26,14 @@ func (c *carried) install(q *raft.InstallSnapshotRequest) error {
 	if err := snapshot.Verify(); err != nil {
 		return c.refuseSnapshot(dfs.Errorf(dfs.Corrupt, "the snapshot cannot be used: %w", err))
 	}
-	answer, err := c.ask(raft.RPC{Command: q, Reader: io.LimitReader(snapshot, q.Size)})
+	response, err := c.ask(raft.RPC{Command: q, Reader: io.LimitReader(snapshot, q.Size)})
 	if err != nil {
 		return err
 	}
-	return c.answer(answer)
+	return c.respond(response)
 }
 
 func (c *carried) refuseSnapshot(reason error) error {
 	c.logger.Warn("refused a snapshot of another NameNode", "node", c.from.id, "error", reason)
-	return c.answer(raft.RPCResponse{Error: reason})
+	return c.respond(raft.RPCResponse{Error: reason})
 }

@@ -74,7 +74,7 @@ func TestALeaderSendsTheChecksumOfThePreviousEntry(t *testing.T) {
 		leader, leaderPort := newTestTransport(t, "nn1")
 		follower, followerPort := newTestTransport(t, "nn2")
 		followerPort.view.Checksum = func(uint64, uint64) uint32 { return own }
-		answerAll(t, follower, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
+		respondAll(t, follower, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
 		for _, checksum := range []uint32{own, own + 1} {
 			leaderPort.view.Checksum = func(uint64, uint64) uint32 { return checksum }
 			var response raft.AppendEntriesResponse

@@ -52,7 +52,7 @@ func TestWireIsThatOfRaft(t *testing.T) {
 		at.terms.current = func() uint64 { return 1 << 40 }
 		appends, vote, preVote, snapshot, now := spoken()
 		h := spokenBy("nn2")
-		answers := []any{
+		responses := []any{
 			&raft.AppendEntriesResponse{RPCHeader: h, Term: 1 << 40, LastLog: 127, Success: true, NoRetryBackoff: true},
 			&raft.RequestVoteResponse{RPCHeader: h, Term: 128, Granted: true},
 			&raft.RequestPreVoteResponse{RPCHeader: h, Term: 9, Granted: true},
@@ -80,7 +80,7 @@ func TestWireIsThatOfRaft(t *testing.T) {
 						t.Errorf("the snapshot holds %q, %v", state, err)
 					}
 				}
-				rpc.Respond(answers[i], nil)
+				rpc.Respond(responses[i], nil)
 				received <- rpc
 			}()
 			if err := sends[i](); err != nil {
@@ -89,8 +89,8 @@ func TestWireIsThatOfRaft(t *testing.T) {
 			if rpc := <-received; !sameMessage(rpc.Command, want) {
 				t.Errorf("%T arrives as\n%+v, was sent as\n%+v", want, rpc.Command, want)
 			}
-			if !reflect.DeepEqual(got[i], answers[i]) {
-				t.Errorf("answered %+v, read as %+v", answers[i], got[i])
+			if !reflect.DeepEqual(got[i], responses[i]) {
+				t.Errorf("answered %+v, read as %+v", responses[i], got[i])
 			}
 		}
 	})

@@ -12,19 +12,19 @@ import (
 
 const (
 	sendIdle       = 10 * time.Second // for the next piece of a snapshot, of 256 KiB, to be taken
-	installGrace   = time.Minute      // for the answer to a snapshot, beyond what its bytes take at slowestInstall
+	installGrace   = time.Minute      // for the response to a snapshot, beyond what its bytes take at slowestInstall
 	slowestInstall = 1 << 20          // bytes a second
 )
 
 // outgoing is a connection that raft sends on. Raft gives a snapshot one time
 // limit, which grows with its size to hours; here each piece has to be taken
-// within seconds, and the answer has to come in the time that a slow disk needs.
-// It bounds what a peer can make this node read as an answer.
+// within seconds, and the response has to come in the time that a slow disk needs.
+// It bounds what a peer can make this node read as a response.
 type outgoing struct {
 	*trackedConn
 	limit atomic.Int64 // for all, as a Unix time in nanoseconds, when it is a snapshot's; else 0
 	sent  atomic.Int64 // bytes, of a snapshot
-	left  atomic.Int64 // bytes of an answer
+	left  atomic.Int64 // bytes of a response
 }
 
 func newOutgoing(conn *trackedConn) *outgoing { return &outgoing{trackedConn: conn} }
@@ -42,7 +42,7 @@ func (o *outgoing) SetDeadline(t time.Time) error {
 
 // Write is part of net.Conn.
 func (o *outgoing) Write(p []byte) (int, error) {
-	o.left.Store(wire.MaxAnswer)
+	o.left.Store(wire.MaxResponse)
 	if limit := o.limit.Load(); limit != 0 {
 		if err := o.SetWriteDeadline(sooner(limit, time.Now().Add(sendIdle))); err != nil {
 			return 0, err
@@ -63,7 +63,7 @@ func (o *outgoing) Read(p []byte) (int, error) {
 	n, err := o.trackedConn.Read(p)
 	if o.left.Add(-int64(n)) < 0 {
 		o.Close()
-		return 0, dfs.Errorf(dfs.TooLarge, "the response is longer than %d bytes", wire.MaxAnswer)
+		return 0, dfs.Errorf(dfs.TooLarge, "the response is longer than %d bytes", wire.MaxResponse)
 	}
 	return n, err
 }

@@ -40,7 +40,7 @@ func TestLongAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, err := io.Copy(io.Discard, o)
-	if dfs.CodeOf(err) != dfs.TooLarge || n > wire.MaxAnswer {
+	if dfs.CodeOf(err) != dfs.TooLarge || n > wire.MaxResponse {
 		t.Errorf("read %d bytes, %v", n, err)
 	}
 }

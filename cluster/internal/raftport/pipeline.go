@@ -25,24 +25,24 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	return p.begin(), nil
 }
 
-// pipeline closes itself after an answer that makes raft stop reading answers: a
+// pipeline closes itself after a response that makes raft stop reading answers: a
 // newer term, a refusal or a failure. Raft may be sending at that moment, and
-// waits for its place to become free, which only the reading of answers does: it
+// waits for its place to become free, which only the reading of responses does: it
 // would wait for ever, go on with heartbeats of an old term and never shut down.
 type pipeline struct {
 	raft.AppendPipeline
-	note     func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
-	believes func(term uint64) error                // nil for all terms
-	cancel   func()                                 // makes note return, if it waits
-	answers  chan raft.AppendFuture
-	ended    chan struct{} // closed by Close
-	closed   func()        // told of Close; nil for nobody
-	once     sync.Once
-	relay    sync.WaitGroup
+	note      func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
+	believes  func(term uint64) error                // nil for all terms
+	cancel    func()                                 // makes note return, if it waits
+	responses chan raft.AppendFuture
+	ended     chan struct{} // closed by Close
+	closed    func()        // told of Close; nil for nobody
+	once      sync.Once
+	relay     sync.WaitGroup
 }
 
 func newPipeline(inner raft.AppendPipeline, note func(*raft.AppendEntriesRequest) error) *pipeline {
-	p := &pipeline{AppendPipeline: inner, note: note, cancel: func() {}, answers: make(chan raft.AppendFuture), ended: make(chan struct{})}
+	p := &pipeline{AppendPipeline: inner, note: note, cancel: func() {}, responses: make(chan raft.AppendFuture), ended: make(chan struct{})}
 	return p
 }
 
@@ -62,8 +62,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 func (p *pipeline) passOn() {
 	for {
 		select {
-		case answer := <-p.AppendPipeline.Consumer():
-			request, response := answer.Request(), answer.Response()
+		case resp := <-p.AppendPipeline.Consumer():
+			request, response := resp.Request(), resp.Response()
 			// Raft does not look at answer.Error: it believes a response that broke off, too.
 			good := response.Success && response.Term <= request.Term
 			if p.believes != nil && p.believes(response.Term) != nil || good && p.note(request) != nil {
@@ -71,7 +71,7 @@ func (p *pipeline) passOn() {
 				return
 			}
 			select {
-			case p.answers <- answer:
+			case p.responses <- resp:
 			case <-p.ended:
 				return
 			}
@@ -86,7 +86,7 @@ func (p *pipeline) passOn() {
 }
 
 // Consumer is part of raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close is part of raft.AppendPipeline.
 func (p *pipeline) Close() error {

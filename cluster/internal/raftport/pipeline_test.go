@@ -33,21 +33,21 @@ func (p *stuckPipeline) Close() error {
 
 func countAll(*raft.AppendEntriesRequest) error { return nil }
 
-type appendAnswer struct {
+type appendResponse struct {
 	request  raft.AppendEntriesRequest
 	response raft.AppendEntriesResponse
 	err      error
 }
 
-func (a *appendAnswer) Error() error { return a.err }
+func (a *appendResponse) Error() error { return a.err }
 
-func (a *appendAnswer) Start() time.Time { return time.Time{} }
+func (a *appendResponse) Start() time.Time { return time.Time{} }
 
-func (a *appendAnswer) Request() *raft.AppendEntriesRequest { return &a.request }
+func (a *appendResponse) Request() *raft.AppendEntriesRequest { return &a.request }
 
-func (a *appendAnswer) Response() *raft.AppendEntriesResponse { return &a.response }
+func (a *appendResponse) Response() *raft.AppendEntriesResponse { return &a.response }
 
-// TestPipelineLetsGoOfTheSender: after an answer that ends the reading, whoever
+// TestPipelineLetsGoOfTheSender: after a response that ends the reading, whoever
 // is sending is not left waiting.
 func TestPipelineLetsGoOfTheSender(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestPipelineLetsGoOfTheSender(t *testing.T) {
 				sent <- err
 			}()
 			for _, response := range []raft.AppendEntriesResponse{{Term: 2, Success: true}, last} {
-				inner.consumer <- &appendAnswer{request: raft.AppendEntriesRequest{Term: 2}, response: response}
+				inner.consumer <- &appendResponse{request: raft.AppendEntriesRequest{Term: 2}, response: response}
 				if got := <-p.Consumer(); got.Response().Term != response.Term {
 					t.Errorf("%s: another answer was passed on", name)
 				}
@@ -85,7 +85,7 @@ func TestPipelineLetsGoOfTheSender(t *testing.T) {
 func TestPipelineClosedWithAnswersLeft(t *testing.T) {
 	inner := &stuckPipeline{consumer: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	p := newPipeline(inner, countAll).begin()
-	inner.consumer <- &appendAnswer{} // nobody takes it
+	inner.consumer <- &appendResponse{} // nobody takes it
 	if err := p.Close(); err != nil {
 		t.Error(err)
 	}
@@ -99,7 +99,7 @@ func TestPipelineChecksAResponseThatBrokeOff(t *testing.T) {
 	inner := &stuckPipeline{consumer: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	p := newPipeline(inner, func(*raft.AppendEntriesRequest) error { return errors.New("not durable") }).begin()
 	defer p.Close()
-	inner.consumer <- &appendAnswer{response: raft.AppendEntriesResponse{Success: true}, err: io.ErrUnexpectedEOF}
+	inner.consumer <- &appendResponse{response: raft.AppendEntriesResponse{Success: true}, err: io.ErrUnexpectedEOF}
 	select {
 	case <-p.Consumer():
 		t.Error("raft saw a success that was not checked")

@@ -121,7 +121,7 @@ func (c *scriptedConn) RemoteAddr() net.Addr { return advertisedAddr("there:1") 
 
 // FuzzGreet lets anybody connect to the Raft port. Only who says to be another
 // member of the same cluster, and means this node, gets through to raft, and not
-// a byte of what follows is taken away; whoever sends a frame gets an answer that
+// a byte of what follows is taken away; whoever sends a frame gets a response that
 // can be read.
 func FuzzGreet(f *testing.F) {
 	say := func(h wire.Hello) []byte {
@@ -153,11 +153,11 @@ func FuzzGreet(f *testing.F) {
 			}
 			return
 		}
-		answer, err := wire.ReadFrame(&conn.out)
+		response, err := wire.ReadFrame(&conn.out)
 		if err != nil {
 			t.Fatal(err)
 		}
-		w, err := wire.ParseWelcome(answer)
+		w, err := wire.ParseWelcome(response)
 		if err != nil || w.Info.ID != "nn2" || conn.out.Len() > 0 {
 			t.Fatalf("%x was answered with %+v, %v", data, w, err)
 		}
@@ -262,13 +262,13 @@ func newTestTransport(t testing.TB, id dfs.NodeID) (*Transport, *Port) {
 	return transport, s
 }
 
-// answerAll stands in for raft behind a transport until the test ends.
-func answerAll(t testing.TB, transport *Transport, answer func(command any) any) {
+// respondAll stands in for raft behind a transport until the test ends.
+func respondAll(t testing.TB, transport *Transport, respond func(command any) any) {
 	go func() {
 		for {
 			select {
 			case rpc := <-transport.Consumer():
-				rpc.Respond(answer(rpc.Command), nil)
+				rpc.Respond(respond(rpc.Command), nil)
 			case <-t.Context().Done():
 				return
 			}
@@ -444,13 +444,13 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 			if err := conn.SetReadDeadline(time.Now().Add(virtual.Timeout)); err != nil {
 				t.Fatal(err)
 			}
-			answer, _ := io.ReadAll(conn) // a reset is fine, too
-			if len(answer) == 0 {
+			response, _ := io.ReadAll(conn) // a reset is fine, too
+			if len(response) == 0 {
 				continue
 			}
-			body, err := wire.ReadFrame(bytes.NewReader(answer))
+			body, err := wire.ReadFrame(bytes.NewReader(response))
 			if err != nil {
-				t.Fatalf("%q was answered with %q: %v", greeting, answer, err)
+				t.Fatalf("%q was answered with %q: %v", greeting, response, err)
 			}
 			w, err := wire.ParseWelcome(body)
 			if err != nil || w.Status == wire.StatusOK {

@@ -15,21 +15,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// Answer is what a member says when it is asked who it is.
-type Answer struct {
+// Response is what a member says when it is asked who it is.
+type Response struct {
 	Info member.Info
 	Err  error
 }
 
-// ProbeAll asks members at once who they are; the answers come in their order.
-func (p *Port) ProbeAll(ctx context.Context, members []raft.Server) []Answer {
-	answers := make([]Answer, len(members))
+// ProbeAll asks members at once who they are; the responses come in their order.
+func (p *Port) ProbeAll(ctx context.Context, members []raft.Server) []Response {
+	responses := make([]Response, len(members))
 	var tasks sync.WaitGroup
 	for i, m := range members {
-		tasks.Go(func() { answers[i].Info, answers[i].Err = p.Probe(ctx, string(m.Address), dfs.NodeID(m.ID)) })
+		tasks.Go(func() { responses[i].Info, responses[i].Err = p.Probe(ctx, string(m.Address), dfs.NodeID(m.ID)) })
 	}
 	tasks.Wait()
-	return answers
+	return responses
 }
 
 // Probe asks who is at addr, and waits no longer than ProbeTimeout. expected may
@@ -67,7 +67,7 @@ func (p *Port) whoIsAt(addr string) (member.Info, error) {
 }
 
 // Ask asks who answers at the Raft port addr, on behalf of id, which does not
-// run. Unavailable means that nobody does; a refusal, too, is an answer.
+// run. Unavailable means that nobody does; a refusal, too, is a response.
 func Ask(ctx context.Context, id dfs.NodeID, addr string) (member.Info, error) {
 	v := noView()
 	v.Self = func() member.Info { return member.Info{ID: id, Standing: nobody()} }

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	receiveBuffer = 64 << 10         // bytes, of each connection
-	messageIdle   = 5 * time.Second  // for the next bytes of a message that has begun
-	messageGrace  = 15 * time.Second // beyond what its bytes take at slowestPace
-	slowestPace   = 32 << 10         // bytes a second
-	answerTimeout = 10 * time.Second // for an answer to be taken
-	maxIndexJump  = 1 << 40          // entries that another node may be ahead
+	receiveBuffer   = 64 << 10         // bytes, of each connection
+	messageIdle     = 5 * time.Second  // for the next bytes of a message that has begun
+	messageGrace    = 15 * time.Second // beyond what its bytes take at slowestPace
+	slowestPace     = 32 << 10         // bytes a second
+	responseTimeout = 10 * time.Second // for a response to be taken
+	maxIndexJump    = 1 << 40          // entries that another node may be ahead
 )
 
 // receiver is the accepting side of raft's transport. What comes from a connection
@@ -75,7 +75,7 @@ func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 	from := &sender{id: h.ID, vouched: conn.vouched}
 	paced := &pacedReader{conn: conn}
 	c := &carried{receiver: rc, conn: conn, from: from, paced: paced,
-		r: bufio.NewReaderSize(paced, receiveBuffer), answers: make(chan raft.RPCResponse, 1)}
+		r: bufio.NewReaderSize(paced, receiveBuffer), responses: make(chan raft.RPCResponse, 1)}
 	for {
 		err := c.next()
 		if err == nil {
@@ -92,21 +92,21 @@ func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 // carried is one connection while it is served.
 type carried struct {
 	*receiver
-	conn    *trackedConn
-	from    *sender
-	paced   *pacedReader
-	r       *bufio.Reader
-	answers chan raft.RPCResponse
-	packed  []byte
-	until   time.Time // for the answers
+	conn      *trackedConn
+	from      *sender
+	paced     *pacedReader
+	r         *bufio.Reader
+	responses chan raft.RPCResponse
+	packed    []byte
+	until     time.Time // for the responses
 }
 
 var (
-	errAnswered = errors.New("sent the last response on this connection")
-	errNoMember = wire.Fault{Err: errors.New("it is not a member of the Raft group")}
+	errResponded = errors.New("sent the last response on this connection")
+	errNoMember  = wire.Fault{Err: errors.New("it is not a member of the Raft group")}
 )
 
-// next carries one message to raft, and the answer back.
+// next carries one message to raft, and the response back.
 func (c *carried) next() error {
 	c.paced.pause()
 	kind, err := c.r.ReadByte()
@@ -131,25 +131,25 @@ func (c *carried) next() error {
 		if err := c.install(m.Snapshot); err != nil {
 			return err
 		}
-		return errAnswered
+		return errResponded
 	case m.Snapshot != nil:
-		return errors.Join(c.answer(raft.RPCResponse{Error: refusal}), errAnswered)
+		return errors.Join(c.respond(raft.RPCResponse{Error: refusal}), errResponded)
 	case refusal != nil:
-		return c.answer(raft.RPCResponse{Error: refusal})
+		return c.respond(raft.RPCResponse{Error: refusal})
 	}
 	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
 		c.contacts.noteLeader(c.conn)
 	}
-	answer, err := c.ask(raft.RPC{Command: m.Command})
+	response, err := c.ask(raft.RPC{Command: m.Command})
 	if err != nil {
 		return err
 	}
-	return c.answer(answer)
+	return c.respond(response)
 }
 
-// ask hands a message to raft and waits for its answer.
+// ask hands a message to raft and waits for its response.
 func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
-	rpc.RespChan = c.answers
+	rpc.RespChan = c.responses
 	select {
 	case c.consume <- rpc:
 	default: // the main loop is busy
@@ -163,21 +163,21 @@ func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
 		}
 	}
 	select {
-	case answer := <-c.answers:
-		return answer, nil
+	case response := <-c.responses:
+		return response, nil
 	case <-c.ctx.Done():
 		return raft.RPCResponse{}, net.ErrClosed
 	}
 }
 
-func (c *carried) answer(answer raft.RPCResponse) error {
-	if now := time.Now(); c.until.Sub(now) < answerTimeout/2 {
-		c.until = now.Add(answerTimeout)
+func (c *carried) respond(response raft.RPCResponse) error {
+	if now := time.Now(); c.until.Sub(now) < responseTimeout/2 {
+		c.until = now.Add(responseTimeout)
 		if err := c.conn.SetWriteDeadline(c.until); err != nil {
 			return err
 		}
 	}
-	c.packed = wire.PackAnswer(c.packed[:0], answer)
+	c.packed = wire.PackResponse(c.packed[:0], response)
 	_, err := c.conn.Write(c.packed)
 	return err
 }

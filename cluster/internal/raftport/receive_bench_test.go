@@ -13,7 +13,7 @@ func BenchmarkAppendEntries(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			follower, s := newTestTransport(b, "nn2")
 			leader, _ := newTestTransport(b, "nn1")
-			answerAll(b, follower, func(any) any { return &raft.AppendEntriesResponse{Term: 3, LastLog: 9, Success: true} })
+			respondAll(b, follower, func(any) any { return &raft.AppendEntriesResponse{Term: 3, LastLog: 9, Success: true} })
 			args := &raft.AppendEntriesRequest{Term: 3, ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("nn1"), Addr: []byte("127.0.0.1:7000")}
 			for i := range count {
 				args.Entries = append(args.Entries, &raft.Log{Index: uint64(i + 1), Term: 3, Data: make([]byte, 300)})
@@ -28,8 +28,8 @@ func BenchmarkAppendEntries(b *testing.B) {
 				if _, err := pipeline.AppendEntries(args, new(raft.AppendEntriesResponse)); err != nil {
 					b.Fatal(err)
 				}
-				if answer := <-pipeline.Consumer(); answer.Error() != nil {
-					b.Fatal(answer.Error())
+				if response := <-pipeline.Consumer(); response.Error() != nil {
+					b.Fatal(response.Error())
 				}
 			}
 		})

@@ -178,7 +178,7 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		liar, s := newTestTransport(t, "nn2")
 		us, _ := newTestTransport(t, "nn1")
-		answerAll(t, liar, func(command any) any {
+		respondAll(t, liar, func(command any) any {
 			const far = 1 << 63
 			switch command.(type) {
 			case *raft.AppendEntriesRequest:
@@ -213,8 +213,8 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 		}
 		virtual.Eventually(t, "the pipeline breaks", func() bool {
 			select {
-			case answer := <-pipeline.Consumer():
-				t.Fatalf("raft is told of term %d", answer.Response().Term)
+			case response := <-pipeline.Consumer():
+				t.Fatalf("raft is told of term %d", response.Response().Term)
 			default:
 			}
 			_, err := pipeline.AppendEntries(&raft.AppendEntriesRequest{RPCHeader: h, Term: 3}, new(raft.AppendEntriesResponse))
@@ -228,7 +228,7 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 func TestOneMemberTakesNoPlaceOfAnother(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		at, s := newTestTransport(t, "nn1")
-		answerAll(t, at, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
+		respondAll(t, at, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
 		to := raft.ServerAddress(s.Addr().String())
 		used := impostor.NewOn(t, host(t), impostor.Greeting("nn2", clusterA, ""))
 		heartbeat := func() {

@@ -77,8 +77,8 @@ func (p *Port) connectPlain(ctx context.Context, addr string) (*trackedConn, err
 	return conn, nil
 }
 
-// answerTLS makes the handshake that a dialler begins, if any, within the deadline of conn.
-func (p *Port) answerTLS(conn *trackedConn) error {
+// respondTLS makes the handshake that a dialler begins, if any, within the deadline of conn.
+func (p *Port) respondTLS(conn *trackedConn) error {
 	if !p.tlsIdentity().Mode.HasSecret() {
 		return nil
 	}

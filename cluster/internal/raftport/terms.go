@@ -94,9 +94,9 @@ func (p *Port) askTerms(addr string, told func(uint64)) {
 			voters = []raft.Server{{Address: raft.ServerAddress(addr)}}
 		}
 		reached := make([]uint64, 0, len(voters))
-		for _, answer := range p.ProbeAll(p.ctx, voters) {
-			if answer.Err == nil {
-				reached = append(reached, answer.Info.Term)
+		for _, response := range p.ProbeAll(p.ctx, voters) {
+			if response.Err == nil {
+				reached = append(reached, response.Info.Term)
 			}
 		}
 		if len(voters) > 0 {

@@ -25,7 +25,7 @@ const (
 //
 // The accepting side is another. See receiver.
 //
-// An answer of a term that cannot be is none. See terms.
+// A response of a term that cannot be is none. See terms.
 //
 // A follower hears of no commit beyond the entries that it was asked about. See
 // bound.
@@ -35,13 +35,13 @@ const (
 // safe one.
 //
 // It remembers when each peer last acknowledged this leader, by the time the
-// request was sent. Raft's VerifyLeader also counts an answer to a request
+// request was sent. Raft's VerifyLeader also counts a response to a request
 // that was under way already when it was called: a leader that was paused for
 // longer than an election would find such answers in its sockets, and take
 // itself for the leader still.
 //
 // It remembers what each peer has acknowledged and voted for, and does not count
-// the answer of a process in whose place there is another one by now. See seats.
+// the response of a process in whose place there is another one by now. See seats.
 //
 // Raft sees no acknowledgement of an entry before that is durable on this node. See
 // accept.
@@ -247,7 +247,7 @@ func (t *Transport) Heard() <-chan struct{} {
 func (t *Transport) Now() uint64 { return t.clock.Add(1) }
 
 // MajoritySince tells whether a majority of the voters, self among them,
-// acknowledged the leader of term in answer to a request sent after since.
+// acknowledged the leader of term in response to a request sent after since.
 func (t *Transport) MajoritySince(since, term uint64, self raft.ServerID, c raft.Configuration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -38,7 +38,7 @@ func TestMajoritySince(t *testing.T) {
 	}
 	tr := &Transport{acks: make(map[raft.ServerID]ack)}
 	tr.acknowledge("b", ack{6, 102})
-	tr.acknowledge("b", ack{5, 101}) // a late answer
+	tr.acknowledge("b", ack{5, 101}) // a late response
 	if tr.MajoritySince(since, 5, "a", configuration) || !tr.MajoritySince(since, 6, "a", configuration) {
 		t.Error("a late answer took the place of a newer one")
 	}

@@ -33,7 +33,7 @@ func TestAVoteIsNotLostToClosedConnections(t *testing.T) {
 				virtual.Run(t, func(t *testing.T) {
 					candidate, candidatePort := newTestTransport(t, "nn1")
 					voter, voterPort := newTestTransport(t, "nn2")
-					answerAll(t, voter, func(command any) any {
+					respondAll(t, voter, func(command any) any {
 						time.Sleep(time.Millisecond) // so that concurrent requests fill the pool
 						if _, isVote := command.(*raft.RequestVoteRequest); isVote {
 							return &raft.RequestVoteResponse{Term: 3}

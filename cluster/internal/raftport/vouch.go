@@ -76,27 +76,27 @@ func (p *Port) vouchFor(ctx context.Context, h wire.Hello) (wire.Status, string)
 }
 
 func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Server) bool {
-	reached, answered := 0, 0
-	answers := make(chan wire.Welcome, len(others))
+	reached, responded := 0, 0
+	responses := make(chan wire.Welcome, len(others))
 	for _, m := range others {
 		p.spawn(func() {
 			w, err := p.probeAbout(ctx, string(m.Address), dfs.NodeID(m.ID), h.ID)
 			if err != nil {
 				w = wire.Welcome{}
 			}
-			answers <- w
+			responses <- w
 		})
 	}
 	for range others {
 		select {
-		case w := <-answers:
+		case w := <-responses:
 			switch {
 			case w.IsMember:
 				return true
 			case w.Answers && p.view.Leader() == "" && isAhead(h.Info(), w.Info):
 				// It may have missed the same change as this node, so its denial does not count.
 			case w.Answers:
-				reached, answered = reached+1, answered+1
+				reached, responded = reached+1, responded+1
 			case w.Info.ID != "":
 				reached++
 			}
@@ -104,7 +104,7 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 		}
 	}
 	switch {
-	case answered > 0:
+	case responded > 0:
 		return false
 	case reached > 0:
 		return true

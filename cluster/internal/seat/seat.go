@@ -73,9 +73,9 @@ type Memory struct {
 }
 
 type dialBack struct {
-	done   chan struct{}
-	answer member.Info // set before done is closed
-	err    error
+	done     chan struct{}
+	response member.Info // set before done is closed
+	err      error
 }
 
 // Claim is made when a node says who it is.
@@ -137,7 +137,7 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	}
 	// Somebody else may have come first.
 	verdict, reason, sure = s.look(c, said, t.TermLed())
-	if verdict == wire.StatusOK && !sure && t.answersFor(s, c, check, said) {
+	if verdict == wire.StatusOK && !sure && t.respondsFor(s, c, check, said) {
 		verdict, reason = wire.StatusSuperseded, string(c.ID)+" already runs at "+addr+": stop it before starting a replacement"
 	}
 	if verdict == wire.StatusOK && take {
@@ -146,10 +146,10 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	return verdict, reason
 }
 
-// answersFor tells whether a dial-back has found another process that holds the
+// respondsFor tells whether a dial-back has found another process that holds the
 // seat which c claims.
-func (t *Table) answersFor(s *seat, c Claim, check *dialBack, said member.Known) bool {
-	a := check.answer
+func (t *Table) respondsFor(s *seat, c Claim, check *dialBack, said member.Known) bool {
+	a := check.response
 	if check.err != nil || a.ID != c.ID || a.Instance == c.Instance && a.Incarnation.Nonce == c.Incarnation.Nonce {
 		return false
 	}
@@ -266,7 +266,7 @@ func (t *Table) vacate(s *seat, id dfs.NodeID) {
 	t.HangUp(id, ^s.lost) // all of it
 }
 
-// dialBack asks who answers at addr; claims that come meanwhile share the answer.
+// dialBack asks who answers at addr; claims that come meanwhile share the response.
 // The caller holds mu.
 func (t *Table) dialBack(s *seat, addr string) *dialBack {
 	if s.check != nil {
@@ -274,7 +274,7 @@ func (t *Table) dialBack(s *seat, addr string) *dialBack {
 	}
 	check := &dialBack{done: make(chan struct{})}
 	running := t.Spawn(func() {
-		check.answer, check.err = t.Ask(addr)
+		check.response, check.err = t.Ask(addr)
 		t.mu.Lock()
 		s.check = nil
 		t.mu.Unlock()

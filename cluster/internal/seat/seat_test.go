@@ -75,7 +75,7 @@ func (k *seatKit) found(t *testing.T, who member.Info, want wire.Status) {
 	}
 }
 
-func (k *seatKit) answers(who member.Info) {
+func (k *seatKit) responds(who member.Info) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.there = &who
@@ -89,14 +89,14 @@ func (k *seatKit) says(known member.Known) {
 
 func TestSeatOfTheOneThatAnswers(t *testing.T) {
 	k := newSeatKit()
-	k.answers(process(5, 0xa))
+	k.responds(process(5, 0xa))
 	k.claims(t, process(5, 0xb), wire.StatusSuperseded) // a copy, that came first
 	k.claims(t, process(5, 0xa), wire.StatusOK)
 	k.claims(t, process(6, 0xb), wire.StatusSuperseded) // the copy was restarted
 	if k.asked != 2 {
 		t.Errorf("dialled back %d times: to know the holder needs none", k.asked)
 	}
-	k.answers(process(6, 0xc)) // the right one was
+	k.responds(process(6, 0xc)) // the right one was
 	k.claims(t, process(6, 0xc), wire.StatusOK)
 	k.claims(t, process(6, 0xb), wire.StatusSuperseded) // another with the same count
 	k.claims(t, process(4, 0xd), wire.StatusSuperseded) // from an older copy
@@ -118,11 +118,11 @@ func TestSeatOfOneThatHasMoved(t *testing.T) {
 	}
 	// An empty one that waits there to be let in has no seat.
 	waiting := member.Info{ID: "nn2", Instance: "i3", Incarnation: member.Incarnation{Count: 1, Nonce: 0xd}}
-	k.answers(waiting)
+	k.responds(waiting)
 	k.Meet(waiting, "there:1")
 	k.claims(t, process(7, 0xe), wire.StatusOK)
 	// Neither has another node.
-	k.answers(member.Info{ID: "nn3", Instance: "i2", Incarnation: member.Incarnation{Count: 9, Nonce: 0xf}, Ready: true})
+	k.responds(member.Info{ID: "nn3", Instance: "i2", Incarnation: member.Incarnation{Count: 9, Nonce: 0xf}, Ready: true})
 	k.claims(t, process(8, 0xf), wire.StatusOK)
 }
 
@@ -136,7 +136,7 @@ func TestSeatOfOneOlderThanTheCopy(t *testing.T) {
 	if err := k.Remember("nn2", 0, Memory{Term: 7, Index: 100, LastTerm: 7}); err != nil {
 		t.Fatal(err)
 	}
-	k.answers(old)
+	k.responds(old)
 	k.claims(t, process(5, 0xb), wire.StatusOK)
 }
 
@@ -199,7 +199,7 @@ func TestSeatAsTheStateSays(t *testing.T) {
 	if k.Settled("nn2") {
 		t.Error("settled although the state says something new")
 	}
-	k.answers(process(6, 0xb))
+	k.responds(process(6, 0xb))
 	k.claims(t, process(6, 0xb), wire.StatusOK)
 	if !k.Settled("nn2") || len(k.closed) != 1 {
 		t.Errorf("closed all but %x", k.closed)
@@ -223,7 +223,7 @@ func TestSeatAsTheStateSays(t *testing.T) {
 // TestSeatByOrder: an operator has moved a member, and the state says so to all.
 func TestSeatByOrder(t *testing.T) {
 	k := newSeatKit()
-	k.answers(process(8, 0xa))
+	k.responds(process(8, 0xa))
 	k.claims(t, process(8, 0xa), wire.StatusOK)
 	if err := k.Remember("nn2", 0, Memory{Term: 7, Index: 100, LastTerm: 7}); err != nil {
 		t.Fatal(err)
@@ -255,10 +255,10 @@ func TestSeatByOrder(t *testing.T) {
 	}
 
 	follower := newSeatKit()
-	follower.answers(process(8, 0xa))
+	follower.responds(process(8, 0xa))
 	follower.claims(t, process(8, 0xa), wire.StatusOK)
 	follower.says(member.Known{Instance: "i2", Incarnation: member.Incarnation{Count: 6, Nonce: 0xb}})
-	follower.answers(process(6, 0xb)) // the configuration has another address
+	follower.responds(process(6, 0xb)) // the configuration has another address
 	follower.claims(t, process(8, 0xa), wire.StatusSuperseded)
 	follower.claims(t, process(6, 0xb), wire.StatusOK)
 }
@@ -267,7 +267,7 @@ func TestClaimsShareADialBack(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		k := newSeatKit()
 		k.hold = make(chan struct{})
-		k.answers(process(5, 0xa))
+		k.responds(process(5, 0xa))
 		verdicts := make(chan wire.Status)
 		for range maxClaims {
 			go func() {

@@ -226,7 +226,7 @@ func waitState(ctx context.Context, c *client.Client, id string, state string) e
 	}
 }
 
-// waitHealthy asks more rarely when the answer, a walk through all files, takes
+// waitHealthy asks more rarely when the response, a walk through all files, takes
 // its time: the leader shall repair, not answer.
 func waitHealthy(ctx context.Context, c *client.Client) error {
 	for {

@@ -186,7 +186,7 @@ func TestWrongCommandLines(t *testing.T) {
 	}
 }
 
-// An empty text is an answer of its own, and never the default.
+// An empty text is a response of its own, and never the default.
 func TestEmptyArguments(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		for _, args := range [][]string{

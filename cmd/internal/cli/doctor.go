@@ -52,7 +52,7 @@ there is no daemon, directory or cluster to check.`,
 		note := a.examineCluster(ctx, &exam)
 		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
 			if dfs.Unanswered(exam.NoStatus) {
-				return subcommand.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
+				return subcommand.NoResponse(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
 			return exam.NoStatus
 		}

@@ -49,8 +49,8 @@ func TestAServerReadsItsReplicasWithoutTheNetwork(t *testing.T) {
 		b.Net.Delay("s1", "s1", roundTrip/2)
 		for name, download := range map[string]func() ([]byte, error){
 			"S3": func() ([]byte, error) {
-				answer := gateways.NewS3("https://"+b.Address("s1", S3Port), "alice", key).Over(web).Do(ctx, "GET", "/data/f", nil)
-				return []byte(answer.Body), answer.OK()
+				response := gateways.NewS3("https://"+b.Address("s1", S3Port), "alice", key).Over(web).Do(ctx, "GET", "/data/f", nil)
+				return []byte(response.Body), response.OK()
 			},
 			"WebDAV": func() ([]byte, error) {
 				return get("https://"+b.Address("s1", WebDAVPort)+"/s3/data/f", func(r *http.Request) { r.SetBasicAuth("alice", key) })

@@ -69,8 +69,8 @@ func transfersOf(b *scenarioBed, content []byte) []transfer {
 	return []transfer{
 		{"PUT", func(file string) error { return s3.Do(ctx, "PUT", "/data/"+file, content).OK() }},
 		{"GET", func(file string) error {
-			answer := s3.Do(ctx, "GET", "/data/"+file, nil)
-			return compare(answer.Body, answer.OK())
+			response := s3.Do(ctx, "GET", "/data/"+file, nil)
+			return compare(response.Body, response.OK())
 		}},
 		{"write on a mount", func(file string) error {
 			f, err := m.OpenFile("/m"+file, os.O_CREATE|os.O_WRONLY)

@@ -65,7 +65,7 @@ func (w *Writer) attempt(what string, step func() error) error {
 		return disk.Unanswered(w.id)
 	}
 	err := w.files.disk.NewTask(what).Run(disk.WriteTimeout, func(*disk.Task) error { return step() }, w.abort)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		w.lost = true
 		return disk.Unanswered(w.id)
 	}
@@ -145,7 +145,7 @@ func (w *Writer) OpenData() (*os.File, error) {
 			_ = f.Close() // only read from
 		}
 	})
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return nil, disk.Unanswered(w.id)
 	}
 	if err != nil {

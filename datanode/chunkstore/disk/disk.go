@@ -124,8 +124,8 @@ func (d *Disk) Serves() bool {
 	return !d.gone
 }
 
-// Answers tells whether the disk serves and nothing waits for it in vain.
-func (d *Disk) Answers() bool {
+// Responds tells whether the disk serves and nothing waits for it in vain.
+func (d *Disk) Responds() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !d.gone && d.overdue == 0

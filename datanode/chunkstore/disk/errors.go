@@ -142,11 +142,11 @@ func IsForbidden(err error) bool { return errors.Is(err, fs.ErrPermission) }
 // IsMissing tells whether err is of a file that is not there.
 func IsMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// NoAnswer is of a task that was given up, and still runs.
-type NoAnswer struct{ What string }
+// NoResponse is of a task that was given up, and still runs.
+type NoResponse struct{ What string }
 
 // Error implements error.
-func (e *NoAnswer) Error() string { return "the disk does not respond (" + e.What + ")" }
+func (e *NoResponse) Error() string { return "the disk does not respond (" + e.What + ")" }
 
 // Unanswered says for whoever wants a chunk that its disk hangs.
 func Unanswered(id dfs.ChunkID) error {

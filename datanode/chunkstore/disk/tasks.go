@@ -102,7 +102,7 @@ func (t *Task) GiveUp() error {
 			d.Log.Error("the disk does not respond; no chunk is written to it until it does", "task", t.what)
 		}
 	}
-	return &NoAnswer{t.what}
+	return &NoResponse{t.what}
 }
 
 // count is called under the lock.
@@ -114,7 +114,7 @@ func (d *Disk) count(t *Task, change int) {
 }
 
 // Run does a task and waits for it as long as it shows a sign of life within
-// patience. It fails with noAnswer when it does not, and with Unavailable when
+// patience. It fails with noResponse when it does not, and with Unavailable when
 // the disk is being closed; otherwise like the task.
 func (t *Task) Run(patience time.Duration, do func(*Task) error, late func()) error {
 	if !t.Begin(do, late) {
@@ -158,7 +158,7 @@ func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 	var begun []*Task
 	for _, d := range disks {
 		t := d.NewTask(what)
-		if d.Answers() && t.Begin(func(*Task) error { return do(d) }, nil) {
+		if d.Responds() && t.Begin(func(*Task) error { return do(d) }, nil) {
 			begun = append(begun, t)
 		}
 	}

@@ -62,7 +62,7 @@ func serveChunks(r *http.Request, content func(dfs.ChunkID) []byte) (*http.Respo
 	wanted, invalid := frame.Read.Decode(body)
 	outcomes := make([]frame.Outcome[[]byte], len(wanted))
 	for i := range wanted {
-		outcomes[i].Answer = content(wanted[i].ID)
+		outcomes[i].Response = content(wanted[i].ID)
 	}
 	return response(http.StatusOK, frame.Read.EncodeOutcomes(outcomes)), errors.Join(err, invalid)
 }

@@ -10,7 +10,7 @@
 // Answers to heartbeats carry orders of the leader (order.go): to copy a chunk
 // from another node (fetch.go), to read one again, to delete chunks that nothing
 // uses (delete.go), or to trim: to give up a replica too many (trim.go). They
-// have the term of the answer, and an answer of a lower term than any seen
+// have the term of the response, and a response of a lower term than any seen
 // before is not believed, orders and all; the highest term is kept in the data
 // directory. Each order is answered in a later heartbeat with done, failed or busy
 // (results.go). None is repeated here: that is up to the leader's queue.

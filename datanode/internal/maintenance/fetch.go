@@ -111,7 +111,7 @@ func (f *fetcher) receive(ctx context.Context, source protocol.Target, want chun
 	return nil
 }
 
-// checkSource finds out from the head of an answer whether the body is worth
+// checkSource finds out from the head of a response whether the body is worth
 // reading.
 func checkSource(response *http.Response, source dfs.NodeID, want chunkstore.Info) error {
 	checksum := response.Header.Get(protocol.HeaderChecksum)

@@ -83,8 +83,8 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chun
 					f.failed(reads[0].source, items[0].ID, err)
 				}
 				for i, outcome := range outcomes {
-					if o := wanted[reads[i].at]; outcome.Err == nil && int64(len(outcome.Answer)) == o.Size {
-						small[reads[i].at] = chunkstore.Small{ID: o.Chunk, Data: outcome.Answer, CRC32C: o.CRC32C}
+					if o := wanted[reads[i].at]; outcome.Err == nil && int64(len(outcome.Response)) == o.Size {
+						small[reads[i].at] = chunkstore.Small{ID: o.Chunk, Data: outcome.Response, CRC32C: o.CRC32C}
 					}
 				}
 				return nil

@@ -10,7 +10,7 @@ import (
 
 const (
 	// promiseLifetime is how long a node keeps a replica at least that it has
-	// confirmed. It is three times as long as the asker may act on the answer.
+	// confirmed. It is three times as long as the asker may act on the response.
 	promiseLifetime = 3 * trimBound
 
 	// maxPromises bounds what is promised at a time. Beyond it nothing is

@@ -95,7 +95,7 @@ type asks func(*http.Request) (*http.Response, error)
 
 func (a asks) RoundTrip(r *http.Request) (*http.Response, error) { return a(r) }
 
-// confirms is the answer of a keeper that has the chunks of store.
+// confirms is the response of a keeper that has the chunks of store.
 func confirms(ids ...dfs.ChunkID) *http.Response {
 	var body bytes.Buffer
 	body.WriteString(`{"chunks":[`)
@@ -174,11 +174,11 @@ func TestLongDeleteExpiresInTheMiddle(t *testing.T) {
 // they have spoken.
 func TestAnswersOfKeepersGetOld(t *testing.T) {
 	for name, c := range map[string]struct {
-		age     time.Duration // of the order, when its turn comes
-		answer  time.Duration // the keeper takes
-		fence   time.Duration // until the term has been looked up
-		metric  string
-		removed bool
+		age      time.Duration // of the order, when its turn comes
+		response time.Duration // the keeper takes
+		fence    time.Duration // until the term has been looked up
+		metric   string
+		removed  bool
 	}{
 		"in time":           {0, trimBound - 1, 0, `result="done"`, true},
 		"too late":          {0, trimBound, 0, `result="failed"`, false},
@@ -193,7 +193,7 @@ func TestAnswersOfKeepersGetOld(t *testing.T) {
 				store(t, st, 1)
 				o := testOrders(st, func(r *http.Request) (*http.Response, error) {
 					select {
-					case <-time.After(c.answer):
+					case <-time.After(c.response):
 						return confirms(1), nil
 					case <-r.Context().Done():
 						return nil, r.Context().Err()

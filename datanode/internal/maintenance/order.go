@@ -154,7 +154,7 @@ func (o *orders) lane(item protocol.Order) *lane[task, order] {
 	return o.copies
 }
 
-// take puts the orders of an answer into their lanes. It does not wait.
+// take puts the orders of a response into their lanes. It does not wait.
 func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 	received := time.Now()
 	dropped := 0

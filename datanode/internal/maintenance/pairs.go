@@ -63,7 +63,7 @@ func (c *coder) separate(ctx context.Context, o protocol.Order, shard protocol.S
 	ctx, cancel := context.WithTimeout(ctx, c.node.Allowed(largest))
 	defer cancel()
 	var reply protocol.StatChunksReply
-	request := peer.Request{Route: protocol.StatChunks, To: o.Keepers[at], MaxAnswer: maxConfirmation}
+	request := peer.Request{Route: protocol.StatChunks, To: o.Keepers[at], MaxResponse: maxConfirmation}
 	if err := c.node.Peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Partner: partner}, &reply); err != nil {
 		return dfs.Errorf(dfs.Conflict, "%s cannot put shards %s and %s on two disks: %w", holder, shard.ID, partner, err)
 	}

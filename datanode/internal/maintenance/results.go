@@ -62,7 +62,7 @@ func (u *Worker) Results() (list, stripes []protocol.OrderResult, acknowledge fu
 // Decline answers a command with busy.
 func (u *Worker) Decline(o *protocol.Order, why error) { u.orders.reject(o, protocol.ResultBusy, why) }
 
-// reject answers a command that is not taken. A leader of level 12 expects no answer then.
+// reject answers a command that is not taken. A leader of level 12 expects no response then.
 func (o *orders) reject(item *protocol.Order, status string, why error) {
 	if item.ID != 0 {
 		o.results.add(item, protocol.OrderResult{Status: status}, why)

@@ -103,7 +103,7 @@ func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner 
 	holder := shard.Holders[0]
 	var reply protocol.StatChunksReply
 	if holder.ID != c.node.Self {
-		request := peer.Request{Route: protocol.StatChunks, To: holder, MaxAnswer: maxConfirmation}
+		request := peer.Request{Route: protocol.StatChunks, To: holder, MaxResponse: maxConfirmation}
 		if err := c.node.Peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true, Partner: partner}, &reply); err != nil {
 			return dfs.Errorf(dfs.Conflict, "%s: %w", holder.ID, err)
 		}

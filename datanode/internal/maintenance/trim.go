@@ -194,7 +194,7 @@ func (t *trim) note(v *verdict) {
 
 // ask lets one keeper read its replicas again, and returns those that it found good.
 func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
-	request := peer.Request{Route: protocol.StatChunks, To: keeper, MaxAnswer: maxConfirmation}
+	request := peer.Request{Route: protocol.StatChunks, To: keeper, MaxResponse: maxConfirmation}
 	var reply protocol.StatChunksReply
 	if err := t.peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: ids, Verify: true}, &reply); err != nil {
 		return nil, err

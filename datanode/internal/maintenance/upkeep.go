@@ -100,7 +100,7 @@ func (u *Worker) ProgressIn(dir string) chunkstore.ScrubState { return u.scrubbe
 // ScrubOverdue tells by how much a running pass has exceeded the interval; 0 if none has.
 func (u *Worker) ScrubOverdue() time.Duration { return u.scrubber.overdue() }
 
-// Take puts the orders of an answer, given by a leader of an era, into their queues. It
+// Take puts the orders of a response, given by a leader of an era, into their queues. It
 // does not wait, and is not for concurrent use.
 func (u *Worker) Take(era chunkstore.Era, list []protocol.Order) { u.orders.take(era, list) }
 

@@ -89,7 +89,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, index int, da
 	if response.StatusCode/100 != 2 {
 		return protocol.ReadError(response)
 	}
-	return protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, new(protocol.ChunkReply))
+	return protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, new(protocol.ChunkReply))
 }
 
 // Audit reads all shards from their holders, proves every parity chunk, and returns their checksums.

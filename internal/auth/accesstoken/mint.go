@@ -48,7 +48,7 @@ func (m *Mint) AccessToken(node dfs.NodeID, scope Scope) protocol.AccessToken {
 	switch {
 	case enrolled:
 	case m.required:
-		key = m.Keys(node)[0] // nobody has this one, so no answer will be believed
+		key = m.Keys(node)[0] // nobody has this one, so no response will be believed
 	default:
 		return ""
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Signature is that of one request at one DataNode, and proves the answer to it. The zero
+// Signature is that of one request at one DataNode, and proves the response to it. The zero
 // Signature is that of a request without an access token.
 type Signature struct {
 	secret []byte
@@ -67,15 +67,15 @@ func Digest(body []byte) string {
 	return base64.RawURLEncoding.EncodeToString(digest[:])
 }
 
-// OfAnswer is the value of protocol.HeaderAnswerMAC.
-func (s Signature) OfAnswer(status int, body []byte) string {
+// OfResponse is the value of protocol.HeaderResponseMAC.
+func (s Signature) OfResponse(status int, body []byte) string {
 	return mac(s.secret, body, "answer", s.nonce, strconv.Itoa(status)).String()
 }
 
-// CheckAnswer refuses an answer that the DataNode has not given to this very request.
+// CheckResponse refuses a response that the DataNode has not given to this very request.
 // Errors: dfs.Unauthenticated.
-func (s Signature) CheckAnswer(header http.Header, status int, body []byte) error {
-	if !equal(header.Get(protocol.HeaderAnswerMAC), s.OfAnswer(status, body)) {
+func (s Signature) CheckResponse(header http.Header, status int, body []byte) error {
+	if !equal(header.Get(protocol.HeaderResponseMAC), s.OfResponse(status, body)) {
 		return dfs.Errorf(dfs.Unauthenticated, "the response is not signed by the DataNode that was asked")
 	}
 	return nil

@@ -98,11 +98,11 @@ func TestPipelineWithAGap(t *testing.T) {
 
 func TestSignatureCoversTheAnswer(t *testing.T) {
 	_, signature := put(mintOf(1, 0).AccessToken("dn1", writing))
-	header := http.Header{protocol.HeaderAnswerMAC: {signature.OfAnswer(201, []byte("stored"))}}
-	if err := signature.CheckAnswer(header, 201, []byte("stored")); err != nil {
+	header := http.Header{protocol.HeaderResponseMAC: {signature.OfResponse(201, []byte("stored"))}}
+	if err := signature.CheckResponse(header, 201, []byte("stored")); err != nil {
 		t.Fatal(err)
 	}
-	if signature.CheckAnswer(header, 200, []byte("stored")) == nil || signature.CheckAnswer(header, 201, []byte("other")) == nil || signature.CheckAnswer(nil, 201, []byte("stored")) == nil {
+	if signature.CheckResponse(header, 200, []byte("stored")) == nil || signature.CheckResponse(header, 201, []byte("other")) == nil || signature.CheckResponse(nil, 201, []byte("stored")) == nil {
 		t.Error("a forged answer is believed")
 	}
 }

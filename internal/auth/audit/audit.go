@@ -38,7 +38,7 @@ type Record struct {
 	Subject   string        `json:"subject,omitempty"` // the key, node or secret that the call is about
 	Code      dfs.Code      `json:"code"`              // "ok", or that of the refusal
 	RequestID dfs.RequestID `json:"request_id,omitempty"`
-	Index     uint64        `json:"index"`             // how far the log was applied at the answer
+	Index     uint64        `json:"index"`             // how far the log was applied at the response
 	Dropped   uint64        `json:"dropped,omitempty"` // records that are missing before this one
 
 	Person

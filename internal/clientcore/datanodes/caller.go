@@ -136,9 +136,9 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	if response.StatusCode/100 != 2 {
 		return reply, refusalOf(response)
 	}
-	// The answer is short: that some of it comes is no progress, or a node could
+	// The response is short: that some of it comes is no progress, or a node could
 	// spend days on it.
-	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, &reply); err != nil {
+	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
 		if x.Stalled() {
 			return reply, x.Failure(err)
 		}

@@ -135,6 +135,6 @@ func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], requestedAt time.T
 		if s.warm && i >= len(outcomes)-warmChunks {
 			life = warmLife
 		}
-		s.chunks = append(s.chunks, stocked{outcome.Answer, requestedAt.Add(life)})
+		s.chunks = append(s.chunks, stocked{outcome.Response, requestedAt.Add(life)})
 	}
 }

@@ -28,7 +28,7 @@ func TestStockFollowsTheDemand(t *testing.T) {
 		s.fetch = func(count int) []frame.Outcome[frame.Reserved] {
 			chunks := make([]frame.Outcome[frame.Reserved], count)
 			for i := range chunks {
-				chunks[i].Answer.ID, issued = dfs.ChunkID(len(issued)), append(issued, now)
+				chunks[i].Response.ID, issued = dfs.ChunkID(len(issued)), append(issued, now)
 			}
 			return chunks
 		}

@@ -65,10 +65,10 @@ func TestNobodyFlushesTheLogWithTraces(t *testing.T) {
 }
 
 func TestCallsAllocateNothingWithoutDebug(t *testing.T) {
-	requestLog, answered := inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Output: t.Output()})), call("t1", "")
+	requestLog, responded := inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Output: t.Output()})), call("t1", "")
 	allocations := testing.AllocsPerRun(100, func() {
 		route := protocol.Stat // a DataNode has its copy on the stack
-		requestLog.Note(&route, answered)
+		requestLog.Note(&route, responded)
 	})
 	if allocations != 0 {
 		t.Errorf("%v allocations", allocations)

@@ -105,24 +105,24 @@ func TestRepeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var steps Steps
 		ctx, cancel := context.WithCancel(t.Context())
-		answer := make(chan struct{})
+		response := make(chan struct{})
 		asked := 0
 		ended := make(chan struct{})
 		go func() {
-			steps.Repeat(ctx, time.Second, func() { asked++; <-answer })
+			steps.Repeat(ctx, time.Second, func() { asked++; <-response })
 			close(ended)
 		}()
 		synctest.Wait()
 		if _, underWay := steps.Look(); !underWay || asked != 1 {
 			t.Errorf("asked %d times, under way: %t", asked, underWay)
 		}
-		answer <- struct{}{}
+		response <- struct{}{}
 		synctest.Wait()
 		if _, underWay := steps.Look(); underWay {
 			t.Error("what was answered is under way")
 		}
 		time.Sleep(time.Second)
-		answer <- struct{}{}
+		response <- struct{}{}
 		cancel()
 		<-ended
 		if asked != 2 {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// ContentType is that of a batch and of its answer.
+	// ContentType is that of a batch and of its response.
 	ContentType = "application/x-dfs-batch"
 	// HeaderReasons, with the value 1, says that the sender of a batch reads outcomes that have a reason.
 	HeaderReasons = "X-DFS-Reasons"
@@ -33,8 +33,8 @@ var ErrAlone = errors.New("this request cannot be batched; send it alone")
 
 // Outcome is what became of one item. Answer counts only when Err is nil.
 type Outcome[A any] struct {
-	Answer A
-	Err    error
+	Response A
+	Err      error
 }
 
 // Failed returns count outcomes with the same error.
@@ -44,11 +44,11 @@ func Failed[A any](count int, err error) []Outcome[A] {
 
 // Kind is a kind of batch, with requests Q and answers A.
 type Kind[Q, A any] struct {
-	Route   protocol.Route
-	Alone   protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
-	request func(*Q, *codec.Coder)
-	answer  func(*A, *codec.Coder)
-	earlier *Kind[Q, A] // the version before this one; nil for version 1
+	Route    protocol.Route
+	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
+	request  func(*Q, *codec.Coder)
+	response func(*A, *codec.Coder)
+	earlier  *Kind[Q, A] // the version before this one; nil for version 1
 }
 
 func (k *Kind[Q, A]) version() byte {
@@ -59,8 +59,8 @@ func (k *Kind[Q, A]) version() byte {
 }
 
 // next returns the next version of a kind.
-func (k Kind[Q, A]) next(request func(*Q, *codec.Coder), answer func(*A, *codec.Coder)) Kind[Q, A] {
-	return Kind[Q, A]{k.Route, k.Alone, request, answer, &k}
+func (k Kind[Q, A]) next(request func(*Q, *codec.Coder), respond func(*A, *codec.Coder)) Kind[Q, A] {
+	return Kind[Q, A]{k.Route, k.Alone, request, respond, &k}
 }
 
 // Of returns the version of the kind that a frame is in, to read it and to answer it.
@@ -87,11 +87,11 @@ func (k *Kind[Q, A]) EncodeWithReasons(outcomes []Outcome[A]) []byte {
 	return encode(k.version(), outcomes, func(o *Outcome[A], x *codec.Coder) { k.outcomeWith(dfs.ReasonOf(o.Err), o, x) })
 }
 
-// ReadOutcomes reads the answer to count requests, which has length bytes. Errors: those
+// ReadOutcomes reads the response to count requests, which has length bytes. Errors: those
 // of body, and dfs.Invalid.
 func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Outcome[A], error) {
-	if length < 0 || length > k.Route.Answer.Bytes {
-		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch needs a length of at most %d bytes", k.Route.Answer.Bytes)
+	if length < 0 || length > k.Route.ResponseLimit.Bytes {
+		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch needs a length of at most %d bytes", k.Route.ResponseLimit.Bytes)
 	}
 	data := make([]byte, length)
 	if _, err := io.ReadFull(body, data); err != nil {
@@ -131,7 +131,7 @@ func (k *Kind[Q, A]) outcomeWith(reason dfs.Reason, o *Outcome[A], x *codec.Code
 	var read error
 	switch codec.UpTo(x, &state, uint64(refusedWithReason)); state {
 	case done:
-		k.answer(&o.Answer, x)
+		k.response(&o.Response, x)
 	case refused, refusedWithReason:
 		codec.Text(x, &refusal.Code, maxCode)
 		codec.Text(x, &refusal.Message, maxMessage)
@@ -155,7 +155,7 @@ func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte 
 		case *Chunk:
 			size += len(item.Data)
 		case *Outcome[[]byte]:
-			size += len(item.Answer)
+			size += len(item.Response)
 		}
 	}
 	x := codec.Writer(append(make([]byte, 0, size), version))

@@ -22,16 +22,16 @@ import (
 
 var goldenFlag = flag.Bool("golden", false, "write the frames that are missing in testdata")
 
-// sample is a request and an answer of one kind, with a value in every field.
+// sample is a request and a response of one kind, with a value in every field.
 type sample struct {
-	request, answer []byte
-	check           func(*testing.T)
-	fuzz            func(*testing.T, []byte)
+	request, response []byte
+	check             func(*testing.T)
+	fuzz              func(*testing.T, []byte)
 }
 
-func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, answer A) sample {
-	outcomes := []frame.Outcome[A]{{Answer: answer}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
-	s := sample{request: kind.Encode([]Q{request}), answer: kind.EncodeOutcomes(outcomes)}
+func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, response A) sample {
+	outcomes := []frame.Outcome[A]{{Response: response}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
+	s := sample{request: kind.Encode([]Q{request}), response: kind.EncodeOutcomes(outcomes)}
 	read := func(data []byte, count int) ([]frame.Outcome[A], error) {
 		return kind.ReadOutcomes(bytes.NewReader(data), int64(len(data)), count)
 	}
@@ -39,10 +39,10 @@ func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, answer A) sample {
 		if got, err := kind.Decode(s.request); err != nil || !reflect.DeepEqual(got, []Q{request}) {
 			t.Errorf("%+v, %v; want %+v", got, err, request)
 		}
-		if got, err := read(s.answer, 3); err != nil || !reflect.DeepEqual(got, outcomes) {
+		if got, err := read(s.response, 3); err != nil || !reflect.DeepEqual(got, outcomes) {
 			t.Errorf("%+v, %v; want %+v", got, err, outcomes)
 		}
-		if _, err := read(s.answer, 4); err == nil {
+		if _, err := read(s.response, 4); err == nil {
 			t.Error("an answer that lacks an outcome is believed")
 		}
 		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{request}, frame.MaxItems+1)), slices.Concat(s.request, []byte{0}), slices.Concat([]byte{9}, s.request[1:])}
@@ -140,7 +140,7 @@ func TestFrames(t *testing.T) {
 	for name, s := range samples() {
 		t.Run(name, func(t *testing.T) {
 			s.check(t)
-			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.request, s.answer)
+			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.request, s.response)
 			golden, err := os.ReadFile(file)
 			if *goldenFlag && errors.Is(err, fs.ErrNotExist) {
 				golden, err = text, os.WriteFile(file, text, 0o644)
@@ -154,7 +154,7 @@ func TestFrames(t *testing.T) {
 
 func TestLargestBatchFitsItsRoute(t *testing.T) {
 	chunk := frame.Chunk{ID: math.MaxUint64, Proof: strings.Repeat("p", 128), Data: make([]byte, frame.MaxChunk)}
-	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.Answer.Bytes) {
+	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.ResponseLimit.Bytes) {
 		t.Errorf("it has %d bytes", size)
 	}
 	change := frame.Change{RequestID: dfs.RequestID(strings.Repeat("r", dfs.MaxRequestIDLength)), Method: "DELETE", Body: make([]byte, frame.MaxChange)}
@@ -179,7 +179,7 @@ func FuzzFrames(f *testing.F) {
 	all := samples()
 	for _, s := range all {
 		f.Add(s.request)
-		f.Add(s.answer)
+		f.Add(s.response)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, s := range all {

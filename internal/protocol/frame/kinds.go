@@ -14,7 +14,7 @@ var (
 	// IDs asks the leader for chunks for small files to come. A request is the replication,
 	// 0 for the default.
 	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code, nil}
-	// Chunks stores chunks on a DataNode. An answer says what it holds durably.
+	// Chunks stores chunks on a DataNode. A response says what it holds durably.
 	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo, nil}
 	// Put makes files whose chunks are stored.
 	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply, nil}.next(codeFile2, codePutReply2)
@@ -28,12 +28,12 @@ var (
 	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2)).next((*Page).code, listingOf(codeEntry3))
 	// Tree asks for pages of all that lies below directories.
 	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, keyedOf(codeLevel4), nil}.next((*Keys).code, keyedOf(codeLevel6))
-	// Changes makes namespace changes. An answer is the JSON that the plain request is answered with.
+	// Changes makes namespace changes. A response is the JSON that the plain request is answered with.
 	Changes = Kind[Change, []byte]{protocol.BatchChange, protocol.Route{}, (*Change).code, codeData, nil}
 )
 
 const (
-	// MaxLocated is how many chunks a file in the answer to Get has at most.
+	// MaxLocated is how many chunks a file in the response to Get has at most.
 	MaxLocated = 64
 	// MaxLocations is on how many DataNodes such a chunk lies at most.
 	MaxLocations = 2 * dfs.MaxReplication
@@ -43,7 +43,7 @@ const (
 	// MaxReserved is how many bytes a Reserved chunk may have.
 	MaxReserved = 1 << 20
 
-	// MaxChange bounds the bytes of the target and body of a Change, and those of its answer.
+	// MaxChange bounds the bytes of the target and body of a Change, and those of its response.
 	MaxChange = 15 << 10
 
 	maxWord = 128 // bytes of an access token, a proof, a claim or a type

@@ -10,7 +10,7 @@ import (
 
 // The kinds of batches that name files by bucket and key.
 var (
-	// PutObject is Put, and its answers have the version ID.
+	// PutObject is Put, and its responses have the version ID.
 	PutObject = Kind[File, protocol.PutReply]{protocol.BatchPutObject, protocol.PutFile, Put.request, codeObjectPut, nil}
 	// Object asks for versions of objects.
 	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}.next((*WantedObject).code, codeObject2)
@@ -53,7 +53,7 @@ func (q *ObjectQuery) code(x *codec.Coder) {
 }
 
 func codeObjectPut(r *protocol.PutReply, x *codec.Coder) {
-	Put.answer(r, x)
+	Put.response(r, x)
 	x.VersionID(&r.VersionID)
 }
 
@@ -64,7 +64,7 @@ func codeObject(o *protocol.Object, x *codec.Coder) {
 	}
 	nameless := o.Entry // a key can be longer than a name
 	nameless.Name = ""
-	if Stat.answer(&nameless, x); x.Reads() {
+	if Stat.response(&nameless, x); x.Reads() {
 		nameless.Name = o.Name
 		o.Entry = nameless
 	}
@@ -72,7 +72,7 @@ func codeObject(o *protocol.Object, x *codec.Coder) {
 	x.Bool(&o.DeleteMarker)
 	x.Bool(&o.Latest)
 	x.ObjectLock(&o.Lock)
-	codec.Optional(x, &o.Content, func(x *codec.Coder, f *protocol.File) { Get.answer(f, x) })
+	codec.Optional(x, &o.Content, func(x *codec.Coder, f *protocol.File) { Get.response(f, x) })
 }
 
 // codeObject2 adds the time that S3 shows, as 0 if there is none.

@@ -61,15 +61,15 @@ func newBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *
 
 func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
-	answer, first := b.Ask(ctx, itemOf(ctx, req))
+	response, first := b.Ask(ctx, itemOf(ctx, req))
 	if settled(first) {
-		return answer, first
+		return response, first
 	}
 	request, out := alone(), new(A)
 	request.Out = out
 	t, err := b.caller.newTask(ctx, b.kind.Alone, request)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	t.begun = begun
 	err = b.retry(ctx, t, leader, first)
@@ -101,7 +101,7 @@ func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first
 	return b.caller.do(ctx, t)
 }
 
-// lostBatch is the outcome of all items of a batch that got no answer.
+// lostBatch is the outcome of all items of a batch that got no response.
 type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
@@ -147,14 +147,14 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 		return frame.Failed[A](len(requests), frame.ErrAlone)
 	}
 	t := &task{route: route, body: b.kind.Encode(requests), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
-	answered := false
+	responded := false
 	t.read = func(body io.Reader, length int64) (err error) {
-		answered = true
+		responded = true
 		outcomes, err = b.kind.ReadOutcomes(body, length, len(requests))
 		return err
 	}
 	v := c.try(ctx, t, leader)
-	v.maybe = v.maybe || answered || dfs.CodeOf(v.err) == dfs.Internal
+	v.maybe = v.maybe || responded || dfs.CodeOf(v.err) == dfs.Internal
 	switch {
 	case v.err == nil:
 		c.leads(ctx, leader)

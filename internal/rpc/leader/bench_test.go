@@ -23,7 +23,7 @@ func BenchmarkLongAnswer(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		var got protocol.File
-		if err := decodeAnswer(bytes.NewReader(text), -1, protocol.GetFile.Answer, &got); err != nil || len(got.Chunks) != len(file.Chunks) {
+		if err := decodeResponse(bytes.NewReader(text), -1, protocol.GetFile.ResponseLimit, &got); err != nil || len(got.Chunks) != len(file.Chunks) {
 			b.Fatal(len(got.Chunks), err)
 		}
 	}

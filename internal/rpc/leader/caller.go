@@ -40,7 +40,7 @@ type Config struct {
 	// Remembered, when set, returns base URLs at which NameNodes of the cluster were seen. They count
 	// like learnt ones, and are asked for again when nobody has responded. It must not block.
 	Remembered  func() []string
-	ClusterID   dfs.ClusterID                  // what the caller knows already; "" to learn it from the first answer
+	ClusterID   dfs.ClusterID                  // what the caller knows already; "" to learn it from the first response
 	Logger      hclog.Logger                   // nil logs nothing
 	TLSIdentity func() *credential.TLSIdentity // as in peer.Config
 	// TryTimeout is how long one NameNode may be silent before the next is
@@ -65,8 +65,8 @@ type Request struct {
 	Args  []string   // for the {wildcards} of the route's pattern, in order
 	Query url.Values // may be nil
 	Body  any        // sent as JSON; nil sends no body
-	Out   any        // pointer that the answer's JSON goes to; nil drops it
-	// Read, when set, takes the answer, which is no JSON and may be long, to its
+	Out   any        // pointer that the response's JSON goes to; nil drops it
+	// Read, when set, takes the response, which is no JSON and may be long, to its
 	// end, once in each try that is answered.
 	Read       func(io.Reader) error
 	RequestID  dfs.RequestID // of a mutation; "" makes a new one
@@ -101,7 +101,7 @@ type Caller struct {
 	pins       atomic.Bool  // see PinsOpenFiles
 	chunkSize  atomic.Int64 // see ChunkSize
 	probes     probes
-	// failing is since when no call has got its answer; nil while they do.
+	// failing is since when no call has got its response; nil while they do.
 	failing atomic.Pointer[time.Time]
 }
 
@@ -171,7 +171,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 	defer c.watch(t)()
 	for backoff := firstPause; ; backoff = min(2*backoff, longestPause) {
 		if v := c.round(ctx, t); v.final {
-			if t.answeredByLeader() && c.failing.Load() != nil {
+			if t.respondedByLeader() && c.failing.Load() != nil {
 				c.failing.Store(nil)
 			}
 			return v.err
@@ -198,7 +198,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 // responded for longer than an election takes, all calls slow down, new ones too: their retries may
 // be what keeps the NameNodes from electing one.
 func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
-	if !t.answeredByLeader() {
+	if !t.respondedByLeader() {
 		return max(backoff, min(time.Since(t.begun)/outageShare, outagePause))
 	}
 	now := time.Now()
@@ -301,7 +301,7 @@ func (c *Caller) round(ctx context.Context, t *task) verdict {
 	return v
 }
 
-// follow asks baseURL and goes where the answers point to. Nobody is asked
+// follow asks baseURL and goes where the responses point to. Nobody is asked
 // twice in a round, so hints that go in a circle end.
 func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited map[string]bool) verdict {
 	var v verdict
@@ -313,7 +313,7 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 		v = c.try(ctx, t, baseURL)
 		v.final = v.final && !(v.spoken && t.inDoubt(v.err))
 		if v.final {
-			if (v.err == nil || v.spoken) && t.answeredByLeader() {
+			if (v.err == nil || v.spoken) && t.respondedByLeader() {
 				c.leads(ctx, baseURL)
 			}
 			return v

@@ -163,9 +163,9 @@ func (e *endpoints) unlead(baseURL string) {
 	}
 }
 
-// answered notes a sign of life, with the cluster ID that came with it ("" when
-// none did), and refuses the answer of another cluster.
-func (e *endpoints) answered(baseURL, cluster string) error {
+// responded notes a sign of life, with the cluster ID that came with it ("" when
+// none did), and refuses the response of another cluster.
+func (e *endpoints) responded(baseURL, cluster string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.suspects, baseURL)

@@ -78,7 +78,7 @@ func (c *Caller) awaitSuccessor(ctx context.Context, t *task, baseURL string, w 
 			steppedDown = time.Time{}
 		case !found.responds:
 			return found.successor
-		case w.responding.Load() || !t.answeredByLeader(): // a follower can finish that
+		case w.responding.Load() || !t.respondedByLeader(): // a follower can finish that
 		case steppedDown.IsZero():
 			steppedDown = time.Now()
 		case time.Since(steppedDown) >= stepDownGrace:

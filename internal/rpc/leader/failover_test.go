@@ -36,7 +36,7 @@ func newGroup(t *testing.T) *group {
 		g.nodes, urls = append(g.nodes, n), append(urls, n.URL)
 	}
 	for i, n := range g.nodes {
-		n.set(g.member(i, answer))
+		n.set(g.member(i, respond))
 	}
 	g.caller = newCaller(t, urls...)
 	if err := mkdir(t.Context(), g.caller); err != nil {
@@ -160,7 +160,7 @@ func TestFormerLeaderGetsAGracePeriod(t *testing.T) {
 	for needs, retries := range map[time.Duration]int{1900 * time.Millisecond: 0, time.Minute: 1} {
 		virtual.Run(t, func(t *testing.T) {
 			g := newGroup(t)
-			g.nodes[0].set(g.member(0, after(needs, answer)))
+			g.nodes[0].set(g.member(0, after(needs, respond)))
 			g.electSoon()
 			err := write(within(t, 4*time.Second), g.caller)
 			if got := len(g.nodes[1].tries(protocol.WriteFile)); err != nil || got != retries {
@@ -175,7 +175,7 @@ func TestSlowLeaderIsKept(t *testing.T) {
 	const calls, seconds = 50, 20
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.nodes[0].set(g.member(0, after(seconds*time.Second, answer)))
+		g.nodes[0].set(g.member(0, after(seconds*time.Second, respond)))
 		var all sync.WaitGroup
 		for range calls {
 			all.Go(func() {
@@ -197,8 +197,8 @@ func TestSlowLeaderIsKept(t *testing.T) {
 func TestOverloadedLeaderIsKept(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.nodes[2].set(g.member(0, answer))
-		g.nodes[0].set(after(10*time.Second, answer))
+		g.nodes[2].set(g.member(0, respond))
+		g.nodes[0].set(after(10*time.Second, respond))
 		err := write(t.Context(), g.caller)
 		if tries := len(g.nodes[1].tries(protocol.WriteFile)) + len(g.nodes[2].tries(protocol.WriteFile)); err != nil || tries > 0 {
 			t.Errorf("%d tries elsewhere, %v", tries, err)
@@ -209,7 +209,7 @@ func TestOverloadedLeaderIsKept(t *testing.T) {
 func TestHealthyLeaderIsNotProbed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.nodes[0].set(g.member(0, after(1400*time.Millisecond, answer)))
+		g.nodes[0].set(g.member(0, after(1400*time.Millisecond, respond)))
 		if err := g.caller.Do(t.Context(), protocol.Invalidations, leader.Request{Query: url.Values{protocol.QueryWait: {"1000"}}}); err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +217,7 @@ func TestHealthyLeaderIsNotProbed(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Quick calls show that it leads, while a slow one waits.
-		g.nodes[0].set(g.member(0, inTurn(after(3*time.Second, answer), after(400*time.Millisecond, answer))))
+		g.nodes[0].set(g.member(0, inTurn(after(3*time.Second, respond), after(400*time.Millisecond, respond))))
 		slow := make(chan error)
 		go func() { slow <- write(t.Context(), g.caller) }()
 		time.Sleep(time.Millisecond)
@@ -253,7 +253,7 @@ func TestRetriesSlowDownInAnOutage(t *testing.T) {
 			t.Errorf("%d tries in a minute of an outage", tries)
 		}
 
-		g.nodes[0].set(answer)
+		g.nodes[0].set(respond)
 		if err := mkdir(t.Context(), g.caller); err != nil {
 			t.Fatal(err)
 		}
@@ -269,7 +269,7 @@ func TestProbesSlowDownWhileNobodyResponds(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		for _, n := range g.nodes {
-			n.set(after(time.Hour, answer))
+			n.set(after(time.Hour, respond))
 		}
 		if err := write(within(t, 25*time.Second), g.caller); err == nil {
 			t.Fatal("somebody has responded")

@@ -21,7 +21,7 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 // FuzzAnswer lets whatever stands at the address of a NameNode answer a call.
 // Only a NameNode of the right cluster is believed; every other answer is an
-// error with a code, and leaves what the answer goes to as it was; and only
+// error with a code, and leaves what the response goes to as it was; and only
 // addresses in their one form are followed and remembered.
 func FuzzAnswer(f *testing.F) {
 	const (

@@ -79,7 +79,7 @@ func newStranger(t *testing.T, handler http.HandlerFunc) *httptest.Server {
 	return memnet.For(t).Host("stranger").Serve(t, handler)
 }
 
-func answer(w http.ResponseWriter, _ *http.Request) {
+func respond(w http.ResponseWriter, _ *http.Request) {
 	protocol.WriteJSON(w, http.StatusOK, protocol.PathReply{Path: "/done"})
 }
 
@@ -253,7 +253,7 @@ func TestFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
-				leads = newNameNode(t, answer)
+				leads = newNameNode(t, respond)
 				urls := []string{first(t), leads.URL}
 				c := newCaller(t, urls...)
 				if err := mkdir(t.Context(), c); err != nil {
@@ -272,7 +272,7 @@ func TestFailover(t *testing.T) {
 
 func TestLastLeaderIsAskedFirst(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, follows.URL, leads.URL)
 		for range 5 {
@@ -288,7 +288,7 @@ func TestLastLeaderIsAskedFirst(t *testing.T) {
 
 func TestHintsBeyondTheConfigured(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, follows.URL)
 		if err := mkdir(t.Context(), c); err != nil {
@@ -305,7 +305,7 @@ func TestHintsBeyondTheConfigured(t *testing.T) {
 // has named before leads nowhere unless the group knows him.
 func TestHintsToNobodyKnown(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		other := newNameNode(t, answer)
+		other := newNameNode(t, respond)
 		elsewhere := newNameNode(t, noLeader)
 		hint := pointTo(other)
 		for name, handler := range map[string]http.HandlerFunc{
@@ -346,8 +346,8 @@ func TestHintsToNobodyKnown(t *testing.T) {
 
 func TestMembersAreLearnt(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		third := newNameNode(t, answer)
-		second := newNameNode(t, answer)
+		third := newNameNode(t, respond)
+		second := newNameNode(t, respond)
 		first := newNameNode(t, func(w http.ResponseWriter, _ *http.Request) {
 			protocol.WriteJSON(w, http.StatusOK, protocol.LeaderReply{
 				NodeID:  "nn1",
@@ -376,7 +376,7 @@ func TestHintLoop(t *testing.T) {
 		a := newNameNode(t, nil)
 		b := newNameNode(t, pointTo(a))
 		a.set(pointTo(b))
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		if err := mkdir(t.Context(), newCaller(t, a.URL, b.URL, leads.URL)); err != nil {
 			t.Fatal(err)
 		}
@@ -415,7 +415,7 @@ func TestRequestIDStaysTheSame(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := newNameNode(t, unprobed(inTurn(
 			func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-			refuse(dfs.UnknownOutcome, "lost leadership", "Retry-After", "1"), silence, noLeader, answer)))
+			refuse(dfs.UnknownOutcome, "lost leadership", "Retry-After", "1"), silence, noLeader, respond)))
 		c := newCaller(t, n.URL)
 		if err := mkdir(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -458,7 +458,7 @@ func TestForgotten(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := newNameNode(t, inTurn(
 			func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-			refuse(dfs.UnknownOutcome, "it is not known any more"), answer))
+			refuse(dfs.UnknownOutcome, "it is not known any more"), respond))
 		wantCode(t, mkdir(t.Context(), newCaller(t, n.URL)), dfs.UnknownOutcome, "it is not known any more")
 		if got := len(n.asked()); got != 2 {
 			t.Errorf("%d tries", got)
@@ -468,7 +468,7 @@ func TestForgotten(t *testing.T) {
 
 func TestRequestIDOfTheCaller(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t, answer)
+		n := newNameNode(t, respond)
 		c := newCaller(t, n.URL)
 		ctx := t.Context()
 		if err := c.Do(ctx, protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{}, RequestID: "mine"}); err != nil {
@@ -494,7 +494,7 @@ func TestFinalRefusals(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		for _, code := range []dfs.Code{dfs.Invalid, dfs.NotFound, dfs.Exists, dfs.Conflict, dfs.NoSpace, dfs.Internal, dfs.TooLarge, dfs.Unavailable, dfs.OverLimit, dfs.WrongCluster} {
 			first := newNameNode(t, refuse(code, "the very sentence"))
-			second := newNameNode(t, answer)
+			second := newNameNode(t, respond)
 			err := mkdir(t.Context(), newCaller(t, first.URL, second.URL))
 			wantCode(t, err, code, "the very sentence")
 			if len(first.asked()) != 1 || len(second.asked()) != 0 {
@@ -527,7 +527,7 @@ func TestStrangers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				stranger := newStranger(t, handler)
-				n := newNameNode(t, answer)
+				n := newNameNode(t, respond)
 				if err := mkdir(t.Context(), newCaller(t, stranger.URL, n.URL)); err != nil || len(n.asked()) != 1 {
 					t.Errorf("with a NameNode behind it: %v", err)
 				}
@@ -644,7 +644,7 @@ func TestPatience(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 
-		n.set(inTurn(refusal, answer))
+		n.set(inTurn(refusal, respond))
 		request.Patience = time.Minute
 		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request); err != nil {
 			t.Errorf("refused once: %v", err)
@@ -661,8 +661,8 @@ func TestPatience(t *testing.T) {
 
 func TestWrongCluster(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		a := newNameNode(t, inTurn(answer, noLeader))
-		b := newNameNode(t, answer)
+		a := newNameNode(t, inTurn(respond, noLeader))
+		b := newNameNode(t, respond)
 		b.cluster = clusterB
 		c := newCaller(t, a.URL, b.URL)
 		if err := mkdir(t.Context(), c); err != nil {
@@ -683,9 +683,9 @@ func TestWrongCluster(t *testing.T) {
 // fail as long as the configured ones work.
 func TestWrongClusterAtALearntAddress(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		stranger := newNameNode(t, answer)
+		stranger := newNameNode(t, respond)
 		stranger.cluster = clusterB
-		n := newNameNode(t, inTurn(pointTo(stranger), pointTo(stranger), answer)) // the second says that it is one of the group
+		n := newNameNode(t, inTurn(pointTo(stranger), pointTo(stranger), respond)) // the second says that it is one of the group
 		c := newCaller(t, n.URL)
 		if err := mkdir(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -707,7 +707,7 @@ func TestAnswerThatIsNotJSON(t *testing.T) {
 	})
 }
 
-// A refusal for want of room says nothing of an earlier try whose answer was
+// A refusal for want of room says nothing of an earlier try whose response was
 // lost: it may be carried out yet. Allocations leave nothing that matters.
 func TestRefusalAfterALostAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -719,7 +719,7 @@ func TestRefusalAfterALostAnswer(t *testing.T) {
 			err := newCaller(t, n.URL).Do(t.Context(), protocol.AddChunks, leader.Request{Args: []string{"u1"}})
 			wantCode(t, err, code, "too few DataNodes")
 		}
-		n := newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(dfs.NoSpace, "full"), answer))
+		n := newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(dfs.NoSpace, "full"), respond))
 		if err := mkdir(t.Context(), newCaller(t, n.URL)); err != nil {
 			t.Errorf("when there is room again: %v", err)
 		}
@@ -728,7 +728,7 @@ func TestRefusalAfterALostAnswer(t *testing.T) {
 
 func TestSlowButAliveIsWaitedFor(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		slow := newNameNode(t, after(8*time.Second, answer)) // more than one try's time
+		slow := newNameNode(t, after(8*time.Second, respond)) // more than one try's time
 		if err := mkdir(within(t, time.Minute), newCaller(t, slow.URL)); err != nil {
 			t.Fatal(err)
 		}
@@ -738,7 +738,7 @@ func TestSlowButAliveIsWaitedFor(t *testing.T) {
 // A second try would begin the scan again, and so never end.
 func TestAScanIsWaitedForUntilTheTimeout(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		busy := newNameNode(t, unprobed(after(5*time.Minute, answer)))
+		busy := newNameNode(t, unprobed(after(5*time.Minute, respond)))
 		c := newCaller(t, busy.URL)
 		if err := c.Do(within(t, 6*time.Minute), protocol.Fsck, leader.Request{}); err != nil {
 			t.Errorf("with enough time: %v", err)
@@ -751,7 +751,7 @@ func TestAScanIsWaitedForUntilTheTimeout(t *testing.T) {
 
 func TestDoAt(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, leads.URL)
 		ctx := t.Context()
@@ -791,7 +791,7 @@ func TestAnswersDoNotMix(t *testing.T) {
 
 func TestConcurrentCallsSurviveALeaderChange(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		a, b := newNameNode(t, answer), newNameNode(t, nil)
+		a, b := newNameNode(t, respond), newNameNode(t, nil)
 		b.set(pointTo(a))
 		c := newCaller(t, a.URL, b.URL)
 		var wg sync.WaitGroup
@@ -804,7 +804,7 @@ func TestConcurrentCallsSurviveALeaderChange(t *testing.T) {
 				}
 			})
 			if i == 16 {
-				b.set(answer)
+				b.set(respond)
 				a.set(pointTo(b))
 			}
 		}

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	maxErrorAnswer = 64 << 10 // bytes
-	pace           = 4 << 10  // bytes of an answer that must come within the patience of a try
+	maxErrorResponse = 64 << 10 // bytes
+	pace             = 4 << 10  // bytes of a response that must come within the patience of a try
 )
 
 // verdict is what one try means for the call.
@@ -41,7 +41,7 @@ type verdict struct {
 	failedOver bool // the try was ended because hint has taken over
 }
 
-// try sends the task to one NameNode and judges the answer.
+// try sends the task to one NameNode and judges the response.
 func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	x, err := t.begin(ctx, c.peers, baseURL)
 	if err != nil {
@@ -55,7 +55,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	}
 	response, err := x.Send()
 	if err != nil {
-		v := c.noAnswer(ctx, t, baseURL, x, err)
+		v := c.noResponse(ctx, t, baseURL, x, err)
 		v.maybe = !peer.NotSent(err)
 		return v
 	}
@@ -65,7 +65,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	if !fromNameNode(response) {
 		return c.stranger(t, baseURL, response)
 	}
-	if err := c.known.answered(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
+	if err := c.known.responded(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
 		// A configured address is the operator's to fix. One that was learnt may
 		// have passed on to another cluster long ago.
 		return verdict{err: err, final: !c.known.forget(baseURL)}
@@ -79,7 +79,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		return v
 	}
 	c.noteChunkSize(response.Header.Get(protocol.HeaderChunkSize))
-	if t.answeredByLeader() {
+	if t.respondedByLeader() {
 		c.session.noteGeneration(response.Header.Get(protocol.HeaderGeneration))
 	}
 	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
@@ -87,8 +87,8 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	switch {
 	case err == nil:
 		return verdict{final: true}
-	case body.err != nil: // the answer was cut off; asking again gives the whole of it
-		v := c.noAnswer(ctx, t, baseURL, x, body.err)
+	case body.err != nil: // the response was cut off; asking again gives the whole of it
+		v := c.noResponse(ctx, t, baseURL, x, body.err)
 		v.maybe = true
 		return v
 	}
@@ -102,7 +102,7 @@ func fromNameNode(response *http.Response) bool {
 	return response.Header.Get(protocol.HeaderNodeID) != "" && response.Header.Get(protocol.HeaderAppliedIndex) != ""
 }
 
-// stranger judges the answer of something that is not a NameNode: a proxy that
+// stranger judges the response of something that is not a NameNode: a proxy that
 // cannot reach one, or a server that the address names by mistake. Whatever it
 // says, it does not know; only where it points to may be looked at.
 func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
@@ -115,8 +115,8 @@ func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verd
 	return v
 }
 
-// noAnswer judges a try that ended without a whole answer.
-func (c *Caller) noAnswer(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
+// noResponse judges a try that ended without a whole response.
+func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
 	var failover *failedOver
 	switch {
 	case ctx.Err() != nil: // the caller's time was over; that says nothing about the NameNode
@@ -140,7 +140,7 @@ func (c *Caller) noAnswer(ctx context.Context, t *task, baseURL string, x *peer.
 	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), vacant: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
-// refusal judges an answer that is not 2xx.
+// refusal judges a response that is not 2xx.
 func (c *Caller) refusal(response *http.Response) verdict {
 	err, spoken := readRefusal(response)
 	v := verdict{err: err, spoken: spoken}
@@ -170,10 +170,10 @@ func (c *Caller) refusal(response *http.Response) verdict {
 	return v
 }
 
-// readRefusal also tells whether the answer had an error body, as all of ours.
+// readRefusal also tells whether the response had an error body, as all of ours.
 func readRefusal(response *http.Response) (err error, spoken bool) {
 	var reply protocol.ErrorReply
-	if protocol.DecodeJSON(response.Body, maxErrorAnswer, false, &reply) != nil || reply.Error.Code == "" {
+	if protocol.DecodeJSON(response.Body, maxErrorResponse, false, &reply) != nil || reply.Error.Code == "" {
 		return protocol.ReadError(response), false // by the status alone
 	}
 	err = reply.Error.Err()
@@ -373,18 +373,18 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	return x, nil
 }
 
-// decode reads the answer into a fresh value first: what a cut answer left
+// decode reads the response into a fresh value first: what a cut answer left
 // behind must not mix with the next one.
 func (t *task) decode(body io.Reader, length int64) error {
 	if t.read != nil {
 		return t.read(body, length)
 	}
 	if t.out == nil {
-		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorAnswer))
+		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorResponse))
 		return err
 	}
 	fresh := reflect.New(reflect.TypeOf(t.out).Elem())
-	if err := decodeAnswer(body, length, t.route.Answer, fresh.Interface()); err != nil {
+	if err := decodeResponse(body, length, t.route.ResponseLimit, fresh.Interface()); err != nil {
 		return err
 	}
 	reflect.ValueOf(t.out).Elem().Set(fresh.Elem())
@@ -414,8 +414,8 @@ func (t *task) inDoubt(refusal error) bool {
 	return code == dfs.NoSpace || code == dfs.Unavailable
 }
 
-// answeredByLeader tells whether an answer shows who leads.
-func (t *task) answeredByLeader() bool {
+// respondedByLeader tells whether a response shows who leads.
+func (t *task) respondedByLeader() bool {
 	return t.route.Rule == protocol.LeaderOnly || t.route.Rule == protocol.Linearizable && !t.stale
 }
 

@@ -14,7 +14,7 @@ import (
 // Only the daemon that is meant is believed. A refusal keeps its code and sentence;
 // other errors are those of Exchange.Failure, dfs.Conflict when another daemon
 // answered, and dfs.Unavailable when it cannot be understood.
-func (c *Client) Ask(ctx context.Context, request Request, req, answer any) error {
+func (c *Client) Ask(ctx context.Context, request Request, req, resp any) error {
 	x, err := c.Begin(ctx, request)
 	if err != nil {
 		return err
@@ -31,22 +31,22 @@ func (c *Client) Ask(ctx context.Context, request Request, req, answer any) erro
 	if err != nil {
 		return x.Failure(err)
 	}
-	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
-	if response.StatusCode/100 != 2 || answer != nil && response.StatusCode != http.StatusOK {
+	defer response.Body.Close() // a response that was not read wholly costs the connection, nothing else
+	if response.StatusCode/100 != 2 || resp != nil && response.StatusCode != http.StatusOK {
 		return protocol.ReadError(response)
 	}
 	if who := response.Header.Get(protocol.HeaderNodeID); request.To.ID != "" && who != string(request.To.ID) {
 		return dfs.Errorf(dfs.Conflict, "%.80q responded instead", who)
 	}
-	limit := request.Route.Answer.Bytes
-	if request.MaxAnswer > 0 {
-		limit = request.MaxAnswer
+	limit := request.Route.ResponseLimit.Bytes
+	if request.MaxResponse > 0 {
+		limit = request.MaxResponse
 	}
-	if answer == nil {
+	if resp == nil {
 		_, _ = io.CopyN(io.Discard, response.Body, limit) // read to the end, the connection can be used again
 		return nil
 	}
-	err = protocol.DecodeJSON(response.Body, limit, false, answer)
+	err = protocol.DecodeJSON(response.Body, limit, false, resp)
 	switch {
 	case err != nil && x.Stalled():
 		return x.Failure(err)

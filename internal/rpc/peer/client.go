@@ -23,7 +23,7 @@ type Config struct {
 	Network     network.Network // nil is TCP
 	DialTimeout time.Duration   // 0: no other end than that of the context
 	IdlePerHost int             // connections kept for each daemon; 0 means 64
-	MaxHead     int             // bytes of the head of an answer; 0 means 64 KiB
+	MaxHead     int             // bytes of the head of a response; 0 means 64 KiB
 	// ClusterID says whose daemons are meant, "" as long as that is not known. nil
 	// says nothing.
 	ClusterID func() dfs.ClusterID

@@ -8,7 +8,7 @@
 //
 // Requests go over package transport. way.go
 // decides when that is inside TLS, and whom the certificate must name. Exchange.Send signs
-// requests to DataNodes with their access tokens, and checks the signatures of the answers.
+// requests to DataNodes with their access tokens, and checks the signatures of the responses.
 //
 // stall.go tells a slow transfer from a dead one: a context that a StallGuard watches ends when
 // nothing has moved for a while, however long the whole takes.

@@ -25,9 +25,9 @@ type Request struct {
 	Target string
 	// Patience is how long nothing may move; 0 leaves that to the context.
 	Patience time.Duration
-	// MaxAnswer is how many bytes the answer has at most, when the caller knows
+	// MaxResponse is how many bytes the response has at most, when the caller knows
 	// better than the route.
-	MaxAnswer int64
+	MaxResponse int64
 	// Anybody asks whoever answers who they are: nobody is named as meant, and the
 	// connection is a new one, as one that is kept says nothing of whether others
 	// can connect.
@@ -41,7 +41,7 @@ type Request struct {
 	Behind []protocol.Target
 }
 
-// Exchange is one request and its answer. Between Begin and Send the caller may add
+// Exchange is one request and its response. Between Begin and Send the caller may add
 // to Header, and give it a body.
 type Exchange struct {
 	Header http.Header
@@ -54,7 +54,7 @@ type Exchange struct {
 	request *http.Request
 }
 
-// Begin makes a request. The caller must call End when the answer has been read.
+// Begin makes a request. The caller must call End when the response has been read.
 // Errors: dfs.Invalid for an address that cannot be called.
 func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) {
 	address, err := c.address(&request)
@@ -147,7 +147,7 @@ func (x *Exchange) SetBytes(contentType string, text []byte) {
 	x.Header.Set("Content-Type", contentType)
 }
 
-// Send signs the request, sends it and returns the answer when its head is there; its body
+// Send signs the request, sends it and returns the response when its head is there; its body
 // must be closed. Errors are those of carrier.Transport (see NotSent, TimedOut and
 // Failure), and dfs.Unauthenticated when somebody else has answered.
 func (x *Exchange) Send() (*http.Response, error) {
@@ -157,7 +157,7 @@ func (x *Exchange) Send() (*http.Response, error) {
 	if err != nil || signature.IsZero() || !request.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err
 	}
-	return proven(response, signature, cmp.Or(request.MaxAnswer, request.Route.Answer.Bytes))
+	return proven(response, signature, cmp.Or(request.MaxResponse, request.Route.ResponseLimit.Bytes))
 }
 
 // way chooses the connections. Those in the process have no buffer, so they carry only requests that
@@ -170,12 +170,12 @@ func (x *Exchange) way() *way {
 	return x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: x.req.Role, ID: x.req.To.ID})
 }
 
-// proven reads an answer of at most limit bytes, and returns it if the DataNode has signed it.
+// proven reads a response of at most limit bytes, and returns it if the DataNode has signed it.
 func proven(response *http.Response, signature accesstoken.Signature, limit int64) (*http.Response, error) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, limit))
 	if err == nil {
-		err = signature.CheckAnswer(response.Header, response.StatusCode, body)
+		err = signature.CheckResponse(response.Header, response.StatusCode, body)
 	}
 	if err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (x *Exchange) End() {
 	}
 }
 
-// Failure says in a few words why there was no answer, or not all of one.
+// Failure says in a few words why there was no response, or not all of one.
 func (x *Exchange) Failure(err error) error {
 	if x.Stalled() {
 		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.req.Patience)

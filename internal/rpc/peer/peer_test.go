@@ -78,7 +78,7 @@ func TestAsk(t *testing.T) {
 	}, func(t *testing.T, c *peer.Client, baseURL string) {
 		for id, want := range map[dfs.NodeID]dfs.Code{"dn1": "", "": "", "dn2": dfs.Conflict, "refused": dfs.OverLimit, "long": dfs.Conflict} {
 			var reply protocol.StatChunksReply
-			request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: id, URL: baseURL}, Patience: time.Minute, MaxAnswer: 4000}
+			request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: id, URL: baseURL}, Patience: time.Minute, MaxResponse: 4000}
 			err := c.Ask(t.Context(), request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{3}}, &reply)
 			if want == "" && (err != nil || len(reply.Chunks) != 1 || reply.Chunks[0].Size != 7) || want != "" && dfs.CodeOf(err) != want {
 				t.Errorf("%q: %+v, %v; want %q", id, reply, err, want)

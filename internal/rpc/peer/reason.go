@@ -22,7 +22,7 @@ func TimedOut(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// Reason says in a few words why there was no answer, or not all of one, for those
+// Reason says in a few words why there was no response, or not all of one, for those
 // who know nothing of sockets.
 func Reason(err error) string {
 	var dns *net.DNSError

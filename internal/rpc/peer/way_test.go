@@ -77,7 +77,7 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 	})
 }
 
-// Ceph CVE-2018-1128: an answer that was captured proves nothing for the next request.
+// Ceph CVE-2018-1128: a response that was captured proves nothing for the next request.
 func TestReplayedAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		mint := accesstoken.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
@@ -87,8 +87,8 @@ func TestReplayedAnswer(t *testing.T) {
 			if err != nil {
 				t.Error(err)
 			}
-			captured.CompareAndSwap(nil, new(signature.OfAnswer(http.StatusOK, nil)))
-			w.Header().Set(protocol.HeaderAnswerMAC, *captured.Load())
+			captured.CompareAndSwap(nil, new(signature.OfResponse(http.StatusOK, nil)))
+			w.Header().Set(protocol.HeaderResponseMAC, *captured.Load())
 			w.Header().Set(protocol.HeaderNodeID, "dn1")
 		}))
 		c := client(t, peer.Config{Mint: func() *accesstoken.Mint { return mint }})

@@ -61,8 +61,8 @@ func (d *Desk) Reach(ctx context.Context, request protocol.ReachRequest) (protoc
 	}
 	problem := Problem("")
 	if request.URL != "" {
-		var answer Answer
-		if answer, problem = d.dialer.Dial(ctx, request.URL, want); answer.Refuses {
+		var response Response
+		if response, problem = d.dialer.Dial(ctx, request.URL, want); response.Refuses {
 			// A follower learns of an enrolment, or of a new secret, after the leader that asks.
 			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; try again", want.ID)
 		}

@@ -33,8 +33,8 @@ type Want struct {
 	Nonce       uint64
 }
 
-// Answer is who answered, as far as it said so.
-type Answer struct {
+// Response is who answered, as far as it said so.
+type Response struct {
 	protocol.IdentityReply
 	// Skew is how far its clock is ahead of the dialler's, beyond what the time
 	// between request and answer explains.
@@ -54,15 +54,15 @@ type Dialer struct {
 
 // Dial sees whether the daemon that is wanted answers at baseURL, on a
 // connection of its own: one that is kept open would say nothing of whether
-// others can connect. When another daemon answers, the answer says which.
-func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, Problem) {
+// others can connect. When another daemon answers, the response says which.
+func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Response, Problem) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	var answer Answer
+	var resp Response
 	requestedAt := d.now()
 	response, err := d.get(ctx, baseURL, want, protocol.Identity)
 	if err != nil {
-		return Answer{Slow: isSlow(ctx, err)}, problemOf(ctx, err)
+		return Response{Slow: isSlow(ctx, err)}, problemOf(ctx, err)
 	}
 	defer response.Body.Close()
 	switch response.StatusCode {
@@ -72,26 +72,26 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 		// A DataNode has no access token to ask another one with. As a witness it only has to
 		// see who refuses.
 		if named && response.Request.Header.Get(protocol.HeaderGrant) == "" {
-			return answer, ""
+			return resp, ""
 		}
-		return Answer{Refuses: named}, protocol.ReachAnother
+		return Response{Refuses: named}, protocol.ReachAnother
 	case http.StatusTooManyRequests:
-		return Answer{Slow: true}, protocol.ReachTimeout // somebody is there, but too busy
+		return Response{Slow: true}, protocol.ReachTimeout // somebody is there, but too busy
 	default:
-		return answer, protocol.ReachAnother
+		return resp, protocol.ReachAnother
 	}
-	if err := protocol.DecodeJSON(response.Body, protocol.Identity.Answer.Bytes, false, &answer.IdentityReply); err != nil {
+	if err := protocol.DecodeJSON(response.Body, protocol.Identity.ResponseLimit.Bytes, false, &resp.IdentityReply); err != nil {
 		if ctx.Err() != nil {
-			return Answer{Slow: true}, protocol.ReachTimeout
+			return Response{Slow: true}, protocol.ReachTimeout
 		}
-		return Answer{}, protocol.ReachAnother
+		return Response{}, protocol.ReachAnother
 	}
-	answer.Version = dfs.SaidVersion(answer.Version)
-	answer.Skew = Skew(time.UnixMilli(answer.Time), requestedAt, d.now())
-	if !want.is(&answer.IdentityReply) {
-		return answer, protocol.ReachAnother
+	resp.Version = dfs.SaidVersion(resp.Version)
+	resp.Skew = Skew(time.UnixMilli(resp.Time), requestedAt, d.now())
+	if !want.is(&resp.IdentityReply) {
+		return resp, protocol.ReachAnother
 	}
-	return answer, ""
+	return resp, ""
 }
 
 func (d *Dialer) get(ctx context.Context, baseURL string, want Want, route protocol.Route) (*http.Response, error) {
@@ -129,8 +129,8 @@ func (w *Want) refusesWith(header http.Header) bool {
 
 // Skew tells how far a clock that was read between asked and answered is ahead
 // for certain.
-func Skew(theirs, requestedAt, answered time.Time) time.Duration {
-	switch asked, answered := requestedAt.Truncate(time.Millisecond), answered; {
+func Skew(theirs, requestedAt, responded time.Time) time.Duration {
+	switch asked, answered := requestedAt.Truncate(time.Millisecond), responded; {
 	case theirs.Before(asked):
 		return theirs.Sub(asked)
 	case theirs.After(answered):
@@ -139,7 +139,7 @@ func Skew(theirs, requestedAt, answered time.Time) time.Duration {
 	return 0
 }
 
-// isSlow is Answer.Slow. The kernel makes a connection, however busy a process is. A dialler gives that
+// isSlow is Response.Slow. The kernel makes a connection, however busy a process is. A dialler gives that
 // less time than the whole attempt, so if both have run out, the dialler was late itself.
 func isSlow(ctx context.Context, err error) bool {
 	var failed *net.OpError

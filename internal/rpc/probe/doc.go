@@ -4,5 +4,5 @@
 //
 // Dial is one attempt, Ask is the request to a witness, and Desk is how a
 // daemon answers such a request. All of it is bounded: in time, in the length
-// of answers, and in how much goes on at once.
+// of responses, and in how much goes on at once.
 package probe

@@ -91,9 +91,9 @@ func TestDial(t *testing.T) {
 			"no URL":    {"dn1:9000", protocol.ReachNobody},
 			"with path": {server(t, daemon()) + "/x", protocol.ReachNobody},
 		} {
-			answer, problem := dialer(t).Dial(t.Context(), c.url, wanted)
+			response, problem := dialer(t).Dial(t.Context(), c.url, wanted)
 			if problem != c.want {
-				t.Errorf("%s: %q, want %q (%+v)", name, problem, c.want, answer)
+				t.Errorf("%s: %q, want %q (%+v)", name, problem, c.want, response)
 			}
 		}
 	})
@@ -113,12 +113,12 @@ func TestDialGivesUp(t *testing.T) {
 func TestASlowDaemonIsToldFromAnAddressThatTakesNoConnection(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		silent := server(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		if answer, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || !answer.Slow {
-			t.Errorf("a daemon that does not respond: %q, %+v", problem, answer)
+		if response, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || !response.Slow {
+			t.Errorf("a daemon that does not respond: %q, %+v", problem, response)
 		}
 		memnet.For(t).Cut("client", "server")
-		if answer, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || answer.Slow {
-			t.Errorf("a cut link: %q, %+v", problem, answer)
+		if response, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || response.Slow {
+			t.Errorf("a cut link: %q, %+v", problem, response)
 		}
 		memnet.For(t).Heal()
 	})
@@ -151,9 +151,9 @@ func TestSkew(t *testing.T) {
 			{0, 0, 0}, {-time.Hour, -time.Hour - time.Minute, -time.Hour + time.Minute}, {time.Hour, time.Hour - time.Minute, time.Hour + time.Minute},
 		} {
 			url := server(t, daemon(func(me *protocol.IdentityReply) { me.Time = time.Now().Add(c.theirs).UnixMilli() }))
-			answer, problem := dialer(t).Dial(t.Context(), url, probe.Want{ID: "dn1"})
-			if problem != "" || answer.Skew < c.from || answer.Skew > c.to {
-				t.Errorf("%s: skew %s, %q", c.theirs, answer.Skew, problem)
+			response, problem := dialer(t).Dial(t.Context(), url, probe.Want{ID: "dn1"})
+			if problem != "" || response.Skew < c.from || response.Skew > c.to {
+				t.Errorf("%s: skew %s, %q", c.theirs, response.Skew, problem)
 			}
 		}
 	})
@@ -262,14 +262,14 @@ func TestAsk(t *testing.T) {
 	})
 }
 
-// signed is an answer that proves itself, as those of a DataNode do.
+// signed is a response that proves itself, as those of a DataNode do.
 type signed struct {
 	http.ResponseWriter
 	signature accesstoken.Signature
 }
 
 func (s signed) Sign(status int, body []byte) {
-	s.Header().Set(protocol.HeaderAnswerMAC, s.signature.OfAnswer(status, body))
+	s.Header().Set(protocol.HeaderResponseMAC, s.signature.OfResponse(status, body))
 }
 
 // A follower that is behind makes an access token which a new DataNode refuses. That is no reason to

@@ -115,7 +115,7 @@ func newRawServer(t *testing.T, serve func(conn *net.TCPConn, r *bufio.Reader)) 
 func (s *rawServer) url() string { return "http://" + s.listener.Addr().String() + "/x" }
 
 // answering serves each request with the same bytes.
-func answering(t *testing.T, answer string, hangUp bool) *rawServer {
+func answering(t *testing.T, response string, hangUp bool) *rawServer {
 	return newRawServer(t, func(conn *net.TCPConn, r *bufio.Reader) {
 		for {
 			request, err := http.ReadRequest(r)
@@ -123,7 +123,7 @@ func answering(t *testing.T, answer string, hangUp bool) *rawServer {
 				return
 			}
 			io.Copy(io.Discard, request.Body)
-			if _, err := io.WriteString(conn, answer); err != nil || hangUp {
+			if _, err := io.WriteString(conn, response); err != nil || hangUp {
 				return
 			}
 		}
@@ -163,72 +163,72 @@ func call(rt http.RoundTripper, r *http.Request) outcome {
 	return outcome{response.StatusCode, response.Status, response.Header, response.ContentLength, string(body), err}
 }
 
-var answers = []struct {
-	name, method, answer string
-	hangUp               bool
-	status               int
-	body                 string
-	length               int64
-	fails                bool // for both
-	strict               bool // ours refuses what net/http puts up with
-	kept                 bool // the connection serves a second request
-	surplus              bool // more than the answer comes; net/http may take it for the next one
+var responses = []struct {
+	name, method, response string
+	hangUp                 bool
+	status                 int
+	body                   string
+	length                 int64
+	fails                  bool // for both
+	strict                 bool // ours refuses what net/http puts up with
+	kept                   bool // the connection serves a second request
+	surplus                bool // more than the response comes; net/http may take it for the next one
 }{
-	{name: "counted", answer: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
-	{name: "empty", answer: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", status: 200, kept: true},
-	{name: "no reason", answer: "HTTP/1.1 200\r\nContent-Length: 0\r\n\r\n", status: 200, kept: true},
-	{name: "204", answer: "HTTP/1.1 204 No Content\r\n\r\n", status: 204, kept: true},
-	{name: "304 with a length", answer: "HTTP/1.1 304 Not Modified\r\nContent-Length: 7\r\n\r\n", status: 304, kept: true},
-	{name: "HEAD", method: "HEAD", answer: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", status: 200, length: 5, kept: true},
-	{name: "HEAD without length", method: "HEAD", answer: "HTTP/1.1 200 OK\r\nX: 1\r\n\r\n", status: 200, length: -1, kept: true},
-	{name: "HEAD, chunked", method: "HEAD", answer: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", status: 200, length: -1, kept: true},
-	{name: "chunked", answer: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;ext=1\r\nllo\r\n0\r\n\r\n", status: 200, body: "hello", length: -1, kept: true},
-	{name: "trailers", answer: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\nX-Sum: 1\r\n\r\n", status: 200, body: "hello", length: -1, kept: true},
-	{name: "until the end", answer: "HTTP/1.1 200 OK\r\n\r\nhello", hangUp: true, status: 200, body: "hello", length: -1},
-	{name: "said to be the last", answer: "HTTP/1.1 200 OK\r\nConnection: x, Close\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5},
-	{name: "1.0", answer: "HTTP/1.0 200 OK\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5},
-	{name: "1.0, kept", answer: "HTTP/1.0 200 OK\r\nConnection: keep-alive\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
-	{name: "plain line ends", answer: "HTTP/1.1 200 OK\nContent-Length: 5\n\nhello", strict: true},
-	{name: "informational", answer: "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
-	{name: "refusal", answer: "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 2\r\n\r\n{}", status: 503, body: "{}", length: 2, kept: true},
-	{name: "a redirect is an answer", answer: "HTTP/1.1 307 Temporary Redirect\r\nLocation: http://x/\r\nContent-Length: 0\r\n\r\n", status: 307, kept: true},
-	{name: "a long line", answer: "HTTP/1.1 200 OK\r\nX-Long: " + strings.Repeat("y", 50<<10) + "\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
-	{name: "longer than the buffers", answer: "HTTP/1.1 200 OK\r\nContent-Length: 300000\r\n\r\n" + strings.Repeat("0123456789", 30000), status: 200, body: strings.Repeat("0123456789", 30000), length: 300000, kept: true},
-	{name: "a surplus", answer: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nhello", status: 200, body: "hell", length: 4, surplus: true},
-	{name: "two answers", answer: strings.Repeat("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", 2), status: 200, body: "hello", length: 5, surplus: true},
-	{name: "a body after 204", answer: "HTTP/1.1 204 No Content\r\n\r\nhello", status: 204, surplus: true},
+	{name: "counted", response: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
+	{name: "empty", response: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", status: 200, kept: true},
+	{name: "no reason", response: "HTTP/1.1 200\r\nContent-Length: 0\r\n\r\n", status: 200, kept: true},
+	{name: "204", response: "HTTP/1.1 204 No Content\r\n\r\n", status: 204, kept: true},
+	{name: "304 with a length", response: "HTTP/1.1 304 Not Modified\r\nContent-Length: 7\r\n\r\n", status: 304, kept: true},
+	{name: "HEAD", method: "HEAD", response: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", status: 200, length: 5, kept: true},
+	{name: "HEAD without length", method: "HEAD", response: "HTTP/1.1 200 OK\r\nX: 1\r\n\r\n", status: 200, length: -1, kept: true},
+	{name: "HEAD, chunked", method: "HEAD", response: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", status: 200, length: -1, kept: true},
+	{name: "chunked", response: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;ext=1\r\nllo\r\n0\r\n\r\n", status: 200, body: "hello", length: -1, kept: true},
+	{name: "trailers", response: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\nX-Sum: 1\r\n\r\n", status: 200, body: "hello", length: -1, kept: true},
+	{name: "until the end", response: "HTTP/1.1 200 OK\r\n\r\nhello", hangUp: true, status: 200, body: "hello", length: -1},
+	{name: "said to be the last", response: "HTTP/1.1 200 OK\r\nConnection: x, Close\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5},
+	{name: "1.0", response: "HTTP/1.0 200 OK\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5},
+	{name: "1.0, kept", response: "HTTP/1.0 200 OK\r\nConnection: keep-alive\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
+	{name: "plain line ends", response: "HTTP/1.1 200 OK\nContent-Length: 5\n\nhello", strict: true},
+	{name: "informational", response: "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
+	{name: "refusal", response: "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 2\r\n\r\n{}", status: 503, body: "{}", length: 2, kept: true},
+	{name: "a redirect is an answer", response: "HTTP/1.1 307 Temporary Redirect\r\nLocation: http://x/\r\nContent-Length: 0\r\n\r\n", status: 307, kept: true},
+	{name: "a long line", response: "HTTP/1.1 200 OK\r\nX-Long: " + strings.Repeat("y", 50<<10) + "\r\nContent-Length: 5\r\n\r\nhello", status: 200, body: "hello", length: 5, kept: true},
+	{name: "longer than the buffers", response: "HTTP/1.1 200 OK\r\nContent-Length: 300000\r\n\r\n" + strings.Repeat("0123456789", 30000), status: 200, body: strings.Repeat("0123456789", 30000), length: 300000, kept: true},
+	{name: "a surplus", response: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nhello", status: 200, body: "hell", length: 4, surplus: true},
+	{name: "two answers", response: strings.Repeat("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", 2), status: 200, body: "hello", length: 5, surplus: true},
+	{name: "a body after 204", response: "HTTP/1.1 204 No Content\r\n\r\nhello", status: 204, surplus: true},
 
-	{name: "nothing", answer: "", hangUp: true, fails: true},
-	{name: "another protocol", answer: "SSH-2.0-OpenSSH_9.2\r\n\r\n", hangUp: true, fails: true},
-	{name: "HTTP/2", answer: "HTTP/2.0 200 OK\r\nContent-Length: 0\r\n\r\n", strict: true},
-	{name: "a status that is none", answer: "HTTP/1.1 2000 OK\r\nContent-Length: 0\r\n\r\n", fails: true},
-	{name: "a status with a sign", answer: "HTTP/1.1 +20 OK\r\nContent-Length: 0\r\n\r\n", strict: true},
-	{name: "a status below 100", answer: "HTTP/1.1 099 X\r\nContent-Length: 0\r\n\r\n", strict: true},
-	{name: "a negative length", answer: "HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\nhello", fails: true},
-	{name: "an empty length", answer: "HTTP/1.1 200 OK\r\nContent-Length: \r\n\r\nhello", strict: true},
-	{name: "a huge length", answer: "HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999\r\n\r\nhello", fails: true},
-	{name: "two lengths", answer: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nContent-Length: 5\r\n\r\nhello", fails: true},
-	{name: "the same length twice", answer: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 5\r\n\r\nhello", strict: true},
-	{name: "a length and chunks", answer: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", strict: true},
-	{name: "an unknown coding", answer: "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n", fails: true},
-	{name: "chunks of 1.0", answer: "HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", hangUp: true, strict: true},
-	{name: "a space in a name", answer: "HTTP/1.1 200 OK\r\nContent-Length : 0\r\n\r\n", hangUp: true, strict: true},
-	{name: "a name without a value", answer: "HTTP/1.1 200 OK\r\nContent-Length\r\n\r\n", hangUp: true, fails: true},
-	{name: "a folded line", answer: "HTTP/1.1 200 OK\r\nX: a\r\n b\r\nContent-Length: 0\r\n\r\n", strict: true},
-	{name: "a control character", answer: "HTTP/1.1 200 OK\r\nX: a\x01b\r\nContent-Length: 0\r\n\r\n", strict: true},
-	{name: "endless headers", answer: "HTTP/1.1 200 OK\r\n" + strings.Repeat("X: y\r\n", 30000), fails: true},
-	{name: "an endless line", answer: "HTTP/1.1 200 OK\r\nX: " + strings.Repeat("y", 100<<10), fails: true},
-	{name: "endless news", answer: strings.Repeat("HTTP/1.1 102 Processing\r\n\r\n", 30000), fails: true},
-	{name: "a change of protocol", answer: "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n", hangUp: true, strict: true},
-	{name: "a bad chunk", answer: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", fails: true},
-	{name: "endless trailers", answer: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n" + strings.Repeat("X: y\r\n", 30000), fails: true},
+	{name: "nothing", response: "", hangUp: true, fails: true},
+	{name: "another protocol", response: "SSH-2.0-OpenSSH_9.2\r\n\r\n", hangUp: true, fails: true},
+	{name: "HTTP/2", response: "HTTP/2.0 200 OK\r\nContent-Length: 0\r\n\r\n", strict: true},
+	{name: "a status that is none", response: "HTTP/1.1 2000 OK\r\nContent-Length: 0\r\n\r\n", fails: true},
+	{name: "a status with a sign", response: "HTTP/1.1 +20 OK\r\nContent-Length: 0\r\n\r\n", strict: true},
+	{name: "a status below 100", response: "HTTP/1.1 099 X\r\nContent-Length: 0\r\n\r\n", strict: true},
+	{name: "a negative length", response: "HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\nhello", fails: true},
+	{name: "an empty length", response: "HTTP/1.1 200 OK\r\nContent-Length: \r\n\r\nhello", strict: true},
+	{name: "a huge length", response: "HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999\r\n\r\nhello", fails: true},
+	{name: "two lengths", response: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nContent-Length: 5\r\n\r\nhello", fails: true},
+	{name: "the same length twice", response: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 5\r\n\r\nhello", strict: true},
+	{name: "a length and chunks", response: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", strict: true},
+	{name: "an unknown coding", response: "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n", fails: true},
+	{name: "chunks of 1.0", response: "HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", hangUp: true, strict: true},
+	{name: "a space in a name", response: "HTTP/1.1 200 OK\r\nContent-Length : 0\r\n\r\n", hangUp: true, strict: true},
+	{name: "a name without a value", response: "HTTP/1.1 200 OK\r\nContent-Length\r\n\r\n", hangUp: true, fails: true},
+	{name: "a folded line", response: "HTTP/1.1 200 OK\r\nX: a\r\n b\r\nContent-Length: 0\r\n\r\n", strict: true},
+	{name: "a control character", response: "HTTP/1.1 200 OK\r\nX: a\x01b\r\nContent-Length: 0\r\n\r\n", strict: true},
+	{name: "endless headers", response: "HTTP/1.1 200 OK\r\n" + strings.Repeat("X: y\r\n", 30000), fails: true},
+	{name: "an endless line", response: "HTTP/1.1 200 OK\r\nX: " + strings.Repeat("y", 100<<10), fails: true},
+	{name: "endless news", response: strings.Repeat("HTTP/1.1 102 Processing\r\n\r\n", 30000), fails: true},
+	{name: "a change of protocol", response: "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n", hangUp: true, strict: true},
+	{name: "a bad chunk", response: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", fails: true},
+	{name: "endless trailers", response: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n" + strings.Repeat("X: y\r\n", 30000), fails: true},
 }
 
 func TestAnswers(t *testing.T) {
-	for _, test := range answers {
+	for _, test := range responses {
 		t.Run(test.name, func(t *testing.T) {
 			eachKind(t, func(t *testing.T, ours bool, rt roundTripper) {
-				server := answering(t, test.answer, test.hangUp)
+				server := answering(t, test.response, test.hangUp)
 				ctx, cancel := context.WithTimeout(t.Context(), patience)
 				defer cancel()
 				for range 2 {
@@ -256,18 +256,18 @@ func TestAnswers(t *testing.T) {
 }
 
 // TestNotKept are answers after which net/http keeps the connection, although
-// something may come yet that the next request would take for its answer.
+// something may come yet that the next request would take for its response.
 func TestNotKept(t *testing.T) {
 	for name, test := range map[string]struct {
-		answer string
-		close  bool // asked for by the caller
+		response string
+		close    bool // asked for by the caller
 	}{
-		"204 with a length":    {answer: "HTTP/1.1 204 No Content\r\nContent-Length: 7\r\n\r\n"},
-		"204 with chunks":      {answer: "HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n"},
-		"asked to be the last": {answer: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", close: true},
+		"204 with a length":    {response: "HTTP/1.1 204 No Content\r\nContent-Length: 7\r\n\r\n"},
+		"204 with chunks":      {response: "HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n"},
+		"asked to be the last": {response: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", close: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			server := answering(t, test.answer, false)
+			server := answering(t, test.response, false)
 			rt := transport.New(transport.Config{})
 			defer rt.CloseIdleConnections()
 			for n := range int64(2) {
@@ -282,10 +282,10 @@ func TestNotKept(t *testing.T) {
 }
 
 func TestHeaders(t *testing.T) {
-	const answer = "HTTP/1.1 200 OK\r\nx-low: 1\r\nX-Twice:  a \r\nX-TWICE:\tb\r\nX-Empty:\r\nX-Colon: a:b\r\nContent-Length: 0\r\n\r\n"
+	const response = "HTTP/1.1 200 OK\r\nx-low: 1\r\nX-Twice:  a \r\nX-TWICE:\tb\r\nX-Empty:\r\nX-Colon: a:b\r\nContent-Length: 0\r\n\r\n"
 	var results []http.Header
 	eachKind(t, func(t *testing.T, _ bool, rt roundTripper) {
-		got := call(rt, request(t, t.Context(), "GET", answering(t, answer, false).url(), nil))
+		got := call(rt, request(t, t.Context(), "GET", answering(t, response, false).url(), nil))
 		if got.err != nil || got.text != "200 OK" {
 			t.Fatal(got)
 		}
@@ -298,7 +298,7 @@ func TestHeaders(t *testing.T) {
 
 // TestCutOff cuts answers at each byte: a part is never taken for the whole.
 func TestCutOff(t *testing.T) {
-	for _, answer := range []string{
+	for _, response := range []string{
 		"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
 		"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\nX: y\r\n\r\n",
 	} {
@@ -306,10 +306,10 @@ func TestCutOff(t *testing.T) {
 			var cut atomic.Int64
 			server := newRawServer(t, func(conn *net.TCPConn, r *bufio.Reader) {
 				if _, err := http.ReadRequest(r); err == nil {
-					io.WriteString(conn, answer[:cut.Load()])
+					io.WriteString(conn, response[:cut.Load()])
 				}
 			})
-			for n := range len(answer) {
+			for n := range len(response) {
 				cut.Store(int64(n))
 				if got := call(rt, request(t, t.Context(), "POST", server.url(), nil)); got.err == nil {
 					// Between the last chunk and the end of the trailers net/http does not mind.
@@ -318,7 +318,7 @@ func TestCutOff(t *testing.T) {
 					}
 				}
 			}
-			cut.Store(int64(len(answer)))
+			cut.Store(int64(len(response)))
 			if got := call(rt, request(t, t.Context(), "POST", server.url(), nil)); got.err != nil || got.body != "hello" {
 				t.Fatal(got)
 			}
@@ -328,12 +328,12 @@ func TestCutOff(t *testing.T) {
 
 // TestDripping sends answers byte by byte, as packets may come.
 func TestDripping(t *testing.T) {
-	const answer = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX: y\r\n\r\n5\r\nhello\r\n0\r\n\r\n"
+	const response = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX: y\r\n\r\n5\r\nhello\r\n0\r\n\r\n"
 	eachKind(t, func(t *testing.T, _ bool, rt roundTripper) {
 		server := newRawServer(t, func(conn *net.TCPConn, r *bufio.Reader) {
 			if _, err := http.ReadRequest(r); err == nil {
-				for i := range len(answer) {
-					io.WriteString(conn, answer[i:i+1])
+				for i := range len(response) {
+					io.WriteString(conn, response[i:i+1])
 				}
 			}
 		})
@@ -344,24 +344,24 @@ func TestDripping(t *testing.T) {
 }
 
 // TestCancelled ends the context at each stage of an exchange with a server that
-// has stopped in the middle of its answer.
+// has stopped in the middle of its response.
 func TestCancelled(t *testing.T) {
 	reason := errors.New("enough")
-	const answer = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell"
-	for _, part := range []int{0, 1, 20, len(answer)} {
+	const resp = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell"
+	for _, part := range []int{0, 1, 20, len(resp)} {
 		eachKind(t, func(t *testing.T, _ bool, rt roundTripper) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			server := newRawServer(t, func(conn *net.TCPConn, r *bufio.Reader) {
 				http.ReadRequest(r)
-				io.WriteString(conn, answer[:part])
-				if part < len(answer) {
+				io.WriteString(conn, resp[:part])
+				if part < len(resp) {
 					cancel(reason)
 				}
 				r.ReadByte() // until the other side hangs up
 			})
 			response, err := rt.RoundTrip(request(t, ctx, "GET", server.url(), nil))
-			if part == len(answer) {
+			if part == len(resp) {
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -13,19 +13,19 @@ import (
 )
 
 // PromptBody is the largest body, in bytes, that is sent before anybody looks for
-// an answer. The buffers of a socket have room for it, so that a server that does
+// a response. The buffers of a socket have room for it, so that a server that does
 // not read it cannot hold up the one who sends it.
 const PromptBody = 64 << 10
 
 const (
-	maxDrain     = 16 << 10 // bytes of an answer that nobody wants
+	maxDrain     = 16 << 10 // bytes of a response that nobody wants
 	drainTimeout = 20 * time.Millisecond
 	gatherTime   = 500 * time.Millisecond // that a long read waits for as much as it wants
 )
 
-// exchange is one request and its answer on one connection, and in the end the body
+// exchange is one request and its response on one connection, and in the end the body
 // of that answer. All of it happens on the goroutines of the caller, but for the
-// watch on the context and, beside a large body, for the head of the answer.
+// watch on the context and, beside a large body, for the head of the response.
 type exchange struct {
 	t       *Transport
 	c       *conn
@@ -33,10 +33,10 @@ type exchange struct {
 	reader  *bufio.Reader // nil when the exchange is over
 	stop    func() bool   // ends the watch on the context; nil when that cannot end
 
-	sent     int64 // bytes of the request that went into the connection
-	whole    bool  // all of it did
-	answered bool  // a byte of the answer came
-	limited  bool  // a deadline is set besides that of the watch
+	sent      int64 // bytes of the request that went into the connection
+	whole     bool  // all of it did
+	responded bool  // a byte of the response came
+	limited   bool  // a deadline is set besides that of the watch
 
 	response http.Response
 	frame    frame
@@ -44,7 +44,7 @@ type exchange struct {
 	err      error     // what further reads return
 }
 
-// run sends the request with this body and returns the answer when its head is
+// run sends the request with this body and returns the response when its head is
 // there. From then on the exchange is the body of that.
 func (x *exchange) run(body io.ReadCloser) (*http.Response, error) {
 	if body == http.NoBody {
@@ -94,21 +94,21 @@ func (x *exchange) converse(body io.Reader) (*head, error) {
 	return head, readErr
 }
 
-// converseBoth sends a large body while it looks for the answer, because a server
+// converseBoth sends a large body while it looks for the response, because a server
 // that refuses early may never read the rest.
 func (x *exchange) converseBoth(body io.Reader) (*head, error) {
 	var head *head
 	var readErr error
 	read := make(chan struct{})
 	x.limited = true
-	go func() { // ends with the answer, or with the connection; waited for below
+	go func() { // ends with the response, or with the connection; waited for below
 		defer close(read)
 		head, readErr = x.readHead()
 		_ = x.c.tcp.SetWriteDeadline(past) // fails only when it is closed
 	}()
 	err := x.send(body)
 	if errors.As(err, new(*bodyError)) {
-		_ = x.c.tcp.SetReadDeadline(past) // there will be no answer
+		_ = x.c.tcp.SetReadDeadline(past) // there will be no response
 	}
 	<-read
 	switch {
@@ -129,7 +129,7 @@ func hungUp(err error) bool {
 // once more. It is called when run has failed.
 func (x *exchange) mayRepeat(err error) bool {
 	r := x.request
-	if x.answered || r.Context().Err() != nil || !hungUp(err) && !errors.Is(err, io.EOF) {
+	if x.responded || r.Context().Err() != nil || !hungUp(err) && !errors.Is(err, io.EOF) {
 		return false
 	}
 	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil {
@@ -151,7 +151,7 @@ func (x *exchange) readHead() (*head, error) {
 	if _, err := x.reader.Peek(1); err != nil {
 		return nil, err
 	}
-	x.answered = true
+	x.responded = true
 	for budget := x.t.maxHead; ; {
 		text, err := readBlock(x.reader, &budget)
 		if err != nil {
@@ -197,7 +197,7 @@ func (x *exchange) begin(head *head) (err error) {
 	return nil
 }
 
-// Read implements io.Reader for the body of the answer. Long reads go straight
+// Read implements io.Reader for the body of the response. Long reads go straight
 // from the connection into p. When nothing has come yet, and p is long, Read may
 // wait half a second for p, the rest of the body or 256 KiB at once.
 func (x *exchange) Read(p []byte) (n int, err error) {
@@ -244,7 +244,7 @@ func (x *exchange) readCounted(p []byte) (int, error) {
 }
 
 // readMany reads when the kernel wakes only for many bytes. After a while whatever
-// has come will do: a slow sender is at work, and one that waits for an answer to
+// has come will do: a slow sender is at work, and one that waits for a response to
 // what it has sent waits for us.
 func (x *exchange) readMany(p []byte) (int, error) {
 	if err := x.readUntil(time.Now().Add(gatherTime)); err != nil {
@@ -291,7 +291,7 @@ func (x *exchange) readChunked(p []byte) (int, error) {
 	return n, io.EOF
 }
 
-// Close implements io.Closer for the body of the answer. A short rest is read, so
+// Close implements io.Closer for the body of the response. A short rest is read, so
 // that the connection can be used again.
 func (x *exchange) Close() error {
 	if x.err == nil && x.whole && !x.frame.last && x.frame.left <= maxDrain {
@@ -305,7 +305,7 @@ func (x *exchange) Close() error {
 }
 
 // end gives everything back. The connection is kept when reuse says that it is at
-// the end of an answer, and everything else is in order, too.
+// the end of a response, and everything else is in order, too.
 func (x *exchange) end(reuse bool) {
 	if x.reader == nil {
 		return
@@ -317,7 +317,7 @@ func (x *exchange) end(reuse bool) {
 		reuse = false // it sends more than it was asked for
 	}
 	if reuse && !x.c.wakeAt(0) {
-		reuse = false // it would sleep through the next answer
+		reuse = false // it would sleep through the next response
 	}
 	x.reader.Reset(nil)
 	x.t.readers.Put(x.reader)

@@ -28,7 +28,7 @@ func connected(f *testing.F) *conn {
 	return c
 }
 
-// FuzzAnswer reads what may be the answer of anything. What is taken for one, the
+// FuzzAnswer reads what may be the response of anything. What is taken for one, the
 // parser of net/http takes for the same; nothing is read beyond its end, and the
 // connection is kept only at that end.
 func FuzzAnswer(f *testing.F) {

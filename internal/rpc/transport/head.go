@@ -46,7 +46,7 @@ func readBlock(r *bufio.Reader, budget *int) (string, error) {
 	}
 }
 
-// head is the head of an answer.
+// head is the head of a response.
 type head struct {
 	status int
 	text   string // of the status, like "200 OK"
@@ -54,7 +54,7 @@ type head struct {
 	fields http.Header
 }
 
-// parseHead is strict: an answer of our own servers needs no leniency, and what is
+// parseHead is strict: a response of our own servers needs no leniency, and what is
 // understood in two ways is a way in for somebody.
 func parseHead(block string) (*head, error) {
 	line, rest := cutLine(block)
@@ -113,7 +113,7 @@ func parseStatus(line string) (*head, error) {
 	return h, nil
 }
 
-// frame says where the body of an answer ends.
+// frame says where the body of a response ends.
 type frame struct {
 	announced int64 // what the response tells its reader; -1: not known
 	left      int64 // bytes to come; -1: not known

@@ -113,7 +113,7 @@ func TestSweepComesAgain(t *testing.T) {
 }
 
 // TestEndedWithItsContext: a connection that was interrupted, or is about to be, is
-// not kept, even if the whole answer had come.
+// not kept, even if the whole response had come.
 func TestEndedWithItsContext(t *testing.T) {
 	server, transport := serveHello(t, Config{})
 	virtual.Eventually(t, "an answer in one piece", func() bool {

@@ -250,7 +250,7 @@ func checkHead(r *http.Request) error {
 
 func notPrintable(r rune) bool { return r <= ' ' || r == 0x7f }
 
-// wantsClose tells whether the connection is to be closed after the answer.
+// wantsClose tells whether the connection is to be closed after the response.
 func wantsClose(r *http.Request) bool { return r.Close || closes(r.Header) }
 
 func closes(header http.Header) bool {

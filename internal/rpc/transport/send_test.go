@@ -246,7 +246,7 @@ func TestFileThatIsTooLong(t *testing.T) {
 			}
 			r := request(t, t.Context(), "PUT", server.URL, nil)
 			r.Body, r.ContentLength = file, size
-			// net/http notices it as well, but takes an answer that is faster.
+			// net/http notices it as well, but takes a response that is faster.
 			if got := call(rt, r); got.err == nil && ours {
 				t.Fatalf("%d bytes: %v", size, got)
 			}

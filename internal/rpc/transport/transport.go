@@ -36,7 +36,7 @@ type Config struct {
 	// 30 s. It should be less than that of the servers.
 	IdleTimeout time.Duration
 	IdlePerHost int // connections kept for each host; 0 means 64
-	MaxHead     int // bytes of the head of an answer; 0 means 64 KiB
+	MaxHead     int // bytes of the head of a response; 0 means 64 KiB
 	// Control is that of net.Dialer: it may refuse an address. It may be nil.
 	Control func(network, address string, c syscall.RawConn) error
 	// Handshake, when set, secures every connection, whatever the scheme of the request.
@@ -95,16 +95,16 @@ func (e *NotSentError) Unwrap() error { return e.Err }
 
 // RoundTrip implements http.RoundTripper. When it returns, the body of the
 // request is closed and not touched any more. That body must end, or fail, with
-// the context of the request. The body of the answer must be closed, and not
+// the context of the request. The body of the response must be closed, and not
 // while it is read; reading it to its end lets the connection be used again.
 //
 // The context ends the exchange at any point, and is then the error. Other
 // errors: a *NotSentError; io.EOF, io.ErrUnexpectedEOF or one of the network
-// when the connection ended before the answer; a sentence when something else
+// when the connection ended before the response; a sentence when something else
 // than HTTP answered.
 //
 // A request is sent once more on a new connection only when a kept one turns out
-// to be closed before the first byte of an answer, its body is none or can be
+// to be closed before the first byte of a response, its body is none or can be
 // had again by GetBody, and nothing of it was sent or it may be repeated: GET,
 // HEAD, OPTIONS, TRACE, and what has an Idempotency-Key in its Header (with no
 // value, it is not sent).

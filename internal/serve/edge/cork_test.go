@@ -93,7 +93,7 @@ func TestCork(t *testing.T) {
 	}
 }
 
-// TestCorkThatCannotRelease: after half an answer there must not be another one.
+// TestCorkThatCannotRelease: after half a response there must not be another one.
 func TestCorkThatCannotRelease(t *testing.T) {
 	c, _ := corkedPair(t)
 	c.Hold(make([]byte, heldBytes))

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// gatherBytes is how much of an answer goes out at once. Seven records nearly fill two of the
+// gatherBytes is how much of a response goes out at once. Seven records nearly fill two of the
 // 64-KiB segments that the kernel hands on as one; an eighth would add a third for a few bytes.
 const gatherBytes = 112 << 10
 

@@ -51,7 +51,7 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 }
 
 // TestGatheredAnswersArriveWhole: nothing of a piece stays behind, however it is written, and
-// the connection carries the next answer.
+// the connection carries the next response.
 func TestGatheredAnswersArriveWhole(t *testing.T) {
 	server, caller := securedPair(t)
 	for _, test := range []struct{ size, write int }{
@@ -96,7 +96,7 @@ func TestGatheringIsBounded(t *testing.T) {
 	}
 }
 
-// TestGatheringIsGivenUp: the caller gets what there was of an answer that ends early.
+// TestGatheringIsGivenUp: the caller gets what there was of a response that ends early.
 func TestGatheringIsGivenUp(t *testing.T) {
 	server, caller := securedPair(t)
 	Gather(server, 4<<20)

@@ -12,11 +12,11 @@ import (
 )
 
 // turn is after how many requests one lets others go first. A connection that sends requests
-// without waiting for the answers never blocks, and Go would give it 10 ms at a time: some dozens
+// without waiting for the responses never blocks, and Go would give it 10 ms at a time: some dozens
 // of those hold up Raft's heartbeats until the leader steps down.
 const turn = 4
 
-// Harden has every answer of a server tell browsers not to run, frame or keep it, makes
+// Harden has every response of a server tell browsers not to run, frame or keep it, makes
 // connections take turns, and bounds the memory that one connection of HTTP/2 can take.
 func Harden(server *http.Server) {
 	next := server.Handler

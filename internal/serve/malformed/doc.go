@@ -4,6 +4,6 @@
 // line of plain text. Here they get the status of HTTP and the JSON body of every
 // other failure.
 //
-// Nothing of an answer is looked at to find out whose it is: a connection knows
+// Nothing of a response is looked at to find out whose it is: a connection knows
 // whether it is between two requests, and what is written then is the server's own.
 package malformed

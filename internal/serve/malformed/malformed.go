@@ -24,12 +24,12 @@ type Watch struct{ inside atomic.Bool }
 type Watched interface{ Watch() *Watch }
 
 // Instead returns what is to be written in the place of p: p itself, unless it is
-// the server's answer to what is no request.
+// the server's response to what is no request.
 func (w *Watch) Instead(p []byte) []byte {
 	if w.inside.Load() {
 		return p
 	}
-	return answerFor(p)
+	return responseFor(p)
 }
 
 // Listener makes every connection of TCP a Watched one.
@@ -72,7 +72,7 @@ func Context(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// State is for http.Server.ConnState. An answer is out to its last byte before the
+// State is for http.Server.ConnState. A response is out to its last byte before the
 // connection is idle.
 func State(c net.Conn, state http.ConnState) {
 	if watched, ok := c.(Watched); ok && state == http.StateIdle {
@@ -103,9 +103,9 @@ func Paths(next http.Handler, nothing http.HandlerFunc) http.Handler {
 	})
 }
 
-// answerFor turns the server's line of text into an answer of ours. What is no
+// responseFor turns the server's line of text into a response of ours. What is no
 // such line stays as it is.
-func answerFor(text []byte) []byte {
+func responseFor(text []byte) []byte {
 	line, _, _ := bytes.Cut(text, []byte("\r\n"))
 	version, said, _ := strings.Cut(string(line), " ")
 	number, phrase, _ := strings.Cut(said, " ")

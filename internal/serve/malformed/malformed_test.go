@@ -56,14 +56,14 @@ func serve(t *testing.T) string {
 	return listener.Addr().String()
 }
 
-// talk sends text on one connection and returns the answers.
-func talk(t *testing.T, addr, text string, answers int) (got []*http.Response, bodies []string) {
+// talk sends text on one connection and returns the responses.
+func talk(t *testing.T, addr, text string, responses int) (got []*http.Response, bodies []string) {
 	t.Helper()
 	conn := port.Dial(t, addr)
 	defer conn.Close()
 	go func() { _, _ = io.WriteString(conn, text) }() // the server may hang up before its end
 	reader := bufio.NewReader(conn)
-	for range answers {
+	for range responses {
 		response, err := http.ReadResponse(reader, nil)
 		if err != nil {
 			t.Fatalf("%.60q: %v after %d answers", text, err, len(got))
@@ -102,13 +102,13 @@ func TestWhatIsNoRequest(t *testing.T) {
 		"reflected characters": {"G\x1b[31m / HTTP/1.1\r\nHost: x\r\n\r\n", 400, dfs.Invalid, "not a valid HTTP request"},
 	} {
 		for before := range 3 {
-			answers, bodies := talk(t, addr, strings.Repeat(fine, before)+c.text, before+1)
+			responses, bodies := talk(t, addr, strings.Repeat(fine, before)+c.text, before+1)
 			for _, body := range bodies[:before] {
 				if body != plain+plain {
 					t.Errorf("%s: an answer before it is %q", name, body)
 				}
 			}
-			last, body := answers[before], bodies[before]
+			last, body := responses[before], bodies[before]
 			var reply protocol.ErrorReply
 			if err := json.Unmarshal([]byte(body), &reply); err != nil || last.StatusCode != c.status || reply.Error.Code != c.code || !strings.Contains(reply.Error.Message, c.says) {
 				t.Errorf("%s, after %d others: %s %q", name, before, last.Status, body)
@@ -124,23 +124,23 @@ func TestWhatIsNoRequest(t *testing.T) {
 func TestAnswersStayAsTheyAre(t *testing.T) {
 	addr := serve(t)
 	const short = "GET /short HTTP/1.1\r\nHost: x\r\n\r\n"
-	answers, bodies := talk(t, addr, strings.Repeat(fine+short, 10), 20)
+	responses, bodies := talk(t, addr, strings.Repeat(fine+short, 10), 20)
 	for i, body := range bodies {
 		want, status := plain+plain, 200
 		if i%2 == 1 {
 			want, status = "", 400
 		}
-		if body != want || answers[i].StatusCode != status {
-			t.Errorf("answer %d: %s %q", i, answers[i].Status, body)
+		if body != want || responses[i].StatusCode != status {
+			t.Errorf("answer %d: %s %q", i, responses[i].Status, body)
 		}
 	}
-	answers, bodies = talk(t, addr, "POST /body HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n{}", 2)
-	if answers[0].StatusCode != 100 || answers[1].StatusCode != 409 {
-		t.Errorf("%s, %s %s", answers[0].Status, answers[1].Status, bodies[1])
+	responses, bodies = talk(t, addr, "POST /body HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n{}", 2)
+	if responses[0].StatusCode != 100 || responses[1].StatusCode != 409 {
+		t.Errorf("%s, %s %s", responses[0].Status, responses[1].Status, bodies[1])
 	}
 }
 
-// FuzzNoRequest: whatever is sent, an answer that refuses it has the body of a
+// FuzzNoRequest: whatever is sent, a response that refuses it has the body of a
 // failure.
 func FuzzNoRequest(f *testing.F) {
 	for _, text := range []string{"hello\r\n\r\n", "GET / HTTP/1.0\r\n\r\n", "POST /body HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", "OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n"} {

@@ -66,7 +66,7 @@ func (d *Delegator) knowing(dir uint64) *delegation {
 	})
 }
 
-// indexOf returns the log index of an answer from a subtree. That is current, so it gets the highest index that the
+// indexOf returns the log index of a response from a subtree. That is current, so it gets the highest index that the
 // mount knows. But that may be the index of a change that is under way, whose outcome must not look older than the
 // answer. Under a write delegation the outcome is dated for that. The caller holds mu.
 func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uint64 {

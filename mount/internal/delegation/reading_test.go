@@ -166,7 +166,7 @@ type informed struct {
 
 func (m informed) LatestIndex() uint64 { return m.latest }
 
-// The node table keeps the answer with the higher index, and takes it to include all changes up to that.
+// The node table keeps the response with the higher index, and takes it to include all changes up to that.
 func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
 	const latest = 1 << 30
 	inDefaultWorld(t, func(w *world) {

@@ -47,10 +47,10 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 		if c.Header.Get(frame.HeaderReasons) == "1" {
 			encode = kind.EncodeWithReasons
 		}
-		answer := encode(outcomes)
+		response := encode(outcomes)
 		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
-			c.Account.Owe(int64(len(answer)))
-		} else if err := c.Account.TryTake(int64(len(answer))); err != nil {
+			c.Account.Owe(int64(len(response)))
+		} else if err := c.Account.TryTake(int64(len(response))); err != nil {
 			return Reply{}, err
 		}
 		took := time.Since(c.w.started)
@@ -60,7 +60,7 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 			}
 			c.server.itemEnded(&items[i].Request, i, outcomes[i].Err, took)
 		}
-		return OK(Bytes{frame.ContentType, answer}), nil
+		return OK(Bytes{frame.ContentType, response}), nil
 	}}
 }
 
@@ -78,8 +78,8 @@ func (s *Server) itemEnded(item *Request, place int, err error, took time.Durati
 }
 
 // Identify makes an item the same request as the plain call with this ID and body. A caller
-// that loses the answer to a batch asks again that way, perhaps of a NameNode that knows no
-// batches, and must get the answer that is remembered.
+// that loses the response to a batch asks again that way, perhaps of a NameNode that knows no
+// batches, and must get the response that is remembered.
 func (i *Item[Q, A]) Identify(id dfs.RequestID, body any) (err error) {
 	if id == "" {
 		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")

@@ -75,13 +75,13 @@ func (s *Server) serveChange(item *change, e *Endpoint) {
 			item.Err = dfs.Errorf(dfs.Internal, "internal error; the log of NameNode %s has the details", s.ID)
 		}
 	}()
-	reply, err := s.answerInPlace(&item.Request, &e.Route, e.Class, e.Serve)
+	reply, err := s.respondInPlace(&item.Request, &e.Route, e.Class, e.Serve)
 	if err == nil {
 		item.status = reply.Status
-		item.Answer, err = json.Marshal(reply.Body)
+		item.Response, err = json.Marshal(reply.Body)
 	}
-	if len(item.Answer) > frame.MaxChange {
-		item.Answer, err = nil, dfs.Errorf(dfs.UnknownOutcome, "the response does not fit into a batch; send the request again alone, with the same request ID")
+	if len(item.Response) > frame.MaxChange {
+		item.Response, err = nil, dfs.Errorf(dfs.UnknownOutcome, "the response does not fit into a batch; send the request again alone, with the same request ID")
 	}
 	item.Err = unlessAbandoned(err)
 }

@@ -22,7 +22,7 @@
 //   - requestinfo.go: by what a request is known when it comes again
 //   - batch.go, changes.go: how the items of a batch become requests
 //   - delegations.go: how a read waits for the recall of a delegation
-//   - answer.go, file.go, feed.go: how responses are sent
+//   - response.go, file.go, feed.go: how responses are sent
 //
 // Lock order: Guard.settling, which is held during disk writes, then Guard.changing or the locks of the
 // meta-dir and of the Raft connections. callers.mu and keyShares.mu are leaf locks. Readers of the keyring

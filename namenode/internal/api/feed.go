@@ -44,7 +44,7 @@ func (s *Server) sendFeed(c *Request, next Feed) error {
 			failure = access.Ended(c.By.Credential)
 		}
 		// Even a page without events is sent, which shows when the caller has left.
-		if _, err := admission.Calls.Answer(c.w).Write(formatEvents(&page, failure)); cmp.Or(err, controller.Flush(), failure) != nil {
+		if _, err := admission.Calls.Response(c.w).Write(formatEvents(&page, failure)); cmp.Or(err, controller.Flush(), failure) != nil {
 			break
 		}
 		c.Account.Give(c.Account.Used())

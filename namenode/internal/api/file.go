@@ -32,7 +32,7 @@ func (s *Server) sendFile(w http.ResponseWriter, r *http.Request, f *File) {
 	s.setIdentity(w)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+f.Name+`"`)
-	err := f.Write(&untilStop{answer: filePace.Answer(w), controller: controller, serving: s.Serving})
+	err := f.Write(&untilStop{response: filePace.Response(w), controller: controller, serving: s.Serving})
 	if err == nil {
 		return
 	}
@@ -42,13 +42,13 @@ func (s *Server) sendFile(w http.ResponseWriter, r *http.Request, f *File) {
 
 // untilStop is a writer that fails once the NameNode stops.
 type untilStop struct {
-	answer     *admission.Answer
+	response   *admission.Response
 	controller *http.ResponseController
 	serving    context.Context
 }
 
 func (u *untilStop) Write(b []byte) (int, error) {
-	n, err := u.answer.Write(b)
+	n, err := u.response.Write(b)
 	if err == nil && u.serving.Err() != nil { // the next write might move the deadline on
 		err = errors.New("this NameNode is shutting down")
 	}

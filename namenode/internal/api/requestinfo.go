@@ -25,7 +25,7 @@ func (c *Request) RequestInfo() fsm.RequestInfo {
 // sum is never 0, which stands for a digest that is not known.
 func (c *Request) sum() uint64 {
 	h := sha256.New()
-	if c.By.Key != "" { // so that no key gets the answer that another was given
+	if c.By.Key != "" { // so that no key gets the response that another was given
 		h.Write(binary.LittleEndian.AppendUint64([]byte(c.By.Key+":"), c.By.Generation))
 	}
 	var length [4]byte

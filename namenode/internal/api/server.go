@@ -30,8 +30,8 @@ const (
 	maxHeaderBytes    = 24 << 10 // the longest query, and twice as much as the lines take
 	readHeaderTimeout = 5 * time.Second
 	idleTimeout       = 2 * time.Minute
-	requestTimeout    = 60 * time.Second // from the last byte of the body to the answer
-	writeTimeout      = 15 * time.Second // from the header to the last byte of an answer; see extend
+	requestTimeout    = 60 * time.Second // from the last byte of the body to the response
+	writeTimeout      = 15 * time.Second // from the header to the last byte of a response; see extend
 )
 
 // Request is one request on its way through a handler.
@@ -48,7 +48,7 @@ type Request struct {
 	reads     []dfs.Path // see Reads
 	server    *Server
 	route     *protocol.Route
-	Account   admission.Account // of what the body and the answer take
+	Account   admission.Account // of what the body and the response take
 
 	Caller
 	Paths   []dfs.Path    // that the call names, for the audit log
@@ -162,7 +162,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 }
 
 // around is what happens to every call: limits, identity, the leader rule, and
-// one place where an error becomes an answer.
+// one place where an error becomes a response.
 func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 	class := route.Class
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -191,9 +191,9 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 		s.fail(w, r, err)
 		return
 	}
-	answer, err := s.answerInPlace(c, route, class, serve)
+	response, err := s.respondInPlace(c, route, class, serve)
 	if err == nil {
-		err = s.send(c, answer)
+		err = s.send(c, response)
 	}
 	if err != nil {
 		s.fail(w, r, err)
@@ -220,9 +220,9 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	return c.read(route)
 }
 
-// answerInPlace has a call answered, and gives its place back: to send the answer takes
+// respondInPlace has a call answered, and gives its place back: to send the response takes
 // as long as the caller likes.
-func (s *Server) answerInPlace(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
+func (s *Server) respondInPlace(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
 	defer s.leave(c.Request, class)
 	if key := c.By.Key; key != "" && c.Peer.Role == "" {
 		if err := s.entrance.shares[class].take(key); err != nil {
@@ -331,7 +331,7 @@ func NotLeader() error {
 }
 
 // setIdentity says who answers, and how far it has come. It is the last thing
-// before an answer, so that the applied index is none of earlier.
+// before a response, so that the applied index is none of earlier.
 func (s *Server) setIdentity(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set(protocol.HeaderNodeID, string(s.ID))
@@ -348,7 +348,7 @@ func (s *Server) setIdentity(w http.ResponseWriter) {
 	}
 }
 
-// fail is the one place where an error becomes an answer.
+// fail is the one place where an error becomes a response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.ContentLength != 0 && r.Body != http.NoBody { // all of it, or some, has not come
 		admission.TurnAway(w)
@@ -402,7 +402,7 @@ func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
 	case nil:
-	case http.ErrAbortHandler: // an answer that has begun is to be cut off
+	case http.ErrAbortHandler: // a response that has begun is to be cut off
 		panic(http.ErrAbortHandler)
 	default:
 		s.setIdentity(w)
@@ -469,13 +469,13 @@ func (s *statusRecorder) WriteHeader(status int) {
 	s.ResponseWriter.WriteHeader(status)
 }
 
-// restTimeout is what must be left of writeTimeout when an answer begins.
+// restTimeout is what must be left of writeTimeout when a response begins.
 const restTimeout = 10 * time.Second
 
-// extend gives an answer time to be taken when it took long to make.
+// extend gives a response time to be taken when it took long to make.
 func (s *statusRecorder) extend() {
 	if time.Since(s.started) > writeTimeout-restTimeout {
-		// It fails only when the connection is closed, as the answer will, then.
+		// It fails only when the connection is closed, as the response will, then.
 		_ = http.NewResponseController(s.ResponseWriter).SetWriteDeadline(time.Now().Add(restTimeout))
 	}
 }

@@ -18,7 +18,7 @@ type Config struct {
 	ForgetDrained     time.Duration // after which a drained DataNode that is down is forgotten
 
 	RepairInterval time.Duration // between looks at whether something is to be repaired
-	RepairBeat     time.Duration // between heartbeats while there is: orders travel with the answers
+	RepairBeat     time.Duration // between heartbeats while there is: orders travel with the responses
 	SurveyPause    time.Duration // between looks at all chunks while some lack replicas
 	SurveyCalm     time.Duration // between them when replicas are only to be removed or moved
 	SurveyAnyway   time.Duration // when nothing seems to be wrong

@@ -32,7 +32,7 @@ const (
 
 // Dialer reaches daemons where they are said to be, and has others do so.
 type Dialer interface {
-	Dial(ctx context.Context, url string, want probe.Want) (probe.Answer, probe.Problem)
+	Dial(ctx context.Context, url string, want probe.Want) (probe.Response, probe.Problem)
 	Ask(ctx context.Context, witness probe.Witness, request protocol.ReachRequest) (reached, ok bool)
 }
 
@@ -78,26 +78,26 @@ func (s *Subject) request() protocol.ReachRequest {
 }
 
 // Dial makes the leader's own attempt.
-func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Answer, probe.Problem) {
-	answer, problem := p.Dialer.Dial(ctx, s.URL, s.Want)
+func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Response, probe.Problem) {
+	response, problem := p.Dialer.Dial(ctx, s.URL, s.Want)
 	if problem == "" && s.RaftAddr != "" {
 		problem = p.self.DialRaft(ctx, s.RaftAddr, s.Want)
 	}
-	return answer, problem
+	return response, problem
 }
 
 // See dials a daemon that is to be let in, and asks witnesses.
-func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Answer) {
-	answer, problem := p.Dial(ctx, s)
-	seen := p.sighting(s, answer, problem)
+func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Response) {
+	response, problem := p.Dial(ctx, s)
+	seen := p.sighting(s, response, problem)
 	seen.confirm(p.askWitnesses(ctx, s, seen.enough()))
-	return seen, answer
+	return seen, response
 }
 
 // sighting is what came of the leader's own attempt.
-func (p *Prober) sighting(s Subject, answer probe.Answer, problem probe.Problem) Sightings {
+func (p *Prober) sighting(s Subject, response probe.Response, problem probe.Problem) Sightings {
 	isOwn := s.Want.Role == dfs.RoleDataNode && s.Want.ID == p.ownDataNode
-	return Sightings{leader: p.self.ID, own: problem, starved: isOwn && answer.Slow}
+	return Sightings{leader: p.self.ID, own: problem, starved: isOwn && response.Slow}
 }
 
 // askWitnesses asks other daemons to reach the Subject, until enough of them
@@ -194,10 +194,10 @@ func some[T any](list []T, most int) []T {
 // MustReach refuses to take an address at which the leader, and one more when
 // there is any, does not meet the daemon that is meant. An operator is told what
 // was met, as far as it is of the cluster.
-func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Answer, error) {
-	seen, answer := p.See(ctx, s)
+func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Response, error) {
+	seen, response := p.See(ctx, s)
 	if seen.Admits() {
-		return answer, nil
+		return response, nil
 	}
 	where := s.URL
 	if s.RaftAddr != "" {
@@ -205,14 +205,14 @@ func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Answer, error)
 	}
 	why := DescribeProblem(seen.own)
 	switch {
-	case seen.own == protocol.ReachAnother && answer.ID != s.Want.ID && p.knows(answer.ID):
-		why = fmt.Sprintf("another daemon (%s) responds there", answer.ID)
-	case seen.own == protocol.ReachAnother && answer.ID == s.Want.ID:
-		why = fmt.Sprintf("the daemon there identifies as %s, but has another directory, another cluster or another role", answer.ID)
+	case seen.own == protocol.ReachAnother && response.ID != s.Want.ID && p.knows(response.ID):
+		why = fmt.Sprintf("another daemon (%s) responds there", response.ID)
+	case seen.own == protocol.ReachAnother && response.ID == s.Want.ID:
+		why = fmt.Sprintf("the daemon there identifies as %s, but has another directory, another cluster or another role", response.ID)
 	case seen.own == "":
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
-	return answer, dfs.Errorf(dfs.Unreachable, "%s could not be verified at %s: %s; nothing was changed", s.Want.ID, where, why)
+	return response, dfs.Errorf(dfs.Unreachable, "%s could not be verified at %s: %s; nothing was changed", s.Want.ID, where, why)
 }
 
 // knows tells whether a daemon of this ID is, or was, of the cluster: what it is

@@ -212,7 +212,7 @@ func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
 
 // admission dials a DataNode that does not count.
 func (c *DataNodeContacts) admission(k *contact) {
-	seen, answer := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
+	seen, response := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
 	if c.ctx.Err() != nil {
 		return // what was cut short says nothing
 	}
@@ -220,7 +220,7 @@ func (c *DataNodeContacts) admission(k *contact) {
 	defer c.mu.Unlock()
 	now := time.Now()
 	k.own, k.tried = seen.own == "", now
-	c.note(k, answer)
+	c.note(k, response)
 	if seen.Admits() {
 		k.counts, k.refusal, k.reached = true, nil, c.running()
 		k.problem = seen.Problem(k.claim.URL)
@@ -229,11 +229,11 @@ func (c *DataNodeContacts) admission(k *contact) {
 	c.refuse(k, &seen)
 }
 
-// note takes over what an answer tells besides. The caller holds mu.
-func (c *DataNodeContacts) note(k *contact, answer probe.Answer) {
-	if answer.ID == k.claim.ID {
-		c.noteClock(k.claim.ID, k.skew, answer.Skew)
-		k.version, k.skew = answer.Version, answer.Skew
+// note takes over what a response tells besides. The caller holds mu.
+func (c *DataNodeContacts) note(k *contact, response probe.Response) {
+	if response.ID == k.claim.ID {
+		c.noteClock(k.claim.ID, k.skew, response.Skew)
+		k.version, k.skew = response.Version, response.Skew
 	}
 }
 
@@ -280,12 +280,12 @@ func (c *DataNodeContacts) Lost(id dfs.NodeID) {
 }
 
 // Moved notes a DataNode that was just reached at a new address.
-func (c *DataNodeContacts) Moved(who Claim, answer probe.Answer) {
+func (c *DataNodeContacts) Moved(who Claim, response probe.Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
 	k := &contact{claim: who, counts: true, heard: now, reached: c.running(), tried: now, own: true}
-	c.note(k, answer)
+	c.note(k, response)
 	c.nodes[who.ID], c.moves[who.ID] = k, who.URL
 }
 
@@ -356,7 +356,7 @@ func (c *DataNodeContacts) due() (due []*contact) {
 // dialOwn makes the leader's own attempt at a DataNode that counts.
 func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 	subject := k.claim.Subject(c.self.ClusterID())
-	answer, problem := c.Dial(c.ctx, subject)
+	response, problem := c.Dial(c.ctx, subject)
 	if c.ctx.Err() != nil {
 		return Sightings{}
 	}
@@ -367,11 +367,11 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 		k.lost = now
 	}
 	k.own, k.tried = problem == "", now
-	c.note(k, answer)
+	c.note(k, response)
 	if problem == "" {
 		k.reached, k.problem = c.running(), ""
 	}
-	return c.sighting(subject, answer, problem)
+	return c.sighting(subject, response, problem)
 }
 
 // askAbout asks witnesses about a DataNode that the leader does not reach, and

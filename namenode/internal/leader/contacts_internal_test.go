@@ -54,12 +54,12 @@ func (f *fakeNet) reaches(who dfs.NodeID, url string) bool {
 	return !f.gone[string(who)+" "+url]
 }
 
-func (f *fakeNet) Dial(_ context.Context, url string, want probe.Want) (answer probe.Answer, problem probe.Problem) {
+func (f *fakeNet) Dial(_ context.Context, url string, want probe.Want) (response probe.Response, problem probe.Problem) {
 	if !f.reaches("nn1", url) {
-		return probe.Answer{Slow: f.slow}, protocol.ReachTimeout
+		return probe.Response{Slow: f.slow}, protocol.ReachTimeout
 	}
-	answer.ID = want.ID
-	return answer, ""
+	response.ID = want.ID
+	return response, ""
 }
 
 func (f *fakeNet) Ask(_ context.Context, witness probe.Witness, request protocol.ReachRequest) (reached, ok bool) {

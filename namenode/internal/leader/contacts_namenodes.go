@@ -108,12 +108,12 @@ func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) fellow {
 	var record fsm.Member
 	f.self.Machine.Read(func(s *fsm.State) { record, _ = s.Member(id) })
 	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.self.ClusterID(), Instance: record.Instance}
-	answer, problem := f.Dial(ctx, Subject{URL: url, Want: want})
+	response, problem := f.Dial(ctx, Subject{URL: url, Want: want})
 	if problem != "" {
 		return fellow{problem: (&Sightings{leader: f.self.ID, own: problem}).Problem(url)}
 	}
-	f.noteClock(id, f.of(id).skew, answer.Skew)
-	return fellow{reached: true, problem: clockProblem(answer.Skew, f.self.ID), incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
+	f.noteClock(id, f.of(id).skew, response.Skew)
+	return fellow{reached: true, problem: clockProblem(response.Skew, f.self.ID), incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
 }
 
 // of returns what was last seen of a NameNode.
@@ -133,10 +133,10 @@ func (f *NameNodeContacts) AddSkews(skews map[dfs.NodeID]time.Duration) {
 }
 
 // Joined notes a NameNode that was reached when it was let in.
-func (f *NameNodeContacts) Joined(id dfs.NodeID, answer probe.Answer) {
+func (f *NameNodeContacts) Joined(id dfs.NodeID, response probe.Response) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
+	f.known[id] = fellow{reached: true, incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
 }
 
 // handOverIfUnreachable hands the leadership over when all that can be asked say that they do not

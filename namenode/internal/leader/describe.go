@@ -9,23 +9,23 @@ import (
 
 // DescribeNodes returns all DataNodes.
 func (c *Current) DescribeNodes() protocol.NodesReply {
-	answer := protocol.NodesReply{Nodes: []protocol.NodeInfo{}}
+	response := protocol.NodesReply{Nodes: []protocol.NodeInfo{}}
 	for _, node := range KnownNodes(c.self.State, c.Leading()) {
-		answer.Nodes = append(answer.Nodes, NodeInfo(&node))
+		response.Nodes = append(response.Nodes, NodeInfo(&node))
 	}
 	if l := c.Leading(); l != nil {
-		described := make([]health.DataNode, len(answer.Nodes))
-		for i := range answer.Nodes {
-			n := &answer.Nodes[i]
+		described := make([]health.DataNode, len(response.Nodes))
+		for i := range response.Nodes {
+			n := &response.Nodes[i]
 			l.Contacts.Show(n)
 			described[i] = health.DataNode{ID: string(n.ID), State: n.State, Writable: n.Writable, Free: n.Free}
 			l.Contacts.Describe(&described[i])
 		}
 		for i, share := range health.FreeShares(described) {
-			answer.Nodes[i].SharedFree = answer.Nodes[i].Free - share
+			response.Nodes[i].SharedFree = response.Nodes[i].Free - share
 		}
 	}
-	return answer
+	return response
 }
 
 // NodeInfo describes a row of the DataNode table.

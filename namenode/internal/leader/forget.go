@@ -25,7 +25,7 @@ func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, reque
 		return err
 	}
 	defer v.turn.release()
-	if err, answered := v.remembered(request, new(fsm.ForgetNode)); answered {
+	if err, responded := v.remembered(request, new(fsm.ForgetNode)); responded {
 		return err
 	}
 	node, err := v.dataNode(ctx, id)

@@ -130,9 +130,9 @@ func (g *group) clock() (clock time.Time) {
 	return clock
 }
 
-// remembered returns the answer that a request got before, if any.
+// remembered returns the response that a request got before, if any.
 func (g *group) remembered(request fsm.RequestInfo, command fsm.Command) (err error, known bool) {
-	g.Read(func(s *fsm.State) { _, err, known = s.Answer(request, command) })
+	g.Read(func(s *fsm.State) { _, err, known = s.Response(request, command) })
 	return err, known
 }
 

@@ -263,7 +263,7 @@ func (l *leader) start(ids ...dfs.NodeID) (nodes []*dataNode) {
 	l.register(ids...)
 	for _, id := range ids {
 		n := &dataNode{id: id, says: fsm.NodeReport{Incarnation: 1, Capacity: 1 << 40, Free: 1 << 39, Writable: true}}
-		l.Contacts.Moved(Claim{ID: id}, probe.Answer{})
+		l.Contacts.Moved(Claim{ID: id}, probe.Response{})
 		l.resume(n)
 		nodes = append(nodes, n)
 	}

@@ -30,7 +30,7 @@ func (d *Repair) UnderWay() (copies, trims int) {
 }
 
 // Beat returns how long a DataNode may wait before its next heartbeat. Orders
-// travel with the answers, so it is less while there are orders or may be some soon.
+// travel with the responses, so it is less while there are orders or may be some soon.
 func (d *Leader) Beat() time.Duration {
 	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
 	report := d.Repair.Surveyed()

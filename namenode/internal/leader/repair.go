@@ -129,7 +129,7 @@ func countDown(nodes []fsm.Node) (down int) {
 }
 
 // Refill plans again when a DataNode has reported: there may be
-// room for more orders, and its answer can carry them. A DataNode that goes without
+// room for more orders, and its response can carry them. A DataNode that goes without
 // may run out of work until its next heartbeat, so only their cost limits refills.
 func (d *Repair) Refill() {
 	d.mu.Lock()

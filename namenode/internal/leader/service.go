@@ -43,7 +43,7 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	if err != nil {
 		return node, err
 	}
-	if _, answered := v.remembered(request, new(fsm.SetService)); answered {
+	if _, responded := v.remembered(request, new(fsm.SetService)); responded {
 		return node, nil
 	}
 	to := change(node.Service)

@@ -231,24 +231,24 @@ func TestReportsShareAnEntry(t *testing.T) {
 		r := newReports(g.group(), newLiveness(g.group(), DefaultConfig(), nil), DefaultConfig().HeartbeatInterval)
 		go func() { _ = r.collect() }()
 		before := len(g.proposed)
-		answers := make([]error, 5)
-		for i := range answers {
+		responses := make([]error, 5)
+		for i := range responses {
 			go func() {
 				report := Report{Node: fsm.NodeNum(i), Incarnation: 1, Seq: 1, Instance: "dn" + string(rune('0'+i))}
 				if i == 3 {
 					report.Instance = "another"
 				}
-				_, answers[i] = r.Take(t.Context(), report)
+				_, responses[i] = r.Take(t.Context(), report)
 			}()
 		}
 		time.Sleep(reportWindow)
 		synctest.Wait()
 		for i, want := range []dfs.Code{dfs.Unavailable, "", "", dfs.Conflict, dfs.Unavailable} {
-			if answers[i] == nil && want == "" {
+			if responses[i] == nil && want == "" {
 				continue
 			}
-			if got := dfs.CodeOf(answers[i]); got != want {
-				t.Errorf("report of number %d: %v; want %q", i, answers[i], want)
+			if got := dfs.CodeOf(responses[i]); got != want {
+				t.Errorf("report of number %d: %v; want %q", i, responses[i], want)
 			}
 		}
 		if entries := g.proposed[before:]; len(entries) != 1 || len(entries[0].(*fsm.Heartbeats).Reports) != 2 {

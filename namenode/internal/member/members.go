@@ -102,22 +102,22 @@ func (n *Self) AskMembers(ctx context.Context) []protocol.UpgradeMember {
 	if err != nil {
 		return []protocol.UpgradeMember{{ID: n.ID, Problem: dfs.MessageOf(err)}}
 	}
-	answers := make([]protocol.UpgradeMember, len(infos))
+	responses := make([]protocol.UpgradeMember, len(infos))
 	for i, info := range infos {
-		answer := protocol.UpgradeMember{
+		response := protocol.UpgradeMember{
 			ID: info.Member.ID, Version: dfs.SaidVersion(info.PeerInfo.Version),
 			MinLevel: info.PeerInfo.Levels.Min, MaxLevel: info.PeerInfo.Levels.Max,
 		}
 		switch {
-		case answer.ID == n.ID:
-			answer.Version, answer.MinLevel, answer.MaxLevel = dfs.Version, fsm.MinLevel, fsm.MaxLevel
+		case response.ID == n.ID:
+			response.Version, response.MinLevel, response.MaxLevel = dfs.Version, fsm.MinLevel, fsm.MaxLevel
 		case info.Err != nil:
-			n.Logger.Debug("a member does not say what it supports", "id", answer.ID, "error", dfs.DetailOf(info.Err))
-			answer = protocol.UpgradeMember{ID: answer.ID, Problem: silence(&info.Member, info.Err)}
+			n.Logger.Debug("a member does not say what it supports", "id", response.ID, "error", dfs.DetailOf(info.Err))
+			response = protocol.UpgradeMember{ID: response.ID, Problem: silence(&info.Member, info.Err)}
 		}
-		answers[i] = answer
+		responses[i] = response
 	}
-	return answers
+	return responses
 }
 
 // silence says why a member could not be asked, and nothing of what it said.

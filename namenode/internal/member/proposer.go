@@ -92,8 +92,8 @@ func fitting(commands [][]byte) int {
 // apply puts commands into the log as one entry. When that fails, it fails
 // for all of them alike.
 func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
-	answer, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
-	outcomes, _ := answer.([]fsm.Outcome)
+	response, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
+	outcomes, _ := response.([]fsm.Outcome)
 	if err == nil && len(outcomes) == len(commands) {
 		return outcomes
 	}
@@ -101,7 +101,7 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
 	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
 		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode is stopping: %w); retry with the same request ID", halted)
 	case err == nil:
-		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), answer)
+		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), response)
 	}
 	outcomes = make([]fsm.Outcome, len(commands))
 	for i := range outcomes {
@@ -170,7 +170,7 @@ func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	}
 }
 
-// encode returns the bytes of a command for the log, or else the answer that it gets without.
+// encode returns the bytes of a command for the log, or else the response that it gets without.
 func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte, fsm.Result, error) {
 	// Tasks, which have no request, may use what is left: they keep the cluster
 	// together, and need little.
@@ -249,10 +249,10 @@ func (p *Proposer) memory(weight int64) error {
 	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give more memory to the NameNodes that 'dfs status' names", weight>>20, limit>>20)
 }
 
-// Remembered returns the answer that the request got before, if any. Command
+// Remembered returns the response that the request got before, if any. Command
 // is one of the kind that the request asks for; it may be empty.
 func (p *Proposer) Remembered(request fsm.RequestInfo, command fsm.Command) (result fsm.Result, err error, known bool) {
-	p.Read(func(s *fsm.State) { result, err, known = s.Answer(request, command) })
+	p.Read(func(s *fsm.State) { result, err, known = s.Response(request, command) })
 	return result, err, known
 }
 

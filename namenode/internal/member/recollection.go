@@ -17,7 +17,7 @@ const (
 	requestDelay   = 2 * time.Second // that a request may be on its way here
 )
 
-// recollection is since when this NameNode remembers the answers to all requests.
+// recollection is since when this NameNode remembers the responses to all requests.
 // The state knows that by log indexes, a client that asks again by the clock: so
 // it is noted from time to time how far the log had been applied. An entry is
 // applied here after it was anywhere proposed, so what this says is never too

@@ -26,7 +26,7 @@ func askForText(h http.Header) {
 }
 
 func keepClusterGauges(response *http.Response) error {
-	text, err := io.ReadAll(io.LimitReader(response.Body, protocol.Metrics.Answer.Bytes))
+	text, err := io.ReadAll(io.LimitReader(response.Body, protocol.Metrics.ResponseLimit.Bytes))
 	if err := errors.Join(err, response.Body.Close()); err != nil {
 		return err
 	}

@@ -149,12 +149,12 @@ func (b *pacedBody) Read(p []byte) (int, error) {
 // pacedWriter bounds the time of each write. The NameNode bounds that of the whole.
 type pacedWriter struct {
 	http.ResponseWriter
-	answer *admission.Answer
+	response *admission.Response
 }
 
 func (w pacedWriter) Write(p []byte) (int, error) {
-	w.answer.Restart()
-	return w.answer.Write(p)
+	w.response.Restart()
+	return w.response.Write(p)
 }
 
 func (w pacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -70,7 +70,7 @@ func pass(upstream *httputil.ReverseProxy, w http.ResponseWriter, request *http.
 			return
 		}
 	}
-	upstream.ServeHTTP(pacedWriter{w, pace.Answer(w)}, request)
+	upstream.ServeHTTP(pacedWriter{w, pace.Response(w)}, request)
 }
 
 // redirect sends a caller to the leader. While none is known it names any member, which may know better.

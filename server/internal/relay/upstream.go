@@ -21,7 +21,7 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second // for each NameNode, with the handshake
-	// responseTimeout is how long a NameNode may take to begin the answer to a question.
+	// responseTimeout is how long a NameNode may take to begin the response to a question.
 	responseTimeout = 20 * time.Second
 	idleTimeout     = 30 * time.Second // of a kept connection
 )

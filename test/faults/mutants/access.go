@@ -61,7 +61,7 @@ func ofPermissions() []Mutant {
 			cut{"put-ends-with-its-secret", "again = stale ||", "again = stale && false ||"},
 		),
 		in("internal/rpc/probe/desk.go", "internal/rpc/probe", "TestWitnessThatIsBehind", "it is behind",
-			cut{"witness-that-is-behind-denies", "; answer.Refuses {", "; answer.Refuses && false {"},
+			cut{"witness-that-is-behind-denies", "; response.Refuses {", "; response.Refuses && false {"},
 		),
 		in("internal/rpc/probe/dial.go", "internal/rpc/probe", "TestWitnessThatIsBehind", "another cluster's",
 			cut{"witness-takes-any-cluster", "|| w.ClusterID == cluster)", "|| true)"},

@@ -4,7 +4,7 @@ import "slices"
 
 // ofAdmission are bugs in who is served, for how long others wait, and what it costs.
 func ofAdmission() []Mutant {
-	return slices.Concat(ofEntrances(), ofShares(), ofPaces(), ofUnreadAnswers())
+	return slices.Concat(ofEntrances(), ofShares(), ofPaces(), ofUnreadResponses())
 }
 
 // ofEntrances are bugs in how a NameNode lets calls in and answers out.
@@ -50,7 +50,7 @@ func ofEntrances() []Mutant {
 		{
 			Name: "done-and-refused-for-memory",
 			Edits: []Edit{{
-				File: "namenode/internal/api/answer.go",
+				File: "namenode/internal/api/response.go",
 				Old:  "if c.Method == http.MethodGet {",
 				New:  "if c.Method != \"\" {",
 			}},
@@ -190,8 +190,8 @@ func ofPaces() []Mutant {
 	}
 }
 
-// ofUnreadAnswers are bugs in what a caller costs who does not read.
-func ofUnreadAnswers() []Mutant {
+// ofUnreadResponses are bugs in what a caller costs who does not read.
+func ofUnreadResponses() []Mutant {
 	gathering := in("datanode/get.go", "datanode", "TestDownloadsThatGatherAreBounded", "downloads gather",
 		cut{"all-downloads-gather", "conn = nil //", "//"},
 		cut{"no-download-gathers", "edge.Gather(conn, min(end-at, transferBuffer))", "min(end-at, transferBuffer)"},

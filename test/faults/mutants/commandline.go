@@ -161,11 +161,11 @@ func ofBelief() []Mutant {
 		{
 			Name: "lists-of-any-length",
 			Edits: []Edit{{
-				File: "internal/rpc/leader/answer.go",
+				File: "internal/rpc/leader/response.go",
 				Old:  "\t\tif d.made.Len() == d.Elements {",
 				New:  "\t\tif d.made.Len() < 0 {",
 			}, {
-				File: "internal/rpc/leader/answer.go",
+				File: "internal/rpc/leader/response.go",
 				Old:  "d.made.Grow(min(i, d.Elements-i))",
 				New:  "d.made.Grow(i)",
 			}},

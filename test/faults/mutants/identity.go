@@ -7,8 +7,8 @@ func ofIdentity() []Mutant {
 			Name: "seat-without-dialling-back",
 			Edits: []Edit{{
 				File: "cluster/internal/seat/seat.go",
-				Old:  "if verdict == wire.StatusOK && !sure && t.answersFor(s, c, check, said) {",
-				New:  "if verdict == wire.StatusOK && !sure && t.answersFor(s, c, check, said) && sure {",
+				Old:  "if verdict == wire.StatusOK && !sure && t.respondsFor(s, c, check, said) {",
+				New:  "if verdict == wire.StatusOK && !sure && t.respondsFor(s, c, check, said) && sure {",
 			}},
 			Scenario: "TestSeatOfTheOneThatAnswers", Package: "cluster/internal/seat", Symptom: `status 0 instead of 5`,
 		},
@@ -181,7 +181,7 @@ func ofRevival() []Mutant {
 			Name: "forged-heartbeat-ends-a-namenode",
 			Edits: []Edit{{
 				File: "namenode/internal/api/nodes/datanodes_history.go",
-				Old:  "case !later(answer.Generation, answer.Term) ||",
+				Old:  "case !later(response.Generation, response.Term) ||",
 				New:  "case false &&",
 			}},
 			Scenario: "TestOldCopyLeads", Package: "namenode", Symptom: `it ends: true`,
@@ -213,7 +213,7 @@ func ofRevival() []Mutant {
 		},
 		{
 			Name:     "replaced-majority-leads",
-			Edits:    []Edit{{File: "cluster/identity.go", Old: "answer.Info.Generation > n.generation()", New: "answer.Info.Generation < n.generation()"}},
+			Edits:    []Edit{{File: "cluster/identity.go", Old: "response.Info.Generation > n.generation()", New: "response.Info.Generation < n.generation()"}},
 			Scenario: "TestReplacedMajorityDoesNotLead", Package: "cluster", Symptom: `has taken over`,
 		},
 		{

@@ -28,7 +28,7 @@ func ofLeaderSync() []Mutant {
 		},
 		{
 			Name:     "broken-response-is-not-held",
-			Edits:    []Edit{{File: "cluster/internal/raftport/pipeline.go", Old: "good := response", New: "good := answer.Error() == nil && response"}},
+			Edits:    []Edit{{File: "cluster/internal/raftport/pipeline.go", Old: "good := response", New: "good := resp.Error() == nil && response"}},
 			Scenario: "TestPipelineChecksAResponseThatBrokeOff", Package: "cluster/internal/raftport", Symptom: `a success that was not checked`,
 		},
 		{

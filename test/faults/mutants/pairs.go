@@ -20,7 +20,7 @@ func ofPairs() []Mutant {
 		},
 		{
 			Name:    "drain-that-does-not-ask",
-			Edits:   []Edit{{File: store + "/move.go", Old: "stripes.forDrain(chunk.id)", New: "moveRule{answer: stripes}"}},
+			Edits:   []Edit{{File: store + "/move.go", Old: "stripes.forDrain(chunk.id)", New: "moveRule{response: stripes}"}},
 			Package: store, Scenario: "TestADrainKeepsPairsApart", Symptom: `--- FAIL: TestADrainKeepsPairsApart`,
 		},
 		{

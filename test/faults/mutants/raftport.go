@@ -71,7 +71,7 @@ func ofRaftSenders() []Mutant {
 			"h.Kind == wire.KindRaft && known && !is {", "h.Kind == wire.KindRaft && known && !is && h.ID == \"\" {",
 			"TestStrangers", `a stranger in version`),
 		raftBug("raft-takes-strangers-at-their-word", "internal/raftport/vouch.go",
-			"case answered > 0:\n\t\treturn false", "case answered > 0:\n\t\treturn true",
+			"case responded > 0:\n\t\treturn false", "case responded > 0:\n\t\treturn true",
 			"internal/raftport.TestVouching", `another member says no: true`),
 		raftBug("raft-strangers-answer-for-another-process", "internal/raftport/vouch.go",
 			"found.Incarnation.Nonce == h.Incarnation.Nonce", "found.Incarnation.Nonce != 0",

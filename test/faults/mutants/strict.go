@@ -21,7 +21,7 @@ func ofStrict() []Mutant {
 		one("unknown-fields-passed-over", "internal/protocol/header.go",
 			"return !r.Is(Lenient)", "return r.Is(Lenient) && false", namenode, "TestBadInput", `misspelt|unknown admin field`),
 		one("later-heartbeats-refused", "internal/protocol/routes.go",
-			"inventoryBody, largeAnswer, noQuery, Lenient}", "inventoryBody, largeAnswer, noQuery, 0}", namenode, "TestReportsMayGrow", `of_a_later_version`),
+			"inventoryBody, largeResponse, noQuery, Lenient}", "inventoryBody, largeResponse, noQuery, 0}", namenode, "TestReportsMayGrow", `of_a_later_version`),
 		one("commit-of-nothing-said", "namenode/internal/api/namespace/commit.go",
 			"if request.Chunks == nil && len(upload.Allocated) > 0 {", "if false {", namenode, "TestCommitOfNothingSaid", `the file appeared`),
 		one("required-fields-missing", "internal/protocol/scan.go",

@@ -93,7 +93,7 @@ func (s *S3) Presign(ctx context.Context, method, target string, at time.Time) (
 	return strings.TrimPrefix(url, s.URL), err
 }
 
-// Answer is what came of a request. Status is 0 when Err says why there was no whole answer.
+// Answer is what came of a request. Status is 0 when Err says why there was no whole response.
 type Answer struct {
 	Status int
 	Header http.Header
@@ -135,7 +135,7 @@ func (s *S3) Do(ctx context.Context, method, target string, body []byte, headers
 	return s.Fetch(r)
 }
 
-// Send writes the body of the answer to w.
+// Send writes the body of the response to w.
 func (s *S3) Send(r *http.Request, w io.Writer) Answer {
 	response, err := s.http.Do(r)
 	if err != nil {

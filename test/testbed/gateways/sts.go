@@ -39,7 +39,7 @@ func (s *S3) STS(ctx context.Context, action string, parameters ...string) Answe
 	return s.Fetch(r)
 }
 
-// Fetch sends a request, and keeps the body of the answer.
+// Fetch sends a request, and keeps the body of the response.
 func (s *S3) Fetch(r *http.Request) Answer {
 	var got bytes.Buffer
 	a := s.Send(r, &got)

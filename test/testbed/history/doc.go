@@ -9,5 +9,5 @@
 // the namespace (model.go), renames across directories included.
 //
 // A call whose outcome is unknown may have had its effect at any time after it
-// began, or not at all. A read without an answer says nothing and is left out.
+// began, or not at all. A read without a response says nothing and is left out.
 package history

@@ -12,8 +12,8 @@ import (
 )
 
 // op is a call from one moment to another.
-func op(from, to int64, call Request, answer Answer) porcupine.Operation {
-	return porcupine.Operation{Input: call, Call: from, Output: answer, Return: to}
+func op(from, to int64, call Request, response Answer) porcupine.Operation {
+	return porcupine.Operation{Input: call, Call: from, Output: response, Return: to}
 }
 
 const forever = 1 << 60

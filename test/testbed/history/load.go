@@ -201,18 +201,18 @@ func (l *Load) read(ctx context.Context, c *client.Client, path string) Answer {
 }
 
 func (l *Load) list(ctx context.Context, c *client.Client, dir int) Answer {
-	var answer Answer
+	var response Answer
 	for entry, err := range c.List(ctx, l.path(DirName(dir))) {
 		if err != nil {
 			return Answer{Unknown: true}
 		}
 		for name := range Names {
 			if entry.Name == fmt.Sprintf("f%d", name) {
-				answer.Listing[name] = Tag(entry.Size)
+				response.Listing[name] = Tag(entry.Size)
 			}
 		}
 	}
-	return answer
+	return response
 }
 
 // Content returns what the file with a tag contains: as many bytes as the tag

@@ -98,8 +98,8 @@ func model() porcupine.Model {
 
 // step returns the states in which the call can have left a world: none when it
 // cannot have been answered so.
-func step(s State, call Request, answer Answer) []any {
-	if answer.Unknown {
+func step(s State, call Request, response Answer) []any {
+	if response.Unknown {
 		after, ok := effect(s, call)
 		if !ok || after == s {
 			return []any{s}
@@ -107,10 +107,10 @@ func step(s State, call Request, answer Answer) []any {
 		return []any{s, after}
 	}
 	if !call.Kind.Mutates() {
-		return same(s, matches(s, call, answer))
+		return same(s, matches(s, call, response))
 	}
 	after, possible := effect(s, call)
-	switch answer.Code {
+	switch response.Code {
 	case "":
 		if possible {
 			return []any{after}
@@ -170,13 +170,13 @@ func effect(s State, call Request) (State, bool) {
 }
 
 // matches tells whether a reader can have seen this in s.
-func matches(s State, call Request, answer Answer) bool {
+func matches(s State, call Request, response Answer) bool {
 	if call.Kind == List {
-		return answer.Code == "" && slices.Equal(answer.Listing[:], s[call.Dir*Names:(call.Dir+1)*Names])
+		return response.Code == "" && slices.Equal(response.Listing[:], s[call.Dir*Names:(call.Dir+1)*Names])
 	}
-	switch answer.Code {
+	switch response.Code {
 	case "":
-		return answer.Tag != 0 && s[call.Path] == answer.Tag
+		return response.Tag != 0 && s[call.Path] == response.Tag
 	case dfs.NotFound:
 		return s[call.Path] == 0
 	}
@@ -190,7 +190,7 @@ func same(s State, possible bool) []any {
 	return nil
 }
 
-func describe(call Request, answer Answer) string {
+func describe(call Request, response Answer) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s ", call.Kind)
 	switch call.Kind {
@@ -206,14 +206,14 @@ func describe(call Request, answer Answer) string {
 		fmt.Fprint(&b, call.Path)
 	}
 	switch {
-	case answer.Unknown:
+	case response.Unknown:
 		b.WriteString(": unknown")
-	case answer.Code != "":
-		fmt.Fprintf(&b, ": %s", answer.Code)
+	case response.Code != "":
+		fmt.Fprintf(&b, ": %s", response.Code)
 	case call.Kind == List:
-		fmt.Fprintf(&b, ": %v", answer.Listing)
+		fmt.Fprintf(&b, ": %v", response.Listing)
 	case !call.Kind.Mutates():
-		fmt.Fprintf(&b, ": %d", answer.Tag)
+		fmt.Fprintf(&b, ": %d", response.Tag)
 	}
 	return b.String()
 }

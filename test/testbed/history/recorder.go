@@ -19,34 +19,34 @@ type Recorder struct {
 	began    time.Time
 	calls    []porcupine.Operation
 	finished []time.Duration // since began, of the calls with a known outcome
-	failed   int             // calls without an answer of the namespace; guarded by mu
+	failed   int             // calls without a response of the namespace; guarded by mu
 }
 
 // NewRecorder returns a recorder without calls.
 func NewRecorder() *Recorder { return &Recorder{began: time.Now()} }
 
-// Do makes a call and writes it down. A read that gets no answer is left out:
+// Do makes a call and writes it down. A read that gets no response is left out:
 // do says so with Unknown.
 func (r *Recorder) Do(client int, call Request, do func() Answer) Answer {
 	from := time.Since(r.began)
-	answer := do()
+	response := do()
 	to := time.Since(r.began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	end := int64(to)
-	if answer.Unknown && answer.Code != dfs.NotFound || answer.Code != "" && lost(&dfs.Error{Code: answer.Code}) {
+	if response.Unknown && response.Code != dfs.NotFound || response.Code != "" && lost(&dfs.Error{Code: response.Code}) {
 		r.failed++
 	}
-	if answer.Unknown {
+	if response.Unknown {
 		if !call.Kind.Mutates() {
-			return answer
+			return response
 		}
 		end = math.MaxInt64 // it may still happen
 	} else {
 		r.finished = append(r.finished, to)
 	}
-	r.calls = append(r.calls, porcupine.Operation{ClientId: client, Input: call, Call: int64(from), Output: answer, Return: end})
-	return answer
+	r.calls = append(r.calls, porcupine.Operation{ClientId: client, Input: call, Call: int64(from), Output: response, Return: end})
+	return response
 }
 
 // Failed returns how many calls, reads included, have failed for another reason than what
@@ -65,7 +65,7 @@ func (r *Recorder) Counts() (all, unknown int) {
 	return len(r.calls), len(r.calls) - len(r.finished)
 }
 
-// Finished returns when calls got their answers, in no order.
+// Finished returns when calls got their responses, in no order.
 func (r *Recorder) Finished() []time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()

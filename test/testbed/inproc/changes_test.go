@@ -49,7 +49,7 @@ func TestEachChangeIsJudged(t *testing.T) {
 		for range 2 { // the second time they get the remembered responses
 			outcomes := inBatch(t, alice, nn+"/batch/change", &frame.Changes, changes,
 				"", "", dfs.Forbidden, dfs.Invalid, dfs.Invalid, dfs.Invalid, dfs.Invalid, dfs.UnknownOutcome)
-			if got := string(outcomes[0].Answer); got != `{"path":"/a/new"}` || outcomes[8].Err != frame.ErrAlone || outcomes[9].Err != frame.ErrAlone {
+			if got := string(outcomes[0].Response); got != `{"path":"/a/new"}` || outcomes[8].Err != frame.ErrAlone || outcomes[9].Err != frame.ErrAlone {
 				t.Fatalf(`%s, %v, %v; want "/a/new", and the others to be left alone`, got, outcomes[8].Err, outcomes[9].Err)
 			}
 		}

@@ -112,7 +112,7 @@ func (d *denial) change(known []client.Entry) error {
 
 // ask sends what is known of a file to every route that reads, and returns the responses.
 func (d *denial) ask(e client.Entry, version string) map[string]string {
-	answers := make(map[string]string)
+	responses := make(map[string]string)
 	ctx, key := d.t.Context(), path.Base(e.Path)
 	for _, route := range protocol.Routes() {
 		if route.Permission != protocol.Read || route.Server != dfs.RoleNameNode || route.Method != http.MethodGet || route == protocol.Events {
@@ -134,17 +134,17 @@ func (d *denial) ask(e client.Entry, version string) map[string]string {
 				query.Set(name, values[name])
 			}
 		}
-		answers[route.Pattern] = d.send(http.MethodGet, route.Pattern+"?"+query.Encode(), "")
+		responses[route.Pattern] = d.send(http.MethodGet, route.Pattern+"?"+query.Encode(), "")
 	}
-	answers[protocol.Relocate.Pattern] = d.send(http.MethodPost, protocol.Relocate.Pattern, guessedChunks(d.t, e.Path))
+	responses[protocol.Relocate.Pattern] = d.send(http.MethodPost, protocol.Relocate.Pattern, guessedChunks(d.t, e.Path))
 	if layout, err := d.bob.Layout(ctx, e.Path); err == nil {
-		answers[protocol.BatchGet.Pattern] = d.chunksOf(layout)
+		responses[protocol.BatchGet.Pattern] = d.chunksOf(layout)
 	}
 	if file, _, err := d.bob.Bucket(d.top).Open(ctx, e.Path[len(d.top)+1:], version); err == nil {
-		answers[protocol.BatchObject.Pattern] = d.chunksOf(file.Layout())
+		responses[protocol.BatchObject.Pattern] = d.chunksOf(file.Layout())
 		must(d.t, file.Close())
 	}
-	return answers
+	return responses
 }
 
 // guessedChunks is a request to relocate the chunks with the lowest IDs, as if a file had had them.
@@ -163,10 +163,10 @@ func (d *denial) search(known []client.Entry) {
 		if e.Size != int64(len(markedContent)) {
 			return
 		}
-		for route, answer := range d.ask(e, version) {
-			leaks := func(mark string) bool { return strings.Contains(answer, mark) }
+		for route, response := range d.ask(e, version) {
+			leaks := func(mark string) bool { return strings.Contains(response, mark) }
 			if slices.ContainsFunc(d.marks, leaks) {
-				d.t.Fatalf("%s gives the content of %s, version %q: %s", route, e.Path, version, answer)
+				d.t.Fatalf("%s gives the content of %s, version %q: %s", route, e.Path, version, response)
 			}
 		}
 	}
@@ -203,15 +203,15 @@ func TestNoRouteGivesDeniedContent(t *testing.T) {
 		}
 
 		control := d.store("/control/f", "readable")
-		answers := d.ask(d.entries(d.top)[0], "")
+		responses := d.ask(d.entries(d.top)[0], "")
 		for _, route := range []protocol.Route{protocol.GetFile, protocol.GetObject, protocol.BatchGet, protocol.BatchObject} {
-			if !strings.Contains(answers[route.Pattern], control) {
-				t.Fatalf("a leak through %s would be overlooked: %s", route.Pattern, answers[route.Pattern])
+			if !strings.Contains(responses[route.Pattern], control) {
+				t.Fatalf("a leak through %s would be overlooked: %s", route.Pattern, responses[route.Pattern])
 			}
 		}
 		withoutChunks := []protocol.Route{protocol.Preflight, protocol.ReportUnreachable, protocol.Events, protocol.BatchStat, protocol.BatchList, protocol.BatchTree, protocol.BatchObjects}
 		for _, route := range protocol.Routes() {
-			if route.Permission == protocol.Read && route.Server == dfs.RoleNameNode && answers[route.Pattern] == "" && !slices.Contains(withoutChunks, route) {
+			if route.Permission == protocol.Read && route.Server == dfs.RoleNameNode && responses[route.Pattern] == "" && !slices.Contains(withoutChunks, route) {
 				t.Errorf("%s %s is not tried: add it to ask", route.Method, route.Pattern)
 			}
 		}

@@ -46,8 +46,8 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 		for _, path := range []string{"/t12", "/t12/", "t12/f", "%2Ft12%2Ff", "/t1/../t12/f", "/t1%2F..%2Ft12", "//t12"} {
 			for _, call := range []string{"GET /stat", "GET /list", "GET /files", "DELETE /files"} {
 				method, route, _ := strings.Cut(call, " ")
-				if code, answer := alice.call(t, method, nn+route+"?path="+path, ""); code != dfs.NotFound && code != dfs.Invalid {
-					t.Errorf("%s %s: %s", call, path, answer)
+				if code, response := alice.call(t, method, nn+route+"?path="+path, ""); code != dfs.NotFound && code != dfs.Invalid {
+					t.Errorf("%s %s: %s", call, path, response)
 				}
 			}
 		}
@@ -197,8 +197,8 @@ func TestUploadOutlivesItsTickets(t *testing.T) {
 		at := layout.Chunks[0].Locations[0]
 		curl, url := visitor{header: http.Header{protocol.HeaderGrant: {at.Ticket}}}, at.URL+"/chunks/"+layout.Chunks[0].ID
 		virtual.Eventually(t, "the ticket expires", func() bool {
-			_, answer := curl.call(t, "GET", url, "")
-			return strings.Contains(answer, "has expired")
+			_, response := curl.call(t, "GET", url, "")
+			return strings.Contains(response, "has expired")
 		})
 		_, err = w.Write(data[200<<10:])
 		if err := errors.Join(err, w.Close()); err != nil {

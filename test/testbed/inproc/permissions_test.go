@@ -117,22 +117,22 @@ func (v visitor) call(t *testing.T, method, url, body string) (dfs.Code, string)
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
+	resp, err := io.ReadAll(response.Body)
 	if err != nil || response.Header.Get("X-Content-Type-Options") != "nosniff" {
-		t.Fatalf("%s %s: %v, %v, %s", method, url, err, response.Header, answer)
+		t.Fatalf("%s %s: %v, %v, %s", method, url, err, response.Header, resp)
 	}
-	_, refusal, _ := strings.Cut(string(answer), `{"error":{"code":"`)
+	_, refusal, _ := strings.Cut(string(resp), `{"error":{"code":"`)
 	code, _, _ := strings.Cut(refusal, `"`)
-	return dfs.Code(code), string(answer)
+	return dfs.Code(code), string(resp)
 }
 
 func (v visitor) expect(t *testing.T, want dfs.Code, method, url, body string) string {
 	t.Helper()
-	got, answer := v.call(t, method, url, body)
+	got, response := v.call(t, method, url, body)
 	if got != want {
-		t.Errorf("%s %s %s: %s; want %q", method, url, body, answer, want)
+		t.Errorf("%s %s %s: %s; want %q", method, url, body, response, want)
 	}
-	return answer
+	return response
 }
 
 // walk calls a route. Its parameter is one that none knows, so who
@@ -143,8 +143,8 @@ func (v visitor) walk(t *testing.T, name, baseURL string, route protocol.Route, 
 		want = "" // probes may add what they like
 	}
 	url := baseURL + strings.Replace(route.Pattern, "{id}", dfs.ChunkID(7).String(), 1) + "?nobody=knows"
-	if got, answer := v.call(t, route.Method, url, ""); got != want {
-		t.Errorf("%s at %s %s: %.200q; want %q", name, route.Method, route.Pattern, answer, want)
+	if got, response := v.call(t, route.Method, url, ""); got != want {
+		t.Errorf("%s at %s %s: %.200q; want %q", name, route.Method, route.Pattern, response, want)
 	}
 }
 

@@ -51,8 +51,8 @@ func TestWorkOutlivesItsSecret(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 2)
 		key := inproc.NewKey(t, c, "alice", "write:/")
 		virtual.Eventually(t, "small files get chunks from a pool", func() bool {
-			answer := visitor{bearer: key}.expect(t, "", "POST", cluster.URLs()[0]+"/files", `{"path":"/probe","num_chunks":1,"single":true}`)
-			return decoded[protocol.Allocation](t, answer).Pool != 0
+			response := visitor{bearer: key}.expect(t, "", "POST", cluster.URLs()[0]+"/files", `{"path":"/probe","num_chunks":1,"single":true}`)
+			return decoded[protocol.Allocation](t, response).Pool != 0
 		})
 		works := map[string]struct {
 			do   work

@@ -158,12 +158,12 @@ func (h *Host) roundTrip(ctx context.Context, port int) error {
 		took := time.Until(n.arrival(way)) + time.Until(n.arrival(way.reverse()))
 		changed := n.changed
 		n.mu.Unlock()
-		var answered <-chan time.Time
+		var responded <-chan time.Time
 		if connects {
-			answered = time.After(took)
+			responded = time.After(took)
 		}
 		select {
-		case <-answered:
+		case <-responded:
 			return nil
 		case <-changed:
 		case <-ctx.Done():

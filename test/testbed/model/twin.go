@@ -61,7 +61,7 @@ func (t *Twin) Step(ctx context.Context) error {
 	return nil
 }
 
-// Compare fails unless both sides are the same. A Step without an answer may have been done
+// Compare fails unless both sides are the same. A Step without a response may have been done
 // wholly, or not at all.
 func (t *Twin) Compare(ctx context.Context) error {
 	err := t.compare(ctx)

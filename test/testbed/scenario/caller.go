@@ -96,11 +96,11 @@ func (c caller) s3(method, target, body string, headers ...string) (gateways.Ans
 		signer = signer.Using(*c.credential)
 		c.note("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
 	}
-	answer := signer.Do(ctx, method, target, []byte(body), headers...)
-	if answer.Status == http.StatusOK && method != http.MethodGet && answer.Field("Code") != "" {
-		return answer, statusError(http.StatusServiceUnavailable, answer.Body) // S3 may fail after its header
+	response := signer.Do(ctx, method, target, []byte(body), headers...)
+	if response.Status == http.StatusOK && method != http.MethodGet && response.Field("Code") != "" {
+		return response, statusError(http.StatusServiceUnavailable, response.Body) // S3 may fail after its header
 	}
-	return answer, cmp.Or(answer.Err, statusError(answer.Status, answer.Body))
+	return response, cmp.Or(response.Err, statusError(response.Status, response.Body))
 }
 
 func (c caller) davURL(name string) string {

@@ -192,8 +192,8 @@ func (c *cluster) configure(target, body string) {
 
 func (c *cluster) createBucket(owner user, name string, headers ...string) {
 	c.insist("create the bucket "+name, func() error {
-		answer, err := c.as(owner).s3(http.MethodPut, "/"+name, "", headers...)
-		if answer.Field("Code") == "BucketAlreadyOwnedByYou" {
+		response, err := c.as(owner).s3(http.MethodPut, "/"+name, "", headers...)
+		if response.Field("Code") == "BucketAlreadyOwnedByYou" {
 			return nil
 		}
 		return err

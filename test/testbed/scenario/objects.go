@@ -64,17 +64,17 @@ func beginUpload(r *run, name string) error {
 		r.hadLargeFile = true
 		parts = []string{r.randomBytes(smallestPart), parts[0]}
 	}
-	answer, err := r.as(alice).s3(http.MethodPost, objectURL(name)+"?uploads", "")
+	response, err := r.as(alice).s3(http.MethodPost, objectURL(name)+"?uploads", "")
 	if err != nil {
 		return err
 	}
-	upload := object{path: name, id: answer.Field("UploadId"), content: strings.Join(parts, "")}
+	upload := object{path: name, id: response.Field("UploadId"), content: strings.Join(parts, "")}
 	for i, part := range parts {
-		answer, err := r.as(alice).s3(http.MethodPut, fmt.Sprintf("%s?partNumber=%d&uploadId=%s", objectURL(name), i+1, upload.id), part)
+		resp, err := r.as(alice).s3(http.MethodPut, fmt.Sprintf("%s?partNumber=%d&uploadId=%s", objectURL(name), i+1, upload.id), part)
 		if err != nil {
 			return err
 		}
-		upload.etags = append(upload.etags, answer.Header.Get("ETag"))
+		upload.etags = append(upload.etags, resp.Header.Get("ETag"))
 	}
 	r.uploads = append(r.uploads, upload)
 	return nil
@@ -93,8 +93,8 @@ func putHeldVersion(r *run) {
 	ch := putting(version.path, version.content)
 	ch.what += ", under legal hold"
 	ch.do = func(_ protocol, c caller) error {
-		answer, err := c.s3(http.MethodPut, objectURL(version.path), version.content, "X-Amz-Object-Lock-Legal-Hold", "ON")
-		version.id = answer.Header.Get("X-Amz-Version-Id")
+		response, err := c.s3(http.MethodPut, objectURL(version.path), version.content, "X-Amz-Object-Lock-Legal-Hold", "ON")
+		version.id = response.Header.Get("X-Amz-Version-Id")
 		return err
 	}
 	if r.apply(route{s3Protocol, root}, ch) {
@@ -106,21 +106,21 @@ func putHeldVersion(r *run) {
 func (o object) versionURL() string { return objectURL(o.path) + "?versionId=" + url.QueryEscape(o.id) }
 
 // fetch gets an S3 resource as root. It repeats all but a refusal.
-func (c *cluster) fetch(target string) (answer gateways.Answer, err error) {
+func (c *cluster) fetch(target string) (response gateways.Answer, err error) {
 	_ = eventually(c.Patience/3, func() error { // err has the result
-		answer, err = c.as(root).s3(http.MethodGet, target, "")
+		response, err = c.as(root).s3(http.MethodGet, target, "")
 		if isRefusal(err) {
 			return nil
 		}
 		return err
 	})
-	return answer, err
+	return response, err
 }
 
 // versions returns those of the versioned bucket without their content: of one file, or with "" of all.
 func (c *cluster) versions(name string) (found []object, _ error) {
 	const top = "/s3/" + versionedBucket + "/"
-	answer, err := c.fetch("/" + versionedBucket + "?versions&prefix=" + url.QueryEscape(strings.TrimPrefix(name, top)))
+	response, err := c.fetch("/" + versionedBucket + "?versions&prefix=" + url.QueryEscape(strings.TrimPrefix(name, top)))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (c *cluster) versions(name string) (found []object, _ error) {
 			ID  string `xml:"VersionId"`
 		}
 	}
-	err = xml.Unmarshal(answer.Body, &listing)
+	err = xml.Unmarshal(response.Body, &listing)
 	for _, v := range listing.Version {
 		if name == "" || name == top+v.Key {
 			found = append(found, object{path: top + v.Key, id: v.ID})
@@ -147,9 +147,9 @@ func (r *run) verifyVersions(c *cluster, invariant string) {
 		missing := f.saves
 		versions, err := c.versions(name)
 		for _, version := range versions {
-			answer, failed := c.fetch(version.versionURL())
+			response, failed := c.fetch(version.versionURL())
 			err = cmp.Or(err, failed)
-			missing = filter(missing, func(save string) bool { return save != string(answer.Body) })
+			missing = filter(missing, func(save string) bool { return save != string(response.Body) })
 		}
 		if len(missing) > 0 {
 			r.violate(invariant, name, "none of the %d versions of %s has the save of %s (reading them: %v)", len(versions), name, describe(missing[0]), outcome(err))
@@ -159,8 +159,8 @@ func (r *run) verifyVersions(c *cluster, invariant string) {
 	}
 	for _, version := range r.held {
 		_, refusal := c.as(root).s3(http.MethodDelete, version.versionURL(), "")
-		answer, err := c.fetch(version.versionURL())
-		if refusal == nil || string(answer.Body) != version.content {
+		response, err := c.fetch(version.versionURL())
+		if refusal == nil || string(response.Body) != version.content {
 			r.violate(invariant, version.path, "a version of %s is under legal hold; deleting it: %v; reading it: %v", version.path, outcome(refusal), outcome(err))
 			return
 		}
@@ -185,7 +185,7 @@ func (r *run) deleteVersions(name string) {
 
 // abortUploads aborts the multipart uploads of the versioned bucket.
 func (c *cluster) abortUploads() error {
-	answer, err := c.fetch("/" + versionedBucket + "?uploads")
+	response, err := c.fetch("/" + versionedBucket + "?uploads")
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (c *cluster) abortUploads() error {
 			ID  string `xml:"UploadId"`
 		}
 	}
-	err = xml.Unmarshal(answer.Body, &listing)
+	err = xml.Unmarshal(response.Body, &listing)
 	for _, upload := range listing.Upload {
 		_, failed := c.as(root).s3(http.MethodDelete, objectURL("/"+versionedBucket+"/"+upload.Key)+"?uploadId="+upload.ID, "")
 		err = cmp.Or(err, failed)

@@ -87,26 +87,26 @@ func stampOf(content string) string {
 var s3Protocol = protocol{
 	name: "S3",
 	read: func(c caller, name string) (string, error) {
-		answer, err := c.s3(http.MethodGet, objectURL(name), "")
+		response, err := c.s3(http.MethodGet, objectURL(name), "")
 		if err != nil {
 			return "", err
 		}
-		content := string(answer.Body)
-		if etag := answer.Header.Get("ETag"); !strings.Contains(etag, "-") && etag != fmt.Sprintf(`"%x"`, md5.Sum(answer.Body)) {
+		content := string(response.Body)
+		if etag := response.Header.Get("ETag"); !strings.Contains(etag, "-") && etag != fmt.Sprintf(`"%x"`, md5.Sum(response.Body)) {
 			return content, fmt.Errorf("%w: the ETag is not the MD5", errStaleMetadata)
 		}
-		if stamp := answer.Header.Get("X-Amz-Meta-Mtime"); strings.HasPrefix(stamp, "10") && !strings.HasPrefix(stamp, stampOf(content)) {
+		if stamp := response.Header.Get("X-Amz-Meta-Mtime"); strings.HasPrefix(stamp, "10") && !strings.HasPrefix(stamp, stampOf(content)) {
 			return content, fmt.Errorf("%w: x-amz-meta-mtime is that of earlier content", errStaleMetadata)
 		}
 		return content, nil
 	},
 	list: func(c caller, dir string) (names []string, _ error) {
 		prefix := path.Base(dir) + "/"
-		answer, err := c.s3(http.MethodGet, "/"+bucketOf(dir)+"?list-type=2&prefix="+url.QueryEscape(prefix), "")
+		response, err := c.s3(http.MethodGet, "/"+bucketOf(dir)+"?list-type=2&prefix="+url.QueryEscape(prefix), "")
 		if err != nil {
 			return nil, err
 		}
-		page, err := answer.Listing()
+		page, err := response.Listing()
 		for _, key := range page.Keys {
 			if key != prefix {
 				names = append(names, strings.TrimPrefix(key, prefix))

@@ -192,7 +192,7 @@ func (t *trashRestore) noteEmptyDirectories(ctx context.Context, from string) {
 }
 
 func (t *trashRestore) noteVersions(ctx context.Context, name string) {
-	if v, err := findVersioned(ctx, t.client, name); err == nil { // without an answer there is no hint to give
+	if v, err := findVersioned(ctx, t.client, name); err == nil { // without a response there is no hint to give
 		t.r.Notice(fmt.Sprintf("%s is a versioned bucket, whose deleted files are not in the trash; 'dfs versions undelete' brings them back", display.Quoted(v.dir)))
 	}
 }

@@ -99,7 +99,7 @@ func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.C
 		}
 	}
 	if dfs.Unanswered(err) {
-		return subcommand.NoAnswer(err)
+		return subcommand.NoResponse(err)
 	}
 	return err
 }

@@ -173,7 +173,7 @@ func (w *drainWatch) ask(ctx context.Context, now time.Time, node *admin.Node) (
 		w.reason = reason
 		w.tell(now, reason)
 	}
-	w.told = now // it is not asked again at once: every answer takes a look at all chunks
+	w.told = now // it is not asked again at once: every response takes a look at all chunks
 	return "", nil
 }
 

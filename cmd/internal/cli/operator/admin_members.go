@@ -87,7 +87,7 @@ func askMembers(ctx context.Context, run *subcommand.Run, c *admin.Client) (admi
 			return group, views, err
 		}
 		if ctx.Err() != nil || time.Since(begun) > subcommand.StatusTimeout {
-			return group, views, subcommand.NoAnswer(err)
+			return group, views, subcommand.NoResponse(err)
 		}
 		select {
 		case <-ctx.Done():
@@ -220,14 +220,14 @@ func verdict(reply membersReply) string {
 	case reply.Leads():
 		leads = fmt.Sprintf("%s is the leader in term %d, but there are problems. ", reply.Leader.ID, reply.Term)
 	}
-	answers, voters := reply.Well, reply.Voters
+	responses, voters := reply.Well, reply.Voters
 	switch {
 	case reply.MayFail < 0:
-		return leads + fmt.Sprintf("%d of %d respond: a majority is missing.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: a majority is missing.", responses, voters)
 	case reply.MayFail == 0:
-		return leads + fmt.Sprintf("%d of %d respond: no more may fail.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: no more may fail.", responses, voters)
 	case reply.MayFail == 1:
-		return leads + fmt.Sprintf("%d of %d respond: one more may fail.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: one more may fail.", responses, voters)
 	}
-	return leads + fmt.Sprintf("%d of %d respond: %d more may fail.", answers, voters, reply.MayFail)
+	return leads + fmt.Sprintf("%d of %d respond: %d more may fail.", responses, voters, reply.MayFail)
 }

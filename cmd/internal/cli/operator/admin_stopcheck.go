@@ -241,7 +241,7 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 	unreadable, err := c.UnreadableWithout(ctx, v.DataNodes, down)
 	switch {
 	case dfs.Unanswered(err):
-		return subcommand.NoAnswer(err)
+		return subcommand.NoResponse(err)
 	case unreadable > 0:
 		v.Reasons = append(v.Reasons, chunks(unreadable)+" could not be read from the other DataNodes")
 	}

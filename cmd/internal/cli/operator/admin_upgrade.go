@@ -66,7 +66,7 @@ func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, fina
 	})
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.UnknownOutcome || err != nil && dfs.Unanswered(err):
-		return subcommand.NoAnswer(err)
+		return subcommand.NoResponse(err)
 	case err != nil:
 		return err
 	}

@@ -59,7 +59,7 @@ func debugBundle(ctx context.Context, run *subcommand.Run, c *admin.Client, path
 	}
 	switch {
 	case dfs.Unanswered(err) && ctx.Err() == nil:
-		return subcommand.NoAnswer(err)
+		return subcommand.NoResponse(err)
 	case err != nil:
 		return err
 	case run.JSON && !piped:

@@ -25,7 +25,7 @@ import (
 
 const (
 	bundleDir         = "dfs-debug/" // the one directory of the archive
-	bundleParallelism = 16           // daemons; the answers of each lie in memory for a moment
+	bundleParallelism = 16           // daemons; the responses of each lie in memory for a moment
 	bundleTimeout     = 30 * time.Second
 )
 

@@ -32,11 +32,11 @@ func TestImport(t *testing.T) {
 		source, ctx := s.farKey("mover", "own:/s3"), t.Context()
 		do := func(method, target string, body []byte, headers ...string) gateways.Answer {
 			t.Helper()
-			answer := source.Do(ctx, method, target, body, headers...)
-			if answer.Status/100 != 2 {
-				t.Fatalf("%s %s: %s", method, target, answer)
+			response := source.Do(ctx, method, target, body, headers...)
+			if response.Status/100 != 2 {
+				t.Fatalf("%s %s: %s", method, target, response)
 			}
-			return answer
+			return response
 		}
 		do("PUT", "/bucket", nil)
 		do("PUT", "/bucket?cors", []byte("<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"), "Content-MD5", "8alqrbXMPQqTnk2/Sr7qJw==")

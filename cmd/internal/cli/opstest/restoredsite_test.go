@@ -120,8 +120,8 @@ func TestNoRestoreOrImportBringsARuleThatDeletesMore(t *testing.T) {
 
 		requests := s.farKey("importer", "own:/s3")
 		for _, target := range []string{"/source", "/source/k"} {
-			if answer := requests.Do(ctx, "PUT", target, nil); !strings.HasPrefix(answer.Outcome(), "200") {
-				t.Fatal(answer)
+			if response := requests.Do(ctx, "PUT", target, nil); !strings.HasPrefix(response.Outcome(), "200") {
+				t.Fatal(response)
 			}
 		}
 		s.must(s.far.Operator.Bucket("/s3/source").SetVersioning(ctx, true))

@@ -57,11 +57,11 @@ func (s *served) as(name, secret string) *gateways.S3 {
 
 func (s *served) put(app *gateways.S3, target, body string, headers ...string) gateways.Answer {
 	s.Helper()
-	answer := app.Do(s.Context(), http.MethodPut, target, []byte(body), headers...)
-	if answer.Status/100 != 2 {
-		s.Fatalf("PUT %.80s: %s", target, answer)
+	response := app.Do(s.Context(), http.MethodPut, target, []byte(body), headers...)
+	if response.Status/100 != 2 {
+		s.Fatalf("PUT %.80s: %s", target, response)
 	}
-	return answer
+	return response
 }
 
 var (
@@ -170,13 +170,13 @@ func (s *served) live(app *gateways.S3, rng *rand.Rand, steps int) {
 func (s *served) sight(app *gateways.S3) map[string]string {
 	ctx, seen := s.Context(), make(map[string]string)
 	get := func(target string) {
-		answer := app.Do(ctx, http.MethodGet, target, nil)
+		response := app.Do(ctx, http.MethodGet, target, nil)
 		for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", dfs.HeaderMTime} {
-			answer.Header.Del(name)
+			response.Header.Del(name)
 		}
-		seen["GET "+target] = answer.Outcome()
-		if answer.Status == http.StatusOK {
-			seen["GET "+target] = fmt.Sprint(answer.Header, string(answer.Body))
+		seen["GET "+target] = response.Outcome()
+		if response.Status == http.StatusOK {
+			seen["GET "+target] = fmt.Sprint(response.Header, string(response.Body))
 		}
 	}
 	get("/")
@@ -284,8 +284,8 @@ func TestALostSiteComesBack(t *testing.T) {
 				_, err := s.bed.Gateway().Login(t.Context(), secret) // as WebDAV and SFTP do
 				s.must(err)
 				s.dfs(0, "", "admin", "key", "renew", "app")
-				if answer := app.Do(t.Context(), http.MethodGet, "/plain", nil); answer.Status != http.StatusForbidden {
-					t.Errorf("the archived secret of a renewed key: %s", answer)
+				if response := app.Do(t.Context(), http.MethodGet, "/plain", nil); response.Status != http.StatusForbidden {
+					t.Errorf("the archived secret of a renewed key: %s", response)
 				}
 			})
 		})

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 )
 
-// maxAnswer bounds the answer to a question, in bytes.
+// maxAnswer bounds the response to a question, in bytes.
 const maxAnswer = 256
 
 // Interactive tells whether a person can be asked: all three streams are terminals, and no JSON is wanted.
@@ -35,22 +35,22 @@ func isTTY(stream any) bool {
 	return err == nil
 }
 
-// Confirm prints some sentences and a question, and tells whether the answer is yes. The end of the
+// Confirm prints some sentences and a question, and tells whether the response is yes. The end of the
 // input and an interruption count as no.
 func (r *Run) Confirm(ctx context.Context, sentences []string, question string) bool {
 	for _, sentence := range sentences {
 		r.printError(display.Sentence(sentence))
 	}
 	fmt.Fprintf(r.Stderr, "%s [y/N] ", display.Sentence(question))
-	answers := make(chan string, 1)
+	responses := make(chan string, 1)
 	go func() { // ends with the process, if nobody types
 		line, _ := bufio.NewReader(io.LimitReader(r.Stdin, maxAnswer)).ReadString('\n') // a failure leaves no yes
-		answers <- strings.ToLower(strings.TrimSpace(line))
+		responses <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {
 	case <-ctx.Done():
 		return false
-	case answer := <-answers:
+	case answer := <-responses:
 		return answer == "y" || answer == "yes"
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 // Exit codes.
 const (
-	exitDone     = 0
-	exitFailed   = 1 // of a status: somebody has to look
-	exitUsage    = 2
-	exitNoAnswer = 3 // of a status: nobody could be asked
-	ExitHeld     = 4 // of an exclusive mount: somebody else holds its root
+	exitDone       = 0
+	exitFailed     = 1 // of a status: somebody has to look
+	exitUsage      = 2
+	exitNoResponse = 3 // of a status: nobody could be asked
+	ExitHeld       = 4 // of an exclusive mount: somebody else holds its root
 )
 
 // ErrReported fails a run whose errors have been printed already.
@@ -24,14 +24,14 @@ var ErrReported = errors.New("some of it failed")
 // errMisused is ErrReported where one of the errors was the caller's mistake.
 var errMisused = errors.New("some of it makes no sense")
 
-// NoAnswer marks an error as meaning that nobody could be asked, which has an exit code of its own.
-func NoAnswer(cause error) error { return &noAnswerError{cause} }
+// NoResponse marks an error as meaning that nobody could be asked, which has an exit code of its own.
+func NoResponse(cause error) error { return &noResponseError{cause} }
 
-type noAnswerError struct{ cause error }
+type noResponseError struct{ cause error }
 
-func (e *noAnswerError) Error() string { return e.cause.Error() }
+func (e *noResponseError) Error() string { return e.cause.Error() }
 
-func (e *noAnswerError) Unwrap() error { return e.cause }
+func (e *noResponseError) Unwrap() error { return e.cause }
 
 // Held marks an error as meaning that somebody else holds a lock, which has the exit code ExitHeld.
 func Held(cause error) error { return &heldError{cause} }
@@ -57,9 +57,9 @@ func (r *Run) ExitCode(err error) int {
 	case errors.As(err, &usage):
 		r.Complain(err)
 		return exitUsage
-	case errors.As(err, new(*noAnswerError)):
+	case errors.As(err, new(*noResponseError)):
 		r.Complain(err)
-		return exitNoAnswer
+		return exitNoResponse
 	case errors.As(err, new(*heldError)):
 		r.Complain(err)
 		return ExitHeld

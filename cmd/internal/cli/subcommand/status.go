@@ -27,31 +27,31 @@ const (
 // status gives up sooner, and a change of access waits for the daemons.
 func Unannounced(config *client.Config) { config.Notice = nil }
 
-// AskStatus gets an answer from the leader. When that is not wanted, or nobody leads
+// AskStatus gets a response from the leader. When that is not wanted, or nobody leads
 // for a while, any NameNode is asked, and old tells so.
-func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (answer T, old bool, err error) {
+func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (response T, old bool, err error) {
 	if !stale {
 		watch := watchGroup(ctx, c, true)
-		answer, err = get(watch.ctx, admin.Current)
+		response, err = get(watch.ctx, admin.Current)
 		watch.stop()
 		if err == nil || !dfs.Unanswered(err) {
-			return answer, false, err
+			return response, false, err
 		}
-		if !watch.answered {
-			return answer, false, NoAnswer(err)
+		if !watch.responded {
+			return response, false, NoResponse(err)
 		}
 	}
 	watch := watchGroup(ctx, c, false)
 	defer watch.stop()
-	answer, failure := get(watch.ctx, admin.Stale)
+	response, failure := get(watch.ctx, admin.Stale)
 	switch {
 	case failure != nil && dfs.Unanswered(failure):
-		return answer, false, NoAnswer(failure)
+		return response, false, NoResponse(failure)
 	case failure == nil && !stale:
 		r.Notice(fmt.Sprintf("there is no leader, so this comes from a follower and may be stale: %s", dfs.MessageOf(err)))
-		return answer, true, nil
+		return response, true, nil
 	}
-	return answer, false, failure
+	return response, false, failure
 }
 
 // WhileLed calls get, and ends its context when nobody has led for a while.
@@ -63,15 +63,15 @@ func WhileLed[T any](ctx context.Context, c *admin.Client, get func(context.Cont
 
 // groupWatch looks at the group while something is asked of it.
 type groupWatch struct {
-	ctx      context.Context // ends when there is nobody to wait for
-	cancel   context.CancelCauseFunc
-	ended    chan struct{}
-	answered bool // at the last look; to be read after stop
+	ctx       context.Context // ends when there is nobody to wait for
+	cancel    context.CancelCauseFunc
+	ended     chan struct{}
+	responded bool // at the last look; to be read after stop
 }
 
 // watchGroup watches until stop for a NameNode that leads, or for any.
 func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
-	w := &groupWatch{ended: make(chan struct{}), answered: true}
+	w := &groupWatch{ended: make(chan struct{}), responded: true}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	go func() {
 		defer close(w.ended)
@@ -86,8 +86,8 @@ func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
 			if w.ctx.Err() != nil {
 				return
 			}
-			w.answered = err == nil
-			if w.answered && (group.Leads() || !leader) {
+			w.responded = err == nil
+			if w.responded && (group.Leads() || !leader) {
 				last = time.Now()
 			}
 		}
@@ -97,7 +97,7 @@ func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
 
 // cause is why there is nobody to wait for.
 func (w *groupWatch) cause() error {
-	if w.answered {
+	if w.responded {
 		return dfs.Errorf(dfs.Unavailable, "there is no leader")
 	}
 	return dfs.Errorf(dfs.Unavailable, "no NameNode responds")
@@ -117,7 +117,7 @@ func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) 
 		}
 		if time.Since(begun) > StatusTimeout || dfs.Sleep(ctx, lookInterval) != nil {
 			if err != nil {
-				return status, NoAnswer(err)
+				return status, NoResponse(err)
 			}
 			return status, nil
 		}

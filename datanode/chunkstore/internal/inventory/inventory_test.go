@@ -107,7 +107,7 @@ func TestOnlyTheLatestReportIsAcknowledged(t *testing.T) {
 	old := inv.Report(10)
 	inv.Add(2, Entry{Size: 1})
 	inv.Report(10)
-	inv.Acknowledge(old) // its answer came after it was given up
+	inv.Acknowledge(old) // its response came after it was given up
 	if r := inv.Report(10); !slices.Equal(r.Added, ids(1, 2)) {
 		t.Fatalf("got %v; what an answer to an old report acknowledges may be too little", r.Added)
 	}
@@ -116,7 +116,7 @@ func TestOnlyTheLatestReportIsAcknowledged(t *testing.T) {
 
 // Whatever happens to reports, a reader that gets one at last agrees with the
 // node, and at each report in between it agrees with what the report says it
-// should know, as long as no report was taken in whose answer was lost.
+// should know, as long as no report was taken in whose response was lost.
 func TestReportsConverge(t *testing.T) {
 	for seed := range uint64(400) {
 		converge(t, rand.New(rand.NewPCG(seed, 1)), fmt.Sprintf("seed %d", seed))
@@ -140,7 +140,7 @@ func converge(t *testing.T, rng *rand.Rand, name string) {
 		switch rng.IntN(4) {
 		case 0: // the report is lost
 			continue
-		case 1: // the answer is lost
+		case 1: // the response is lost
 			n.apply(r)
 			exact = false
 			continue
@@ -199,9 +199,9 @@ func TestInventoryPutsRight(t *testing.T) {
 			checkPage(t, inv, r.Page, after)
 			if rng.IntN(4) > 0 { // else the report is lost
 				n.apply(r)
-				answered := rng.IntN(8) > 0
-				exact = exact && answered
-				if answered {
+				responded := rng.IntN(8) > 0
+				exact = exact && responded
+				if responded {
 					inv.Acknowledge(r)
 					after, last = r.Page.Through, r.Page.Last
 				}

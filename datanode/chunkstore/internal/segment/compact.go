@@ -251,7 +251,7 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 // markMoved marks the old records of moved chunks as removed if their segment is still there.
 // Otherwise the next start would bring back those that are removed in their new place.
 func (g *Segments) markMoved(seg *segment, moved []*Removal) {
-	if len(moved) == 0 || g.lookup(seg.number) == nil || !g.disk.Answers() {
+	if len(moved) == 0 || g.lookup(seg.number) == nil || !g.disk.Responds() {
 		return
 	}
 	err := g.disk.Within(disk.LoadTimeout, "mark moved records", func() (err error) {
@@ -316,7 +316,7 @@ func (g *Segments) moveRecords(segment uint32, records []Record) (moved []*Remov
 
 // isPassing tells whether err says nothing of the segment: it can be compacted
 // another time.
-func isPassing(err error) bool { return disk.IsShortage(err) || errors.As(err, new(*disk.NoAnswer)) }
+func isPassing(err error) bool { return disk.IsShortage(err) || errors.As(err, new(*disk.NoResponse)) }
 
 // recordsOf lists what a sealed segment had when it was sealed.
 func (g *Segments) recordsOf(seg *segment) ([]Record, error) {

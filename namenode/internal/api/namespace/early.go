@@ -36,11 +36,11 @@ func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 	ctx, cancel := context.WithTimeout(ctx, protocol.MaxAwait+slowAfter)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
-	answers := make([]Holding, len(ids))
+	responses := make([]Holding, len(ids))
 	for i, id := range ids {
 		group.Go(func() (err error) {
-			answers[i], err = n.DataNodes.Await(ctx, nodes[id], chunk.ID)
-			if err == nil && answers[i][chunk.ID] != (protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}) {
+			responses[i], err = n.DataNodes.Await(ctx, nodes[id], chunk.ID)
+			if err == nil && responses[i][chunk.ID] != (protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}) {
 				err = dfs.Errorf(dfs.NotFound, "DataNode %s does not hold the chunk as it was announced", id)
 			}
 			return err
@@ -52,7 +52,7 @@ func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 		return h
 	}
 	for i, id := range ids {
-		h.held[id] = answers[i]
+		h.held[id] = responses[i]
 	}
 	return h
 }

@@ -136,8 +136,8 @@ func (n *Namespace) stat(c *api.Request) (api.Reply, error) {
 func (n *Namespace) statAll(c *api.Request, items []api.Item[string, protocol.Entry]) error {
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for i := range items {
-			items[i].Answer, items[i].Err = statIn(v, &items[i].Request, *items[i].Args, 0)
-			if len(items[i].Answer.Attributes) > batchAttributes || items[i].Answer.Closed {
+			items[i].Response, items[i].Err = statIn(v, &items[i].Request, *items[i].Args, 0)
+			if len(items[i].Response.Attributes) > batchAttributes || items[i].Response.Closed {
 				items[i].Err = frame.ErrAlone
 			}
 		}
@@ -187,14 +187,14 @@ func (n *Namespace) list(c *api.Request) (api.Reply, error) {
 	for i := range entries {
 		entries[i].Path = c.Shown(entries[i].Path)
 	}
-	answer, err := encodeListing(entries, more, api.PageBytes)
+	response, err := encodeListing(entries, more, api.PageBytes)
 	if err != nil {
 		return api.Reply{}, err
 	}
 	if len(entries) <= fewEntries {
-		err = c.Bill(len(answer)) // else it is charged already
+		err = c.Bill(len(response)) // else it is charged already
 	}
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // listAll gives a batch as many bytes as one page has, and leaves the rest to plain calls.
@@ -212,13 +212,13 @@ func (n *Namespace) listAll(c *api.Request, items []api.Item[frame.Page, protoco
 		c.Account.Give(c.Account.Used() - charged) // that was a guess
 		c.Account.Owe(sizeOf(entries))
 		left -= sizeOf(entries)
-		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
+		item.Err, item.Response.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
 			entry.Path = c.Shown(entry.Path)
-			item.Answer.Entries[j] = entryOf(entry)
+			item.Response.Entries[j] = entryOf(entry)
 		}
 		if more {
-			item.Answer.Cursor = entries[len(entries)-1].Name
+			item.Response.Cursor = entries[len(entries)-1].Name
 		}
 	}
 	return nil
@@ -379,7 +379,7 @@ func (n *Namespace) getFiles(_ *api.Request, items []api.Item[string, protocol.F
 			item.Err = frame.ErrAlone
 		}
 		n.noteDownload(&item.Request, &file)
-		item.Answer, left = locate.file(&item.Request, &file), left-len(file.Contents)
+		item.Response, left = locate.file(&item.Request, &file), left-len(file.Contents)
 	}
 	return nil
 }
@@ -404,7 +404,7 @@ const (
 	bytesPerChunk   = 128     // that an fsm.Chunk takes with its lists
 )
 
-// getLargeFile describes a file while the answer is written.
+// getLargeFile describes a file while the response is written.
 func (n *Namespace) getLargeFile(c *api.Request, target fsm.Target, wanted part, chunks int) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
 		return api.Reply{}, err

@@ -40,7 +40,7 @@ func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 	d.report = report
 	kept, _ := state.KeptAside()
 	miscounted := state.Miscounted()
-	answer := protocol.FsckReply{
+	response := protocol.FsckReply{
 		KeptAside: kept, Open: c.Mode.IsOpen(),
 		Healthy: report.Healthy() && miscounted == 0, Miscounted: miscounted, Files: report.Files, Chunks: report.Chunks,
 		UnderReplicated: report.Under, OverReplicated: report.Over, Missing: report.Missing,
@@ -49,41 +49,41 @@ func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 		Problems: []protocol.Problem{},
 	}
 	if report.Chunks > 0 {
-		answer.Margin = &report.Margin
+		response.Margin = &report.Margin
 	}
 	if view.Pairs.Used {
-		addPairs(&answer, &view, report)
+		addPairs(&response, &view, report)
 	}
 	if report.Missing > 0 {
-		striping.NameDamaged(state, &answer, api.PageBytes/8)
+		striping.NameDamaged(state, &response, api.PageBytes/8)
 	}
 	size := 0
 	for i := range report.Problems {
 		problem := d.problem(&report.Problems[i])
 		if size += problemSize(&problem); size > api.PageBytes && i > 0 {
-			answer.Truncated = true
+			response.Truncated = true
 			break
 		}
-		answer.Problems = append(answer.Problems, problem)
+		response.Problems = append(response.Problems, problem)
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 // addPairs adds what the DataNodes have reported about pairs. Only the leader knows that.
-func addPairs(answer *protocol.FsckReply, view *repair.View, report *repair.Report) {
+func addPairs(response *protocol.FsckReply, view *repair.View, report *repair.Report) {
 	if report.Chunks > 0 {
-		answer.DiskMargin = new(view.Pairs.Promise(plan.NodeRows(view.Nodes), report.Margin, report.DiskMargin))
+		response.DiskMargin = new(view.Pairs.Promise(plan.NodeRows(view.Nodes), report.Margin, report.DiskMargin))
 	}
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
 		if view.Pairs.Unchecked(&n.Node) {
-			answer.PairsUnchecked = append(answer.PairsUnchecked, n.ID)
+			response.PairsUnchecked = append(response.PairsUnchecked, n.ID)
 		}
 		if !n.Absent() {
-			answer.SharedPairs += view.Pairs.Nodes[n.Num].SharedPairs
+			response.SharedPairs += view.Pairs.Nodes[n.Num].SharedPairs
 		}
 	}
-	answer.Healthy = answer.Healthy && answer.SharedPairs == 0 && len(answer.PairsUnchecked) == 0
+	response.Healthy = response.Healthy && response.SharedPairs == 0 && len(response.PairsUnchecked) == 0
 }
 
 // problemSize is about how many bytes a problem takes.

@@ -22,17 +22,17 @@ func (n *Namespace) getHistory(c *api.Request) (api.Reply, error) {
 		history, err = v.History(path, protocol.MaxHistory)
 		return err
 	})
-	answer := protocol.HistoryReply{Records: []protocol.Departure{}, More: history.More, Since: time.UnixMilli(history.Since).UTC()}
+	response := protocol.HistoryReply{Records: []protocol.Departure{}, More: history.More, Since: time.UnixMilli(history.Since).UTC()}
 	for _, d := range history.Departures {
 		kind := event.Delete
 		if !d.To.IsZero() {
 			kind = event.Rename
 		}
 		if shown := c.Shown(d.Path.String()); shown != "" {
-			answer.Records = append(answer.Records, protocol.Departure{
+			response.Records = append(response.Records, protocol.Departure{
 				Time: time.UnixMilli(d.Time).UTC(), Key: string(d.Key), Type: kind.String(), Path: shown, To: c.Shown(d.ShownTo.String()),
 			})
 		}
 	}
-	return api.OK(answer), err
+	return api.OK(response), err
 }

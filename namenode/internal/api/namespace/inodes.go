@@ -45,7 +45,7 @@ func (n *Namespace) getInode(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	var answer protocol.Inodes
+	var response protocol.Inodes
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		if path, err := v.Locate(ref); err == nil {
 			if c.Shown(path.String()) == "" {
@@ -54,13 +54,13 @@ func (n *Namespace) getInode(c *api.Request) (api.Reply, error) {
 			c.Reads(path)
 		}
 		found, err := v.Inode(ref)
-		answer = protocol.Inodes{Inodes: []protocol.Inode{inodeOf(c, found)}, Index: s.AppliedIndex()}
-		if err == nil && answer.Inodes[0].Path == "" {
+		response = protocol.Inodes{Inodes: []protocol.Inode{inodeOf(c, found)}, Index: s.AppliedIndex()}
+		if err == nil && response.Inodes[0].Path == "" {
 			return outsideRoot()
 		}
 		return err
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // listInodes returns the directory itself, and then a page of what is in it.
@@ -72,7 +72,7 @@ func (n *Namespace) listInodes(c *api.Request) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
 		return api.Reply{}, err
 	}
-	var answer protocol.Inodes
+	var response protocol.Inodes
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		path, err := v.Locate(ref)
 		if err != nil || c.Shown(path.String()) == "" {
@@ -84,20 +84,20 @@ func (n *Namespace) listInodes(c *api.Request) (api.Reply, error) {
 			return err
 		}
 		entries, more, err := listUpTo(v, path, c.Query.Get(protocol.QueryCursor), protocol.DefaultListLimit, shortPage)
-		answer = protocol.Inodes{Inodes: append(make([]protocol.Inode, 0, 1+len(entries)), inodeOf(c, dir)), Index: s.AppliedIndex()}
+		response = protocol.Inodes{Inodes: append(make([]protocol.Inode, 0, 1+len(entries)), inodeOf(c, dir)), Index: s.AppliedIndex()}
 		if c.By.Session.Token != 0 {
 			policy, _ := s.PolicyIn(dir.Inode)
-			answer.Replication = policy.Redundancy().Replication()
+			response.Replication = policy.Redundancy().Replication()
 		}
 		for _, inode := range v.InodesIn(path, entries) {
-			answer.Inodes = append(answer.Inodes, inodeOf(c, inode))
+			response.Inodes = append(response.Inodes, inodeOf(c, inode))
 		}
 		if more && err == nil {
-			answer.Cursor = entries[len(entries)-1].Name
+			response.Cursor = entries[len(entries)-1].Name
 		}
 		return err
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // admitRefs refuses what lies outside the root of the key, and notes the paths for the audit log.
@@ -150,7 +150,7 @@ func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...df
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer := protocol.Inodes{Inodes: []protocol.Inode{}, Inode: result.ID}
+	response := protocol.Inodes{Inodes: []protocol.Inode{}, Inode: result.ID}
 	last := refs[len(refs)-1]
 	wanted := []dfs.Ref{{Dir: last.Dir, Name: last.Name, Inode: result.ID}}
 	switch command.(type) {
@@ -164,11 +164,11 @@ func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...df
 	var opensIn dfs.Path
 	// The change has happened, also if the key is gone by now.
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
-		answer.Index = s.AppliedIndex()
+		response.Index = s.AppliedIndex()
 		seen := make(map[uint64]bool)
 		for _, ref := range wanted {
 			if found, err := v.Inode(ref); err == nil && !seen[found.Inode] && c.Shown(found.Path) != "" {
-				answer.Inodes, seen[found.Inode] = append(answer.Inodes, inodeOf(c, found)), true
+				response.Inodes, seen[found.Inode] = append(response.Inodes, inodeOf(c, found)), true
 			}
 		}
 		if made, is := command.(*fsm.MakeNode); is && made.Session != 0 {
@@ -179,9 +179,9 @@ func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...df
 		return nil
 	})
 	if !opensIn.IsZero() {
-		answer.Room = n.roomToWrite(c, opensIn)
+		response.Room = n.roomToWrite(c, opensIn)
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 func (n *Namespace) makeNode(c *api.Request) (api.Reply, error) {

@@ -31,17 +31,17 @@ func (n *Namespace) listKept(c *api.Request) (api.Reply, error) {
 	}
 	state := n.State.Freeze()
 	locate := newLocator(state.Nodes())
-	answer := protocol.KeptReply{Chunks: []protocol.KeptChunk{}}
-	answer.Total, answer.Droppable = state.KeptAside()
+	response := protocol.KeptReply{Chunks: []protocol.KeptChunk{}}
+	response.Total, response.Droppable = state.KeptAside()
 	state.KeptAfter(after, func(k fsm.KeptChunk) bool {
-		if len(answer.Chunks) == limit {
-			answer.Cursor = answer.Chunks[limit-1].Chunk.String()
+		if len(response.Chunks) == limit {
+			response.Cursor = response.Chunks[limit-1].Chunk.String()
 			return false
 		}
-		answer.Chunks = append(answer.Chunks, protocol.KeptChunk{Chunk: k.ID, Nodes: locate.ids(k.Nodes)})
+		response.Chunks = append(response.Chunks, protocol.KeptChunk{Chunk: k.ID, Nodes: locate.ids(k.Nodes)})
 		return true
 	})
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 // dropKept lets go of all that is kept aside, when the caller knows how much
@@ -59,7 +59,7 @@ func (n *Namespace) dropKept(c *api.Request) (api.Reply, error) {
 	if request.Lose != droppable {
 		return api.Reply{}, dfs.Errorf(dfs.Conflict, "%d chunks are retained after a restore or recovery, of which %d can be deleted: confirm with that number; 'dfs admin kept' lists them", all, droppable)
 	}
-	answer := protocol.DropKeptReply{Dropped: droppable}
+	response := protocol.DropKeptReply{Dropped: droppable}
 	step := fsm.DropLost{Through: state.LastKept(), Limit: dropBatch}
 	for more := droppable > 0; more; {
 		result, err := n.State.Propose(c.Context(), &step, fsm.RequestInfo{})
@@ -68,6 +68,6 @@ func (n *Namespace) dropKept(c *api.Request) (api.Reply, error) {
 		}
 		step.After, more = result.First, result.More
 	}
-	n.Logger.Warn("chunks retained after a restore or recovery are released", "count", answer.Dropped)
-	return api.OK(answer), nil
+	n.Logger.Warn("chunks retained after a restore or recovery are released", "count", response.Dropped)
+	return api.OK(response), nil
 }

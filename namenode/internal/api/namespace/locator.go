@@ -97,11 +97,11 @@ func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
 
 // file says of a file where its chunks can be read.
 func (l locator) file(c *api.Request, file *fsm.File) protocol.File {
-	answer := describeFile(c, file)
+	response := describeFile(c, file)
 	for i := range file.Contents {
-		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.AccessTokens))
+		response.Chunks = append(response.Chunks, l.chunk(file, i, c.AccessTokens))
 	}
-	return answer
+	return response
 }
 
 // chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The

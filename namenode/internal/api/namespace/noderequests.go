@@ -23,7 +23,7 @@ type Holding = map[dfs.ChunkID]protocol.ChunkInfo
 // nodeRequests lets commits that ask a DataNode at the same time share a request.
 // Each DataNode has a queue of its own, so that a slow one only keeps those
 // waiting who ask it. A request goes off after everybody in it has asked: what
-// the answer says was so when the commit had already come.
+// the response says was so when the commit had already come.
 type nodeRequests struct {
 	start func(func()) bool                              // as that of a batcher
 	ask   func(fsm.Node, []dfs.ChunkID) (Holding, error) // ends by itself, in bounded time
@@ -60,17 +60,17 @@ func (q *nodeRequests) begin(ctx context.Context, node fsm.Node, ids []dfs.Chunk
 		defer q.giveBack(node, queue)
 		all := make(Holding)
 		for i := range parts {
-			answer, _, err := parts[i].Wait(ctx)
-			if err = cmp.Or(err, answer.err); err != nil {
+			response, _, err := parts[i].Wait(ctx)
+			if err = cmp.Or(err, response.err); err != nil {
 				for j := range parts {
 					parts[j].Withdraw()
 				}
 				return nil, err
 			}
 			if len(parts) == 1 {
-				return answer.held, nil
+				return response.held, nil
 			}
-			maps.Copy(all, answer.held)
+			maps.Copy(all, response.held)
 		}
 		return all, nil
 	}

@@ -119,11 +119,11 @@ func (n *Namespace) getObjects(_ *api.Request, items []api.Item[frame.WantedObje
 	locate, left := n.locatorForReaders(nil), batchChunks
 	for i := range items {
 		item := &items[i]
-		item.Answer, item.Err = n.object(&item.Request, item.Args, min(left, frame.MaxLocated), locate)
-		if item.Answer.Content != nil {
-			left -= len(item.Answer.Content.Chunks)
+		item.Response, item.Err = n.object(&item.Request, item.Args, min(left, frame.MaxLocated), locate)
+		if item.Response.Content != nil {
+			left -= len(item.Response.Content.Chunks)
 		}
-		if len(item.Answer.Attributes) > batchAttributes {
+		if len(item.Response.Attributes) > batchAttributes {
 			item.Err = frame.ErrAlone
 		}
 	}
@@ -195,9 +195,9 @@ func (n *Namespace) listObjectPages(c *api.Request, items []api.Item[frame.Objec
 	for i := range items {
 		item, size := &items[i], int64(0)
 		if item.Err = frame.ErrAlone; used < objectPage {
-			item.Answer, size, item.Err = n.objectPage(&item.Request, item.Args)
+			item.Response, size, item.Err = n.objectPage(&item.Request, item.Args)
 		}
-		if slices.ContainsFunc(item.Answer.Objects, func(o protocol.Object) bool { return o.Closed }) {
+		if slices.ContainsFunc(item.Response.Objects, func(o protocol.Object) bool { return o.Closed }) {
 			item.Err = frame.ErrAlone
 		}
 		used += size

@@ -18,7 +18,7 @@ import (
 
 // handOut answers an upload of a single chunk with one in stock, without a log
 // entry, or refuses it as Apply would. It is not done when the stock is empty.
-func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (answer api.Reply, done bool, err error) {
+func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response api.Reply, done bool, err error) {
 	l := n.Leading()
 	if l == nil {
 		return api.Reply{}, true, api.NotLeader()
@@ -68,7 +68,7 @@ func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Res
 		return err
 	}
 	for i := range items {
-		items[i].Answer, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Args, dfs.DefaultReplication))
+		items[i].Response, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Args, dfs.DefaultReplication))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protoc
 	defer cancel()
 	n.put(c.Context(), asking, n.askNodes, files)
 	for i := range items {
-		items[i].Answer, items[i].Err = files[i].reply()
+		items[i].Response, items[i].Err = files[i].reply()
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 	chunks := make([]*preallocated, 0, len(files))
 	for i := range files {
 		f := &files[i]
-		if f.Err != nil || n.answered(f) {
+		if f.Err != nil || n.responded(f) {
 			continue
 		}
 		if f.req.Replication != nil {
@@ -188,9 +188,9 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 	}
 }
 
-// answered makes the command of a file, and tells whether the file has its outcome already:
+// responded makes the command of a file, and tells whether the file has its outcome already:
 // the request makes no sense, or was answered before.
-func (n *Namespace) answered(f *smallFile) (known bool) {
+func (n *Namespace) responded(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.request, f.req); f.Err != nil {
 		return true
 	}

@@ -58,8 +58,8 @@ func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer, err := encodeListing(entries, more, shortPage)
-	return api.OK(answer), err
+	response, err := encodeListing(entries, more, shortPage)
+	return api.OK(response), err
 }
 
 // keys returns a page of a tree, which takes about shortPage at most.
@@ -92,12 +92,12 @@ func (n *Namespace) listTrees(c *api.Request, items []api.Item[frame.Keys, proto
 		}
 		entries, more, err := n.keys(c, path, *item.Args)
 		left -= sizeOf(entries)
-		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
+		item.Err, item.Response.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
-			item.Answer.Entries[j] = entryOf(entry)
+			item.Response.Entries[j] = entryOf(entry)
 		}
 		if more {
-			item.Answer.Cursor = entries[len(entries)-1].Name
+			item.Response.Cursor = entries[len(entries)-1].Name
 		}
 	}
 	return nil
@@ -108,12 +108,12 @@ func (n *Namespace) getUsage(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	var answer protocol.UsageReply
+	var response protocol.UsageReply
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		answer.Usage, answer.Trash, answer.Quota, err = v.Usage(path)
+		response.Usage, response.Trash, response.Quota, err = v.Usage(path)
 		return err
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // listTrash shows what the caller has deleted at or below a path; with all, whatever it may restore.
@@ -126,23 +126,23 @@ func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), shortPage); err != nil {
 		return api.Reply{}, err
 	}
-	answer := protocol.TrashReply{Items: []protocol.Trashed{}}
+	response := protocol.TrashReply{Items: []protocol.Trashed{}}
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		seen, size := 0, 0
 		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
 			if item.Path.Within(path) && (all || item.Key == v.Key()) && (v.OwnsTrashed(&item.Trashed) || all && v.LostToAdmin(&item.Trashed)) {
 				shown := n.trashed(c, v, item)
-				answer.Items = append(answer.Items, shown)
+				response.Items = append(response.Items, shown)
 				size += entryBytes + len(item.Entry.Path) + len(shown.SnapshotNames)
 			}
 			if seen++; seen == trashPage || size >= shortPage {
-				answer.Cursor = item.ID
+				response.Cursor = item.ID
 			}
-			return answer.Cursor == ""
+			return response.Cursor == ""
 		})
 		return nil
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // namedSnapshots is how many of its snapshots an item of the trash names.

@@ -19,7 +19,7 @@ const namesPerPage = 10000
 // bytesPerReplica is about what a replica of a shard adds to a page.
 const bytesPerReplica = 100
 
-// replicaPage is an answer to GET /replicas in the making.
+// replicaPage is a response to GET /replicas in the making.
 type replicaPage struct {
 	protocol.ReplicasReply
 	request *api.Request

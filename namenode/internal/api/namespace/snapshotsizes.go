@@ -24,7 +24,7 @@ func (n *Namespace) snapshotSizes(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	sizes := l.SnapshotSizes.Counted()
-	answer, size := protocol.SnapshotSizesReply{Directories: []protocol.DirSnapshots{}}, 0
+	response, size := protocol.SnapshotSizesReply{Directories: []protocol.DirSnapshots{}}, 0
 	add := func(dir string, snapshots []fsm.SizedSnapshot) {
 		size += entryBytes + len(dir)
 		listed := protocol.DirSnapshots{Path: cmp.Or(c.Shown(dir), "/")}
@@ -33,17 +33,17 @@ func (n *Namespace) snapshotSizes(c *api.Request) (api.Reply, error) {
 			listed.Snapshots = append(listed.Snapshots, protocol.SizedSnapshot(s))
 		}
 		if len(snapshots) > 0 {
-			answer.Directories = append(answer.Directories, listed)
+			response.Directories = append(response.Directories, listed)
 		}
 	}
 	if !all {
 		err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 			bytes, snapshots, err := v.SnapshotBytes(path, sizes)
-			answer.Bytes = bytes
+			response.Bytes = bytes
 			add(path.String(), snapshots)
 			return err
 		})
-		return api.OK(answer), err
+		return api.OK(response), err
 	}
 	view, err := n.State.Freeze().As(c.By) // Apply must not wait for the checks of a whole page
 	if err != nil {
@@ -51,9 +51,9 @@ func (n *Namespace) snapshotSizes(c *api.Request) (api.Reply, error) {
 	}
 	view.AllSnapshots(path, after, sizes, func(inode uint64, dir string, snapshots []fsm.SizedSnapshot) bool {
 		if add(dir, snapshots); size >= shortPage {
-			answer.Cursor = inode
+			response.Cursor = inode
 		}
-		return answer.Cursor == 0
+		return response.Cursor == 0
 	})
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }

@@ -135,7 +135,7 @@ func (l *solo) Serve(endpoints []api.Endpoint) {
 	l.handler = server.Routes(endpoints, http.NotFoundHandler())
 }
 
-// Call makes a call and decodes the answer into out, or returns the refusal.
+// Call makes a call and decodes the response into out, or returns the refusal.
 func (l *solo) Call(route protocol.Route, target string, body, out any) protocol.ErrorBody {
 	l.t.Helper()
 	var content []byte

@@ -48,8 +48,8 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 		}
 		// Without room there would be no put either: propose says so.
 		if request.Single && len(command.Targets) == 1 && n.State.Room() == nil {
-			if answer, done, err := n.handOut(c, command); done {
-				return answer, err
+			if response, done, err := n.handOut(c, command); done {
+				return response, err
 			}
 		}
 		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.RequestInfo())
@@ -188,27 +188,27 @@ func (n *Namespace) allocation(c *api.Request, result fsm.Result) (api.Reply, er
 	}
 	end := result.First + dfs.ChunkID(result.Count)
 	upload.Allocated = slices.DeleteFunc(upload.Allocated, func(a fsm.Allocation) bool { return a.ID < result.First || a.ID >= end })
-	answer := n.describe(c, &upload, nodes)
-	answer.UploadID = upload.ID
-	return api.Created(answer), nil
+	response := n.describe(c, &upload, nodes)
+	response.UploadID = upload.ID
+	return api.Created(response), nil
 }
 
 // describe says what is to be known of an upload, with all its chunks.
 func (n *Namespace) describe(c *api.Request, upload *fsm.Upload, nodes []fsm.Node) protocol.Allocation {
 	locate := newLocator(nodes)
-	answer := protocol.Allocation{
+	response := protocol.Allocation{
 		Path: c.Shown(upload.Path), ChunkSize: upload.ChunkSize, Replication: upload.Replication,
 		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(leader.UploadLife(n.Settings(), upload.Stored).Seconds())),
 		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
 	if !upload.Target.IsZero() {
-		answer.Reduction = n.reductionAt(c, upload.Target)
+		response.Reduction = n.reductionAt(c, upload.Target)
 	}
 	for _, a := range upload.Allocated {
 		targets := c.AccessTokens.Targets(locate.targets(a.ID, a.Targets), accesstoken.Scope{Operation: accesstoken.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
-		answer.Chunks = append(answer.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
+		response.Chunks = append(response.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
 	}
-	return answer
+	return response
 }
 
 // addChunks allocates more chunks for an upload, or takes a sign of life.
@@ -298,7 +298,7 @@ func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 	return n.committed(c, result), nil
 }
 
-// committed answers a commit. An answer that is repeated says where the file is now, so
+// committed answers a commit. A response that is repeated says where the file is now, so
 // it leaves out a path that the caller has no business with.
 func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 	c.NoteObject("", result.Version)

@@ -251,10 +251,10 @@ func (n *Namespace) findHolders(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answers := n.askNodes(c.Context(), nodes, request.Chunks, oneHolder)
+	responses := n.askNodes(c.Context(), nodes, request.Chunks, oneHolder)
 	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
 		return e.Object(protocol.Holders{Chunks: []protocol.LocatedChunk{}}, "chunks", len(request.Chunks), func(i int) any {
-			return answers.locate(&request.Chunks[i], c.AccessTokens)
+			return responses.locate(&request.Chunks[i], c.AccessTokens)
 		})
 	}}), nil
 }

@@ -56,17 +56,17 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	if err := t.checkHistory(c.Context(), l, num, &request); err != nil {
 		return api.Reply{}, err
 	}
-	answer := protocol.HeartbeatReply{
+	response := protocol.HeartbeatReply{
 		ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
 		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
-	t.State.Read(func(s *fsm.State) { answer.Pairs, answer.Level = plan.PairViewOf(s).Used, s.Level() })
+	t.State.Read(func(s *fsm.State) { response.Pairs, response.Level = plan.PairViewOf(s).Used, s.Level() })
 	if c.Peer.Role == dfs.RoleDataNode {
-		answer.Stamp = t.Security.Stamp(request.ID, request.Stamp)
+		response.Stamp = t.Security.Stamp(request.ID, request.Stamp)
 	}
 	if request.Starting {
 		l.Disks.NoteStart(num)
-		return api.OK(answer), nil
+		return api.OK(response), nil
 	}
 	l.Liveness.Saw(num)
 	l.Disks.Note(num, &request, time.Now())
@@ -80,25 +80,25 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
 		l.Repair.Unsettle()
 	}
-	l.NoteResults(num, &request, request.Generation == answer.Generation && request.Term == l.Term)
+	l.NoteResults(num, &request, request.Generation == response.Generation && request.Term == l.Term)
 	l.Repair.Refill()
-	answer.WantInventory = need && request.Incarnation > 0
+	response.WantInventory = need && request.Incarnation > 0
 	t.State.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
 			if node.Liveness != fsm.Down && node.URL != "" {
-				answer.Nodes = append(answer.Nodes, protocol.Target{ID: node.ID, URL: node.URL})
+				response.Nodes = append(response.Nodes, protocol.Target{ID: node.ID, URL: node.URL})
 			}
 		}
-		answer.Coded = s.StripeCount() > 0
-		answer.WantInventory = answer.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
+		response.Coded = s.StripeCount() > 0
+		response.WantInventory = response.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
 	})
 	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
 		// A drain that lacks room has the others confirm their replicas, as a trim does.
-		answer.Nodes = c.AccessTokens.Targets(answer.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
+		response.Nodes = c.AccessTokens.Targets(response.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
 	}
-	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
-	for i := range answer.Orders {
-		order := &answer.Orders[i]
+	response.Orders = l.Orders(c.Context(), num, request.Incarnation)
+	for i := range response.Orders {
+		order := &response.Orders[i]
 		read := order.Chunk
 		if order.Twin != nil {
 			read = order.Twin.ID
@@ -109,7 +109,7 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 			signStripe(c.AccessTokens, order.Kind, order.Stripe)
 		}
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 // checkFloor refuses a DataNode that does not support the floor. A heartbeat in the short form names no

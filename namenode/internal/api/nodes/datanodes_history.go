@@ -34,17 +34,17 @@ func (t *Table) checkHistory(ctx context.Context, l *leader.Leader, num fsm.Node
 	if !alone && request.Generation == generation {
 		return t.checkLaterTerm(ctx, l, num, request)
 	}
-	answer, err := t.askHistory(ctx, l, num, request)
+	response, err := t.askHistory(ctx, l, num, request)
 	switch {
 	case err != nil:
 		return err
-	case !later(answer.Generation, answer.Term) || !alone && answer.Generation == generation:
+	case !later(response.Generation, response.Term) || !alone && response.Generation == generation:
 		return dfs.Errorf(dfs.Conflict, "a heartbeat says that DataNode %s has followed a leader of generation %d and term %d, but the DataNode at %s does not confirm it", request.ID, request.Generation, request.Term, request.URL)
 	}
-	err = fault(answer.Generation, answer.Term)
+	err = fault(response.Generation, response.Term)
 	switch {
 	case alone:
-		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s%s' continues from this one, under a new generation", err, t.ID, t.MetaDir, afterFlag(answer.Generation, generation)))
+		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s%s' continues from this one, under a new generation", err, t.ID, t.MetaDir, afterFlag(response.Generation, generation)))
 	case l.Histories.NoteDeserted(t.State, num):
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
@@ -67,8 +67,8 @@ func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.No
 	if h.KnowsLaterTerm(num) {
 		return nil
 	}
-	answer, err := t.askHistory(ctx, l, num, request)
-	if confirmed := err == nil && answer.Generation == request.Generation && answer.Term > l.Term; !confirmed {
+	response, err := t.askHistory(ctx, l, num, request)
+	if confirmed := err == nil && response.Generation == request.Generation && response.Term > l.Term; !confirmed {
 		return nil // its next heartbeat says it again
 	}
 	if err := t.State.ReadIndex(ctx); err != nil {
@@ -77,7 +77,7 @@ func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.No
 	if t.Leading() != l { // the quorum has confirmed this NameNode's next term
 		return nil
 	}
-	t.Logger.Error("a DataNode knows a later leader, so the NameNodes were rolled back; see 'dfs status'", "id", request.ID, "its_term", answer.Term, "term", l.Term)
+	t.Logger.Error("a DataNode knows a later leader, so the NameNodes were rolled back; see 'dfs status'", "id", request.ID, "its_term", response.Term, "term", l.Term)
 	h.NoteLaterTerm(num)
 	return nil
 }
@@ -86,9 +86,9 @@ func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.No
 func (t *Table) askHistory(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) (protocol.IdentityReply, error) {
 	if l.Histories.MayAsk(num) {
 		who := leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
-		answer, problem := l.Contacts.Dial(ctx, who.Subject(t.ClusterID()))
-		if problem == "" && answer.ClusterID == t.ClusterID() { // one of none yet has believed nobody
-			return answer.IdentityReply, nil
+		response, problem := l.Contacts.Dial(ctx, who.Subject(t.ClusterID()))
+		if problem == "" && response.ClusterID == t.ClusterID() { // one of none yet has believed nobody
+			return response.IdentityReply, nil
 		}
 	}
 	return protocol.IdentityReply{}, dfs.Errorf(dfs.Unavailable, "DataNode %s has not confirmed yet which leader it has followed; try again", request.ID)

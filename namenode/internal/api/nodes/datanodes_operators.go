@@ -139,16 +139,16 @@ func (t *Table) readdress(ctx context.Context, request *protocol.ReaddressReques
 		return err
 	}
 	s := leader.Subject{URL: request.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}
-	answer, err := l.Contacts.MustReach(ctx, s)
+	response, err := l.Contacts.MustReach(ctx, s)
 	if err != nil {
 		return err
 	}
-	incarnation := max(answer.Incarnation, node.Incarnation) // a DataNode with the short heartbeat has none
+	incarnation := max(response.Incarnation, node.Incarnation) // a DataNode with the short heartbeat has none
 	_, err = t.State.Propose(ctx, &fsm.RegisterNode{ID: node.ID, URL: request.URL, Rack: node.Rack, Instance: node.Instance, Incarnation: incarnation}, fsm.RequestInfo{})
 	if err != nil {
 		return err
 	}
-	l.Contacts.Moved(leader.Claim{ID: node.ID, URL: request.URL, Instance: node.Instance, Incarnation: incarnation}, answer)
+	l.Contacts.Moved(leader.Claim{ID: node.ID, URL: request.URL, Instance: node.Instance, Incarnation: incarnation}, response)
 	t.Logger.Info("DataNode was readdressed", "id", node.ID, "from", node.URL, "to", request.URL, "incarnation", incarnation)
 	return nil
 }

@@ -47,7 +47,7 @@ func (i *Inspection) setLogLevel(c *api.Request) (api.Reply, error) {
 }
 
 func (i *Inspection) recentLog(c *api.Request) (api.Reply, error) {
-	if err := c.Bill(int(protocol.RecentLog.Answer.Bytes)); err != nil {
+	if err := c.Bill(int(protocol.RecentLog.ResponseLimit.Bytes)); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(api.Bytes{ContentType: protocol.PlainText, Content: i.Inspector.RecentLog()}), nil

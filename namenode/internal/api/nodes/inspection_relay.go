@@ -22,7 +22,7 @@ const relayTimeout = 5 * time.Second // besides the time that a profile takes
 type relayed struct {
 	peer.Request
 	body        json.RawMessage // which the DataNode judges; nil for none
-	contentType string          // of the answer: no DataNode chooses what a browser makes of it
+	contentType string          // of the response: no DataNode chooses what a browser makes of it
 	timeout     time.Duration
 }
 
@@ -39,7 +39,7 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		if err := c.Bill(int(route.Answer.Bytes)); err != nil {
+		if err := c.Bill(int(route.ResponseLimit.Bytes)); err != nil {
 			return api.Reply{}, err
 		}
 		c.Prolong(r.timeout)
@@ -93,7 +93,7 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
 		return api.Reply{}, r.refused(protocol.ReadError(response))
 	}
-	most := r.Route.Answer.Bytes
+	most := r.Route.ResponseLimit.Bytes
 	content, err := io.ReadAll(io.LimitReader(response.Body, most+1))
 	if err == nil && int64(len(content)) > most {
 		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", most)

@@ -31,14 +31,14 @@ func (m *Members) getLeader(*api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer := protocol.LeaderReply{ClusterID: m.ClusterID(), Term: m.Raft.Term(), NodeID: m.ID, Members: members}
+	response := protocol.LeaderReply{ClusterID: m.ClusterID(), Term: m.Raft.Term(), NodeID: m.ID, Members: members}
 	m.State.Read(func(s *fsm.State) {
-		answer.Generation, answer.AppliedIndex = s.Generation(), s.AppliedIndex()
-		answer.EncryptionRequired = s.RequiresEncryption()
+		response.Generation, response.AppliedIndex = s.Generation(), s.AppliedIndex()
+		response.EncryptionRequired = s.RequiresEncryption()
 	})
 	if target, ok := m.KnownLeader(); ok {
-		answer.Leader = &target
+		response.Leader = &target
 	}
-	answer.ForServers = m.serverPlan()
-	return api.OK(answer), nil
+	response.ForServers = m.serverPlan()
+	return api.OK(response), nil
 }

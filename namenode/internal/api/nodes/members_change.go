@@ -66,10 +66,10 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 	// Join refuses a stranger itself. Before that, the right one is dialled at its
 	// URL, its instance noted, and the meta-dir of a member that was removed refused,
 	// and a copy of one that lives: what is noted vouches for it everywhere.
-	var answer probe.Answer
+	var response probe.Response
 	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
 		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
-		answer, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
+		response, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
 			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
 		}})
 		if err != nil {
@@ -88,7 +88,7 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 	if err := m.Raft.Join(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
-	l.NameNodes.Joined(command.ID, answer)
+	l.NameNodes.Joined(command.ID, response)
 	return nil
 }
 
@@ -157,7 +157,7 @@ func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) err
 	return nil
 }
 
-// notThere is the answer when the NameNode that is to be let in does not say who it
+// notThere is the response when the NameNode that is to be let in does not say who it
 // is. To ask again and again would not help when nobody is there.
 func notThere(joiner *fsm.SeatMember, err error) error {
 	switch code := dfs.CodeOf(err); code {
@@ -280,23 +280,23 @@ func (m *Members) readdressMember(ctx context.Context, l *leader.Leader, request
 	s := leader.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
 		ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: record.Instance,
 	}}
-	answer, err := l.NameNodes.MustReach(ctx, s)
+	response, err := l.NameNodes.MustReach(ctx, s)
 	if err != nil {
 		return err
 	}
-	seat := cluster.Incarnation{Count: answer.Incarnation, Nonce: answer.Nonce}
-	if err := m.Raft.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
+	seat := cluster.Incarnation{Count: response.Incarnation, Nonce: response.Nonce}
+	if err := m.Raft.TakeSeat(ctx, command.ID, response.Instance, seat, command.RaftAddr); err != nil {
 		return err
 	}
 	if err := m.Raft.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
 	// One that has not announced itself yet has no record.
-	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, answer.Instance), fsm.Incarnation(seat), true
+	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, response.Instance), fsm.Incarnation(seat), true
 	if err := m.RecordMember(ctx, command); err != nil {
 		return err
 	}
-	l.NameNodes.Joined(command.ID, answer)
+	l.NameNodes.Joined(command.ID, response)
 	m.Logger.Info("NameNode was readdressed", "id", command.ID, "raft", command.RaftAddr, "url", command.URL)
 	return nil
 }

@@ -22,30 +22,30 @@ const identityAsks = 32
 func (m *Members) askDataNodes(ctx context.Context) []protocol.UpgradeMember {
 	var nodes []fsm.Node
 	m.State.Read(func(s *fsm.State) { nodes = s.Nodes() })
-	answers := make([]protocol.UpgradeMember, len(nodes))
+	responses := make([]protocol.UpgradeMember, len(nodes))
 	var asking errgroup.Group
 	asking.SetLimit(identityAsks)
 	ctx, cancel := context.WithTimeout(ctx, member.IdentityTimeout)
 	defer cancel()
 	for i := range nodes {
 		asking.Go(func() error {
-			answers[i] = m.askDataNode(ctx, &nodes[i])
+			responses[i] = m.askDataNode(ctx, &nodes[i])
 			return nil
 		})
 	}
-	_ = asking.Wait() // what fails is in the answers
-	return answers
+	_ = asking.Wait() // what fails is in the responses
+	return responses
 }
 
 func (m *Members) askDataNode(ctx context.Context, node *fsm.Node) protocol.UpgradeMember {
 	if node.Liveness == fsm.Down || node.URL == "" {
 		return protocol.UpgradeMember{ID: node.ID, Problem: "it is down, or its address is not known"}
 	}
-	answer, problem := m.Dialer.Dial(ctx, node.URL, probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: m.ClusterID()})
+	response, problem := m.Dialer.Dial(ctx, node.URL, probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: m.ClusterID()})
 	if problem != "" {
 		return protocol.UpgradeMember{ID: node.ID, Problem: node.URL + ": " + leader.DescribeProblem(problem)}
 	}
-	return protocol.UpgradeMember{ID: node.ID, Version: answer.Version, MinLevel: answer.MinLevel, MaxLevel: answer.MaxLevel}
+	return protocol.UpgradeMember{ID: node.ID, Version: response.Version, MinLevel: response.MinLevel, MaxLevel: response.MaxLevel}
 }
 
 // getUpgrade says what the daemons of the cluster support, and what that means.
@@ -75,15 +75,15 @@ func (m *Members) upgradeReply(ctx context.Context) (api.Reply, error) {
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}
-	answer := protocol.UpgradeReply{FinalizeIn: -1}
+	response := protocol.UpgradeReply{FinalizeIn: -1}
 	var asking sync.WaitGroup
-	asking.Go(func() { answer.DataNodes = m.askDataNodes(ctx) })
-	answer.Members = m.AskMembers(ctx)
+	asking.Go(func() { response.DataNodes = m.askDataNodes(ctx) })
+	response.Members = m.AskMembers(ctx)
 	asking.Wait()
-	answer.Level = m.Level()
-	answer.Next, answer.Obstacle = leader.Supported(answer.Level, answer.Members)
-	if after, automatic := l.Upgrade.Remaining(); automatic && answer.Obstacle == "" && answer.Next > answer.Level {
-		answer.FinalizeIn = after.Milliseconds()
+	response.Level = m.Level()
+	response.Next, response.Obstacle = leader.Supported(response.Level, response.Members)
+	if after, automatic := l.Upgrade.Remaining(); automatic && response.Obstacle == "" && response.Next > response.Level {
+		response.FinalizeIn = after.Milliseconds()
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }

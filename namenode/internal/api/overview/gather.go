@@ -353,7 +353,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	var reply protocol.MemberStatusReply
 	requestedAt := o.WallClock()
 	err := o.Others.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
-	answered := o.WallClock()
+	responded := o.WallClock()
 	switch {
 	case dfs.CodeOf(err) == dfs.NotFound:
 		return health.NameNode{Reachable: true, Outdated: true, Version: m.Version}, time.Time{}
@@ -362,7 +362,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	}
 	reply.NameNode.Reachable = true
 	o.State.Read(func(s *fsm.State) { reply.NameNode.Outdated = reply.NameNode.Level < max(dfs.FloorLevel, s.Level()) })
-	reply.NameNode.ClockOffset = probe.Skew(reply.Time, requestedAt, answered).Seconds()
+	reply.NameNode.ClockOffset = probe.Skew(reply.Time, requestedAt, responded).Seconds()
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}
 	}

@@ -59,9 +59,9 @@ func (s *Security) importKey(c *api.Request) (api.Reply, error) {
 	}
 	var unchanged bool
 	s.State.Read(func(state *fsm.State) { unchanged = isImported(state, command) })
-	_, answer, err := s.change(c, command, false)
-	answer.Unchanged = unchanged
-	return api.OK(answer), err
+	_, response, err := s.change(c, command, false)
+	response.Unchanged = unchanged
+	return api.OK(response), err
 }
 
 // isImported tells whether the state has all that an import brings.
@@ -146,8 +146,8 @@ func (s *Security) removeCredential(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = request.Name
-	_, answer, err := s.change(c, &fsm.RemoveCredential{ID: request.Name}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.RemoveCredential{ID: request.Name}, false)
+	return api.OK(response), err
 }
 
 // resealTexts is reseal for credentials, the tokens of webhooks, and the client secrets of providers.

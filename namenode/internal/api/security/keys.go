@@ -19,21 +19,21 @@ func shown(key *access.Key) protocol.Key {
 }
 
 func (s *Security) whoami(c *api.Request) (api.Reply, error) {
-	answer := protocol.WhoamiReply{Mode: c.Mode, Role: c.Peer.Role}
+	response := protocol.WhoamiReply{Mode: c.Mode, Role: c.Peer.Role}
 	for _, secret := range slices.Backward(s.Guard.Keyring().Policy.Secrets) {
-		answer.Fingerprints = append(answer.Fingerprints, secret.Fingerprint)
+		response.Fingerprints = append(response.Fingerprints, secret.Fingerprint)
 	}
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		if key := cmp.Or(v.Own(), state.Key(c.By.Key)); key != nil { // the latter for dfs.Anonymous
-			answer.Key = new(shown(key))
-			answer.User = key.User
+			response.Key = new(shown(key))
+			response.User = key.User
 		}
 		if t := state.Temporary(c.By.Credential); t != nil {
-			answer.Temporary = new(shownTemporary(t))
+			response.Temporary = new(shownTemporary(t))
 		}
 		return nil
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // maxCredentialGrantBytes bounds what a listed key tells of its credentials, since clients bound the size of an entry.
@@ -173,16 +173,16 @@ func (s *Security) renewKey(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	result, answer, err := s.change(c, command, request.Now)
+	result, response, err := s.change(c, command, request.Now)
 	if err != nil {
 		return api.Reply{}, err
 	}
 	if len(ended) > 0 {
-		answer.Warnings = []string{fmt.Sprintf("the S3 credentials of %s have ended too, %d in all: %.500s", request.ID, len(ended), strings.Join(ended, ", "))}
+		response.Warnings = []string{fmt.Sprintf("the S3 credentials of %s have ended too, %d in all: %.500s", request.ID, len(ended), strings.Join(ended, ", "))}
 	}
-	answer.ID = request.ID
-	answer.Key, err = s.textOf(request.ID, result)
-	return api.OK(answer), err
+	response.ID = request.ID
+	response.Key, err = s.textOf(request.ID, result)
+	return api.OK(response), err
 }
 
 // endCredentials removes the S3 credentials of a key, and returns their IDs. That comes before the
@@ -249,8 +249,8 @@ func (s *Security) removeKey(c *api.Request) (api.Reply, error) {
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
 	}
-	_, answer, err := s.change(c, &fsm.RemoveKey{ID: request.ID}, request.Now)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.RemoveKey{ID: request.ID}, request.Now)
+	return api.OK(response), err
 }
 
 func (s *Security) disableKey(disabled bool) api.Handler {
@@ -259,8 +259,8 @@ func (s *Security) disableKey(disabled bool) api.Handler {
 		if err := decodeAbout(c, &request, &request.ID); err != nil {
 			return api.Reply{}, err
 		}
-		_, answer, err := s.change(c, &fsm.DisableKey{ID: request.ID, Disabled: disabled}, request.Now)
-		return api.OK(answer), err
+		_, response, err := s.change(c, &fsm.DisableKey{ID: request.ID, Disabled: disabled}, request.Now)
+		return api.OK(response), err
 	}
 }
 
@@ -274,11 +274,11 @@ func (s *Security) changeGrants(c *api.Request) (api.Reply, error) {
 	if err := cmp.Or(badGiven, badRevoked); err != nil {
 		return api.Reply{}, err
 	}
-	_, answer, err := s.change(c, &fsm.ChangeGrants{ID: request.ID, Revoked: revoked, Given: given}, request.Now)
+	_, response, err := s.change(c, &fsm.ChangeGrants{ID: request.ID, Revoked: revoked, Given: given}, request.Now)
 	if err == nil {
-		answer.Warnings = s.grantWarnings(request.ID, given)
+		response.Warnings = s.grantWarnings(request.ID, given)
 	}
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 func (s *Security) setUnixUser(c *api.Request) (api.Reply, error) {
@@ -286,8 +286,8 @@ func (s *Security) setUnixUser(c *api.Request) (api.Reply, error) {
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
 	}
-	_, answer, err := s.change(c, &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix)}, request.Now)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix)}, request.Now)
+	return api.OK(response), err
 }
 
 // withPrimaryGroup gives a user without groups, who may be nil, the one of its own ID.

@@ -82,8 +82,8 @@ func (s *Security) allowNode(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	_, answer, err := s.change(c, &fsm.AllowNode{ID: request.ID, Key: request.Key}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.AllowNode{ID: request.ID, Key: request.Key}, false)
+	return api.OK(response), err
 }
 
 // revokeNode also ends all access tokens: the DataNode has some for others, from its orders.
@@ -92,6 +92,6 @@ func (s *Security) revokeNode(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	_, answer, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true)
+	return api.OK(response), err
 }

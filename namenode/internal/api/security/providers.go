@@ -78,24 +78,24 @@ func (s *Security) setProvider(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	ended, answer, err := s.change(c, command, false)
+	ended, response, err := s.change(c, command, false)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer.Unchanged = missing == nil && s.hasSettings(old, &request)
+	response.Unchanged = missing == nil && s.hasSettings(old, &request)
 	if otherIssuer {
-		answer.Warnings = append(answer.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
+		response.Warnings = append(response.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
 			old.Issuer, ended.Count))
 	}
 	if p, err := s.provider(request.Name); err == nil { // else it was removed meanwhile
 		if err := s.providers.Of(p).Probe(c.Context()); err != nil {
-			answer.Warnings = append(answer.Warnings, dfs.MessageOf(err))
+			response.Warnings = append(response.Warnings, dfs.MessageOf(err))
 		}
 	}
 	if request.ClientID != "" && s.DashboardURL == "" {
-		answer.Warnings = append(answer.Warnings, "people can sign in only once the servers have --dashboard-url")
+		response.Warnings = append(response.Warnings, "people can sign in only once the servers have --dashboard-url")
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 // hasSettings tells whether a provider has the settings and the client secret of a request.
@@ -124,8 +124,8 @@ func (s *Security) removeProvider(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = request.Name
-	_, answer, err := s.change(c, &fsm.RemoveProvider{Name: request.Name}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.RemoveProvider{Name: request.Name}, false)
+	return api.OK(response), err
 }
 
 func (s *Security) changeRule(c *api.Request) (api.Reply, error) {
@@ -140,8 +140,8 @@ func (s *Security) changeRule(c *api.Request) (api.Reply, error) {
 	}
 	c.Subject = request.Provider
 	rule := access.Rule{Group: request.Group, Subject: request.Subject, Grants: grants}
-	_, answer, err := s.change(c, &fsm.ChangeRule{Provider: request.Provider, Rule: rule, Revoke: request.Revoke}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.ChangeRule{Provider: request.Provider, Rule: rule, Revoke: request.Revoke}, false)
+	return api.OK(response), err
 }
 
 // checkToken goes through a login up to the point where it would change something.

@@ -128,11 +128,11 @@ func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	s.awaitNodes(c.Context()) // they are to have its keys before the first access token comes
-	answer, err := s.changeEverywhere(c, command)
+	response, err := s.changeEverywhere(c, command)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	return answer, s.reseal(c.Context())
+	return response, s.reseal(c.Context())
 }
 
 func (s *Security) dropSecret(c *api.Request) (api.Reply, error) {

@@ -23,29 +23,29 @@ const (
 // change carries a command out, and waits until the NameNodes know it that can be reached. A command
 // that takes rights away also ends all access tokens, since an access token does not say whose it is. The DataNodes
 // learn of that with their next heartbeat; with now, it waits for them too.
-func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
+func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result fsm.Result, response protocol.AccessReply, err error) {
 	ctx := c.Context()
 	if err := s.checkNotLastAdmin(c, command); err != nil {
-		return result, answer, err
+		return result, response, err
 	}
 	if result, err = s.State.Propose(ctx, command, c.RequestInfo()); err != nil {
-		return result, answer, err
+		return result, response, err
 	}
 	if now || takesRights(command) {
 		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.RequestInfo{}); err != nil {
-			return result, answer, err
+			return result, response, err
 		}
 	}
 	members, err := s.askMembers(ctx)
 	for _, m := range members {
 		if m.Problem != "" {
-			answer.Unreached = append(answer.Unreached, m.ID)
+			response.Unreached = append(response.Unreached, m.ID)
 		}
 	}
 	if now {
-		answer.Unreached = append(answer.Unreached, s.awaitNodes(ctx)...)
+		response.Unreached = append(response.Unreached, s.awaitNodes(ctx)...)
 	}
-	return result, answer, err
+	return result, response, err
 }
 
 func takesRights(command fsm.Command) bool {
@@ -64,12 +64,12 @@ func takesRights(command fsm.Command) bool {
 
 // changeEverywhere is change for what DataNodes have to know, too.
 func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Reply, error) {
-	_, answer, err := s.change(c, command, false)
+	_, response, err := s.change(c, command, false)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer.Unreached = append(answer.Unreached, s.awaitNodes(c.Context())...)
-	return api.OK(answer), nil
+	response.Unreached = append(response.Unreached, s.awaitNodes(c.Context())...)
+	return api.OK(response), nil
 }
 
 // askMembers asks all NameNodes how they guard themselves, once they have applied as much
@@ -83,23 +83,23 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 	defer cancel()
 	target := protocol.MemberSecurity.Pattern + "?" + protocol.QueryAtLeast + "="
 	s.State.Read(func(state *fsm.State) { target += strconv.FormatUint(state.AppliedIndex(), 10) })
-	answers := make([]protocol.GuardedMember, len(members))
+	responses := make([]protocol.GuardedMember, len(members))
 	var asking sync.WaitGroup
 	for i, member := range members {
 		asking.Go(func() {
 			var err error
 			if member.ID == s.Guard.ID {
-				answers[i], err = s.describeSelf()
+				responses[i], err = s.describeSelf()
 			} else {
-				err = s.Peers.Ask(ctx, peer.Request{Route: protocol.MemberSecurity, To: member, Target: target}, nil, &answers[i])
+				err = s.Peers.Ask(ctx, peer.Request{Route: protocol.MemberSecurity, To: member, Target: target}, nil, &responses[i])
 			}
 			if err != nil {
-				answers[i] = protocol.GuardedMember{ID: member.ID, Problem: dfs.MessageOf(err)}
+				responses[i] = protocol.GuardedMember{ID: member.ID, Problem: dfs.MessageOf(err)}
 			}
 		})
 	}
 	asking.Wait()
-	return answers, nil
+	return responses, nil
 }
 
 func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
@@ -112,8 +112,8 @@ func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
 	if err := s.WaitApplied(ctx, index); err != nil {
 		return api.Reply{}, err
 	}
-	answer, err := s.describeSelf()
-	return api.OK(answer), err
+	response, err := s.describeSelf()
+	return api.OK(response), err
 }
 
 // describeSelf says only what holds for all connections, and after a restart.

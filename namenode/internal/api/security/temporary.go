@@ -171,8 +171,8 @@ func (s *Security) endTemporary(c *api.Request) (api.Reply, error) {
 		c.By = access.Caller{}
 		defer func() { c.By = holder }() // for the audit log
 	}
-	_, answer, err := s.change(c, &fsm.EndTemporary{ID: id}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.EndTemporary{ID: id}, false)
+	return api.OK(response), err
 }
 
 // deleteExpired frees the space of expired credentials, and then of idle workloads, while this NameNode leads, until ctx ends.

@@ -40,7 +40,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 			if result.Status != protocol.ResultBusy {
 				finished.note(e)
 			}
-			e.answer(now, result)
+			e.respond(now, result)
 		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received:
 			e.sendAgain(now)
 		default:
@@ -70,7 +70,7 @@ func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.Orde
 	return func(e *entry) *protocol.OrderResult { return byName[e.name] }
 }
 
-func (e *entry) answer(now time.Time, result *protocol.OrderResult) {
+func (e *entry) respond(now time.Time, result *protocol.OrderResult) {
 	switch result.Status {
 	case protocol.ResultDone:
 		e.state, e.result, e.deadline = done, result, now.Add(Timeout)

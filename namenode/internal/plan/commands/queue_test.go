@@ -86,7 +86,7 @@ func (b *bed) beat() []protocol.Order {
 	return orders
 }
 
-func (b *bed) answer(status string, orders ...protocol.Order) {
+func (b *bed) respond(status string, orders ...protocol.Order) {
 	b.said.Commands = new(protocol.CommandReport)
 	for _, o := range orders {
 		b.said.Commands.Results = append(b.said.Commands.Results, protocol.OrderResult{ID: o.ID, Status: status, Error: "why"})
@@ -107,7 +107,7 @@ func (b *bed) run(t *testing.T, status string) (deliveries []time.Duration, end 
 			deliveries = append(deliveries, b.now.Sub(began))
 		}
 		if status != "" {
-			b.answer(status, orders...)
+			b.respond(status, orders...)
 		}
 	}
 	return deliveries, b.now.Sub(began)
@@ -157,7 +157,7 @@ func TestLostResponse(t *testing.T) {
 	if len(again) != 2 || again[0].Chunk != 2 || again[1].Chunk != 3 {
 		t.Fatalf("%+v were lost, and %+v are sent", lost, again)
 	}
-	b.answer(protocol.ResultDone, lost[0], again[1])
+	b.respond(protocol.ResultDone, lost[0], again[1])
 	if b.beat(); b.results[2] != nil || b.results[3] == nil {
 		t.Errorf("the planner is shown %+v", b.results)
 	}
@@ -188,7 +188,7 @@ func TestDeadlineFollowsProgress(t *testing.T) {
 		b.add(protocol.OrderCopy, 1, 2, 3, 4)
 		for _, order := range b.beat()[1:] {
 			b.wait(Timeout * 5 / 6)
-			b.answer(protocol.ResultDone, order)
+			b.respond(protocol.ResultDone, order)
 			b.needless[order.Chunk] = true
 			b.beat()
 		}
@@ -228,7 +228,7 @@ func TestTrimStaysPending(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ happens, still, ends func(*bed) }{
 		"it has failed": {
-			func(b *bed) { b.answer(protocol.ResultFailed, b.beat()...); b.beat() },
+			func(b *bed) { b.respond(protocol.ResultFailed, b.beat()...); b.beat() },
 			func(b *bed) { b.wait(time.Hour) },
 			func(b *bed) { b.beat() },
 		},
@@ -238,7 +238,7 @@ func TestTrimStaysPending(t *testing.T) {
 			func(b *bed) { b.beat() },
 		},
 		"its response seemed lost, and the DataNode is busy with it": {
-			func(b *bed) { b.lostBeat(); beats(b, Pause); b.answer(protocol.ResultBusy, b.beat()...); b.beat() },
+			func(b *bed) { b.lostBeat(); beats(b, Pause); b.respond(protocol.ResultBusy, b.beat()...); b.beat() },
 			func(b *bed) { beats(b, trimVoid-Pause-2*beat) },
 			func(b *bed) { b.beat() },
 		},

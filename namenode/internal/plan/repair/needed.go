@@ -28,7 +28,7 @@ func (f *fleet) needs(c *fsm.Chunk, num fsm.NodeNum) bool {
 		p.Stripe = f.view.Stripe(c.ID)
 	}
 	if !p.Coded() {
-		return slices.Contains(c.Replicas, num) && !f.answersBut(num, c.Replicas)
+		return slices.Contains(c.Replicas, num) && !f.respondsBut(num, c.Replicas)
 	}
 	s := f.standingOf(p.Stripe)
 	others := make([][]fsm.NodeNum, len(s.live))
@@ -39,7 +39,7 @@ func (f *fleet) needs(c *fsm.Chunk, num fsm.NodeNum) bool {
 		Margin(others, slices.Index(p.Stripe.Data, c.ID), int(p.Stripe.Parity)) < 0
 }
 
-// answersBut tells whether one of the nodes besides num answers.
-func (f *fleet) answersBut(num fsm.NodeNum, nodes []fsm.NodeNum) bool {
+// respondsBut tells whether one of the nodes besides num answers.
+func (f *fleet) respondsBut(num fsm.NodeNum, nodes []fsm.NodeNum) bool {
 	return slices.ContainsFunc(nodes, func(other fsm.NodeNum) bool { return other != num && f.node(other).Live() })
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// file is an answer to GET /files with so many chunks.
+// file is a response to GET /files with so many chunks.
 func fileOf(chunks int) protocol.File {
 	file := protocol.File{Path: "/a", Type: protocol.TypeFile, ChunkSize: 1024, Replication: 3, Inode: 5}
 	for i := range chunks {
@@ -24,7 +24,7 @@ func fileOf(chunks int) protocol.File {
 	return file
 }
 
-// An answer is the same, whether it is decoded in one piece or as it comes.
+// A response is the same, whether it is decoded in one piece or as it comes.
 func TestLongAnswers(t *testing.T) {
 	for _, chunks := range []int{0, 1, 5000} {
 		want := fileOf(chunks)
@@ -37,7 +37,7 @@ func TestLongAnswers(t *testing.T) {
 		}
 		for _, length := range []int64{-1, int64(len(text))} {
 			var got protocol.File
-			if err := decodeAnswer(iotest.HalfReader(strings.NewReader(string(text)+"\n")), length, protocol.GetFile.Answer, &got); err != nil {
+			if err := decodeResponse(iotest.HalfReader(strings.NewReader(string(text)+"\n")), length, protocol.GetFile.ResponseLimit, &got); err != nil {
 				t.Fatal(err)
 			}
 			if !reflect.DeepEqual(got, want) {
@@ -50,7 +50,7 @@ func TestLongAnswers(t *testing.T) {
 // What no NameNode of ours says is not kept in memory first.
 func TestAnswersThatAreTooLong(t *testing.T) {
 	tooMany := strings.NewReader(`{"entries":[{}` + strings.Repeat(",{}", protocol.MaxListLimit) + `]}`)
-	if err := decodeAnswer(tooMany, -1, protocol.List.Answer, new(protocol.Listing)); dfs.CodeOf(err) != dfs.TooLarge {
+	if err := decodeResponse(tooMany, -1, protocol.List.ResponseLimit, new(protocol.Listing)); dfs.CodeOf(err) != dfs.TooLarge {
 		t.Fatalf("one entry too many: got %v", err) // the lists without end would hang
 	}
 	chunk := `{"id":"0000000000000001","size":1,"crc32c":"00000000","locations":[]},`
@@ -83,7 +83,7 @@ func TestAnswersThatAreTooLong(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := decodeAnswer(test.text, -1, test.route.Answer, test.out)
+		err := decodeResponse(test.text, -1, test.route.ResponseLimit, test.out)
 		runtime.ReadMemStats(&after)
 		if dfs.CodeOf(err) != test.code {
 			t.Errorf("%s: got %v (%s), want %s", name, err, dfs.CodeOf(err), test.code)
@@ -93,7 +93,7 @@ func TestAnswersThatAreTooLong(t *testing.T) {
 		}
 	}
 	broken := errors.New("cut")
-	if err := decodeAnswer(io.MultiReader(strings.NewReader(`{"entries":[`), iotest.ErrReader(broken)), -1, protocol.List.Answer, new(protocol.Listing)); err == nil {
+	if err := decodeResponse(io.MultiReader(strings.NewReader(`{"entries":[`), iotest.ErrReader(broken)), -1, protocol.List.ResponseLimit, new(protocol.Listing)); err == nil {
 		t.Error("an answer that was cut off is believed")
 	}
 }
@@ -128,13 +128,13 @@ func TestBounds(t *testing.T) {
 		protocol.ListTemporary: new(protocol.TemporaryReply),
 	}
 	for _, route := range protocol.Routes() {
-		if out := outs[route]; (out != nil) != (route.Answer.List != "") {
-			t.Errorf("%s has a list %q, and %T is read from its answer here", route.Pattern, route.Answer.List, out)
+		if out := outs[route]; (out != nil) != (route.ResponseLimit.List != "") {
+			t.Errorf("%s has a list %q, and %T is read from its answer here", route.Pattern, route.ResponseLimit.List, out)
 		} else if out == nil {
 			continue
 		}
-		if _, ok := fieldOf(reflect.ValueOf(outs[route]).Elem(), route.Answer.List); !ok {
-			t.Errorf("%s has no %q", route.Pattern, route.Answer.List)
+		if _, ok := fieldOf(reflect.ValueOf(outs[route]).Elem(), route.ResponseLimit.List); !ok {
+			t.Errorf("%s has no %q", route.Pattern, route.ResponseLimit.List)
 		}
 	}
 }

@@ -15,7 +15,7 @@ const (
 	// PageBytes bounds the JSON of one page of a listing, but for its last entry. What
 	// is longer goes on with a cursor.
 	PageBytes = 768 << 10
-	// flushBytes is how much of an answer that is written as it is made lies in memory.
+	// flushBytes is how much of a response that is written as it is made lies in memory.
 	flushBytes = 32 << 10
 	// wholeBytes is the largest answer that is handed to the system without watching
 	// whether it is taken.
@@ -39,17 +39,17 @@ type Bytes struct {
 // sent is the body of a reply that has been written already.
 type sent struct{}
 
-// send sends an answer. An error means that nothing has been sent.
-func (s *Server) send(c *Request, answer Reply) error {
-	switch body := answer.Body.(type) {
+// send sends a response. An error means that nothing has been sent.
+func (s *Server) send(c *Request, response Reply) error {
+	switch body := response.Body.(type) {
 	case sent:
 		return nil
 	case Bytes:
 		s.setIdentity(c.w)
 		c.w.Header().Set("Content-Type", body.ContentType)
 		c.w.Header().Set("Content-Length", strconv.Itoa(len(body.Content)))
-		c.w.WriteHeader(answer.Status)
-		_, _ = admission.Calls.Answer(c.w).Write(body.Content) // fails when the caller is gone
+		c.w.WriteHeader(response.Status)
+		_, _ = admission.Calls.Response(c.w).Write(body.Content) // fails when the caller is gone
 		return nil
 	case *File:
 		s.sendFile(c.w, c.Request, body)
@@ -57,20 +57,20 @@ func (s *Server) send(c *Request, answer Reply) error {
 	case Feed:
 		return s.sendFeed(c, body)
 	case *Stream:
-		s.sendStream(c, answer.Status, body)
+		s.sendStream(c, response.Status, body)
 		return nil
 	case JSON:
-		s.sendWhole(c, answer.Status, body)
+		s.sendWhole(c, response.Status, body)
 		return nil
 	}
-	encoded, err := json.Marshal(answer.Body)
+	encoded, err := json.Marshal(response.Body)
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "the response could not be encoded: %w", err)
 	}
 	if err := c.Bill(len(encoded)); err != nil {
 		return err
 	}
-	s.sendWhole(c, answer.Status, encoded)
+	s.sendWhole(c, response.Status, encoded)
 	return nil
 }
 
@@ -84,13 +84,13 @@ func (s *Server) sendWhole(c *Request, status int, encoded []byte) {
 	encoded = append(encoded, '\n')
 	// The caller is gone when it fails.
 	if len(encoded) > wholeBytes {
-		_, _ = admission.Calls.Answer(c.w).Write(encoded)
+		_, _ = admission.Calls.Response(c.w).Write(encoded)
 	} else {
 		_, _ = c.w.Write(encoded)
 	}
 }
 
-// Bill charges an answer to its call. What has changed something is answered whether
+// Bill charges a response to its call. What has changed something is answered whether
 // there is room or not.
 func (c *Request) Bill(bytes int) error {
 	if c.Method == http.MethodGet {
@@ -106,7 +106,7 @@ func (s *Server) sendStream(c *Request, status int, body *Stream) {
 	s.setIdentity(c.w)
 	c.w.Header().Set("Content-Type", "application/json")
 	c.w.WriteHeader(status)
-	e := &Encoder{to: admission.Calls.Answer(c.w)}
+	e := &Encoder{to: admission.Calls.Response(c.w)}
 	err := body.Write(e)
 	if err == nil {
 		e.data = append(e.data, '\n')

@@ -31,8 +31,8 @@ type Result struct {
 	Marker        bool            // DeleteObject: that version is a delete marker
 }
 
-// Answer is the remembered answer to a mutation.
-type Answer struct {
+// Response is the remembered answer to a mutation.
+type Response struct {
 	ID      dfs.RequestID
 	Index   uint64 // log index
 	Digest  uint64 // of what was asked; 0 when it is not known
@@ -41,9 +41,9 @@ type Answer struct {
 	Err     *dfs.Error // nil unless it was refused
 }
 
-// Shorten drops from an answer what may be long. The path of a file is found again
+// Shorten drops from a response what may be long. The path of a file is found again
 // by its directory.
-func (r *Answer) Shorten() {
+func (r *Response) Shorten() {
 	if r.Result.Parent != 0 {
 		r.Result.Path = strings.Clone(r.Result.Path[strings.LastIndexByte(r.Result.Path, '/')+1:])
 	}

@@ -15,19 +15,19 @@ import (
 
 const (
 	maxElement = 128 << 10 // bytes of one element of a long list, and of what is beside the list
-	readAtOnce = 64 << 10  // bytes of an answer that are decoded in one piece
+	readAtOnce = 64 << 10  // bytes of a response that are decoded in one piece
 
 	firstElements = 256 // that a long list has room for at first
 )
 
-// decodeAnswer reads an answer of so many bytes, -1 when that is not known, into
+// decodeResponse reads a response of so many bytes, -1 when that is not known, into
 // what out points to. Lists that are long are decoded as they come, so that one which
 // is too long ends where it is.
-func decodeAnswer(body io.Reader, length int64, bound protocol.Answer, out any) error {
+func decodeResponse(body io.Reader, length int64, bound protocol.ResponseLimit, out any) error {
 	if bound.List == "" || length >= 0 && length <= readAtOnce {
 		return protocol.DecodeJSON(body, bound.Bytes, false, out)
 	}
-	d := longDecoder{Answer: bound, source: &measured{r: bufio.NewReaderSize(body, readAtOnce), left: bound.Bytes}, out: out}
+	d := longDecoder{ResponseLimit: bound, source: &measured{r: bufio.NewReaderSize(body, readAtOnce), left: bound.Bytes}, out: out}
 	list, ok := fieldOf(reflect.ValueOf(out).Elem(), bound.List)
 	if !ok {
 		return dfs.Errorf(dfs.Internal, "%T has no list of %s", out, bound.List)
@@ -36,7 +36,7 @@ func decodeAnswer(body io.Reader, length int64, bound protocol.Answer, out any) 
 	return d.decode()
 }
 
-// measured is an answer of which only so much is read: in all, and at a time.
+// measured is a response of which only so much is read: in all, and at a time.
 type measured struct {
 	r      io.Reader
 	left   int64
@@ -58,7 +58,7 @@ func (m *measured) Read(p []byte) (int, error) {
 // longDecoder decodes an object with one long list, whose elements are made one
 // by one.
 type longDecoder struct {
-	protocol.Answer
+	protocol.ResponseLimit
 	source *measured
 	json   *json.Decoder
 	out    any           // points to a struct
