@@ -22,7 +22,7 @@ type Attributes struct{ packed dfs.Attributes }
 // NewAttributes checks attributes. Errors: ErrInvalid, ErrTooLarge.
 func NewAttributes(all map[string]string) (Attributes, error) {
 	packed, err := dfs.NewAttributes(all)
-	return Attributes{packed}, outcome(err)
+	return Attributes{packed}, resultOf(err)
 }
 
 // Preserving returns the attributes that keep a mode (permissions, set-ID and sticky bits) and a

@@ -51,7 +51,7 @@ func (c *Client) Settings(ctx context.Context, dir string) (Settings, error) {
 		}
 		query.Set(protocol.QueryCursor, page.Cursor)
 	}
-	return Settings{}, outcome(dfs.Errorf(dfs.Internal, "the list of the quotas in %s does not end", dir))
+	return Settings{}, resultOf(dfs.Errorf(dfs.Internal, "the list of the quotas in %s does not end", dir))
 }
 
 // ScheduledDirectory is a directory that has a snapshot schedule.

@@ -75,5 +75,5 @@ func (b Bucket) configure(ctx context.Context, config dfs.BucketConfig) error {
 // false with an error. Once it was true, it asks nobody.
 func (c *Client) HasLevel(ctx context.Context, level uint64) (bool, error) {
 	reached, err := c.names.Reached(ctx, level)
-	return reached, outcome(err)
+	return reached, resultOf(err)
 }

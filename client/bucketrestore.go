@@ -30,7 +30,7 @@ func (b Bucket) PlanRestore(ctx context.Context, key string, recursive bool, at 
 		return nil, err
 	}
 	if config.Versioning != VersioningEnabled {
-		return nil, outcome(dfs.Errorf(dfs.Conflict, "versioning of %s is not enabled, so a restore would replace files for good; enable it first", b.dir))
+		return nil, resultOf(dfs.Errorf(dfs.Conflict, "versioning of %s is not enabled, so a restore would replace files for good; enable it first", b.dir))
 	}
 	states, err := b.statesAt(ctx, key, recursive, at)
 	if err != nil {
@@ -38,7 +38,7 @@ func (b Bucket) PlanRestore(ctx context.Context, key string, recursive bool, at 
 	}
 	dropLaterNames(states)
 	if !slices.ContainsFunc(states, func(s keyState) bool { return s.then.exists }) {
-		return nil, outcome(dfs.Errorf(dfs.NotFound, "%s/%s has no version from %s or before", strings.TrimSuffix(b.dir, "/"), key, at.Format(time.RFC3339)))
+		return nil, resultOf(dfs.Errorf(dfs.NotFound, "%s/%s has no version from %s or before", strings.TrimSuffix(b.dir, "/"), key, at.Format(time.RFC3339)))
 	}
 	var steps []VersionStep
 	for _, s := range states {
@@ -181,7 +181,7 @@ func (b Bucket) listTimes(ctx context.Context, prefix string, exact bool, visit 
 			return nil
 		}
 		if page.NextKey < afterKey || page.NextKey == afterKey && page.NextVersion == afterVersion {
-			return outcome(dfs.Errorf(dfs.Internal, "the listing of %s does not advance past %.80q", b.dir, afterKey))
+			return resultOf(dfs.Errorf(dfs.Internal, "the listing of %s does not advance past %.80q", b.dir, afterKey))
 		}
 		afterKey, afterVersion = page.NextKey, page.NextVersion
 	}

@@ -118,7 +118,7 @@ func (c *Client) rename(ctx context.Context, from, to string, how Placing, trash
 	if goesFileByFile(ctx, err) {
 		return c.placeFileByFile(ctx, from, to, how, true, func(from, to string, how Placing) error { return c.rename(ctx, from, to, how, trash) })
 	}
-	return outcome(err)
+	return resultOf(err)
 }
 
 // Copy copies a file or a link with its time and attributes, also out of a snapshot, and makes
@@ -146,7 +146,7 @@ func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursi
 }
 
 func (c *Client) copyInOneStep(ctx context.Context, from, to string, how Placing, recursive bool) error {
-	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
+	return resultOf(c.names.Between(ctx, from, to, func(from, to string) error {
 		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {
 			var reply protocol.CopyReply
 			err := c.names.Call(ctx, protocol.Copy, leader.Request{Body: request, Out: &reply})

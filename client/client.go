@@ -115,7 +115,7 @@ type Client struct {
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
 func New(config Config) (*Client, error) {
 	c, err := newClient(config)
-	return c, outcome(err)
+	return c, resultOf(err)
 }
 
 func newClient(config Config) (*Client, error) {
@@ -158,7 +158,7 @@ func newClient(config Config) (*Client, error) {
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
 	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
-	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
+	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Result: resultOf, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
 	c.internalsHandle = clientcore.NewHandle(internals{c.session, c})
 	c.names = namenodes.New(c.session, c.crew, log)
 	c.data = datanodes.New(config.Network, names, tlsIdentity, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)

@@ -37,7 +37,7 @@ func (c *Client) Append(ctx context.Context, name string, r io.Reader, options U
 // ErrConflict when somebody changes the file meanwhile.
 func (c *Client) Splice(ctx context.Context, name string, offset, length int64, r io.Reader) (UploadResult, error) {
 	if offset < 0 || length < ToTheEnd {
-		return UploadResult{}, outcome(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
+		return UploadResult{}, resultOf(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
 	}
 	f, err := c.Open(ctx, name)
 	if err != nil {
@@ -71,7 +71,7 @@ func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length 
 	if edit.Offset >= 0 {
 		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
 			request := protocol.WriteRequest{Path: path.String(), Inode: file.Inode, Edits: []dfs.Edit{edit}}
-			return outcome(c.names.Call(ctx, protocol.WriteFile, leader.Request{Body: request}))
+			return resultOf(c.names.Call(ctx, protocol.WriteFile, leader.Request{Body: request}))
 		}
 	}
 	_, err := c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
@@ -112,11 +112,11 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 	options.ChunkSize = cmp.Or(options.ChunkSize, largest)
 	prepared := options.inside()
 	if err := cmp.Or(err, prepared.Prepare(c.ChunkSize())); err != nil {
-		return UploadResult{}, outcome(err)
+		return UploadResult{}, resultOf(err)
 	}
 	u, err := c.uploads.Begin(ctx, path, prepared)
 	if err != nil {
-		return UploadResult{}, outcome(err)
+		return UploadResult{}, resultOf(err)
 	}
 	result, err := u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
 		w := composer{u: u, beforeSending: options.BeforeSending, sent: []protocol.CommittedChunk{}, shared: make(map[dfs.ChunkID]bool)}
@@ -128,7 +128,7 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 		err := w.flush(ctx)
 		return w.sent, err
 	})
-	return UploadResult(result), outcome(err)
+	return UploadResult(result), resultOf(err)
 }
 
 // composer goes through the parts of a file.

@@ -35,7 +35,7 @@ type Writer struct {
 func (c *Client) Create(ctx context.Context, name string, options UploadOptions) (*Writer, error) {
 	path, err := dfs.ParsePath(name)
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	source, pipe := io.Pipe()
 	w := &Writer{pipe: pipe, ended: make(chan struct{})}
@@ -44,7 +44,7 @@ func (c *Client) Create(ctx context.Context, name string, options UploadOptions)
 		defer close(w.ended)
 		defer w.cancel()
 		w.result, w.err = c.upload(ctx, path, source, options, nil)
-		w.err = outcome(w.err)
+		w.err = resultOf(w.err)
 		if w.err != nil {
 			_ = source.CloseWithError(w.err) // never fails
 		}
@@ -58,7 +58,7 @@ func (w *Writer) Write(p []byte) (int, error) { return w.pipe.Write(p) }
 // Close makes the file appear, and returns when it is safe. When it fails nothing
 // is stored, with the exception of ErrUnknownOutcome.
 func (w *Writer) Close() error {
-	err := outcome(dfs.Errorf(dfs.Invalid, "the file is closed already: %w", fs.ErrClosed))
+	err := resultOf(dfs.Errorf(dfs.Invalid, "the file is closed already: %w", fs.ErrClosed))
 	w.closing.Do(func() {
 		_ = w.pipe.Close() // never fails
 		<-w.ended

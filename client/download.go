@@ -35,11 +35,11 @@ type DownloadOptions struct {
 func (c *Client) Download(ctx context.Context, name string, w io.Writer, options DownloadOptions) (Layout, error) {
 	v, err := c.downloads.Open(ctx, name)
 	if err != nil {
-		return Layout{}, outcome(err)
+		return Layout{}, resultOf(err)
 	}
 	defer v.Close()
 	if options.Start != nil {
 		options.Start(v.File.Size)
 	}
-	return layoutOf(v.File), outcome(v.Write(ctx, w, 0, v.File.Size, options.Progress))
+	return layoutOf(v.File), resultOf(v.Write(ctx, w, 0, v.File.Size, options.Progress))
 }

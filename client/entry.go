@@ -42,7 +42,7 @@ func (e Entry) Refusal() error {
 	if !e.Closed {
 		return nil
 	}
-	return outcome(dfs.ClosedError(e.Path, e.IsDir(), e.Attributes.packed))
+	return resultOf(dfs.ClosedError(e.Path, e.IsDir(), e.Attributes.packed))
 }
 
 // IsDir tells whether it is a directory.

@@ -73,8 +73,8 @@ func QuotaExcessOf(err error) (QuotaExcess, bool) {
 // and all causes of the one within.
 type failure struct{ error }
 
-// outcome makes an error one that errors.Is knows by its code.
-func outcome(err error) error {
+// resultOf makes an error one that errors.Is knows by its code.
+func resultOf(err error) error {
 	if _, done := err.(*failure); err == nil || done {
 		return err
 	}

@@ -26,7 +26,7 @@ func TestErrors(t *testing.T) {
 		{dfs.NoSpace, []error{client.ErrNoSpace}},
 	} {
 		within := dfs.Errorf(dfs.Conflict, "it changed")
-		err := client.Outcome(dfs.Errorf(test.code, "this failed: %w", within))
+		err := client.Result(dfs.Errorf(test.code, "this failed: %w", within))
 		for _, target := range []error{
 			fs.ErrNotExist, fs.ErrExist, fs.ErrPermission, fs.ErrInvalid, client.ErrNotFound, client.ErrExists, client.ErrForbidden,
 			client.ErrInvalid, client.ErrUnknownOutcome, client.ErrNoSpace, client.ErrConflict, context.DeadlineExceeded,
@@ -43,7 +43,7 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%s: %v", client.CodeOf(err), err)
 		}
 	}
-	if client.Outcome(nil) != nil || client.CodeOf(nil) != "" {
+	if client.Result(nil) != nil || client.CodeOf(nil) != "" {
 		t.Error("no error is one")
 	}
 }

@@ -2,8 +2,8 @@ package client
 
 import "github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 
-// Outcome is the form of errors that programs get.
-func Outcome(err error) error { return outcome(err) }
+// Result is the form of errors that programs get.
+func Result(err error) error { return resultOf(err) }
 
 // SetFanOut changes how long a chunk is at most that is sent to all its targets at
 // once.

@@ -88,7 +88,7 @@ func (f *File) Read(p []byte) (int, error) {
 // ReadAt implements io.ReaderAt.
 func (f *File) ReadAt(p []byte, offset int64) (n int, err error) {
 	if offset < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))
+		return 0, resultOf(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))
 	}
 	err = f.use(func() error {
 		s := f.v.Stream(f.ctx, offset, min(f.Size(), offset+int64(len(p))))
@@ -162,10 +162,10 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	case io.SeekEnd:
 		offset += f.Size()
 	default:
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d is not a valid whence for Seek", whence))
+		return 0, resultOf(dfs.Errorf(dfs.Invalid, "%d is not a valid whence for Seek", whence))
 	}
 	if offset < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))
+		return 0, resultOf(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))
 	}
 	err := f.use(func() error {
 		f.cursor.MoveTo(offset)
@@ -182,7 +182,7 @@ func (f *File) Close() error {
 	f.using.Lock()
 	defer f.using.Unlock()
 	if f.closed {
-		return outcome(download.ClosedError(f.v.Path))
+		return resultOf(download.ClosedError(f.v.Path))
 	}
 	f.closed = true
 	f.cursor.Stop()
@@ -195,11 +195,11 @@ func (f *File) use(read func() error) error {
 	f.using.RLock()
 	defer f.using.RUnlock()
 	if f.closed {
-		return outcome(download.ClosedError(f.v.Path))
+		return resultOf(download.ClosedError(f.v.Path))
 	}
 	err := read()
 	if err == nil || err == io.EOF {
 		return err
 	}
-	return outcome(f.v.Interrupted(f.ctx, err))
+	return resultOf(f.v.Interrupted(f.ctx, err))
 }

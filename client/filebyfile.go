@@ -31,7 +31,7 @@ func goesFileByFile(ctx context.Context, err error) bool {
 func (c *Client) top(ctx context.Context, name string, condition Condition) (Entry, error) {
 	e, err := c.Lstat(ctx, name)
 	if err == nil && condition.Version != 0 && condition.Version != e.Version {
-		err = outcome(dfs.Errorf(dfs.Conflict, "%s is not at the version that was asked for; look at it, then try again", name))
+		err = resultOf(dfs.Errorf(dfs.Conflict, "%s is not at the version that was asked for; look at it, then try again", name))
 	}
 	return e, err
 }
@@ -100,7 +100,7 @@ func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placi
 		return one(from, to, Placing{If: how.If})
 	}
 	if !source.IsDir() {
-		return outcome(dfs.Errorf(dfs.CrossDevice, "%s cannot take the place of %s in one step; delete that first", from, to))
+		return resultOf(dfs.Errorf(dfs.CrossDevice, "%s cannot take the place of %s in one step; delete that first", from, to))
 	}
 	attributes := Attributes{source.Attributes.packed.Without(dfs.AttrLifecycle)}
 	if !moves {

@@ -41,7 +41,7 @@ func failed(op, name string, err error) error {
 		return nil
 	}
 	if code := CodeOf(err); code == ErrInvalid || code == ErrNotDirectory && op != "readdir" {
-		err = outcome(dfs.Errorf(dfs.NotFound, "%s", err))
+		err = resultOf(dfs.Errorf(dfs.NotFound, "%s", err))
 	}
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
@@ -196,7 +196,7 @@ func (d *directory) Stat() (fs.FileInfo, error) {
 func (d *directory) Close() error { return nil }
 
 func (d *directory) Read([]byte) (int, error) {
-	return 0, failed("read", d.name, outcome(dfs.Errorf(dfs.IsDirectory, "%s is a directory", d.entry.Path)))
+	return 0, failed("read", d.name, resultOf(dfs.Errorf(dfs.IsDirectory, "%s is a directory", d.entry.Path)))
 }
 
 // ReadDir implements fs.ReadDirFile.

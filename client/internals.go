@@ -59,7 +59,7 @@ func (internals) Committed(e Entry) writebuffer.Committed {
 func (i internals) OpenDescribed(ctx context.Context, path dfs.Path, file protocol.File) (*File, error) {
 	v, err := i.c.downloads.NewVersion(ctx, path, file)
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	v.Pin(file.Inode)
 	return newFile(ctx, v), nil
@@ -73,11 +73,11 @@ func (internals) ReadChunk(f *File, p []byte, extent int, from int64) error {
 // NewWriteBuffer is Client.Edit without the wrapper. It sets options.Opened.
 func (i internals) NewWriteBuffer(ctx context.Context, entry Entry, opened *File, options writebuffer.Options) (*writebuffer.Buffer, error) {
 	if entry.Type != TypeFile || entry.Version == 0 || dfs.CheckChunkSize(entry.ChunkSize) != nil {
-		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s cannot be edited: it is no file", entry.Path))
+		return nil, resultOf(dfs.Errorf(dfs.Invalid, "%s cannot be edited: it is no file", entry.Path))
 	}
 	path, err := dfs.ParsePath(entry.Path)
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	if opened != nil {
 		options.Opened = &writebuffer.Opened{File: opened.v.File, Closer: opened}

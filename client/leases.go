@@ -37,7 +37,7 @@ type LockOptions struct {
 func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (Lease, error) {
 	path, err := dfs.ParsePath(name)
 	if err != nil {
-		return Lease{}, outcome(err)
+		return Lease{}, resultOf(err)
 	}
 	return c.lease(ctx, options.TTL, protocol.LeaseRequest{Path: path.String(), Owner: options.Owner, Deep: options.Deep, Shared: options.Shared})
 }
@@ -51,17 +51,17 @@ func (c *Client) lease(ctx context.Context, ttl time.Duration, request protocol.
 	request.Seconds = int(math.Ceil(orDefault(ttl, defaultTTL).Seconds()))
 	var reply protocol.Token
 	err := c.names.Call(ctx, protocol.TakeLease, leader.Request{Body: request, Out: &reply})
-	return Lease{reply.Token, time.Duration(request.Seconds) * time.Second}, outcome(err)
+	return Lease{reply.Token, time.Duration(request.Seconds) * time.Second}, resultOf(err)
 }
 
 // Renew begins the time of a lease anew. Errors: ErrConflict when it is over.
 func (c *Client) Renew(ctx context.Context, token uint64) error {
-	return outcome(c.names.Call(ctx, protocol.RenewLease, leader.Request{Body: protocol.Token{Token: token}}))
+	return resultOf(c.names.Call(ctx, protocol.RenewLease, leader.Request{Body: protocol.Token{Token: token}}))
 }
 
 // Release ends a lease. An admin can end anybody's. Errors: ErrConflict when it is over.
 func (c *Client) Release(ctx context.Context, token uint64) error {
-	return outcome(c.names.Call(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: token}}))
+	return resultOf(c.names.Call(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: token}}))
 }
 
 // Hold renews a lease while work runs, and releases it afterwards. The context of work ends a
@@ -89,7 +89,7 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 	group.Go(func() error {
 		for dfs.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
 			if err := renew(renewing); err != nil && renewing.Err() == nil {
-				return outcome(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
+				return resultOf(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
 			}
 		}
 		return nil
@@ -142,7 +142,7 @@ func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*F
 		return nil
 	})
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	return newFile(ctx, v), nil
 }

@@ -22,7 +22,7 @@ func (c *Client) RealPath(ctx context.Context, name string) (string, error) {
 	if err == nil {
 		path, err = c.names.RealPath(ctx, path)
 	}
-	return path.String(), outcome(err)
+	return path.String(), resultOf(err)
 }
 
 // SymlinkOptions say how a link is made. The zero value is fine.
@@ -34,7 +34,7 @@ type SymlinkOptions struct {
 // Symlink makes a symbolic link, and its missing parents. The target need not exist.
 func (c *Client) Symlink(ctx context.Context, target, name string, options SymlinkOptions) error {
 	if !utf8.ValidString(target) { // JSON would change it
-		return outcome(dfs.Errorf(dfs.Invalid, "the target of the link %s is not valid UTF-8", name))
+		return resultOf(dfs.Errorf(dfs.Invalid, "the target of the link %s is not valid UTF-8", name))
 	}
 	return c.post(ctx, protocol.Symlink, name, namenodes.KeepLast, nil, func(path string) any {
 		return protocol.SymlinkRequest{Path: path, Target: target, Overwrite: options.Overwrite, Attributes: options.Attributes.packed}
@@ -50,7 +50,7 @@ type LinkOptions struct {
 // one file; an upload that overwrites one of them replaces only that. It needs the grant write for
 // both. Errors: ErrExists, ErrIsDirectory, and ErrTooLarge beyond 1,024 names.
 func (c *Client) Link(ctx context.Context, existing, name string, options LinkOptions) error {
-	return outcome(c.names.Between(ctx, existing, name, func(from, to string) error {
+	return resultOf(c.names.Between(ctx, existing, name, func(from, to string) error {
 		return c.names.Call(ctx, protocol.Link, leader.Request{Body: protocol.LinkRequest{FileRef: protocol.FileRef{Path: from, Inode: options.Inode}, To: to}})
 	}))
 }

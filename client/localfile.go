@@ -64,7 +64,7 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 		}
 		return v.Write(ctx, w, from, layout.Size, options.Progress)
 	})
-	return layout, outcome(err)
+	return layout, resultOf(err)
 }
 
 // writeSparse leaves holes where the version has them. Progress may be nil.
@@ -93,7 +93,7 @@ func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, 
 // the new file. What is no regular file, like a named pipe or a device, is written
 // to as it is; so is an open descriptor of the process, as in /dev/fd/3.
 func WriteLocal(ctx context.Context, local string, permissions fs.FileMode, write func(io.Writer) error) error {
-	return outcome(localfile.Write(ctx, local, func() fs.FileMode { return permissions }, func(string) {}, func(w *localfile.Writer) error {
+	return resultOf(localfile.Write(ctx, local, func() fs.FileMode { return permissions }, func(string) {}, func(w *localfile.Writer) error {
 		if _, err := w.Begin(protocol.File{}); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ type Source struct {
 func (c *Client) OpenSource(ctx context.Context, name string) (*Source, error) {
 	s := new(Source)
 	if err := s.file.Open(ctx, name, c.notice); err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	return s, nil
 }
@@ -137,7 +137,7 @@ func (s *Source) HasHoles() bool { return s.file.HasHoles() }
 func (s *Source) NextData() (Range, error) {
 	from, to, err := s.file.NextData()
 	if err != nil && err != io.EOF {
-		err = outcome(err)
+		err = resultOf(err)
 	}
 	return Range{from, to - from}, err
 }

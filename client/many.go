@@ -146,10 +146,10 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 		defer workers.Wait()
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		ended, running := make(chan frame.Outcome[R], manyFiles), 0
+		ended, running := make(chan frame.Result[R], manyFiles), 0
 		downTo := func(most int) bool {
 			for ; running > most || len(ended) > 0; running-- {
-				if one := <-ended; !yield(one.Response, outcome(one.Err)) {
+				if one := <-ended; !yield(one.Response, resultOf(one.Err)) {
 					return false
 				}
 			}
@@ -160,7 +160,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			workers.Go(func() {
 				batch.GrowStack()
 				result, err := work(ctx, item)
-				ended <- frame.Outcome[R]{Response: result, Err: err}
+				ended <- frame.Result[R]{Response: result, Err: err}
 			})
 			if !downTo(manyFiles - 1) {
 				return
@@ -170,7 +170,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			}
 		}
 		if downTo(0) && ctx.Err() != nil {
-			yield(*new(R), outcome(waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
+			yield(*new(R), resultOf(waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
 		}
 	}
 }

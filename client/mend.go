@@ -14,15 +14,15 @@ func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored
 	chunk := datanodes.Chunk{ID: offer.ID, Data: stored, Sum: offer.CRC32C}
 	var reply protocol.MendReply
 	if err := c.session.Call(ctx, protocol.MendChunk, leader.Request{Body: offer, Out: &reply}); err != nil || len(reply.Targets) == 0 {
-		return outcome(err)
+		return resultOf(err)
 	}
 	failures := make(datanodes.Failures)
 	for _, target := range reply.Targets {
 		err := c.data.PutSigned(ctx, chunk, target)
 		if err == nil || ctx.Err() != nil {
-			return outcome(err)
+			return resultOf(err)
 		}
 		failures[target.ID] = err
 	}
-	return outcome(dfs.Errorf(dfs.Unavailable, "no DataNode has taken chunk %s (%s)", offer.ID, failures))
+	return resultOf(dfs.Errorf(dfs.Unavailable, "no DataNode has taken chunk %s (%s)", offer.ID, failures))
 }

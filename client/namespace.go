@@ -17,7 +17,7 @@ import (
 
 // about makes a call whose query has a path, and perhaps more.
 func (c *Client) about(ctx context.Context, route protocol.Route, name string, last bool, out any, more url.Values) error {
-	return outcome(c.names.At(ctx, name, last, func(path dfs.Path) error {
+	return resultOf(c.names.At(ctx, name, last, func(path dfs.Path) error {
 		query := namenodes.PathQuery(path)
 		maps.Copy(query, more)
 		return c.names.Call(ctx, route, leader.Request{Query: query, Out: out})
@@ -26,7 +26,7 @@ func (c *Client) about(ctx context.Context, route protocol.Route, name string, l
 
 // post makes a call whose body has a path.
 func (c *Client) post(ctx context.Context, route protocol.Route, name string, last bool, out any, body func(path string) any) error {
-	return outcome(c.names.At(ctx, name, last, func(path dfs.Path) error {
+	return resultOf(c.names.At(ctx, name, last, func(path dfs.Path) error {
 		return c.names.Call(ctx, route, leader.Request{Body: body(path.String()), Out: out})
 	}))
 }
@@ -51,7 +51,7 @@ func (c *Client) stat(ctx context.Context, name string, last bool) (Entry, error
 		return err
 	})
 	if err != nil {
-		return Entry{}, outcome(err)
+		return Entry{}, resultOf(err)
 	}
 	return entryOf(entry), nil
 }
@@ -59,7 +59,7 @@ func (c *Client) stat(ctx context.Context, name string, last bool) (Entry, error
 // Layout returns a file with its chunks and where they lie.
 func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
 	_, file, err := c.names.Find(ctx, name)
-	return layoutOf(file), outcome(err)
+	return layoutOf(file), resultOf(err)
 }
 
 // CRC32C returns the checksum of a whole file. It follows from those of the chunks, so no byte
@@ -78,7 +78,7 @@ func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 	for _, chunk := range file.Chunks {
 		sum = dfs.Combine(sum, chunk.CRC32C, chunk.Size)
 	}
-	return uint32(sum), outcome(err)
+	return uint32(sum), resultOf(err)
 }
 
 const (
@@ -170,7 +170,7 @@ func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Pa
 			}
 		})
 		if err != nil {
-			yield(Entry{}, outcome(err))
+			yield(Entry{}, resultOf(err))
 		}
 	}
 }

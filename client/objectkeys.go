@@ -27,14 +27,14 @@ func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions
 	case (code == dfs.NoSuchKey || code == dfs.NotFound || code == dfs.Forbidden) && inSnapshot(ref.Key):
 		return b.findInSnapshot(ctx, ref, open)
 	case err != nil:
-		return nil, Object{}, outcome(err)
+		return nil, Object{}, resultOf(err)
 	case found.DeleteMarker:
-		return nil, objectOf(&found), outcome(dfs.Errorf(dfs.NoSuchKey, "version %s of %.200q is a delete marker", found.VersionID, ref.Key))
+		return nil, objectOf(&found), resultOf(dfs.Errorf(dfs.NoSuchKey, "version %s of %.200q is a delete marker", found.VersionID, ref.Key))
 	case open == nil || found.Type == TypeDirectory:
 		return nil, objectOf(&found), nil
 	}
 	file, err := b.openContent(ctx, ref.Path, &found, open.Range)
-	return file, objectOf(&found), outcome(err)
+	return file, objectOf(&found), resultOf(err)
 }
 
 func (b Bucket) openContent(ctx context.Context, bucket string, o *protocol.Object, choose chooseRange) (*File, error) {

@@ -95,7 +95,7 @@ func (m ObjectMatch) inside() dfs.ObjectMatch {
 // objectRef checks a key and a version ID.
 func objectRef(key, version string) (protocol.ObjectRef, error) {
 	id, badVersion := dfs.ParseVersionID(version)
-	return protocol.ObjectRef{Key: key, VersionID: id}, outcome(cmp.Or(dfs.CheckKey(key), badVersion))
+	return protocol.ObjectRef{Key: key, VersionID: id}, resultOf(cmp.Or(dfs.CheckKey(key), badVersion))
 }
 
 // Stat returns a version of an object: the current one for "". Errors: ErrNoSuchBucket, ErrNoSuchKey,
@@ -154,7 +154,7 @@ func (b Bucket) store(key string, options PutObjectOptions, write func(name stri
 	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
 	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
 	if err := terms.Check(); err != nil { // it would spoil a batch that others share
-		return UploadResult{}, outcome(err)
+		return UploadResult{}, resultOf(err)
 	}
 	upload := options.UploadOptions
 	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, ""
@@ -271,7 +271,7 @@ func (b Bucket) List(ctx context.Context, options ListObjectsOptions) iter.Seq2[
 			err = b.listInSnapshot(ctx, options, func(o Object) bool { return yield(o, nil) })
 		}
 		if err != nil {
-			yield(Object{}, outcome(err))
+			yield(Object{}, resultOf(err))
 		}
 	}
 }

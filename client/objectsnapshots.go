@@ -35,7 +35,7 @@ func isMissing(err error) bool {
 func (b Bucket) checkBucket(ctx context.Context) error {
 	dir, err := b.c.Stat(ctx, b.dir)
 	if isMissing(err) || err == nil && !dir.IsDir() {
-		return outcome(dfs.Errorf(dfs.NoSuchBucket, "there is no bucket %s", b.dir))
+		return resultOf(dfs.Errorf(dfs.NoSuchBucket, "there is no bucket %s", b.dir))
 	}
 	return err
 }
@@ -45,7 +45,7 @@ func (b Bucket) findInSnapshot(ctx context.Context, ref protocol.ObjectRef, open
 	folder := strings.HasSuffix(ref.Key, "/")
 	switch {
 	case !isPath(ref.Key) || ref.VersionID > dfs.NullVersion:
-		err = outcome(dfs.Errorf(dfs.NotFound, "nothing can have that key or version"))
+		err = resultOf(dfs.Errorf(dfs.NotFound, "nothing can have that key or version"))
 	case open != nil && !folder:
 		if file, err = b.c.OpenWith(WithoutLinks(ctx), name, *open); err == nil {
 			o.Entry = file.Entry()
@@ -54,7 +54,7 @@ func (b Bucket) findInSnapshot(ctx context.Context, ref protocol.ObjectRef, open
 		o.Entry, err = b.c.Stat(WithoutLinks(ctx), name)
 	}
 	if isMissing(err) || err == nil && (o.IsDir() != folder || o.Implicit) {
-		return nil, Object{}, cmp.Or(b.checkBucket(ctx), outcome(dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", ref.Key, b.dir)))
+		return nil, Object{}, cmp.Or(b.checkBucket(ctx), resultOf(dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", ref.Key, b.dir)))
 	}
 	o.Key, o.Latest = ref.Key, true
 	return file, o, err

@@ -23,7 +23,7 @@ type OpenOptions struct {
 func (c *Client) OpenWith(ctx context.Context, name string, options OpenOptions) (*File, error) {
 	v, err := c.openVersion(ctx, name, options.Range)
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	return newFile(ctx, v), nil
 }

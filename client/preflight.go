@@ -63,7 +63,7 @@ func (p *Preflight) send(changes []dfs.Planned) []error {
 }
 
 func (p *Preflight) ask(name string, change dfs.Planned) error {
-	return outcome(p.c.names.At(p.ctx, name, namenodes.KeepLast, func(path dfs.Path) error {
+	return resultOf(p.c.names.At(p.ctx, name, namenodes.KeepLast, func(path dfs.Path) error {
 		change.Path = path
 		if change.Op != dfs.PlanDelete && change.Op != dfs.PlanRename {
 			return p.check(change)
@@ -110,7 +110,7 @@ func (p *Preflight) Copy(from, to string, replace bool) error {
 }
 
 func (p *Preflight) askBetween(from, to string, change dfs.Planned) error {
-	return outcome(p.c.names.At(p.ctx, to, namenodes.KeepLast, func(target dfs.Path) error {
+	return resultOf(p.c.names.At(p.ctx, to, namenodes.KeepLast, func(target dfs.Path) error {
 		change.To = target
 		return p.ask(from, change)
 	}))

@@ -27,7 +27,7 @@ func (p *Preflight) DeleteObject(bucket, key string, options DeleteObjectOptions
 // ListVersions checks Bucket.List with Versions, a prefix and the delimiter "/".
 func (p *Preflight) ListVersions(bucket, prefix string) error {
 	if err := dfs.CheckKey(prefix); prefix != "" && err != nil {
-		return outcome(err)
+		return resultOf(err)
 	}
 	return p.askBucket(bucket, dfs.Planned{Action: dfs.PlanListVersions, Key: prefix})
 }
@@ -53,7 +53,7 @@ func (p *Preflight) ChangeBucket(bucket string, change BucketChange) error {
 func (p *Preflight) askObject(bucket, version string, change dfs.Planned) error {
 	id, badVersion := dfs.ParseVersionID(version)
 	if err := cmp.Or(dfs.CheckKey(change.Key), badVersion); err != nil { // it would spoil a batch that others share
-		return outcome(err)
+		return resultOf(err)
 	}
 	change.VersionID = id
 	return p.askBucket(bucket, change)
@@ -61,7 +61,7 @@ func (p *Preflight) askObject(bucket, version string, change dfs.Planned) error 
 
 func (p *Preflight) askBucket(bucket string, change dfs.Planned) error {
 	change.Op = dfs.PlanS3
-	return outcome(p.c.names.At(p.ctx, bucket, namenodes.FollowLast, func(path dfs.Path) error {
+	return resultOf(p.c.names.At(p.ctx, bucket, namenodes.FollowLast, func(path dfs.Path) error {
 		change.Path = path
 		return p.check(change)
 	}))

@@ -19,7 +19,7 @@ const ToTheEnd = -1
 // beyond the end, or length is negative and not ToTheEnd.
 func (c *Client) ReadRange(ctx context.Context, name string, w io.Writer, offset, length int64) (int64, error) {
 	if offset < 0 || length < 0 && length != ToTheEnd {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
+		return 0, resultOf(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
 	}
 	var choose chooseRange
 	if offset > 0 || length != ToTheEnd {
@@ -32,17 +32,17 @@ func (c *Client) ReadRange(ctx context.Context, name string, w io.Writer, offset
 	}
 	v, err := c.openVersion(ctx, name, choose)
 	if err != nil {
-		return 0, outcome(err)
+		return 0, resultOf(err)
 	}
 	defer v.Close()
 	left := v.File.Size - offset
 	if left < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "byte %d is beyond the end of %s, which has %d bytes", offset, v.Path, v.File.Size))
+		return 0, resultOf(dfs.Errorf(dfs.Invalid, "byte %d is beyond the end of %s, which has %d bytes", offset, v.Path, v.File.Size))
 	}
 	if length == ToTheEnd {
 		length = left
 	}
 	var written int64
 	err = v.Write(ctx, w, offset, offset+min(length, left), func(n int64) { written += n })
-	return written, outcome(err)
+	return written, resultOf(err)
 }

@@ -252,7 +252,7 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 		g := growth[dir]
 		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount{Bytes: max(0, g.Bytes), Raw: max(0, g.Raw), Files: max(0, g.Files)}, false)
 		if CodeOf(err) == ErrOverQuota {
-			return outcome(restoreTooLarge(dir, dfs.QuotaExcessOf(err)))
+			return resultOf(restoreTooLarge(dir, dfs.QuotaExcessOf(err)))
 		}
 		if err != nil && !dfs.Hidden(err) { // a directory further down is bound by the same quotas
 			return err
@@ -306,9 +306,9 @@ func (c *Client) RestoreFrom(ctx context.Context, source, dir string) error {
 			continue
 		}
 		if failed := c.rollBack(steady, dir, begun); failed != nil {
-			return outcome(dfs.Errorf(dfs.CodeOf(err), "%s is partly restored, and what was replaced is in the trash; restore it again to finish: %w; the rollback failed: %s", dir, err, failed))
+			return resultOf(dfs.Errorf(dfs.CodeOf(err), "%s is partly restored, and what was replaced is in the trash; restore it again to finish: %w; the rollback failed: %s", dir, err, failed))
 		}
-		return outcome(dfs.Errorf(dfs.CodeOf(err), "the restore was rolled back, and %s is unchanged: %w", dir, err))
+		return resultOf(dfs.Errorf(dfs.CodeOf(err), "the restore was rolled back, and %s is unchanged: %w", dir, err))
 	}
 	return c.restoreLinks(ctx, source, dir)
 }
@@ -405,7 +405,7 @@ func (c *Client) undo(ctx context.Context, step *RestoreStep) (vacant bool, _ er
 
 // removeCopy deletes a copy permanently, unless it has something that its source lacks.
 func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) error {
-	changed := outcome(dfs.Errorf(dfs.Conflict, "another client has written to %s", copied.Path))
+	changed := resultOf(dfs.Errorf(dfs.Conflict, "another client has written to %s", copied.Path))
 	original, err := c.Lstat(ctx, source)
 	if err != nil {
 		return err

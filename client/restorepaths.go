@@ -56,7 +56,7 @@ func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
 		return err
 	}
 	failed := func(err error) error {
-		return outcome(dfs.Errorf(dfs.CodeOf(err), "%s is restored, but not all its hard links: %w", dir, err))
+		return resultOf(dfs.Errorf(dfs.CodeOf(err), "%s is restored, but not all its hard links: %w", dir, err))
 	}
 	files := make(map[uint64][]Entry) // by inode
 	for e, err := range c.Walk(ctx, source, WalkOptions{}) {

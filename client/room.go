@@ -38,7 +38,7 @@ func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 		room.UsedBytes = reply.Space.Used
 		room.FreeBytes = reply.Space.Free
 	}
-	return *room, outcome(err)
+	return *room, resultOf(err)
 }
 
 // roomOf returns nil for nil.

@@ -27,7 +27,7 @@ func SnapshotPath(dir, name string) string {
 // else in that of the nearest directory above it. It need not exist any more. Errors: ErrNotFound.
 func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string, error) {
 	if err := dfs.CheckName(snapshot); err != nil {
-		return "", outcome(dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot: %w", snapshot, err))
+		return "", resultOf(dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot: %w", snapshot, err))
 	}
 	resolved, err := c.RealPath(ctx, name)
 	if err != nil {
@@ -46,7 +46,7 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 			if notAKey == nil { // a key may see only its own part of a snapshot
 				message += " that this key may see"
 			}
-			return "", outcome(dfs.Errorf(dfs.NotFound, "%s", message))
+			return "", resultOf(dfs.Errorf(dfs.NotFound, "%s", message))
 		}
 		if ownFailure = cmp.Or(ownFailure, err); dir == "/" {
 			break
@@ -56,7 +56,7 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 		return "", ownFailure
 	}
 	// To a key, the snapshots of a directory that it may not read look like none.
-	return "", outcome(dfs.Errorf(dfs.NotFound, "%w, and no snapshot %s of a directory above %s that this key may see", ownFailure, snapshot, resolved))
+	return "", resultOf(dfs.Errorf(dfs.NotFound, "%w, and no snapshot %s of a directory above %s that this key may see", ownFailure, snapshot, resolved))
 }
 
 // Snapshot is one that holds a file or a directory.

@@ -48,7 +48,7 @@ func (c *Client) AllSnapshots(ctx context.Context, dir string) ([]SizedSnapshot,
 			return all, nil
 		}
 		if page.Cursor <= cursor {
-			return nil, outcome(dfs.Errorf(dfs.Internal, "the listing of snapshots does not advance past %d", cursor))
+			return nil, resultOf(dfs.Errorf(dfs.Internal, "the listing of snapshots does not advance past %d", cursor))
 		}
 		cursor = page.Cursor
 	}

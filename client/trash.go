@@ -39,7 +39,7 @@ func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.S
 			var page protocol.TrashReply
 			err := c.about(ctx, protocol.ListTrash, below, namenodes.KeepLast, &page, url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}})
 			if err == nil && page.Cursor != "" && page.Cursor <= cursor {
-				err = outcome(dfs.Errorf(dfs.Internal, "the listing of the trash does not advance past %.80q", cursor))
+				err = resultOf(dfs.Errorf(dfs.Internal, "the listing of the trash does not advance past %.80q", cursor))
 			}
 			if err != nil {
 				yield(Trashed{}, err)
@@ -67,7 +67,7 @@ func (c *Client) Restore(ctx context.Context, id, to string) error {
 func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
 	for some := range slices.Chunk(ids, protocol.MaxEmpty) {
 		if err := c.names.Call(ctx, protocol.EmptyTrash, leader.Request{Body: protocol.EmptyTrashRequest{IDs: some}}); err != nil {
-			return outcome(err)
+			return resultOf(err)
 		}
 	}
 	return nil

@@ -125,10 +125,10 @@ type UploadResult struct {
 func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
 	path, err := dfs.ParsePath(name)
 	if err != nil {
-		return UploadResult{}, outcome(err)
+		return UploadResult{}, resultOf(err)
 	}
 	result, err := c.upload(ctx, path, r, options, nil)
-	return result, outcome(err)
+	return result, resultOf(err)
 }
 
 // upload takes one of the turns for a file that is not small.

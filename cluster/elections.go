@@ -39,7 +39,7 @@ func (t Timing) stretched(terms int, syncTime, limit time.Duration) (heartbeat, 
 	}
 	// A candidate reads its timeout before it enters a term, so all of terms have failed.
 	election = stretch(t.ElectionTimeout, max(t.ElectionTimeout, syncsPerElection*syncTime), terms)
-	// A voter waits for the outcome of the last of them for one heartbeat timeout. That does
+	// A voter waits for the result of the last of them for one heartbeat timeout. That does
 	// not follow the disk, because it is also how long a dead leader goes unnoticed.
 	return stretch(t.HeartbeatTimeout, t.HeartbeatTimeout, max(terms-1, 0)), election
 }

@@ -147,7 +147,7 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"POST download/folder": {d.requests, d.offerDirectory},
 		"PUT content":          {d.transfers, withWholeNeed(upload)},
 		"POST download":        {d.requests, d.offerFile},
-		"GET download/outcome": {d.requests, d.downloadOutcome},
+		"GET download/outcome": {d.requests, d.downloadResult},
 
 		"GET usage":  {d.requests, usage},
 		"POST quota": {d.requests, setQuota},

@@ -11,6 +11,6 @@
 //   - servers.go, tokens.go, settings.go: what an administrator does to machines and to the cluster
 //   - checks.go: what the page may offer to a key
 //   - transfer.go, objecttransfer.go, archive.go: uploads and downloads of files, objects and selections
-//   - downloadtokens.go: the link of a download, and its outcome
+//   - downloadtokens.go: the link of a download, and its result
 //   - static/: the page itself, as browsers take it; app.js is where it begins
 package dashboard

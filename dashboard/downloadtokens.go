@@ -20,13 +20,13 @@ type downloadToken struct {
 	address string // of the viewer
 	expires time.Time
 
-	mu      sync.Mutex
-	send    func(*request) error // nil once it is redeemed
-	outcome outcome
+	mu     sync.Mutex
+	send   func(*request) error // nil once it is redeemed
+	result downloadResult
 }
 
-// outcome tells the page how a download has gone: a browser does not.
-type outcome struct {
+// downloadResult tells the page how a download has gone: a browser does not.
+type downloadResult struct {
 	Done   bool          `json:"done"`
 	Failed []objectError `json:"failed,omitempty"`
 }
@@ -39,8 +39,8 @@ type objectError struct {
 
 func (e objectError) Error() string { return e.Message }
 
-func failedWith(message string) outcome {
-	return outcome{Done: true, Failed: []objectError{{Message: message}}}
+func failedWith(message string) downloadResult {
+	return downloadResult{Done: true, Failed: []objectError{{Message: message}}}
 }
 
 // offer is a download for the page to start, unless some of it has failed already.
@@ -64,7 +64,7 @@ func (t *downloadToken) redeem(address string) func(*request) error {
 	send := t.send
 	t.send = nil
 	if send != nil && (t.address != address || time.Now().After(t.expires)) {
-		t.outcome = failedWith("the link of the download was used too late, or from another address")
+		t.result = failedWith("the link of the download was used too late, or from another address")
 		return nil
 	}
 	return send
@@ -83,7 +83,7 @@ func (d *Dashboard) download(c *request) error {
 	c.key = t.key
 	_, err := d.serveInPlace(c, route{d.transfers, func(c *request) (any, error) { return nil, send(c) }})
 
-	result := outcome{Done: true}
+	result := downloadResult{Done: true}
 	var failed objectError
 	switch {
 	case err == nil:
@@ -96,11 +96,11 @@ func (d *Dashboard) download(c *request) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.outcome = result
+	t.result = result
 	return err
 }
 
-func (d *Dashboard) downloadOutcome(c *request) (any, error) {
+func (d *Dashboard) downloadResult(c *request) (any, error) {
 	t, known := d.downloadTokens.Get(c.query.Get("ticket"))
 	if !known || subtle.ConstantTimeCompare([]byte(t.key), []byte(c.key)) != 1 {
 		return failedWith("this NameNode does not know how the download has ended; see the browser's list of downloads"), nil
@@ -110,5 +110,5 @@ func (d *Dashboard) downloadOutcome(c *request) (any, error) {
 	if t.send != nil && time.Now().After(t.expires) {
 		return failedWith("the browser did not start the download; allow downloads and pop-ups for this page"), nil
 	}
-	return t.outcome, nil
+	return t.result, nil
 }

@@ -45,8 +45,8 @@ func (s *site) offered(line, key string) (rows []string) {
 	return rows
 }
 
-// outcome waits for the end of a download, which the server notes after the last byte.
-func (s *site) outcome(l link, key string) string {
+// result waits for the end of a download, which the server notes after the last byte.
+func (s *site) result(l link, key string) string {
 	var response []byte
 	virtual.Eventually(s.t, "the download has ended", func() bool {
 		response = s.expect(200, "", "GET download/outcome?ticket="+l.Ticket, nil, key)
@@ -80,8 +80,8 @@ func TestObjectsByKey(t *testing.T) {
 				t.Errorf("%q has the ETag %q and the type %q", key, etag, contentType)
 			}
 			l := decode[link](s, "POST object/download"+ofKey, nil, writer)
-			if got := s.expect(200, "attachment", "GET "+l.URL, nil); string(got) != key || s.outcome(l, writer) != `{"done":true}` {
-				t.Errorf("%q came back as %q, with %s", key, got, s.outcome(l, writer))
+			if got := s.expect(200, "attachment", "GET "+l.URL, nil); string(got) != key || s.result(l, writer) != `{"done":true}` {
+				t.Errorf("%q came back as %q, with %s", key, got, s.result(l, writer))
 			}
 			s.expect(200, "does not know", "GET download/outcome?ticket="+l.Ticket, nil, stranger)
 		}
@@ -115,8 +115,8 @@ func TestObjectsByKey(t *testing.T) {
 		s.expect(200, "", "PUT object"+at+"&key=large", bytes.NewReader(make([]byte, 100<<10)), writer)
 		l = decode[link](s, "PUT objects/download"+at, strings.NewReader(`{"keys":["large","a//b"]}`), writer)
 		s.expect(200, "", "POST object/delete"+at+"&key=a//b", nil, writer)
-		if _, err := io.ReadAll(s.send("GET "+l.URL, nil).Body); err == nil || !strings.Contains(s.outcome(l, writer), `"failed":[{"key":"a//b"`) {
-			t.Errorf("half an archive ends with %v and %s", err, s.outcome(l, writer))
+		if _, err := io.ReadAll(s.send("GET "+l.URL, nil).Body); err == nil || !strings.Contains(s.result(l, writer), `"failed":[{"key":"a//b"`) {
+			t.Errorf("half an archive ends with %v and %s", err, s.result(l, writer))
 		}
 		trashed := decode[struct{ Rows []client.Trashed }](s, "GET trash", nil, writer).Rows
 		if len(trashed) != 1 {

@@ -48,10 +48,10 @@ func removeServer(c *request) (any, error) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	outcome := make(chan error, 1)
+	result := make(chan error, 1)
 	running.Go(func() {
 		_, err := r.Run(ctx)
-		outcome <- err
+		result <- err
 	})
 
 	send := c.beginEvents()
@@ -59,7 +59,7 @@ func removeServer(c *request) (any, error) {
 	defer ticker.Stop()
 	for {
 		select {
-		case err := <-outcome:
+		case err := <-result:
 			if err != nil {
 				return nil, send(progress{Error: new(protocol.BodyOf(err))})
 			}

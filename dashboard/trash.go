@@ -266,7 +266,7 @@ func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
 	return spans, others, err
 }
 
-// restored is the outcome of a restore of many files.
+// restored is the result of a restore of many files.
 type restored struct {
 	Restored int       `json:"restored"`
 	Refused  int       `json:"refused"`
@@ -317,12 +317,12 @@ func (d *Dashboard) restoreTrashRows(c *request) (any, error) {
 		return nil, err
 	}
 	defer d.toTheEnd(c)()
-	outcome := restored{Failed: []refusal{}, Others: others}
+	result := restored{Failed: []refusal{}, Others: others}
 	for _, s := range spans {
 		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}
 		folder.Report = func(item client.Trashed, _ string, err error) {
-			if outcome.add(item.Path, err); err == nil {
-				outcome.Files += item.Files
+			if result.add(item.Path, err); err == nil {
+				result.Files += item.Files
 			}
 		}
 		if to := c.query.Get("to"); len(spans) == 1 && to != "" && to != s.Path {
@@ -331,10 +331,10 @@ func (d *Dashboard) restoreTrashRows(c *request) (any, error) {
 			}
 		}
 		if err := folder.Restore(c.ctx, c.client); err != nil {
-			return nil, outcome.stopped(err)
+			return nil, result.stopped(err)
 		}
 	}
-	return outcome, nil
+	return result, nil
 }
 
 func emptyTrashRows(c *request) (any, error) {

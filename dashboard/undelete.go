@@ -71,10 +71,10 @@ func (d *Dashboard) undeleteObjects(c *request) (any, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
 	}
 	defer d.toTheEnd(c)()
-	outcome := restored{Failed: []refusal{}}
-	report := func(o undelete.Object, err error) { outcome.add(o.Key, err) }
+	result := restored{Failed: []refusal{}}
+	report := func(o undelete.Object, err error) { result.add(o.Key, err) }
 	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report)
-	return outcome, outcome.stopped(err)
+	return result, result.stopped(err)
 }
 
 // offerUndelete completes a row without a current object: a delete marker, or a prefix, for which

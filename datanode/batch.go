@@ -22,18 +22,18 @@ func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 	if err := s.standing.check(); err != nil {
 		return err
 	}
-	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], func(chunks []frame.Chunk, outcomes []frame.Outcome[protocol.ChunkInfo], _ *admission.Account) error {
+	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], func(chunks []frame.Chunk, results []frame.Result[protocol.ChunkInfo], _ *admission.Account) error {
 		admitted := make([]chunkstore.Small, len(chunks)) // the store leaves out the zero ones
 		for i, c := range chunks {
-			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Write, c.ID, c.Data); outcomes[i].Err == nil {
+			if results[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Write, c.ID, c.Data); results[i].Err == nil {
 				admitted[i] = chunkstore.Small{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
 			}
 			s.metrics.received.Add(float64(len(c.Data)))
 		}
 		for i, err := range s.store.PutTogether(admitted) {
-			outcomes[i].Response = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
-			outcomes[i].Err = cmp.Or(outcomes[i].Err, err)
-			if outcomes[i].Err == nil {
+			results[i].Response = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
+			results[i].Err = cmp.Or(results[i].Err, err)
+			if results[i].Err == nil {
 				s.arrivals.stored(chunks[i].ID)
 			}
 		}
@@ -43,11 +43,11 @@ func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 
 // getChunks sends a batch of small chunks.
 func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
-	return serveBatch(s, w, r, &frame.Read, s.reads, func(wanted []frame.Wanted, outcomes []frame.Outcome[[]byte], account *admission.Account) error {
+	return serveBatch(s, w, r, &frame.Read, s.reads, func(wanted []frame.Wanted, results []frame.Result[[]byte], account *admission.Account) error {
 		admitted := make([]dfs.ChunkID, len(wanted)) // the store does not hold chunk 0
 		var size int64
 		for i, c := range wanted {
-			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Read, c.ID, nil); outcomes[i].Err == nil {
+			if results[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Read, c.ID, nil); results[i].Err == nil {
 				held, _ := s.store.Stat(c.ID)
 				admitted[i], size = c.ID, size+min(held.Size, frame.MaxChunk)
 			}
@@ -57,20 +57,20 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		data, errs := s.store.ReadTogether(admitted, frame.MaxChunk)
-		for i := range outcomes {
+		for i := range results {
 			if admitted[i].IsDecompressed() {
 				errs[i] = chunkstore.ErrAlone
 			}
-			outcomes[i].Response, outcomes[i].Err = data[i], cmp.Or(outcomes[i].Err, errs[i])
+			results[i].Response, results[i].Err = data[i], cmp.Or(results[i].Err, errs[i])
 			s.metrics.sent.Add(float64(len(data[i])))
 		}
 		return nil
 	})
 }
 
-// serveBatch reads a batch, has serve fill in the outcomes, and sends them. The batch holds
+// serveBatch reads a batch, has serve fill in the results, and sends them. The batch holds
 // one slot, and not while its caller sends or takes. An error means that nothing was done.
-func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], of *slots, serve func([]Q, []frame.Outcome[A], *admission.Account) error) error {
+func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], of *slots, serve func([]Q, []frame.Result[A], *admission.Account) error) error {
 	started := time.Now()
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
 	defer account.Close()
@@ -88,16 +88,16 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	}
 	release := sync.OnceFunc(place.release)
 	defer release()
-	outcomes := make([]frame.Outcome[A], len(queries))
-	if err := serve(queries, outcomes, &account); err != nil {
+	results := make([]frame.Result[A], len(queries))
+	if err := serve(queries, results, &account); err != nil {
 		return err
 	}
 	release()
 	took := time.Since(started)
-	for i := range outcomes {
-		outcomes[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&queries[i]), Took: took, Err: outcomes[i].Err})
+	for i := range results {
+		results[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&queries[i]), Took: took, Err: results[i].Err})
 	}
-	response := kind.EncodeOutcomes(outcomes)
+	response := kind.EncodeResults(results)
 	if signer, ok := w.(protocol.Signer); ok && kind.Route.Is(protocol.Proven) {
 		signer.Sign(http.StatusOK, response)
 	}

@@ -71,13 +71,13 @@ func (f *forwarder) patience(behind int) time.Duration {
 	return f.timeout + time.Duration(behind)*f.timeout/4
 }
 
-// outcome says what became of a chunk below this node.
-type outcome struct {
+// result says what became of a chunk below this node.
+type result struct {
 	durable []dfs.NodeID
 	failed  []protocol.FailedHop
 }
 
-func (o *outcome) fail(id dfs.NodeID, err error) {
+func (o *result) fail(id dfs.NodeID, err error) {
 	o.failed = append(o.failed, protocol.FailedHop{ID: id, Error: protocol.BodyOf(err)})
 }
 
@@ -115,7 +115,7 @@ type transfer struct {
 	file   io.Closer // nil when the chunk is in memory
 	cancel context.CancelFunc
 	done   chan struct{}
-	result outcome // set before done is closed
+	result result // set before done is closed
 
 	trailer *accesstoken.Trailer // set before trailed is closed
 	trailed chan struct{}
@@ -201,9 +201,9 @@ func (r *trailerReader) Read(p []byte) (int, error) {
 
 // wait returns what became of the chunk. It takes no longer than the patience
 // with the nodes that hang.
-func (t *transfer) wait() outcome {
+func (t *transfer) wait() result {
 	if t == nil {
-		return outcome{}
+		return result{}
 	}
 	<-t.done
 	return t.result
@@ -223,8 +223,8 @@ func (t *transfer) stop() {
 
 // run sends the chunk to the first node of the pipeline that takes it; that one
 // sees to the nodes behind it.
-func (t *transfer) run(ctx context.Context) outcome {
-	var all outcome
+func (t *transfer) run(ctx context.Context) result {
+	var all result
 	for i, id := range t.up.pipeline {
 		behind := t.up.pipeline[i+1:]
 		reply, err := t.attempt(ctx, id, behind)
@@ -241,7 +241,7 @@ func (t *transfer) run(ctx context.Context) outcome {
 }
 
 // sort takes over what a node says of those behind it, and only of those.
-func (o *outcome) sort(reply protocol.ChunkReply, behind []dfs.NodeID) {
+func (o *result) sort(reply protocol.ChunkReply, behind []dfs.NodeID) {
 	for _, id := range behind {
 		if slices.Contains(reply.Nodes, id) {
 			o.durable = append(o.durable, id)

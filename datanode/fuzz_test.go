@@ -130,13 +130,13 @@ func FuzzPipelineAnswer(f *testing.F) {
 		up := upload{id: want.ID, size: want.Size, crc: want.CRC32C, pipeline: []dfs.NodeID{"dn2", "dn3", "dn4"}}
 		sending := &transfer{f: forward, up: up, tail: newTail(file, want.Size)}
 		sending.grow(want.Size)
-		checkOutcome(t, sending.run(t.Context()), up.pipeline)
+		checkResult(t, sending.run(t.Context()), up.pipeline)
 	})
 }
 
-// checkOutcome: the fate of each node of a pipeline is told once, and of no
+// checkResult: the fate of each node of a pipeline is told once, and of no
 // other.
-func checkOutcome(t *testing.T, got outcome, pipeline []dfs.NodeID) {
+func checkResult(t *testing.T, got result, pipeline []dfs.NodeID) {
 	t.Helper()
 	told := slices.Clone(got.durable)
 	for _, hop := range got.failed {

@@ -134,34 +134,34 @@ func (s *server) hasAlready(r *http.Request, up upload) bool {
 }
 
 // putLarge writes a chunk while it comes, and passes it on from what is written.
-func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, error) {
+func (s *server) putLarge(r *http.Request, up upload, body *intake) (result, error) {
 	if err := body.begin(transferBuffer); err != nil {
-		return outcome{}, err
+		return result{}, err
 	}
 	buffer := s.buffers.Get().(*[transferBuffer]byte)
 	piece := buffer[:min(up.size, transferBuffer)]
 	if err := body.fill(piece); err != nil {
 		s.buffers.Put(buffer)
-		return outcome{}, err
+		return result{}, err
 	}
 	if err := body.enter(); err != nil {
 		s.buffers.Put(buffer)
-		return outcome{}, err
+		return result{}, err
 	}
 	writer, err := s.store.CreateApart(up.id, up.partner, up.size, false)
 	if err != nil {
 		s.buffers.Put(buffer)
-		return outcome{}, err
+		return result{}, err
 	}
 	defer writer.Abort()
 	down, err := s.forward.follow(r.Context(), up, writer)
 	if err != nil {
-		return outcome{}, err
+		return result{}, err
 	}
 	defer down.stop()
 	for {
 		if _, err := writer.Write(piece); err != nil {
-			return outcome{}, err // a disk that hangs may still use the buffer
+			return result{}, err // a disk that hangs may still use the buffer
 		}
 		down.grow(int64(len(piece)))
 		left := up.size - body.moved
@@ -170,19 +170,19 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, er
 		}
 		piece = buffer[:min(left, transferBuffer)]
 		if err := body.fill(piece); err != nil {
-			return outcome{}, err
+			return result{}, err
 		}
 	}
 	s.buffers.Put(buffer)
 	if up.trailed {
 		trailer, err := body.readTrailer()
 		if err != nil {
-			return outcome{}, err
+			return result{}, err
 		}
 		down.trail(trailer)
 	}
 	if _, err := writer.Commit(body.crc); err != nil {
-		return outcome{}, err
+		return result{}, err
 	}
 	below := down.wait() // the next node gets its bytes from the cache
 	if up.size >= dfs.LargeChunk && !s.cache.keeps(r.Header.Get(protocol.HeaderForwarded) == "") {
@@ -193,9 +193,9 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, er
 
 // putSmall takes a chunk into memory first. What it writes and what it passes on
 // is the same memory.
-func (s *server) putSmall(r *http.Request, up upload, body *intake) (outcome, error) {
+func (s *server) putSmall(r *http.Request, up upload, body *intake) (result, error) {
 	if err := body.begin(up.size); err != nil {
-		return outcome{}, err
+		return result{}, err
 	}
 	class, _ := slices.BinarySearch(wholeSizes[:], up.size)
 	buffers := &s.wholeBuffers[class]
@@ -207,10 +207,10 @@ func (s *server) putSmall(r *http.Request, up upload, body *intake) (outcome, er
 	}
 	if err != nil {
 		buffers.Put(buffer)
-		return outcome{}, err
+		return result{}, err
 	}
 	down := s.forward.send(r.Context(), up, data)
-	var below outcome
+	var below result
 	if _, err = s.store.Put(up.id, data, up.crc); err == nil {
 		s.arrivals.stored(up.id)
 		below = down.wait()

@@ -98,7 +98,7 @@ func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 }
 
 // ReportOutcome notes how a run of a watched copy has ended or, with a Lease, that it has begun. A
-// run whose lease ends before its outcome is reported has failed.
+// run whose lease ends before its result is reported has failed.
 type ReportOutcome struct {
 	Path    dfs.Path
 	Target  string

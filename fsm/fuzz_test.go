@@ -49,19 +49,19 @@ func applyFuzzed(t *testing.T, snapshot, data []byte) {
 	m := machineOf(state)
 	before := content(t, m.Freeze())
 	entries, _ := decodeEntries(data)
-	outcomes, err := m.ApplyGroup(state.AppliedIndex()+1, data)
+	results, err := m.ApplyGroup(state.AppliedIndex()+1, data)
 	if invariant := checkInvariants(m.Freeze()); invariant != nil {
 		t.Fatalf("%+v: %v", entries, invariant)
 	}
-	if err == nil && len(outcomes) != len(entries) {
-		t.Fatalf("%d commands have %d outcomes", len(entries), len(outcomes))
+	if err == nil && len(results) != len(entries) {
+		t.Fatalf("%d commands have %d outcomes", len(entries), len(results))
 	}
 	mayChange := false // a refusal is remembered, too
-	for i := range outcomes {
-		mayChange = mayChange || outcomes[i].Err == nil || entries[i].Request != ""
+	for i := range results {
+		mayChange = mayChange || results[i].Err == nil || entries[i].Request != ""
 	}
 	if !mayChange && !bytes.Equal(before, content(t, m.Freeze())) {
-		t.Fatalf("%+v were refused (%v, %+v) and changed the state", entries, err, outcomes)
+		t.Fatalf("%+v were refused (%v, %+v) and changed the state", entries, err, results)
 	}
 	compare(t, m.Freeze(), restored(t, m).Freeze())
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (r *rig) applyGroup(entries ...[]byte) ([]Outcome, error) {
+func (r *rig) applyGroup(entries ...[]byte) ([]ApplyResult, error) {
 	r.index++
 	return r.m.ApplyGroup(r.index, EncodeGroup(entries))
 }

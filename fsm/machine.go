@@ -45,28 +45,28 @@ func New(onHalt func(error)) *Machine {
 	return m
 }
 
-// Outcome is what became of a command: its Result or, when it was refused, an
+// ApplyResult is what became of a command: its Result or, when it was refused, an
 // error with a code; the state then stayed as it was.
-type Outcome struct {
+type ApplyResult struct {
 	Result Result
 	Err    error
 }
 
 // Apply carries out the log entry at index, which asks for one command, and
-// returns its outcome. The same request ID gets the first response again.
+// returns its result. The same request ID gets the first response again.
 func (m *Machine) Apply(index uint64, data []byte) (Result, error) {
-	outcomes, err := m.ApplyGroup(index, data)
+	results, err := m.ApplyGroup(index, data)
 	if err != nil {
 		return Result{}, err
 	}
-	return outcomes[0].Result, outcomes[0].Err
+	return results[0].Result, results[0].Err
 }
 
 // ApplyGroup is Apply for an entry that may ask for several commands. They are
-// carried out one after the other, each with an outcome of its own; nobody sees
+// carried out one after the other, each with a result of its own; nobody sees
 // the state between two of them. An error is about the entry as a whole, of
 // which nothing was carried out then.
-func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
+func (m *Machine) ApplyGroup(index uint64, data []byte) ([]ApplyResult, error) {
 	if err := m.Halted(); err != nil {
 		return nil, err
 	}
@@ -84,9 +84,9 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 	m.state.applied = index
 	events := m.state.events.Last()
 	m.history.Advance(index)
-	outcomes := make([]Outcome, len(entries))
+	results := make([]ApplyResult, len(entries))
 	for i := range entries {
-		outcomes[i].Result, outcomes[i].Err = m.execute(index, entries[i])
+		results[i].Result, results[i].Err = m.execute(index, entries[i])
 	}
 	m.policy.Store(m.state.policy)
 	m.invalidations.publish(index)
@@ -96,7 +96,7 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 		close(m.news)
 		m.news = make(chan struct{})
 	}
-	return outcomes, nil
+	return results, nil
 }
 
 // halt stops the machine for err and returns it. onHalt is called without the

@@ -559,8 +559,8 @@ func TestChunksAreUsedOnce(t *testing.T) {
 		if d.rng.IntN(500) == 0 {
 			d.renew(m)
 		}
-		outcomes, _ := m.ApplyGroup(index, d.next()) // refusals are fine
-		for _, o := range outcomes {
+		results, _ := m.ApplyGroup(index, d.next()) // refusals are fine
+		for _, o := range results {
 			if o.Err != nil || o.Result.Index != index || o.Result.Count == 0 || o.Result.Upload == 0 {
 				continue
 			}

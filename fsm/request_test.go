@@ -24,12 +24,12 @@ func respondOf(result Result, err error) response {
 }
 
 // respondsOf an entry; of one that was refused as a whole, a single one.
-func respondsOf(outcomes []Outcome, err error) []response {
+func respondsOf(results []ApplyResult, err error) []response {
 	if err != nil {
 		return []response{respondOf(Result{}, err)}
 	}
 	var responses []response
-	for _, o := range outcomes {
+	for _, o := range results {
 		responses = append(responses, respondOf(o.Result, o.Err))
 	}
 	return responses

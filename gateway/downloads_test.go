@@ -254,7 +254,7 @@ func TestSlowDownloadsHoldLittle(t *testing.T) {
 		}
 
 		refused := make(chan string)
-		go func() { refused <- all.Do(ctx, "GET", "/data/video", nil).Outcome() }()
+		go func() { refused <- all.Do(ctx, "GET", "/data/video", nil).Result() }()
 		time.Sleep(15 * time.Second)
 		watch()
 		if got := <-refused; got != "503 SlowDown" || s.gateway.TurnedAway() != 1 {

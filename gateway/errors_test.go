@@ -99,16 +99,16 @@ func (s *site) overSFTP(key string) *pkgsftp.Client {
 	return c
 }
 
-// outcome is what each protocol says. "" is for one that is not asked.
-type outcome struct{ s3, webdav, sftp string }
+// result is what each protocol says. "" is for one that is not asked.
+type result struct{ s3, webdav, sftp string }
 
 var (
-	denied  = outcome{"403 AccessDenied", "403", "denied"}
-	missing = outcome{"404 NoSuchKey", "404", "missing"}
+	denied  = result{"403 AccessDenied", "403", "denied"}
+	missing = result{"404 NoSuchKey", "404", "missing"}
 )
 
 // try does the same to a path below /s3 in the protocols that want names.
-func (s *site) try(key, action, path string, want outcome) (got outcome) {
+func (s *site) try(key, action, path string, want result) (got result) {
 	ctx, full := s.t.Context(), "/s3"+path
 	if want.s3 != "" {
 		method := map[string]string{"read": "GET", "stat": "HEAD", "list": "GET", "write": "PUT", "mkdir": "PUT", "delete": "DELETE"}[action]
@@ -116,7 +116,7 @@ func (s *site) try(key, action, path string, want outcome) (got outcome) {
 		if bucket, prefix, _ := strings.Cut(path[1:], "/"); action == "list" {
 			target = "/" + bucket + "?prefix=" + prefix
 		}
-		got.s3 = s.overS3(key).Do(ctx, method, target, nil).Outcome()
+		got.s3 = s.overS3(key).Do(ctx, method, target, nil).Result()
 	}
 	if want.webdav != "" {
 		method := map[string]string{"read": "GET", "stat": "HEAD", "list": "PROPFIND", "write": "PUT", "mkdir": "MKCOL", "delete": "DELETE"}[action]
@@ -197,19 +197,19 @@ func TestAGatewayWithoutTheSecretRefusesToo(t *testing.T) {
 		s.addKey("stage", "write:/s3/data/stage")
 		s.store("/s3/data/prod/state", []byte("x"), client.UploadOptions{})
 		s.serve(s.Gateway(func(config *gateway.Config) { config.Client.Credential = s.Key("gateway", "read:/pub") }))
-		refused := outcome{"", "403", "denied"}
+		refused := result{"", "403", "denied"}
 		for _, c := range []struct {
 			action, path string
-			want         outcome
+			want         result
 		}{
 			{"read", "/data/prod/state", refused},
 			{"read", "/data/prod/none", refused},
 			{"stat", "/data/prod/state", refused},
 			{"list", "/data/prod", refused},
 			{"delete", "/data/prod/state", refused},
-			{"read", "/data/stage/none", outcome{"", "404", "missing"}},
-			{"write", "/data/stage/new", outcome{"", "201", "ok"}},
-			{"read", "/data/stage/new", outcome{"", "200", "ok"}},
+			{"read", "/data/stage/none", result{"", "404", "missing"}},
+			{"write", "/data/stage/new", result{"", "201", "ok"}},
+			{"read", "/data/stage/new", result{"", "200", "ok"}},
 		} {
 			if got := s.try("stage", c.action, c.path, c.want); got != c.want {
 				t.Errorf("%s %s: %q; want %q", c.action, c.path, got, c.want)
@@ -221,24 +221,24 @@ func TestAGatewayWithoutTheSecretRefusesToo(t *testing.T) {
 func checkRights(s *site) {
 	for _, c := range []struct {
 		key, action, path string
-		want              outcome
+		want              result
 	}{
 		{"all", "read", "/data/none", missing},
-		{"all", "read", "/none/k", outcome{"404 NoSuchBucket", "404", "missing"}},
+		{"all", "read", "/none/k", result{"404 NoSuchBucket", "404", "missing"}},
 		{"stage", "read", "/data/stage/none", missing},
 		{"reader", "read", "/data/none", missing},
-		{"maker", "list", "/none", outcome{"404 NoSuchBucket", "404", "missing"}},
-		{"stage", "stat", "/later", outcome{"404", "404", "missing"}},
+		{"maker", "list", "/none", result{"404 NoSuchBucket", "404", "missing"}},
+		{"stage", "stat", "/later", result{"404", "404", "missing"}},
 
 		// What a key may not read is refused, whether it exists or not.
 		{"stage", "read", "/data/prod/state", denied},
 		{"stage", "read", "/data/prod/none", denied},
-		{"stage", "stat", "/data/prod/state", outcome{"403", "403", "denied"}},
-		{"stage", "stat", "/data/prod/none", outcome{"403", "403", "denied"}},
+		{"stage", "stat", "/data/prod/state", result{"403", "403", "denied"}},
+		{"stage", "stat", "/data/prod/none", result{"403", "403", "denied"}},
 		{"stage", "read", "/other/k", denied},
 		{"stage", "read", "/none/k", denied},
-		{"stage", "stat", "/other", outcome{"403", "403", "denied"}},
-		{"stage", "stat", "/none", outcome{"403", "403", "denied"}},
+		{"stage", "stat", "/other", result{"403", "403", "denied"}},
+		{"stage", "stat", "/none", result{"403", "403", "denied"}},
 		{"stage", "list", "/data/prod/", denied},
 		{"stage", "list", "/other", denied},
 		{"stage", "list", "/none", denied},
@@ -248,19 +248,19 @@ func checkRights(s *site) {
 		{"stage", "delete", "/data/prod/state", denied},
 		{"stage", "delete", "/other/none", denied},
 		{"stage", "delete", "/other", denied},
-		{"stage", "read", "/other?location", outcome{s3: denied.s3}},
-		{"stage", "read", "/other?policy", outcome{s3: denied.s3}},
-		{"stage", "read", "/other?versioning", outcome{s3: denied.s3}},
-		{"stage", "read", "/other?uploads", outcome{s3: denied.s3}},
-		{"stage", "read", "/data/prod/state?tagging", outcome{s3: denied.s3}},
-		{"stage", "delete", "/data/prod/state?tagging", outcome{s3: denied.s3}},
+		{"stage", "read", "/other?location", result{s3: denied.s3}},
+		{"stage", "read", "/other?policy", result{s3: denied.s3}},
+		{"stage", "read", "/other?versioning", result{s3: denied.s3}},
+		{"stage", "read", "/other?uploads", result{s3: denied.s3}},
+		{"stage", "read", "/data/prod/state?tagging", result{s3: denied.s3}},
+		{"stage", "delete", "/data/prod/state?tagging", result{s3: denied.s3}},
 		{"stage", "read", "/data/.snapshot/a/prod/state", denied},
 		{"maker", "read", "/data/prod/state", denied},
 		{"reader", "write", "/data/new", denied},
 
 		// File clients look before they upload, and must find nothing. A download is refused.
-		{"adder", "stat", "/data/drop/there", outcome{"403", "404", "missing"}},
-		{"adder", "stat", "/data", outcome{s3: "403"}},
+		{"adder", "stat", "/data/drop/there", result{"403", "404", "missing"}},
+		{"adder", "stat", "/data", result{s3: "403"}},
 		{"adder", "read", "/data/drop/there", denied},
 		{"adder", "read", "/data/drop/none", denied},
 		{"adder", "write", "/data/drop/there", denied},
@@ -279,7 +279,7 @@ func checkRights(s *site) {
 	if there, absent := message("folder"), message("absent"); there != absent {
 		s.t.Errorf("a refusal tells what is there: %q and %q", there, absent)
 	}
-	if a := stage.Do(ctx, "PUT", "/data/stage/copy", nil, "X-Amz-Copy-Source", "/data/prod/state"); a.Outcome() != denied.s3 {
+	if a := stage.Do(ctx, "PUT", "/data/stage/copy", nil, "X-Amz-Copy-Source", "/data/prod/state"); a.Result() != denied.s3 {
 		s.t.Errorf("a copy of what the key may not read: %s", a)
 	}
 	own := inproc.ClientWith(s.t, s.Cluster, s.keys["stage"])
@@ -289,7 +289,7 @@ func checkRights(s *site) {
 	_, err := admin.New(s.Operator).RemoveKey(ctx, "reader", false)
 	s.must(err)
 	for range 2 { // the gateway knows the key at first
-		if a := s.overS3("reader").Do(ctx, "GET", "/data/prod/state", nil); a.Outcome() != "403 InvalidAccessKeyId" {
+		if a := s.overS3("reader").Do(ctx, "GET", "/data/prod/state", nil); a.Result() != "403 InvalidAccessKeyId" {
 			s.t.Errorf("a key that was removed: %s", a)
 		}
 	}
@@ -308,7 +308,7 @@ func checkUploads(s *site) {
 		{"PUT", own, "404 NoSuchUpload"},
 		{"DELETE", own, "404 NoSuchUpload"},
 	} {
-		if a := stage.Do(ctx, c.method, c.target, nil); a.Outcome() != c.want {
+		if a := stage.Do(ctx, c.method, c.target, nil); a.Result() != c.want {
 			s.t.Errorf("%s %s: %s; want %s", c.method, c.target, a, c.want)
 		}
 	}
@@ -323,7 +323,7 @@ func checkUploads(s *site) {
 		s.must(err)
 		body, err := io.ReadAll(response.Body)
 		s.must(err)
-		return gateways.Answer{Status: response.StatusCode, Body: body}.Outcome()
+		return gateways.Answer{Status: response.StatusCode, Body: body}.Result()
 	}
 	for _, size := range []int{100, 10 << 20} {
 		for _, target := range []string{"/data/stalled", foreign, "/data?tagging"} {
@@ -393,7 +393,7 @@ func checkCodes(s *site) {
 		{dfs.TableFull("too many buckets"), "400 TooManyBuckets", 507},
 	} {
 		failure = c.err
-		overS3 := caller.Fetch(s.davRequest("all", "GET", s3URL)).Outcome()
+		overS3 := caller.Fetch(s.davRequest("all", "GET", s3URL)).Result()
 		overDAV := caller.Fetch(s.davRequest("all", "GET", davURL)).Status
 		if overS3 != c.s3 || overDAV != c.webdav {
 			s.t.Errorf("%v is %s and %d; want %s and %d", c.err, overS3, overDAV, c.s3, c.webdav)

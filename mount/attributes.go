@@ -319,9 +319,9 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 	if err != nil {
 		return err
 	}
-	var outcome inodes.Touched
+	var result inodes.Touched
 	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) { // else only this mount knows it still
-		outcome, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
+		result, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {
 		return syscall.ENOSPC // as setxattr(2) says it
@@ -330,6 +330,6 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return fs.nodes.Failed(n, err)
 	}
 	fs.nodes.AttributesSet(n, set, remove)
-	fs.nodes.Touched(outcome, requestedAt)
+	fs.nodes.Touched(result, requestedAt)
 	return nil
 }

@@ -29,7 +29,7 @@ type pendingWrite struct {
 	by         fuse.Caller
 	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
-	// responded is set by whoever comes first then: the draft that has its outcome, or the caller that reports a success.
+	// responded is set by whoever comes first then: the draft that has its result, or the caller that reports a success.
 	responded atomic.Bool
 	ended     atomic.Bool // the draft has taken the bytes, or refused them
 }
@@ -105,7 +105,7 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	h.overdue.Store(w)
 	switch {
 	case !buffered:
-		return 0, err // its outcome is not known
+		return 0, err // its result is not known
 	case w.responded.Swap(true):
 		return n, failure
 	}

@@ -25,15 +25,15 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 		return err
 	}
 	requestedAt := time.Now()
-	var outcome inodes.Touched
+	var result inodes.Touched
 	err := fs.cluster.Alone(ctx, func() (err error) {
-		outcome, err = expecting(fs.requests, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
+		result, err = expecting(fs.requests, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
 		return err
 	})
 	if err != nil {
 		return fs.failedIn(ctx, a.Dir, fs.failedIn(ctx, b.Dir, err))
 	}
-	fs.nodes.Touched(outcome, requestedAt, a.Dir, b.Dir)
-	fs.nodes.Exchanged(a, b, outcome)
+	fs.nodes.Touched(result, requestedAt, a.Dir, b.Dir)
+	fs.nodes.Exchanged(a, b, result)
 	return nil
 }

@@ -155,7 +155,7 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.File
 // lock asks for a lock once. When it returns, the kernel has nothing that is older than the lock.
 func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, wait time.Duration) error {
 	at, requestedAt := fs.nodes.PlaceOf(h.Node), time.Now()
-	var outcome inodes.Touched
+	var result inodes.Touched
 	err := fs.session.with(ctx, func(token uint64) (err error) {
 		if wanted.Session = token; token == 0 {
 			return syscall.ENOLCK
@@ -171,7 +171,7 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 				return err
 			}
 		}
-		outcome, err = fs.requests.Lock(ctx, at.Ref, wanted, wait)
+		result, err = fs.requests.Lock(ctx, at.Ref, wanted, wait)
 		return err
 	})
 	switch {
@@ -184,8 +184,8 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 	}
 	// Also a lock that may have been granted ends with the close.
 	fs.session.note(wanted.Session, at.Inode, err == nil)
-	fs.nodes.Touched(outcome, requestedAt)
-	if err == nil && len(outcome.Inodes) == 0 {
+	fs.nodes.Touched(result, requestedAt)
+	if err == nil && len(result.Inodes) == 0 {
 		err = fs.restat(ctx, h.Node)
 	}
 	granted := err == nil

@@ -61,23 +61,23 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 		return nil, err
 	}
 	options := inodes.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
-	return fs.arrive(ctx, t, at, out, func(p place) (outcome inodes.Touched, err error) {
+	return fs.arrive(ctx, t, at, out, func(p place) (result inodes.Touched, err error) {
 		if !what.pinned {
 			return fs.cluster.Create(ctx, p, options)
 		}
 		err = fs.session.with(ctx, func(token uint64) (err error) {
 			options.Session = token
 			options.Unfinished = true
-			if outcome, err = fs.cluster.Create(ctx, p, options); err == nil {
-				fs.session.note(token, outcome.Inode, true)
-				fs.files.NoteRoom(p.Path, outcome.Room)
+			if result, err = fs.cluster.Create(ctx, p, options); err == nil {
+				fs.session.note(token, result.Inode, true)
+				fs.files.NoteRoom(p.Path, result.Room)
 			}
 			return err
 		})
 		if errors.Is(err, client.ErrTooLarge) { // the session is full
 			err = syscall.ENFILE
 		}
-		return outcome, err
+		return result, err
 	})
 }
 
@@ -88,16 +88,16 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 		return nil, err
 	}
 	requestedAt := time.Now()
-	outcome, err := do(p)
+	result, err := do(p)
 	if err != nil {
 		return nil, fs.failedIn(ctx, at.Dir, err)
 	}
-	fs.nodes.Touched(outcome, requestedAt, at.Dir)
-	i := slices.IndexFunc(outcome.Inodes, func(info inodes.Inode) bool { return info.Inode == outcome.Inode })
+	fs.nodes.Touched(result, requestedAt, at.Dir)
+	i := slices.IndexFunc(result.Inodes, func(info inodes.Inode) bool { return info.Inode == result.Inode })
 	if i < 0 { // somebody has removed it already
 		return nil, syscall.ENOENT
 	}
-	n := fs.nodes.Learn(at, outcome.Inodes[i], requestedAt)
+	n := fs.nodes.Learn(at, result.Inodes[i], requestedAt)
 	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(requestedAt), out)
 	return n, nil
 }
@@ -156,8 +156,8 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 			return err
 		}
 		_, err = fs.arrive(ctx, t, at, out, func(to place) (inodes.Touched, error) {
-			outcome, err := fs.cluster.Link(ctx, source, to)
-			return outcome, fs.nodes.Failed(n, err)
+			result, err := fs.cluster.Link(ctx, source, to)
+			return result, fs.nodes.Failed(n, err)
 		})
 		return err
 	})
@@ -179,17 +179,17 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 	if orphaned || f != nil && f.State() != openfile.Closed {
 		keep = protocol.Keeping{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
 	}
-	outcome, err := free(keep)
-	if outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
+	result, err := free(keep)
+	if result.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
 		fs.session.note(keep.Session, keep.Inode, false)
 	}
-	if orphaned && outcome.Inode != keep.Inode {
+	if orphaned && result.Inode != keep.Inode {
 		fs.orphans.release(n.ID)
 	}
 	if err != nil {
 		return err
 	}
-	fs.nodes.Unnamed(at, n, outcome)
+	fs.nodes.Unnamed(at, n, result)
 	if f != nil {
 		f.Removed()
 	}
@@ -200,20 +200,20 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	return fs.serveChange(in, at, func(ctx context.Context, t try) error {
-		return fs.displace(ctx, at, func(keep protocol.Keeping) (outcome inodes.Touched, err error) {
+		return fs.displace(ctx, at, func(keep protocol.Keeping) (result inodes.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
-				return outcome, err
+				return result, err
 			}
 			p, err := fs.writablePlace(t, at)
 			requestedAt := time.Now()
 			if err == nil {
-				outcome, err = fs.cluster.Remove(ctx, p, directory, keep)
+				result, err = fs.cluster.Remove(ctx, p, directory, keep)
 			}
 			if err != nil {
-				return outcome, fs.failedAt(ctx, at, requestedAt, err)
+				return result, fs.failedAt(ctx, at, requestedAt, err)
 			}
-			fs.nodes.Touched(outcome, requestedAt, at.Dir)
-			return outcome, nil
+			fs.nodes.Touched(result, requestedAt, at.Dir)
+			return result, nil
 		})
 	})
 }
@@ -313,22 +313,22 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	return fs.setAttributes(ctx, f, map[string]string{attribute: value}, former...)
 }
 
-func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (outcome inodes.Touched, err error) {
+func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (result inodes.Touched, err error) {
 	source, err := fs.writablePlace(t, from)
 	target, bad := fs.writablePlace(t, to)
 	requestedAt := time.Now()
 	if err = cmp.Or(err, bad); err == nil {
 		err = fs.moveUnder(ctx, fs.nodes.Child(from), func() (err error) {
-			outcome, err = fs.cluster.Move(ctx, source, target, replace, keep)
+			result, err = fs.cluster.Move(ctx, source, target, replace, keep)
 			return err
 		})
 	}
 	if err != nil {
-		return outcome, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, requestedAt, err))
+		return result, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, requestedAt, err))
 	}
-	fs.nodes.Touched(outcome, requestedAt, from.Dir, to.Dir)
-	fs.nodes.Moved(from, to, outcome)
-	return outcome, nil
+	fs.nodes.Touched(result, requestedAt, from.Dir, to.Dir)
+	fs.nodes.Moved(from, to, result)
+	return result, nil
 }
 
 // moveUnder calls move for a node, which may be nil, when a delegation allows that.

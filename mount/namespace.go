@@ -64,14 +64,14 @@ func (s byInode) Create(ctx context.Context, at place, what inodes.MakeOptions) 
 }
 
 func (s byInode) Link(ctx context.Context, source, to place) (inodes.Touched, error) {
-	outcome, err := expecting(s.requests, source, to).Link(ctx, source.Ref, to.Ref)
+	result, err := expecting(s.requests, source, to).Link(ctx, source.Ref, to.Ref)
 	switch client.CodeOf(err) {
 	case client.ErrTooLarge:
 		err = syscall.EMLINK
 	case client.ErrIsDirectory:
 		err = syscall.EPERM
 	}
-	return outcome, err
+	return result, err
 }
 
 func (s byInode) Remove(ctx context.Context, at place, directory bool, keep protocol.Keeping) (inodes.Touched, error) {

@@ -149,7 +149,7 @@ func tryDevice() error {
 	return device.Close()
 }
 
-// notMounted explains a failure of the library, given the outcome of tryDevice.
+// notMounted explains a failure of the library, given the result of tryDevice.
 func notMounted(dir string, failure, device error) error {
 	advice := "a user other than root needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
 	switch {

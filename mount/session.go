@@ -106,7 +106,7 @@ func (s *session) rejectsAnonymous(err error) bool {
 	return !clientcore.Of(s.c).HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
 }
 
-// noteDenial takes the outcome of a request for a session. A key that may not read gets none, and has no use for one.
+// noteDenial takes the result of a request for a session. A key that may not read gets none, and has no use for one.
 func (s *session) noteDenial(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

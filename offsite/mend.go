@@ -44,7 +44,7 @@ type StillDamaged struct {
 // mender stores lost chunks again under their IDs, which makes all files whole that share them. If
 // the archive has only the used part of a chunk, it rewrites that part of the current files instead.
 //
-// It works on one page of the leader's list at a time. Of earlier pages it keeps only the outcome: the
+// It works on one page of the leader's list at a time. Of earlier pages it keeps only the result: the
 // names for the report, and the IDs of the chunks that the leader will list again. It is safe for
 // concurrent use.
 type mender struct {

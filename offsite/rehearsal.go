@@ -89,11 +89,11 @@ func (r *restore) writeOrPostpone(ctx context.Context, own, first *task) error {
 	}
 	err := write()
 	if dfs.CodeOf(err) != dfs.OverQuota || !r.Force || own.entry.Type == archive.Directory {
-		return r.outcome(own.entry, err)
+		return r.result(own.entry, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.postponed = append(r.postponed, func() error { return r.outcome(own.entry, write()) })
+	r.postponed = append(r.postponed, func() error { return r.result(own.entry, write()) })
 	return nil
 }
 

@@ -348,8 +348,8 @@ type unreadable struct{ error }
 
 func (u unreadable) Unwrap() error { return u.error }
 
-// outcome reports an error that concerns only one entry, and returns any other.
-func (r *restore) outcome(e *archive.Entry, err error) error {
+// result reports an error that concerns only one entry, and returns any other.
+func (r *restore) result(e *archive.Entry, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -420,7 +420,7 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 		err = r.to.Write(ctx, e, r.content(e, e.Content), found.how)
 	}
 	if errors.Is(err, posix.ErrNotKept) {
-		err = r.outcome(e, err)
+		err = r.result(e, err)
 	}
 	if err != nil {
 		return err
@@ -504,7 +504,7 @@ func (r *restore) finish(ctx context.Context) error {
 		var err error
 		for _, dir := range r.dirs[depth] {
 			if err == nil && dir.ok && !dir.entry.MTime.IsZero() {
-				err = workers.Go(0, func() error { return r.outcome(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
+				err = workers.Go(0, func() error { return r.result(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
 			}
 		}
 		if err := workers.Wait(err); err != nil {

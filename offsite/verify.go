@@ -222,18 +222,18 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 	if !v.ReadData {
 		return nil
 	}
-	type outcome struct {
+	type readResult struct {
 		pack   archive.Hash
 		damage error
 	}
 	var damaged []archive.Hash
 	whole := make(map[archive.Hash]bool)
-	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (outcome, error) {
+	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (readResult, error) {
 		err := v.readPack(ctx, listing[name.String()], name)
 		if useless(err) || errors.Is(err, archive.ErrCold) {
-			return outcome{name, err}, nil
+			return readResult{name, err}, nil
 		}
-		return outcome{pack: name}, err
+		return readResult{pack: name}, err
 	}) {
 		if err != nil {
 			return err

@@ -79,12 +79,12 @@ func (r *restore) writeVersion(ctx context.Context, own, before *task) error {
 	if before != nil && sameKey(own.entry, before.entry) && before.succeeded() {
 		own.ok = true
 		close(own.done)
-		return r.outcome(own.entry, r.write(ctx, own.entry, nil))
+		return r.result(own.entry, r.write(ctx, own.entry, nil))
 	}
 	defer close(own.done)
 	err := r.write(ctx, own.entry, nil)
 	own.ok = err == nil
-	return r.outcome(own.entry, err)
+	return r.result(own.entry, err)
 }
 
 func sameKey(a, b *archive.Entry) bool {

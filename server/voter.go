@@ -90,7 +90,7 @@ func (v *voter) indispensable() bool {
 	return !v.record.Welcomed || slices.Equal(v.members(), []string{v.plan.self.URL()})
 }
 
-// start returns nil also while the NameNode still loads. Then reap takes the outcome.
+// start returns nil also while the NameNode still loads. Then reap takes the result.
 func (v *voter) start(ctx context.Context) error {
 	if err := v.freePort(); err != nil {
 		return err

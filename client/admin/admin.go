@@ -17,5 +17,5 @@ func New(c *client.Client) *Client { return &Client{clientcore.Of(c).Session} }
 
 // call makes one metadata call, whose errors are those of package client.
 func (c *Client) call(ctx context.Context, route protocol.Route, request leader.Request) error {
-	return c.session.Outcome(c.session.Call(ctx, route, request))
+	return c.session.Result(c.session.Call(ctx, route, request))
 }

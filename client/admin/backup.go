@@ -63,12 +63,12 @@ func (c *Client) backupOfLeader(ctx context.Context, query url.Values, read func
 		return err
 	}
 	if group.Leader == nil || group.Leader.URL == "" {
-		return c.session.Outcome(dfs.Errorf(dfs.Unavailable, "no NameNode is the leader; use --from URL to back up a follower"))
+		return c.session.Result(dfs.Errorf(dfs.Unavailable, "no NameNode is the leader; use --from URL to back up a follower"))
 	}
 	return c.backupFrom(ctx, group.Leader.URL, leader.Request{Query: query, Read: read})
 }
 
 func (c *Client) backupFrom(ctx context.Context, baseURL string, request leader.Request) error {
 	request.TryTimeout = backupPatience
-	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, baseURL, protocol.BackupCluster, request))
+	return c.session.Result(c.session.NameNodes.DoAt(ctx, baseURL, protocol.BackupCluster, request))
 }

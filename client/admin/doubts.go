@@ -40,7 +40,7 @@ func (c *Client) checkRemainingReplicas(ctx context.Context, status *health.Stat
 	if err != nil || count == 0 {
 		return err
 	}
-	return c.session.Outcome(dfs.Errorf(dfs.Conflict, "%s may hold the last good replica of chunks: %d depend on %s, whose disks cannot be confirmed now; see 'dfs status', and try again",
+	return c.session.Result(dfs.Errorf(dfs.Conflict, "%s may hold the last good replica of chunks: %d depend on %s, whose disks cannot be confirmed now; see 'dfs status', and try again",
 		leaving, count, strings.Join(doubted, ", ")))
 }
 

@@ -71,7 +71,7 @@ type MemberView struct {
 func (c *Client) Members(ctx context.Context) (Group, []MemberView, error) {
 	group, err := c.anyView(ctx)
 	if err != nil {
-		return group, nil, c.session.Outcome(err)
+		return group, nil, c.session.Result(err)
 	}
 	views := make([]MemberView, len(group.Members))
 	var wg sync.WaitGroup
@@ -84,7 +84,7 @@ func (c *Client) Members(ctx context.Context) (Group, []MemberView, error) {
 			group = v.View
 		}
 	}
-	return group, views, c.session.Outcome(ctx.Err())
+	return group, views, c.session.Result(ctx.Err())
 }
 
 // anyView returns what one of the NameNodes known says of the group: the leader,
@@ -137,7 +137,7 @@ func (c *Client) view(ctx context.Context, member Member) MemberView {
 	if v.Err == nil && v.View.NodeID != member.ID {
 		v.Err = dfs.Errorf(dfs.Conflict, "%s responds as %q", member.URL, v.View.NodeID)
 	}
-	v.Err = c.session.Outcome(v.Err)
+	v.Err = c.session.Result(v.Err)
 	return v
 }
 

@@ -80,7 +80,7 @@ func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (C
 		return Chunk{}, err
 	}
 	if len(found) == 0 {
-		return Chunk{}, c.session.Outcome(dfs.Errorf(dfs.NotFound, "the namespace has no chunk %s", id))
+		return Chunk{}, c.session.Result(dfs.Errorf(dfs.NotFound, "the namespace has no chunk %s", id))
 	}
 	return c.place(ctx, found, make(map[dfs.NodeID]error))[0], nil
 }
@@ -89,7 +89,7 @@ func (c *Client) replicasBelow(ctx context.Context, path string, fresh Freshness
 	for cursor := ""; ; {
 		page, err := c.replicas(ctx, url.Values{protocol.QueryPath: {path}, protocol.QueryCursor: {cursor}}, fresh)
 		if err == nil && page.Cursor != "" && page.Cursor == cursor {
-			err = c.session.Outcome(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not advance past %.80q", path, cursor))
+			err = c.session.Result(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not advance past %.80q", path, cursor))
 		}
 		if err == nil {
 			err = visit(page.Chunks)

@@ -14,7 +14,7 @@ import (
 // The error is client.ErrNotFound for an unknown name, and client.ErrConflict for one that is drained.
 func (c *Client) StartMaintenance(ctx context.Context, name string, period time.Duration) (until time.Time, err error) {
 	if period < time.Second || period > dfs.MaxMaintenance {
-		return until, c.session.Outcome(dfs.Errorf(dfs.Invalid, "maintenance lasts from 1s to 7d, not %s", period))
+		return until, c.session.Result(dfs.Errorf(dfs.Invalid, "maintenance lasts from 1s to 7d, not %s", period))
 	}
 	return c.setMaintenance(ctx, name, period, false)
 }
@@ -23,7 +23,7 @@ func (c *Client) StartMaintenance(ctx context.Context, name string, period time.
 // its next start, and a maintenance that the server is in stays as it is.
 func (c *Client) ExpectRestart(ctx context.Context, name string, period time.Duration) (until time.Time, err error) {
 	if period < time.Second || period > dfs.MaxMaintenance {
-		return until, c.session.Outcome(dfs.Errorf(dfs.Invalid, "a restart is expected for 1s to 7d, not %s", period))
+		return until, c.session.Result(dfs.Errorf(dfs.Invalid, "a restart is expected for 1s to 7d, not %s", period))
 	}
 	return c.setMaintenance(ctx, name, period, true)
 }

@@ -13,7 +13,7 @@ func (c *Client) Leader(ctx context.Context) (Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()
 	reply, err := c.session.NameNodes.Leader(ctx)
-	return groupOf(reply), c.session.Outcome(err)
+	return groupOf(reply), c.session.Result(err)
 }
 
 func groupOf(reply protocol.LeaderReply) Group {
@@ -51,7 +51,7 @@ func (c *Client) Readdress(ctx context.Context, where Address) error {
 // hands leadership over first. While the other voters could not go on without it, the call
 // waits for them up to the client's timeout, and then fails with client.ErrConflict.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
-	return c.session.Outcome(c.session.RemoveMember(ctx, protocol.MemberRequest{ID: dfs.NodeID(id)}))
+	return c.session.Result(c.session.RemoveMember(ctx, protocol.MemberRequest{ID: dfs.NodeID(id)}))
 }
 
 // Transfer makes the leader hand leadership over to id, or to whom it chooses
@@ -67,5 +67,5 @@ func (c *Client) Snapshot(ctx context.Context, baseURL string, atLeast uint64) (
 	defer cancel()
 	var reply protocol.SnapshotReply
 	err := c.session.NameNodes.DoAt(ctx, baseURL, protocol.TakeSnapshot, leader.Request{Body: protocol.SnapshotRequest{AtLeast: atLeast}, Out: &reply})
-	return reply.Index, c.session.Outcome(err)
+	return reply.Index, c.session.Result(err)
 }

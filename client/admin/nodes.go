@@ -74,14 +74,14 @@ func (c *Client) NodesAs(ctx context.Context, fresh Freshness) ([]Node, error) {
 // CheckDataNode asks a DataNode whether it is well; what it says when it is not
 // is the error.
 func (c *Client) CheckDataNode(ctx context.Context, baseURL string) error {
-	return c.session.Outcome(c.session.CheckDataNode(ctx, baseURL))
+	return c.session.Result(c.session.CheckDataNode(ctx, baseURL))
 }
 
 // Metrics returns what a NameNode or DataNode measures of itself, in the text
 // format of Prometheus.
 func (c *Client) Metrics(ctx context.Context, baseURL string) (string, error) {
 	text, err := c.session.Metrics(ctx, baseURL)
-	return text, c.session.Outcome(err)
+	return text, c.session.Result(err)
 }
 
 // Drain has a DataNode emptied, for as long as it takes, and returns how it

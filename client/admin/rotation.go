@@ -56,7 +56,7 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 	for moved := time.Now(); ; {
 		var reply protocol.RotateReply
 		if err := c.session.Call(ctx, protocol.RotateSecret, leader.Request{Body: request, Out: &reply}); err != nil {
-			return Rotation{}, c.session.Outcome(explainRotation(err, last))
+			return Rotation{}, c.session.Result(explainRotation(err, last))
 		}
 		if reply.Step == protocol.RotationDone {
 			return Rotation{Old: string(reply.Old), New: string(reply.InUse), NewCA: reply.NewCA, Resumed: slices.Contains(used, string(reply.InUse))}, nil
@@ -72,12 +72,12 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 			}
 		}
 		if time.Since(moved) > rotationStall {
-			return Rotation{}, c.session.Outcome(dfs.Errorf(dfs.Timeout, "the rotation does not get past the step %s on %s; see the log there, and repeat this", reply.Step, strings.Join(waiting, ", ")))
+			return Rotation{}, c.session.Result(dfs.Errorf(dfs.Timeout, "the rotation does not get past the step %s on %s; see the log there, and repeat this", reply.Step, strings.Join(waiting, ", ")))
 		}
 		request.Old, last = reply.Old, reply
 		select {
 		case <-ctx.Done():
-			return Rotation{}, c.session.Outcome(dfs.Errorf(dfs.Timeout, "the rotation is interrupted; repeat it: %w", ctx.Err()))
+			return Rotation{}, c.session.Result(dfs.Errorf(dfs.Timeout, "the rotation is interrupted; repeat it: %w", ctx.Err()))
 		case <-time.After(rotationPoll):
 		}
 	}

@@ -148,7 +148,7 @@ func (c *Client) RemoveWebhook(ctx context.Context, name string) error {
 func (c *Client) CreateBucket(ctx context.Context, path string, attributes map[string]string, ownership, acl string) error {
 	packed, err := dfs.NewAttributes(attributes)
 	if err != nil {
-		return c.session.Outcome(err)
+		return c.session.Result(err)
 	}
 	return c.call(ctx, protocol.CreateBucket, leader.Request{Body: protocol.CreateBucketRequest{Path: path, Attributes: packed, Ownership: ownership, ACL: acl}})
 }

@@ -114,7 +114,7 @@ func (c *Client) nodesNamed(ctx context.Context, ids []string) ([]Node, error) {
 	}
 	for _, id := range ids {
 		if !slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == id }) {
-			return nil, c.session.Outcome(dfs.Errorf(dfs.NotFound, "there is no DataNode %s; 'dfs nodes' lists them", id))
+			return nil, c.session.Result(dfs.Errorf(dfs.NotFound, "there is no DataNode %s; 'dfs nodes' lists them", id))
 		}
 	}
 	return slices.DeleteFunc(nodes, func(n Node) bool { return !slices.Contains(ids, n.ID) }), nil
@@ -203,7 +203,7 @@ func (s *Scrub) each(ctx context.Context, ask func(*nodeScrub, *scrubPart) error
 			return nil
 		})
 	}
-	return cmp.Or(asking.Wait(), s.client.session.Outcome(ctx.Err()))
+	return cmp.Or(asking.Wait(), s.client.session.Result(ctx.Err()))
 }
 
 // Wait asks the DataNodes until all are done or given up, and calls progress after each round.

@@ -31,7 +31,7 @@ type Server struct {
 func (c *Client) Servers(ctx context.Context) ([]Server, error) {
 	group, err := c.anyView(ctx)
 	if err != nil {
-		return nil, c.session.Outcome(err)
+		return nil, c.session.Result(err)
 	}
 	var all []Server
 	for _, m := range group.Members {
@@ -52,7 +52,7 @@ func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
 	request.TryTimeout += inspectPatience
-	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, d.URL, own, request))
+	return c.session.Result(c.session.NameNodes.DoAt(ctx, d.URL, own, request))
 }
 
 // askDataNode has a NameNode pass a call on. The TryTimeout of the call is the time that the
@@ -61,7 +61,7 @@ func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Rout
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
 	request.Args, request.TryTimeout = append([]string{id}, request.Args...), request.TryTimeout+inspectPatience
-	return c.session.Outcome(c.session.NameNodes.Do(ctx, route, request))
+	return c.session.Result(c.session.NameNodes.Do(ctx, route, request))
 }
 
 // fetch is askDaemon for a response that is taken as it is.

@@ -58,7 +58,7 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 			next.Reset(0)
 		}
 	}
-	return best.status, c.session.Outcome(best.err)
+	return best.status, c.session.Result(best.err)
 }
 
 // worth ranks answers without a leader: that of who reaches most, then a refusal, then silence.

@@ -45,7 +45,7 @@ func (c *Client) AddToken(ctx context.Context, life time.Duration) (Token, error
 		}
 	}
 	if len(hosts) == 0 || len(fingerprints) == 0 {
-		return Token{}, c.session.Outcome(dfs.Errorf(dfs.Unavailable, "the cluster does not know its addresses yet; try again"))
+		return Token{}, c.session.Result(dfs.Errorf(dfs.Unavailable, "the cluster does not know its addresses yet; try again"))
 	}
 	token.Text = credential.Token{
 		Secret: secret, Cluster: dfs.ClusterID(group.ClusterID), CA: dfs.Fingerprint(fingerprints[0]), Hosts: hosts[:min(len(hosts), credential.MaxTokenHosts)],

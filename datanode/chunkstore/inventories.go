@@ -44,8 +44,8 @@ func (v *volume) saveInventory() error {
 
 // saveInventories is for a graceful stop.
 func (set *volumeSet) saveInventories() {
-	outcomes := set.onEach("write the inventory", (*volume).saveInventory)
-	if err := errors.Join(outcomes...); err != nil {
+	results := set.onEach("write the inventory", (*volume).saveInventory)
+	if err := errors.Join(results...); err != nil {
 		set.log.Warn("an inventory could not be written, so the next start takes longer", "error", err)
 	}
 }

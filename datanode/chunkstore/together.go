@@ -45,20 +45,20 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 		p.task = p.volume.NewTask("remove small chunks")
 		p.begun = p.task.Begin(func(t *disk.Task) error { return s.throwAway(p, t) }, nil)
 	}
-	outcomes := make(map[*volume]error, len(batches))
+	results := make(map[*volume]error, len(batches))
 	for _, p := range batches {
 		if p.begun {
-			outcomes[p.volume] = p.task.Wait(disk.HangTimeout)
+			results[p.volume] = p.task.Wait(disk.HangTimeout)
 		} else {
 			s.letGo(p)
-			outcomes[p.volume] = disk.ErrClosed()
+			results[p.volume] = disk.ErrClosed()
 		}
 	}
 	for i, r := range removals {
 		if r == nil {
 			continue
 		}
-		switch err := outcomes[s.volumes()[r.entry.Volume]]; {
+		switch err := results[s.volumes()[r.entry.Volume]]; {
 		case err == nil:
 			errs[i] = r.err
 		case errors.As(err, new(*disk.NoResponse)): // and the removal is the task's

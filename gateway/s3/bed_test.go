@@ -114,11 +114,11 @@ func (c *caller) presign(method, target string, at time.Time) string {
 	return signed
 }
 
-func (c *caller) want(outcome, method, target string, body []byte, headers ...string) gateways.Answer {
+func (c *caller) want(result, method, target string, body []byte, headers ...string) gateways.Answer {
 	c.t.Helper()
 	a := c.Do(c.t.Context(), method, target, body, headers...)
-	if a.Outcome() != outcome {
-		c.t.Fatalf("%s %.100s %q: %s; want %s", method, target, headers, a, outcome)
+	if a.Result() != result {
+		c.t.Fatalf("%s %.100s %q: %s; want %s", method, target, headers, a, result)
 	}
 	return a
 }

@@ -53,7 +53,7 @@ func TestEveryChangeOfAnObjectEvaluatesItsConditions(t *testing.T) {
 				case "X-Amz-If-Match-Size":
 					holds, fails = "3", "4"
 				}
-				if a := change(header, fails); a.Outcome() != "412 PreconditionFailed" {
+				if a := change(header, fails); a.Result() != "412 PreconditionFailed" {
 					t.Errorf("%s with an %s that fails: %s", name, header, a)
 				}
 				after := b.want("200", "HEAD", "/locked/k", nil).Header

@@ -230,7 +230,7 @@ func TestRequestsThatAskForMoreAreRefused(t *testing.T) {
 			b.refuses("501 NotImplemented", "", request[0], request[1], nil, request[2:]...)
 		}
 		newCaller(t, b.URL, "", "").refuses("501 NotImplemented", hold, "PUT", b.presign("PUT", "/box/k?x-amz-object-lock-event-hold=ON", time.Now()), nil)
-		if a := b.postForm("box", "k", nil, strings.ToLower(hold), "ON"); a.Outcome() != "501 NotImplemented" {
+		if a := b.postForm("box", "k", nil, strings.ToLower(hold), "ON"); a.Result() != "501 NotImplemented" {
 			t.Errorf("a form with an event hold: %s", a)
 		}
 		if after, err := b.Operator.LastEvent(t.Context(), "/"); err != nil || after != before {
@@ -249,9 +249,9 @@ func TestRequestsThatAskForMoreAreRefused(t *testing.T) {
 func TestTheConditionOfAMultipartUploadIsKept(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := newBed(t, inproc.Config{})
-		complete := func(outcome, upload string, headers ...string) {
+		complete := func(result, upload string, headers ...string) {
 			t.Helper()
-			b.want(outcome, "POST", upload, gateways.Completion(b.part(upload, 1, []byte("parts"), headers...)), headers...)
+			b.want(result, "POST", upload, gateways.Completion(b.part(upload, 1, []byte("parts"), headers...)), headers...)
 		}
 		late := b.begin("/box/k", "If-None-Match", "*")
 		etag := b.want("200", "PUT", "/box/k", []byte("first")).Header.Get("ETag")

@@ -86,7 +86,7 @@ func TestFormsAreHeldToTheirPolicy(t *testing.T) {
 			"no signature":    {formOf(t, content, "key", "up/a"), "403 AccessDenied"},
 			"too many fields": {form(time.Hour, content, "up/a", "image/png", "x-ignore-me", strings.Repeat("x", 20<<10)), "400 MaxPostPreDataLengthExceededError"},
 		} {
-			if a := browser.Do(t.Context(), "POST", "/box", test.body, "Content-Type", formType); a.Outcome() != test.want {
+			if a := browser.Do(t.Context(), "POST", "/box", test.body, "Content-Type", formType); a.Result() != test.want {
 				t.Errorf("%s: %s; want %s", name, a, test.want)
 			}
 		}

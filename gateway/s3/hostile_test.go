@@ -26,7 +26,7 @@ func TestMalformedChunks(t *testing.T) {
 			if test.payload == unsignedChunks {
 				headers = append(headers, "X-Amz-Trailer", "x-amz-checksum-crc32")
 			}
-			if a := b.Do(t.Context(), "PUT", "/box/k", []byte(test.body), headers...); a.Status != http.StatusBadRequest && a.Outcome() != "403 SignatureDoesNotMatch" {
+			if a := b.Do(t.Context(), "PUT", "/box/k", []byte(test.body), headers...); a.Status != http.StatusBadRequest && a.Result() != "403 SignatureDoesNotMatch" {
 				t.Errorf("%s: %s", test.name, a)
 			}
 		}

@@ -107,7 +107,7 @@ func (b bucket) hasAny(options client.ListObjectsOptions) func(listing) (bool, e
 	}
 }
 
-// unlisted puts the outcome of a listing into the words of S3.
+// unlisted puts the result of a listing into the words of S3.
 func (b bucket) unlisted(prefix string, err error) error {
 	refusal := b.notFound(client.Object{}, "", b.denied(err))
 	if dfs.CodeOf(refusal) == dfs.Forbidden {

@@ -104,7 +104,7 @@ func TestStormOfPutsAndDeletes(t *testing.T) {
 					if method == "PUT" {
 						value = fmt.Sprint(id, "-", step)
 					}
-					switch a := c.Do(t.Context(), method, key, []byte(value)); method + " " + a.Outcome() {
+					switch a := c.Do(t.Context(), method, key, []byte(value)); method + " " + a.Result() {
 					case "PUT 200", "DELETE 204":
 						history.Wrote(key, value, began, true)
 					case "GET 200":

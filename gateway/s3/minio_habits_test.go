@@ -30,11 +30,11 @@ func nameMD5(b *bed) {
 	b.want("400 InvalidRequest", "PUT", "/box/md5", content, "X-Amz-Sdk-Checksum-Algorithm", "MD5")
 	b.want("200", "PUT", "/box/md5", content, named(content)...)
 	b.part(b.begin("/box/md5", "X-Amz-Checksum-Algorithm", "MD5"), 1, content, named(content)...)
-	for outcome, digested := range map[string][]byte{"200": content, "400 BadDigest": nil} {
+	for result, digested := range map[string][]byte{"200": content, "400 BadDigest": nil} {
 		body, headers := trailed(content, len(content), "md5", sum("md5", digested))
 		headers[slices.Index(headers, "X-Amz-Trailer")+1] = "content-md5"
 		body = bytes.Replace(body, []byte("x-amz-checksum-md5"), []byte("content-md5"), 1)
-		b.want(outcome, "PUT", "/box/md5", body, append(headers, "X-Amz-Sdk-Checksum-Algorithm", "MD5")...)
+		b.want(result, "PUT", "/box/md5", body, append(headers, "X-Amz-Sdk-Checksum-Algorithm", "MD5")...)
 	}
 	b.want("400 BadDigest", "POST", "/box?delete", list, named(content)...)
 	b.holds("/box/md5", content)

@@ -25,28 +25,28 @@ func TestAnACLNeedsItsOwnAction(t *testing.T) {
 			`"Effect":"Allow","Principal":{"AWS":"sharer"},"Action":"s3:PutObjectAcl","Resource":"arn:aws:s3:::team/*","Condition":{"StringEquals":{"s3:x-amz-acl":"public-read"}}`))
 		public, stranger, content := []string{"X-Amz-Acl", "public-read"}, newCaller(t, b.URL, "", ""), []byte("a")
 		for name, c := range keys {
-			outcome, formOutcome := "200", "204"
+			result, formResult := "200", "204"
 			if name == "putter" {
-				outcome, formOutcome = "403 AccessDenied", "403 AccessDenied"
+				result, formResult = "403 AccessDenied", "403 AccessDenied"
 			}
 			own, target := "/team/own/"+name, "/team/"+name
 			c.want("200", "PUT", own+"/file", content)
 			for _, harmless := range []string{"private", "bucket-owner-full-control"} {
 				c.want("200", "PUT", target+"/put", content, "X-Amz-Acl", harmless)
 			}
-			c.want(outcome, "PUT", target+"/put?acl", nil, public...) // as the owner of the object
-			c.want(outcome, "PUT", target+"/put", content, public...)
-			c.want(outcome, "PUT", target+"/large", random(100<<10), public...)
-			c.want(outcome, "PUT", target+"/copy", nil, append(public, "X-Amz-Copy-Source", own+"/file")...)
-			c.want(outcome, "POST", target+"/parts?uploads", nil, public...)
-			if a := c.postForm("team", name+"/form", content, "acl", "public-read"); a.Outcome() != formOutcome {
-				t.Errorf("a form of %s: %s; want %s", name, a, formOutcome)
+			c.want(result, "PUT", target+"/put?acl", nil, public...) // as the owner of the object
+			c.want(result, "PUT", target+"/put", content, public...)
+			c.want(result, "PUT", target+"/large", random(100<<10), public...)
+			c.want(result, "PUT", target+"/copy", nil, append(public, "X-Amz-Copy-Source", own+"/file")...)
+			c.want(result, "POST", target+"/parts?uploads", nil, public...)
+			if a := c.postForm("team", name+"/form", content, "acl", "public-read"); a.Result() != formResult {
+				t.Errorf("a form of %s: %s; want %s", name, a, formResult)
 			}
-			if outcome == "200" {
+			if result == "200" {
 				c.multipart(target+"/parts", content, public...)
 			}
 			for _, key := range []string{"/put", "/large", "/copy", "/parts", "/form"} {
-				stranger.want(outcome, "GET", target+key, nil)
+				stranger.want(result, "GET", target+key, nil)
 			}
 		}
 		for _, name := range []string{"putter", "sharer"} {

@@ -20,18 +20,18 @@ func TestTagsNeedTheirOwnAction(t *testing.T) {
 			`"Effect":"Allow","Principal":{"AWS":"tagger"},"Action":"s3:PutObjectTagging","Resource":"arn:aws:s3:::box/*","Condition":{"Null":{"s3:ObjectCreationOperation":"false"}}`))
 		tagged := []string{"X-Amz-Tagging", "approved=yes"}
 		for name, c := range keys {
-			outcome, code := "200", dfs.Code("")
+			result, code := "200", dfs.Code("")
 			if name == "putter" {
-				outcome, code = "403 AccessDenied", dfs.Forbidden
+				result, code = "403 AccessDenied", dfs.Forbidden
 			}
 			own, target := "/box/own/"+name, "/box/"+name
 			c.want("200", "PUT", own+"/tagged/a", []byte("a"), tagged...)
 			c.want("200", "PUT", own+"/plain/a", []byte("a"))
 			c.want("200", "PUT", own+"/file", []byte("a"), tagged...)
 			c.want("200", "PUT", target+"/put", []byte("a"))
-			c.want(outcome, "PUT", target+"/put", []byte("a"), tagged...)
-			c.want(outcome, "POST", target+"/parts?uploads", nil, tagged...)
-			c.want(outcome, "PUT", target+"/copy", nil, "X-Amz-Copy-Source", own+"/file")
+			c.want(result, "PUT", target+"/put", []byte("a"), tagged...)
+			c.want(result, "POST", target+"/parts?uploads", nil, tagged...)
+			c.want(result, "PUT", target+"/copy", nil, "X-Amz-Copy-Source", own+"/file")
 			if code == "" {
 				c.multipart(target+"/large", []byte("a"), tagged...)
 			}

@@ -63,7 +63,7 @@ func (b bucket) open(key, version string, needed func(client.Entry) (span, error
 	return object{dated(o), file}, b.notFound(o, version, err)
 }
 
-// notFound puts the outcome of a lookup into the words of S3.
+// notFound puts the result of a lookup into the words of S3.
 func (b bucket) notFound(o client.Object, version string, err error) error {
 	absent := s3err.ErrNoSuchKey
 	absent.BucketExists = true

@@ -101,7 +101,7 @@ func TestWhatProxiesChange(t *testing.T) {
 			check(t, err)
 			body, err := io.ReadAll(response.Body)
 			check(t, errors.Join(err, conn.Close()))
-			if a := (gateways.Answer{Status: response.StatusCode, Body: body}); a.Outcome() != test.want {
+			if a := (gateways.Answer{Status: response.StatusCode, Body: body}); a.Result() != test.want {
 				t.Errorf("%s: %s", test.name, a)
 			}
 		}

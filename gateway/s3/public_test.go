@@ -27,12 +27,12 @@ func TestWhatMakesABucketPublic(t *testing.T) {
 			{grant: "/", block: "1111"},
 		} {
 			bucket := fmt.Sprintf("/b%dx", i)
-			want := func(public bool, outcome string) {
+			want := func(public bool, result string) {
 				t.Helper()
 				if got := b.want("200", "GET", bucket+"?policyStatus", nil).Field("IsPublic"); got != fmt.Sprint(public) {
 					t.Errorf("%+v: IsPublic is %q", test, got)
 				}
-				stranger.want(outcome, "GET", bucket+"?prefix=dir/", nil)
+				stranger.want(result, "GET", bucket+"?prefix=dir/", nil)
 			}
 			b.want("200", "PUT", bucket, nil)
 			b.want("200", "PUT", bucket+"/dir/a", []byte("a"))

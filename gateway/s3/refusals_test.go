@@ -29,11 +29,11 @@ func TestRefusalsChangeNothing(t *testing.T) {
 }
 
 // refuses is want, with a part of the message.
-func (c *caller) refuses(outcome, cause, method, target string, body []byte, headers ...string) {
+func (c *caller) refuses(result, cause, method, target string, body []byte, headers ...string) {
 	c.t.Helper()
 	a := c.Do(c.t.Context(), method, target, body, headers...)
-	if a.Outcome() != outcome || !bytes.Contains(a.Body, []byte(cause)) {
-		c.t.Errorf("%s %.100s: %s; want %s, %q", method, target, a, outcome, cause)
+	if a.Result() != result || !bytes.Contains(a.Body, []byte(cause)) {
+		c.t.Errorf("%s %.100s: %s; want %s, %q", method, target, a, result, cause)
 	}
 }
 
@@ -50,7 +50,7 @@ func refuseSignatures(b *bed) {
 	const badQuery = "400 AuthorizationQueryParametersError"
 	expires := fmt.Sprint(now.Add(time.Hour).Unix())
 	v2 := "/box/kept?AWSAccessKeyId=alice&Signature=" + url.QueryEscape(b.signV2("DELETE\n\n\n"+expires+"\n/box/kept"))
-	for _, c := range []struct{ outcome, cause, target string }{
+	for _, c := range []struct{ result, cause, target string }{
 		{badQuery, "ISO8601", changed("X-Amz-Date", "today")},
 		{badQuery, "a region has at most", changed("X-Amz-Credential", "alice/"+stamp[:8]+"/"+strings.Repeat("r", 256)+"/s3/aws4_request")},
 		{"400 AuthorizationHeaderMalformed", "twice", changed("X-Amz-SignedHeaders", "host;Host")},
@@ -61,7 +61,7 @@ func refuseSignatures(b *bed) {
 		{"403 AccessDenied", "Invalid date", v2 + "&Expires=never"},
 		{"400 InvalidArgument", "cannot be a header", v2 + "&Expires=" + expires + "&x-amz-meta-a%3Ab=c"},
 	} {
-		browser.refuses(c.outcome, c.cause, "DELETE", c.target, nil)
+		browser.refuses(c.result, c.cause, "DELETE", c.target, nil)
 	}
 	header := func(day string) []string {
 		return []string{"X-Amz-Date", stamp, "Authorization", "AWS4-HMAC-SHA256 Credential=alice/" + day + "/us-east-1/s3/aws4_request,SignedHeaders=host;x-amz-date,Signature=00"}
@@ -75,7 +75,7 @@ func refuseSignatures(b *bed) {
 	chunks := []byte("0;chunk-signature=" + emptyHash + "\r\n\r\n")
 	browser.refuses("400 InvalidRequest", "Signed chunks need", "PUT", b.presign("PUT", "/box/kept?x-amz-decoded-content-length=0", now), chunks, "X-Amz-Content-Sha256", signedChunks)
 	untrailed := b.putChunks("/box/kept", [][]byte{[]byte("new")}, func(pieces []string) []string { return append(pieces[:2], "\r\n") })
-	if untrailed.Outcome() != "400 IncompleteBody" {
+	if untrailed.Result() != "400 IncompleteBody" {
 		b.t.Errorf("signed chunks without their trailer: %s", untrailed)
 	}
 }
@@ -86,18 +86,18 @@ func refuseForms(b *bed) {
 	signed := []string{"AWSAccessKeyId", "alice", "policy", policy, "signature", b.signV2(policy)}
 	whole := formOf(b.t, content, append(signed, "key", "kept")...)
 	for _, c := range []struct {
-		outcome, cause string
-		form           []byte
+		result, cause string
+		form          []byte
 	}{
 		{"400 InvalidArgument", "<ArgumentName>key<", formOf(b.t, content, signed...)},
 		{"400 InvalidArgument", "<ArgumentName>Signature<", formOf(b.t, content, "key", "kept", "AWSAccessKeyId", "alice", "policy", policy)},
 		{"400 InvalidArgument", "exactly one file", bytes.Replace(whole, []byte(`name="file"`), []byte(`name="x-ignore"`), 1)},
 		{"400 MalformedPOSTRequest", "", whole[:bytes.Index(whole, []byte("kept"))+2]},
 	} {
-		browser.refuses(c.outcome, c.cause, "POST", "/box", c.form, "Content-Type", formType)
+		browser.refuses(c.result, c.cause, "POST", "/box", c.form, "Content-Type", formType)
 	}
 	a := b.postForm("box", "a&b", content, "success_action_redirect", "/relative", "success_action_status", "201")
-	if a.Outcome() != "201" {
+	if a.Result() != "201" {
 		b.t.Errorf("a redirect that is no URL is ignored: %s", a)
 	}
 }
@@ -121,7 +121,7 @@ func refuseACLs(b *bed) {
 	for _, target := range []string{"/acls?acl", "/acls/k?acl"} {
 		before := b.want("200", "GET", target, nil).Body
 		for _, c := range []struct {
-			outcome string
+			result  string
 			body    []byte
 			headers []string
 		}{
@@ -135,7 +135,7 @@ func refuseACLs(b *bed) {
 			{"400 MalformedACLError", list(public + "<Until>2030-01-01</Until>"), nil},
 			{"400 UnresolvableGrantByEmailAddress", list(public, "<Grantee><EmailAddress>a@example.com</EmailAddress></Grantee><Permission>READ</Permission>"), nil},
 		} {
-			b.refuses(c.outcome, "", "PUT", target, c.body, c.headers...)
+			b.refuses(c.result, "", "PUT", target, c.body, c.headers...)
 		}
 		if after := b.want("200", "GET", target, nil).Body; !bytes.Equal(before, after) {
 			b.t.Errorf("%s was %s, and is %s", target, before, after)

@@ -62,7 +62,7 @@ func TestNothingNoticesRotations(t *testing.T) {
 		wrong := newCaller(t, restarted, "alice", boss)
 		wrong.want("403 SignatureDoesNotMatch", "GET", "/box/k", nil)
 		wrong.want("403 SignatureDoesNotMatch", "PUT", "/box/k", random(100))
-		if a := wrong.postForm("box", "k", random(100<<10)); a.Outcome() != "403 SignatureDoesNotMatch" {
+		if a := wrong.postForm("box", "k", random(100<<10)); a.Result() != "403 SignatureDoesNotMatch" {
 			t.Errorf("a POST form with another key: %s", a)
 		}
 		_, err := admin.New(b.Operator).RenewKey(t.Context(), "alice", false)

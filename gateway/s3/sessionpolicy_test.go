@@ -47,7 +47,7 @@ func TestSessionPolicyMustAllowImpliedActions(t *testing.T) {
 				if test.form == nil {
 					continue
 				}
-				if a := c.postForm("logs", "posted", nil, append(test.form, "success_action_status", "200")...); a.Outcome() != want {
+				if a := c.postForm("logs", "posted", nil, append(test.form, "success_action_status", "200")...); a.Result() != want {
 					t.Errorf("a form with %q: %s; want %s", test.form, a, want)
 				}
 			}

@@ -184,13 +184,13 @@ func TestSignedChunks(t *testing.T) {
 				"no last signature": {func(p []string) []string { p[5] = "\r\n"; return p }, "400 IncompleteBody"},
 				"no last chunk":     {func(p []string) []string { return p[:3] }, "400 IncompleteBody"},
 			} {
-				if a := b.putChunks("/box/never", chunks, test.change); a.Outcome() != test.want {
+				if a := b.putChunks("/box/never", chunks, test.change); a.Result() != test.want {
 					t.Errorf("%s: %s; want %s", name, a, test.want)
 				}
 			}
 			b.want("404 NoSuchKey", "GET", "/box/never", nil)
 			for _, end := range []string{"\r\n", "\n\r\n"} { // the second is minio-go's
-				if a := b.putChunks("/box/k", chunks, func(p []string) []string { p[4] = strings.TrimSpace(p[4]) + end; return p }); a.Outcome() != "200" {
+				if a := b.putChunks("/box/k", chunks, func(p []string) []string { p[4] = strings.TrimSpace(p[4]) + end; return p }); a.Result() != "200" {
 					t.Fatal(a)
 				}
 				b.holds("/box/k", slices.Concat(chunks...))

@@ -30,11 +30,11 @@ import (
 
 const webIdentity = "AssumeRoleWithWebIdentity"
 
-func (c *caller) wantSTS(outcome, action string, parameters ...string) gateways.Answer {
+func (c *caller) wantSTS(result, action string, parameters ...string) gateways.Answer {
 	c.t.Helper()
 	a := c.STS(c.t.Context(), action, parameters...)
-	if a.Outcome() != outcome || !bytes.Contains(a.Body, []byte(`Response xmlns="https://sts.amazonaws.com/doc/2011-06-15/">`)) {
-		c.t.Fatalf("%s %.100q: %s; want %s", action, parameters, a, outcome)
+	if a.Result() != result || !bytes.Contains(a.Body, []byte(`Response xmlns="https://sts.amazonaws.com/doc/2011-06-15/">`)) {
+		c.t.Fatalf("%s %.100q: %s; want %s", action, parameters, a, result)
 	}
 	return a
 }
@@ -105,13 +105,13 @@ func TestAssumeRole(t *testing.T) {
 }
 
 // refused makes each kind of request that carries a token in its own way.
-func (c *caller) refused(outcome string) {
+func (c *caller) refused(result string) {
 	c.t.Helper()
-	c.want(outcome, "GET", "/box/k", nil)
+	c.want(result, "GET", "/box/k", nil)
 	target := c.presign("GET", "/box/k", time.Now())
-	newCaller(c.t, c.URL, "", "").want(outcome, "GET", target, nil)
-	if a := c.postForm("box", "posted", nil); a.Outcome() != outcome {
-		c.t.Fatalf("a POST form: %s; want %s", a, outcome)
+	newCaller(c.t, c.URL, "", "").want(result, "GET", target, nil)
+	if a := c.postForm("box", "posted", nil); a.Result() != result {
+		c.t.Fatalf("a POST form: %s; want %s", a, result)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestSignaturesOfSTS(t *testing.T) {
 		body, err := io.ReadAll(changed.Body)
 		check(t, err)
 		changed.Body = io.NopCloser(bytes.NewReader(bytes.Replace(body, []byte("900"), []byte("999"), 1)))
-		if a := b.Fetch(changed); a.Outcome() != "403 SignatureDoesNotMatch" {
+		if a := b.Fetch(changed); a.Result() != "403 SignatureDoesNotMatch" {
 			t.Errorf("a body that was changed: %s", a)
 		}
 
@@ -192,7 +192,7 @@ func TestSTSNeedsEncryptionAndASecret(t *testing.T) {
 			r, err := remote.STSRequest(t.Context(), "AssumeRole")
 			check(t, err)
 			r.Header.Set("X-Forwarded-For", "192.0.2.1")
-			if a := remote.Fetch(r); a.Outcome() != want {
+			if a := remote.Fetch(r); a.Result() != want {
 				t.Errorf("with --insecure=%t: %s; want %s", insecure, a, want)
 			}
 		}
@@ -241,7 +241,7 @@ func TestExpiry(t *testing.T) {
 		r, err := c.Request(t.Context(), "PUT", "/box/k", content)
 		check(t, err)
 		r.Body = pausing(content, 100<<10, func() { time.Sleep(time.Until(expires)) })
-		if a := c.Fetch(r); a.Outcome() != "503 ExpiredToken" {
+		if a := c.Fetch(r); a.Result() != "503 ExpiredToken" {
 			t.Errorf("a request during which the credential expires: %s", a)
 		}
 		c.refused("400 ExpiredToken")
@@ -300,10 +300,10 @@ func TestOnlyFailedLookupsSpendTheBudget(t *testing.T) {
 		check(t, err)
 		removed := newCaller(t, other.URL, "removed", "its secret")
 		check(t, each(400, func(int) error {
-			if a := ended.Do(t.Context(), "GET", "/box", nil); a.Outcome() != "403 InvalidAccessKeyId" {
+			if a := ended.Do(t.Context(), "GET", "/box", nil); a.Result() != "403 InvalidAccessKeyId" {
 				return fmt.Errorf("a credential that was ended: %s", a)
 			}
-			if a := removed.Do(t.Context(), "GET", "/box", nil); a.Outcome() != "403 InvalidAccessKeyId" {
+			if a := removed.Do(t.Context(), "GET", "/box", nil); a.Result() != "403 InvalidAccessKeyId" {
 				return fmt.Errorf("a key that was removed: %s", a)
 			}
 			if a := other.Using(fresh()).Do(t.Context(), "GET", "/box", nil); a.Status != http.StatusOK {
@@ -319,7 +319,7 @@ func TestOnlyFailedLookupsSpendTheBudget(t *testing.T) {
 				return each(sideBySide, func(i int) error {
 					stranger := *other.S3
 					stranger.Name, stranger.Key = fmt.Sprintf(format, count+i), "wrong"
-					if a := stranger.Do(t.Context(), "GET", "/box", nil); a.Outcome() == "503 SlowDown" {
+					if a := stranger.Do(t.Context(), "GET", "/box", nil); a.Result() == "503 SlowDown" {
 						return io.EOF
 					}
 					return nil

@@ -9,11 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-// listsUploads wants the keys of a listing of the bucket box, or else an outcome that is no success.
+// listsUploads wants the keys of a listing of the bucket box, or else a result that is no success.
 func (c *caller) listsUploads(query, want string) {
 	c.t.Helper()
 	a := c.Do(c.t.Context(), "GET", "/box?uploads&"+query, nil)
-	got := a.Outcome()
+	got := a.Result()
 	if got == "200" {
 		var keys []string
 		for _, match := range regexp.MustCompile(`<Key>([^<]*)</Key>`).FindAllSubmatch(a.Body, -1) {

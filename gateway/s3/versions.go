@@ -110,7 +110,7 @@ func (c *request) putBucketVersioning(document s3xml.Versioning) error {
 	return c.bucket.stateError(c.bucket.objects().SetVersioning(c.Context, document.Status == "Enabled"))
 }
 
-// stateError puts the outcome of a change of versioning or object lock into the words of S3.
+// stateError puts the result of a change of versioning or object lock into the words of S3.
 func (b bucket) stateError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):

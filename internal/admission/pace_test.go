@@ -39,8 +39,8 @@ func serve(t *testing.T, handle http.HandlerFunc) net.Conn {
 	return conn
 }
 
-// outcome waits for what became of a body or a response.
-func outcome(t *testing.T, results <-chan error) error {
+// result waits for what became of a body or a response.
+func result(t *testing.T, results <-chan error) error {
 	t.Helper()
 	select {
 	case err := <-results:
@@ -101,7 +101,7 @@ func TestSlowBodiesAreGivenUp(t *testing.T) {
 						}
 						test.send(conn)
 					}()
-					if err := outcome(t, results); dfs.CodeOf(err) != dfs.Timeout {
+					if err := result(t, results); dfs.CodeOf(err) != dfs.Timeout {
 						t.Error(err)
 					}
 					response, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -130,7 +130,7 @@ func TestBodiesThatComeInPieces(t *testing.T) {
 			time.Sleep(hurry.Idle / 2)
 			fmt.Fprint(conn, string(b))
 		}
-		if err := outcome(t, results); err != nil {
+		if err := result(t, results); err != nil {
 			t.Error(err)
 		}
 	})
@@ -152,7 +152,7 @@ func TestBodiesThatAreTooLong(t *testing.T) {
 			results := make(chan error, 1)
 			conn := serve(t, readBody(leisure, 10, results))
 			fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\n%s\r\n\r\n%s", test.header, test.body)
-			if err := outcome(t, results); (err != nil || test.code != "") && dfs.CodeOf(err) != test.code {
+			if err := result(t, results); (err != nil || test.code != "") && dfs.CodeOf(err) != test.code {
 				t.Errorf("%s, %q: %v", test.header, test.body, err)
 			}
 		}
@@ -251,7 +251,7 @@ func TestTheNextCallHasTimeOfItsOwn(t *testing.T) {
 		reader := bufio.NewReader(conn)
 		for range 2 {
 			fmt.Fprint(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello")
-			if err := outcome(t, results); err != nil {
+			if err := result(t, results); err != nil {
 				t.Fatal(err)
 			}
 			if <-gone {
@@ -281,7 +281,7 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 			results <- err
 		})
 		fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-		if err := outcome(t, results); dfs.CodeOf(err) != dfs.Timeout {
+		if err := result(t, results); dfs.CodeOf(err) != dfs.Timeout {
 			t.Errorf("nobody reads: %v", err)
 		}
 	})

@@ -41,20 +41,20 @@ func (c *Crew) Close() {
 
 // Lane sends questions of one kind to one server, one batch at a time.
 type Lane[Q, A any] struct {
-	queue   Batcher[Q, frame.Outcome[A]]
-	send    func(context.Context, []Q) []frame.Outcome[A]
+	queue   Batcher[Q, frame.Result[A]]
+	send    func(context.Context, []Q) []frame.Result[A]
 	refused atomic.Pointer[time.Time]
 }
 
-// NewLane makes a Lane. Send makes one request, in bounded time, and returns an outcome for
+// NewLane makes a Lane. Send makes one request, in bounded time, and returns a result for
 // each request, or nil when the server has refused the batch and done nothing.
-func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Outcome[A]) *Lane[Q, A] {
+func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Result[A]) *Lane[Q, A] {
 	l := &Lane[Q, A]{send: send}
-	l.queue = Batcher[Q, frame.Outcome[A]]{
+	l.queue = Batcher[Q, frame.Result[A]]{
 		Start: crew.Start, Limit: 1, Patience: lanePatience, Yield: true,
 		Fit:   func(waiting []Q) int { return min(len(waiting), frame.MaxItems) },
-		Carry: func(requests []Q) []frame.Outcome[A] { return l.Carry(crew.ctx, requests) },
-		Traced: func(traces string, requests []Q) []frame.Outcome[A] {
+		Carry: func(requests []Q) []frame.Result[A] { return l.Carry(crew.ctx, requests) },
+		Traced: func(traces string, requests []Q) []frame.Result[A] {
 			return l.Carry(dfs.Traced(crew.ctx, traces), requests)
 		},
 	}
@@ -62,17 +62,17 @@ func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Outco
 }
 
 // Carry sends 1 to frame.MaxItems requests at once, past the queue.
-func (l *Lane[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Outcome[A] {
+func (l *Lane[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Result[A] {
 	if at := l.refused.Load(); at == nil || time.Since(*at) > laneRest {
-		if outcomes := l.send(ctx, requests); outcomes != nil {
-			return outcomes
+		if results := l.send(ctx, requests); results != nil {
+			return results
 		}
 		l.refused.Store(new(time.Now()))
 	}
 	return frame.Failed[A](len(requests), frame.ErrAlone)
 }
 
-// Submit queues a request, and returns the function that waits for its outcome. That fails
+// Submit queues a request, and returns the function that waits for its result. That fails
 // with frame.ErrAlone when nothing was done, and with the error of ctx when that has ended
 // while the request was under way; the lane may still read the request then.
 func (l *Lane[Q, A]) Submit(ctx context.Context, request Q) (wait func() (A, error)) {
@@ -80,17 +80,17 @@ func (l *Lane[Q, A]) Submit(ctx context.Context, request Q) (wait func() (A, err
 	return wait
 }
 
-// Begin is Submit that also returns a channel, which is closed when the outcome is there. It
+// Begin is Submit that also returns a channel, which is closed when the result is there. It
 // is nil for a request that was never queued, whose wait fails at once. Wait may be called
-// again once it has returned an outcome.
+// again once it has returned a result.
 func (l *Lane[Q, A]) Begin(ctx context.Context, request Q) (done <-chan struct{}, wait func() (A, error)) {
 	pending := &l.queue.Submit(ctx, request)[0]
 	return pending.done, func() (A, error) {
-		outcome, begun, err := pending.Wait(ctx)
+		result, begun, err := pending.Wait(ctx)
 		if !begun {
 			err = frame.ErrAlone
 		}
-		return outcome.Response, cmp.Or(err, outcome.Err)
+		return result.Response, cmp.Or(err, result.Err)
 	}
 }
 
@@ -99,9 +99,9 @@ func (l *Lane[Q, A]) Directly(send func()) bool { return l.queue.Directly(send) 
 
 // Ask is Submit for a caller who waits at once.
 func (l *Lane[Q, A]) Ask(ctx context.Context, request Q) (A, error) {
-	var outcome frame.Outcome[A]
-	if ctx.Err() == nil && l.Directly(func() { outcome = l.Carry(ctx, []Q{request})[0] }) {
-		return outcome.Response, outcome.Err
+	var result frame.Result[A]
+	if ctx.Err() == nil && l.Directly(func() { result = l.Carry(ctx, []Q{request})[0] }) {
+		return result.Response, result.Err
 	}
 	return l.Submit(ctx, request)()
 }

@@ -18,7 +18,7 @@ import (
 func echo(t *testing.T) (*batch.Lane[int, int], *batch.Crew, *atomic.Int32) {
 	crew, sent := batch.NewCrew(), new(atomic.Int32)
 	t.Cleanup(crew.Close)
-	return batch.NewLane(crew, func(ctx context.Context, requests []int) (outcomes []frame.Outcome[int]) {
+	return batch.NewLane(crew, func(ctx context.Context, requests []int) (results []frame.Result[int]) {
 		sent.Add(1)
 		switch requests[0] {
 		case -1:
@@ -29,9 +29,9 @@ func echo(t *testing.T) (*batch.Lane[int, int], *batch.Crew, *atomic.Int32) {
 		}
 		time.Sleep(time.Millisecond)
 		for _, q := range requests[:min(len(requests), frame.MaxItems)] {
-			outcomes = append(outcomes, frame.Outcome[int]{Response: q})
+			results = append(results, frame.Result[int]{Response: q})
 		}
-		return outcomes
+		return results
 	}), crew, sent
 }
 

@@ -13,9 +13,9 @@ import (
 type Session struct {
 	NameNodes *leader.Caller
 	Timeout   time.Duration // of one metadata call with all its retries
-	// Outcome makes an error one that programs outside this module can ask
+	// Result makes an error one that programs outside this module can ask
 	// about. What a public package returns has gone through it.
-	Outcome func(error) error
+	Result func(error) error
 	// CheckDataNode asks the DataNode at a base URL whether it is well.
 	CheckDataNode func(ctx context.Context, baseURL string) error
 	// Metrics asks the daemon at a base URL what it measures of itself.

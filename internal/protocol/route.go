@@ -91,7 +91,7 @@ const (
 	// Proven answers are signed by the DataNode when the request was.
 	Proven
 	// Framed calls are batches: body and answer are frames of package frame, and each item
-	// has its own outcome and, if it changes something, its own request ID.
+	// has its own result and, if it changes something, its own request ID.
 	Framed
 	// Private calls are answered for another machine only when it shows credentials, also in a
 	// cluster that is open to all.

@@ -260,8 +260,8 @@ func concernsOneItem(err error) bool {
 	}, dfs.CodeOf(err))
 }
 
-// outcome reports an error that concerns only one object, and returns any other.
-func (b *bucket) outcome(v s3client.Version, err error) error {
+// fatalError reports an error that concerns only one object, and returns any other.
+func (b *bucket) fatalError(v s3client.Version, err error) error {
 	if err == nil {
 		b.sourceFailures.Store(0)
 		return nil

@@ -76,12 +76,12 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 	b.Progress.Items.Add(int64(len(versions)))
 	for i := range versions {
 		if err := b.confirmETag(ctx, &versions[i]); err != nil {
-			return b.outcome(versions[i], err)
+			return b.fatalError(versions[i], err)
 		}
 	}
 	there, err := b.present(ctx, b.key(versions[0]))
 	if err != nil {
-		return b.outcome(versions[0], err)
+		return b.fatalError(versions[0], err)
 	}
 	if b.Verify {
 		return b.verifyKey(ctx, versions, there)
@@ -90,7 +90,7 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 	for i, o := range copies {
 		if !o.DeleteMarker && !b.DryRun {
 			if err := b.strengthenLock(ctx, versions[i], o); err != nil {
-				return b.outcome(versions[i], err)
+				return b.fatalError(versions[i], err)
 			}
 		}
 		b.count(func(r *Result) { r.Equal++ })
@@ -102,7 +102,7 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 		newest := missing[len(missing)-1]
 		isCopy := len(copies) > 0 && copies[len(copies)-1].VersionID == current.VersionID
 		if !isCopy && !b.Overwrite && writtenHere(current, newest) {
-			return b.outcome(newest, errWrittenHere)
+			return b.fatalError(newest, errWrittenHere)
 		}
 		if !current.DeleteMarker {
 			replaces.Version = current.Version
@@ -112,16 +112,16 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 		err := b.add(ctx, v, replaces)
 		if errors.Is(err, errVanished) {
 			if err := b.confirmVanished(ctx, v); err != nil {
-				return b.outcome(v, err)
+				return b.fatalError(v, err)
 			}
 			b.warn("%.300q was deleted during the import", b.url(v))
 			continue
 		} else if err != nil {
-			return b.outcome(v, err)
+			return b.fatalError(v, err)
 		}
 		replaces = client.ObjectMatch{ETag: v.ETag}
 	}
-	return b.outcome(versions[0], nil)
+	return b.fatalError(versions[0], nil)
 }
 
 // confirmVanished asks the listing, in which a key comes before those that begin with it. A proxy

@@ -119,7 +119,7 @@ func (b *bucket) verifyKey(ctx context.Context, versions []s3client.Version, the
 		if err == nil {
 			b.count(func(r *Result) { r.Equal++ })
 		}
-		if err := b.outcome(v, err); err != nil {
+		if err := b.fatalError(v, err); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ type StateMachine struct {
 
 var _ raft.BatchingFSM = (*StateMachine)(nil)
 
-// Apply answers with the outcome of each command of the entry, or with an error
+// Apply answers with the result of each command of the entry, or with an error
 // when the entry as a whole was refused.
 func (s *StateMachine) Apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
@@ -42,12 +42,12 @@ func (s *StateMachine) Apply(l *raft.Log) any {
 	s.Steps.Begin()
 	defer s.Steps.End()
 	s.received.Store(nil)
-	outcomes, err := s.Machine.ApplyGroup(l.Index, l.Data)
+	results, err := s.Machine.ApplyGroup(l.Index, l.Data)
 	s.noteCluster()
 	if err != nil {
 		return err
 	}
-	return outcomes
+	return results
 }
 
 // ApplyBatch applies entries in order. Barriers and configurations are mixed in.

@@ -13,20 +13,20 @@ func Ahead[I, R any](depth int, items []I, fetch func(I) (R, error)) iter.Seq2[R
 			yield(fetch(items[0]))
 			return
 		}
-		type outcome struct {
+		type readResult struct {
 			result R
 			err    error
 		}
 		var calls sync.WaitGroup
 		defer calls.Wait()
-		var queue []chan outcome
+		var queue []chan readResult
 		for rest := items; len(rest)+len(queue) > 0; queue = queue[1:] {
 			for ; len(rest) > 0 && len(queue) < max(depth, 1); rest = rest[1:] {
-				item, done := rest[0], make(chan outcome, 1)
+				item, done := rest[0], make(chan readResult, 1)
 				queue = append(queue, done)
 				calls.Go(func() {
 					result, err := fetch(item)
-					done <- outcome{result, err}
+					done <- readResult{result, err}
 				})
 			}
 			if next := <-queue[0]; !yield(next.result, next.err) || next.err != nil {

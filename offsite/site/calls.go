@@ -14,7 +14,7 @@ import (
 // call makes a request that only off-site copies need, and that package client therefore lacks.
 func call(ctx context.Context, c *client.Client, route protocol.Route, request leader.Request) error {
 	s := clientcore.Of(c)
-	return s.Outcome(s.Call(ctx, route, request))
+	return s.Result(s.Call(ctx, route, request))
 }
 
 // refused tells whether the cluster has answered that one item cannot be read.

@@ -51,7 +51,7 @@ func (r *Runner) name() string {
 	return fmt.Sprintf("%s%x", dfs.OffsitePrefix, sum[:6])
 }
 
-// Run makes one restore point, and tells the cluster the outcome. The point may have omissions.
+// Run makes one restore point, and tells the cluster the result. The point may have omissions.
 func (r *Runner) Run(ctx context.Context, a archive.Archive) (point *archive.Point, err error) {
 	lease, err := r.lock(ctx)
 	if err != nil {
@@ -231,9 +231,9 @@ func problemOf(err error) string {
 }
 
 // reportOutcome is silent about a copy that is not watched.
-func (r *Runner) reportOutcome(ctx context.Context, outcome protocol.OutcomeRequest) {
-	outcome.Path, outcome.Target = r.Dir, r.Target
-	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Request{Body: outcome}); err != nil && !refused(err) {
+func (r *Runner) reportOutcome(ctx context.Context, result protocol.OutcomeRequest) {
+	result.Path, result.Target = r.Dir, r.Target
+	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Request{Body: result}); err != nil && !refused(err) {
 		r.Options.Warn("'dfs status' will not show the outcome of this run: " + err.Error())
 	}
 }

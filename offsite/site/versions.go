@@ -86,17 +86,17 @@ type lostVersion struct {
 	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
 }
 
-// noteStale takes the outcome of writeVersion, and returns it. It finds the older versions that
+// noteStale takes the result of writeVersion, and returns it. It finds the older versions that
 // become current in the place of one that failed.
-func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, outcome error) error {
+func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, result error) error {
 	bucket, key, version := d.versionOf(e)
 	object := bucket + "/" + key
-	if outcome != nil && !e.Noncurrent() {
+	if result != nil && !e.Noncurrent() {
 		d.lost.Store(object, &lostVersion{bucket: bucket, key: key, serial: version.Serial})
 	}
 	value, isLost := d.lost.Load(object)
-	if outcome != nil || !isLost {
-		return outcome
+	if result != nil || !isLost {
+		return result
 	}
 	lost := value.(*lostVersion)
 	lost.mu.Lock()

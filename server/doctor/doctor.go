@@ -21,7 +21,7 @@ const (
 	Failed  Result = "failed"
 )
 
-// Finding is the outcome of one check of one thing.
+// Finding is the result of one check of one thing.
 type Finding struct {
 	Check   string   `json:"check"`
 	Result  Result   `json:"result"`

@@ -237,14 +237,14 @@ func (a aim) verdict(value, ratio float64) string {
 	if math.IsNaN(value) {
 		return text + ": no peer"
 	}
-	outcome := ": missed"
+	result := ": missed"
 	if a.Less && value <= a.Bound || !a.Less && value >= a.Bound {
-		outcome = ": met"
+		result = ": met"
 	}
 	if a.Check && a.Relative { // no cell has this ratio
-		outcome += fmt.Sprintf(" (%.2f)", value)
+		result += fmt.Sprintf(" (%.2f)", value)
 	}
-	return text + outcome
+	return text + result
 }
 
 // number has three significant digits below 100, and commas between thousands.

@@ -114,12 +114,12 @@ func TestLateFollowerAndDeadLeader(t *testing.T) {
 // grow, the namespace not so much.
 func (w *worker) makeAndRemove(ctx context.Context) {
 	path := w.fresh("d")
-	outcome := w.l.try(change{path: directory}, nil)
+	result := w.l.try(change{path: directory}, nil)
 	err := w.c.Mkdir(ctx, path)
-	outcome(ctx, err)
+	result(ctx, err)
 	if err != nil || w.random.IntN(20) == 0 {
 		return
 	}
-	outcome = w.l.try(change{path: nothing}, nil)
-	outcome(ctx, w.c.Remove(ctx, path))
+	result = w.l.try(change{path: nothing}, nil)
+	result(ctx, w.c.Remove(ctx, path))
 }

@@ -64,6 +64,6 @@ func quantile(durations []time.Duration, share float64) time.Duration {
 func (w *worker) tickMkdir(ctx context.Context) {
 	time.Sleep(50 * time.Millisecond)
 	path := w.fresh("d")
-	outcome := w.l.try(change{path: directory}, nil)
-	outcome(ctx, w.c.Mkdir(ctx, path))
+	result := w.l.try(change{path: directory}, nil)
+	result(ctx, w.c.Mkdir(ctx, path))
 }

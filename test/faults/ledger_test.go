@@ -33,7 +33,7 @@ func contentOf(data []byte) content {
 }
 
 // ledger knows what each path may hold: the one content that was acknowledged
-// last, or, as long as the outcome of a change is not known, that and what the
+// last, or, as long as the result of a change is not known, that and what the
 // change was to make of it. Nobody else changes a path while a change is open.
 type ledger struct {
 	t       *testing.T
@@ -68,8 +68,8 @@ func newLedger(t *testing.T, b *faults.Bed) *ledger {
 }
 
 // try notes what is about to be asked for. It returns what to call with the
-// outcome; when that is never called, the outcome is unknown.
-func (l *ledger) try(c change, m *move) (outcome func(context.Context, error)) {
+// result; when that is never called, the outcome is unknown.
+func (l *ledger) try(c change, m *move) (result func(context.Context, error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for path, after := range c {

@@ -94,12 +94,12 @@ func (w *worker) anything(ctx context.Context) {
 		w.upload(ctx, w.takeOne(), true)
 	case n < 80:
 		path := w.takeOne()
-		outcome := w.l.try(change{path: nothing}, nil)
-		outcome(ctx, w.c.Remove(ctx, path))
+		result := w.l.try(change{path: nothing}, nil)
+		result(ctx, w.c.Remove(ctx, path))
 	case n < 90:
 		path := w.fresh("d")
-		outcome := w.l.try(change{path: directory}, nil)
-		outcome(ctx, w.c.MkdirAll(ctx, path))
+		result := w.l.try(change{path: directory}, nil)
+		result(ctx, w.c.MkdirAll(ctx, path))
 	default:
 		w.rename(ctx)
 	}
@@ -128,18 +128,18 @@ func (w *worker) upload(ctx context.Context, path string, overwrite bool) {
 }
 
 func (w *worker) put(ctx context.Context, path string, data []byte, overwrite bool) error {
-	outcome := w.l.try(change{path: contentOf(data)}, nil)
+	result := w.l.try(change{path: contentOf(data)}, nil)
 	_, err := w.c.Upload(ctx, path, bytes.NewReader(data),
 		client.UploadOptions{Size: int64(len(data)), ChunkSize: chunkSize, Overwrite: overwrite})
-	outcome(ctx, err)
+	result(ctx, err)
 	return err
 }
 
 func (w *worker) rename(ctx context.Context) {
 	from, to := w.takeOne(), w.fresh("r")
-	outcome := w.l.try(change{from: nothing, to: w.l.settled(from)}, &move{from, to})
+	result := w.l.try(change{from: nothing, to: w.l.settled(from)}, &move{from, to})
 	err := w.c.Rename(ctx, from, to)
-	outcome(ctx, err)
+	result(ctx, err)
 	if err == nil {
 		w.files = append(w.files, to)
 	}

@@ -47,18 +47,18 @@ func TestLostAnswers(t *testing.T) {
 // were done twice.
 func (w *worker) changeNames(ctx context.Context) {
 	from, to := w.fresh("a"), w.fresh("b")
-	outcome := w.l.try(change{from: directory}, nil)
+	result := w.l.try(change{from: directory}, nil)
 	err := w.c.Mkdir(ctx, from)
-	outcome(ctx, err)
+	result(ctx, err)
 	if err != nil {
 		return
 	}
-	outcome = w.l.try(change{from: nothing, to: directory}, &move{from, to})
+	result = w.l.try(change{from: nothing, to: directory}, &move{from, to})
 	err = w.c.Rename(ctx, from, to)
-	outcome(ctx, err)
+	result(ctx, err)
 	if err != nil || w.random.IntN(2) == 0 {
 		return
 	}
-	outcome = w.l.try(change{to: nothing}, nil)
-	outcome(ctx, w.c.Remove(ctx, to))
+	result = w.l.try(change{to: nothing}, nil)
+	result(ctx, w.c.Remove(ctx, to))
 }

@@ -275,9 +275,9 @@ func (r *revival) readTouched(touched map[string]bool) (found map[string]content
 func (r *revival) removeLost(lost []string) {
 	r.t.Helper()
 	for _, path := range lost {
-		outcome := r.l.try(change{path: nothing}, nil)
+		result := r.l.try(change{path: nothing}, nil)
 		err := r.c.Remove(r.t.Context(), path)
-		outcome(r.t.Context(), err)
+		result(r.t.Context(), err)
 		if err != nil {
 			r.t.Errorf("remove %s, which has lost chunks: %v", path, err)
 		}

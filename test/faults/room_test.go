@@ -70,9 +70,9 @@ func fullEverywhere(t *testing.T, b *faults.Bed, work *load) {
 		ctx, cancel := context.WithTimeout(t.Context(), askTimeout)
 		defer cancel()
 		path := w.fresh("d")
-		outcome := l.try(change{path: directory}, nil)
+		result := l.try(change{path: directory}, nil)
 		err := c.Mkdir(ctx, path)
-		outcome(t.Context(), err)
+		result(t.Context(), err)
 		return err
 	}
 	b.WaitUntil("changes are refused for want of room", func() bool { return dfs.CodeOf(mkdir()) == dfs.NoSpace })

@@ -296,7 +296,7 @@ func (r *trial) work(calls int) {
 	}
 }
 
-// committed takes the outcome of a call that commits a file.
+// committed takes the result of a call that commits a file.
 func (r *trial) committed(s *side, name, call string, err error) {
 	r.note("%s: %s %s: %v", s.name, call, name, err)
 	r.expectRefusal(call, err)

@@ -24,11 +24,11 @@ import (
 // beforeVersions is the commit of release 0.5.0, which knows neither versions nor object lock.
 const beforeVersions = "d605056"
 
-func wantS3(t *testing.T, c *gateways.S3, outcome, method, target, body string, headers ...string) gateways.Answer {
+func wantS3(t *testing.T, c *gateways.S3, result, method, target, body string, headers ...string) gateways.Answer {
 	t.Helper()
 	a := c.Do(t.Context(), method, target, []byte(body), headers...)
-	if a.Outcome() != outcome {
-		t.Fatalf("%s %s: %s; want %s", method, target, a, outcome)
+	if a.Result() != result {
+		t.Fatalf("%s %s: %s; want %s", method, target, a, result)
 	}
 	return a
 }

@@ -47,13 +47,13 @@ type storm struct {
 	writes  atomic.Uint64
 	calls   atomic.Int64 // that were answered
 
-	mu       sync.Mutex
-	outcomes map[string][2]int // by way: failed, acknowledged
+	mu      sync.Mutex
+	results map[string][2]int // by way: failed, acknowledged
 }
 
 // newStorm makes the bucket, and writes each object once.
 func newStorm(t *testing.T, c *gateways.S3) *storm {
-	s := &storm{t: t, outcomes: make(map[string][2]int)}
+	s := &storm{t: t, results: make(map[string][2]int)}
 	c.Do(t.Context(), "PUT", "/box", nil)
 	for i := range objects {
 		name, number, began := fmt.Sprint("k", i), s.writes.Add(1), time.Now()
@@ -74,14 +74,14 @@ type read func(ctx context.Context, name string) ([]byte, error)
 func (s *storm) count(what string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	counts := s.outcomes[what]
+	counts := s.results[what]
 	if ok {
 		counts[1]++
 		s.calls.Add(1)
 	} else {
 		counts[0]++
 	}
-	s.outcomes[what] = counts
+	s.results[what] = counts
 }
 
 // work goes on until stop ends. A call under way is not interrupted by that.
@@ -126,7 +126,7 @@ func (s *storm) look(name string, read read) bool {
 
 func getter(c *gateways.S3) read {
 	return func(ctx context.Context, name string) ([]byte, error) {
-		switch a := c.Do(ctx, "GET", "/box/"+name, nil); a.Outcome() {
+		switch a := c.Do(ctx, "GET", "/box/"+name, nil); a.Result() {
 		case "200":
 			return append([]byte{}, a.Body...), nil
 		case "404 NoSuchKey":
@@ -303,12 +303,12 @@ func TestKills(t *testing.T) {
 		}
 	}
 	data, err := getter(two)(t.Context(), "journal")
-	t.Logf("failed and acknowledged: %v", s.outcomes)
+	t.Logf("failed and acknowledged: %v", s.results)
 	check(t, cmp.Or(err, j.check(data), s.history.Check()))
 }
 
 func (s *storm) allHaveWorked() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !slices.ContainsFunc(slices.Collect(maps.Values(s.outcomes)), func(counts [2]int) bool { return counts[1] == 0 }) && len(s.outcomes) == 15
+	return !slices.ContainsFunc(slices.Collect(maps.Values(s.results)), func(counts [2]int) bool { return counts[1] == 0 }) && len(s.results) == 15
 }

@@ -51,7 +51,7 @@ func (l *listeners) causeOtherEvents() {
 		etag := c.Do(ctx, "PUT", upload+"&partNumber=1", []byte("part")).Header.Get("ETag")
 		check(t, c.Do(ctx, "POST", upload, gateways.Completion(etag)).OK())
 		check(t, c.Do(ctx, "PUT", "/brief", nil).OK())
-		if a := c.Do(ctx, "DELETE", "/brief", nil); a.Outcome() != "204" {
+		if a := c.Do(ctx, "DELETE", "/brief", nil); a.Result() != "204" {
 			t.Fatalf("the bucket is not deleted: %s", a)
 		}
 	}

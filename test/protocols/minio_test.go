@@ -97,7 +97,7 @@ func (r s3Request) send(t *testing.T, c *gateways.S3, bucket, key string, presig
 	if a.Status == 200 && a.Field("Code") != "" { // of an item of DeleteObjects
 		return "200 " + a.Field("Code")
 	}
-	return a.Outcome()
+	return a.Result()
 }
 
 // limitedPolicy is what an application for one prefix commonly has.
@@ -214,7 +214,7 @@ func TestSameResponsesAsMinIO(t *testing.T) {
 	}
 	users := []string{"good", "good", "good", "limited", "limited", "granted", "granted", "removed", "disabled", "unknown", "good with a wrong secret", ""}
 	random, explains := faults.Random(t), knownDifferences(t)
-	differences, outcomes := make(map[string]int), make(map[string]bool)
+	differences, results := make(map[string]int), make(map[string]bool)
 	rounds, heard := faults.Rounds(6000), listenAtBoth(s, routes[0])
 	for round := range rounds {
 		if round == rounds/2 {
@@ -227,7 +227,7 @@ func TestSameResponsesAsMinIO(t *testing.T) {
 		idle := r.name == "DeleteObjects" && caller(minio.URL, "good").Do(t.Context(), "HEAD", "/box/"+gateways.Escape(key), nil).Status == 404
 		theirs := r.send(t, caller(route[0], user), bucket, key, presigned)
 		got := r.send(t, caller(route[1], user), bucket, key, presigned)
-		outcomes[got] = true
+		results[got] = true
 		if idle && theirs == "200" {
 			heard.idleDeletes[strings.TrimLeft(key, "/")]++
 		}
@@ -239,5 +239,5 @@ func TestSameResponsesAsMinIO(t *testing.T) {
 	for _, difference := range slices.Sorted(maps.Keys(differences)) {
 		t.Errorf("%d times: %s", differences[difference], difference)
 	}
-	t.Logf("the responses were: %s", strings.Join(slices.Sorted(maps.Keys(outcomes)), ", "))
+	t.Logf("the responses were: %s", strings.Join(slices.Sorted(maps.Keys(results)), ", "))
 }

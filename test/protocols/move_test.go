@@ -202,7 +202,7 @@ func (m *move) change() {
 	m.shell("mc admin group disable old %s", pick(m.random, m.groups))
 	m.setBucketPolicy(pick(m.random, movedBuckets))
 	private := pick(m.random, movedBuckets)
-	if a := m.roots[0].Do(m.t.Context(), "DELETE", "/"+private+"?policy", nil); a.Outcome() != "204" {
+	if a := m.roots[0].Do(m.t.Context(), "DELETE", "/"+private+"?policy", nil); a.Result() != "204" {
 		m.t.Fatalf("the policy of %s stays: %s", private, a)
 	}
 	m.shell("mc admin user svcacct disable old %s", pick(m.random, m.accessKeys))
@@ -239,15 +239,15 @@ func names(pattern *regexp.Regexp, said, id string) bool {
 
 // succeeds sends a request to one store, and puts back what it has deleted.
 func (m *move) succeeds(root, c *gateways.S3, r s3Request, bucket, key string) bool {
-	outcome := r.send(m.t, c, bucket, key, false)
-	if outcome == "200" || outcome == "204" {
+	result := r.send(m.t, c, bucket, key, false)
+	if result == "200" || result == "204" {
 		if strings.HasPrefix(r.name, "DeleteObject") && r.name != "DeleteObjectTagging" {
 			check(m.t, root.Do(m.t.Context(), "PUT", "/"+bucket+"/"+key, []byte("old")).OK())
 		}
 		return true
 	}
-	if !strings.HasPrefix(outcome, "403") && outcome != "200 AccessDenied" && outcome != "200 InvalidAccessKeyId" && outcome != "200 SignatureDoesNotMatch" {
-		m.t.Errorf("%s of %s/%s by %q at %s: %s", r.name, bucket, key, c.Name, c.URL, outcome)
+	if !strings.HasPrefix(result, "403") && result != "200 AccessDenied" && result != "200 InvalidAccessKeyId" && result != "200 SignatureDoesNotMatch" {
+		m.t.Errorf("%s of %s/%s by %q at %s: %s", r.name, bucket, key, c.Name, c.URL, result)
 	}
 	return false
 }
@@ -278,8 +278,8 @@ func (m *move) compare(said string) {
 			}
 		}
 	}
-	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
-		m.t.Logf("%d requests succeed %s", counts[outcome], outcome)
+	for _, result := range slices.Sorted(maps.Keys(counts)) {
+		m.t.Logf("%d requests succeed %s", counts[result], result)
 	}
 	if counts["there true and here true"] == 0 || counts["there false and here false"] == 0 {
 		m.t.Error("the policies tell nothing apart")

@@ -34,7 +34,7 @@ func TestRotation(t *testing.T) {
 	tried := func(what string) int {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.outcomes[what][0] + s.outcomes[what][1]
+		return s.results[what][0] + s.results[what][1]
 	}
 	everyWayGoesOn := func() {
 		for what := range ways {
@@ -45,8 +45,8 @@ func TestRotation(t *testing.T) {
 	site.RotateSecret(everyWayGoesOn)
 	end()
 	workers.Wait()
-	t.Logf("failed and acknowledged: %v", s.outcomes)
-	for what, counts := range s.outcomes {
+	t.Logf("failed and acknowledged: %v", s.results)
+	for what, counts := range s.results {
 		if counts[0] > 0 {
 			t.Errorf("%s has failed %d times", what, counts[0])
 		}

@@ -56,29 +56,29 @@ func TestXfstests(t *testing.T) {
 		listed = append(listed, strings.Split(row[1], ", ")...)
 	}
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3})
-	outcomes := make(map[string][]string)
+	results := make(map[string][]string)
 	for _, number := range chosenXfstests(t, checkout) {
 		t.Run(number, func(t *testing.T) {
-			outcome, output := site.xfstest(t, checkout, number)
-			outcomes[outcome] = append(outcomes[outcome], number)
+			result, output := site.xfstest(t, checkout, number)
+			results[result] = append(results[result], number)
 			want := "passed"
 			if slices.Contains(listed, number) {
 				want = "failed"
 			}
-			if outcome == "slow" || outcome == "skipped" {
-				t.Skip(outcome, regexp.MustCompile(`\[not run\].*`).FindString(output))
+			if result == "slow" || result == "skipped" {
+				t.Skip(result, regexp.MustCompile(`\[not run\].*`).FindString(output))
 			}
-			if outcome != want {
-				t.Errorf("it %s; by the manual it should have %s:\n%s", outcome, want, output)
+			if result != want {
+				t.Errorf("it %s; by the manual it should have %s:\n%s", result, want, output)
 			}
 		})
 	}
-	for _, outcome := range []string{"passed", "failed", "skipped", "slow", "hung"} {
-		t.Logf("%d %s: %v", len(outcomes[outcome]), outcome, outcomes[outcome])
+	for _, result := range []string{"passed", "failed", "skipped", "slow", "hung"} {
+		t.Logf("%d %s: %v", len(results[result]), result, results[result])
 	}
 }
 
-func (s *site) xfstest(t *testing.T, checkout, number string) (outcome, output string) {
+func (s *site) xfstest(t *testing.T, checkout, number string) (result, output string) {
 	c := s.Client()
 	for _, dir := range []string{"", "/test", "/scratch"} {
 		check(t, c.Mkdir(t.Context(), "/"+number+dir))

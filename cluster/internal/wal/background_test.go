@@ -20,13 +20,13 @@ type heldDisk struct {
 	t       *testing.T
 	armed   atomic.Bool
 	holding atomic.Bool
-	outcome chan error
+	result  chan error
 }
 
 func (d *heldDisk) SyncData() error {
 	if d.armed.CompareAndSwap(true, false) {
 		d.holding.Store(true)
-		err := <-d.outcome
+		err := <-d.result
 		d.holding.Store(false)
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func (d *heldDisk) Close() error {
 // that lasts until finish is called.
 func syncingLog(t *testing.T, guard Guard) (l *Log, disk *heldDisk, base *memory, finish func(error)) {
 	t.Helper()
-	disk, base = &heldDisk{platter: newPlatter(testSize), t: t, outcome: make(chan error, 1)}, newMemory()
+	disk, base = &heldDisk{platter: newPlatter(testSize), t: t, result: make(chan error, 1)}, newMemory()
 	s := disk.quiet()
 	s.open = func(string) (storage, error) { return disk, nil }
 	l, err := open("", testID, base, guard, s)
@@ -61,7 +61,7 @@ func syncingLog(t *testing.T, guard Guard) (l *Log, disk *heldDisk, base *memory
 		t.Fatal(err)
 	}
 	var once sync.Once
-	finish = func(err error) { once.Do(func() { disk.outcome <- err }) }
+	finish = func(err error) { once.Do(func() { disk.result <- err }) }
 	t.Cleanup(func() {
 		finish(nil)
 		l.Stop()

@@ -87,7 +87,7 @@ func TestArgumentsThatDependOnEachOther(t *testing.T) {
 			{"setrep 1", "@/first @/f @/hard @/g", ""},
 			{"upload -f", "LOCAL/000.log LOCAL/001.log LOCAL/002.log", "@/to/"},
 		} {
-			outcome := func(top string, args ...string) (all string) {
+			res := func(top string, args ...string) (all string) {
 				run := func(text string) result {
 					return s.run(strings.Fields(strings.NewReplacer("@", top, "LOCAL", local).Replace(text))...)
 				}
@@ -109,7 +109,7 @@ func TestArgumentsThatDependOnEachOther(t *testing.T) {
 				}
 				return strings.ReplaceAll(fmt.Sprint(sum, run("find @"), run("cat @/to/002.log")), top, "@")
 			}
-			got, want := outcome(fmt.Sprint("/all", i), test.args), outcome(fmt.Sprint("/each", i), strings.Fields(test.args)...)
+			got, want := res(fmt.Sprint("/all", i), test.args), res(fmt.Sprint("/each", i), strings.Fields(test.args)...)
 			if got != want {
 				t.Errorf("%v gives\n%s\nwant\n%s", test, got, want)
 			}

@@ -62,7 +62,7 @@ func (d System) Before(op Op, path string) error {
 	return d.hook(op, path)
 }
 
-// wrote passes the outcome of an operation that writes so many bytes on, and has
+// wrote passes the result of an operation that writes so many bytes on, and has
 // it noted when the disk has refused.
 func (d System) wrote(op Op, size int64, err error) error {
 	if err != nil && d.refused != nil {

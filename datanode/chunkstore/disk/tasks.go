@@ -162,15 +162,15 @@ func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 			begun = append(begun, t)
 		}
 	}
-	outcomes := make([]error, 0, len(begun))
+	results := make([]error, 0, len(begun))
 	for _, t := range begun {
 		select {
 		case <-t.done:
 		case <-ctx.Done():
 		}
-		outcomes = append(outcomes, t.GiveUp())
+		results = append(results, t.GiveUp())
 	}
-	return outcomes
+	return results
 }
 
 // Enter tells whether a task may begin. Whoever got in must exit.

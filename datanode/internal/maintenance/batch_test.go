@@ -60,11 +60,11 @@ func serveChunks(r *http.Request, content func(dfs.ChunkID) []byte) (*http.Respo
 	}
 	body, err := io.ReadAll(r.Body)
 	wanted, invalid := frame.Read.Decode(body)
-	outcomes := make([]frame.Outcome[[]byte], len(wanted))
+	results := make([]frame.Result[[]byte], len(wanted))
 	for i := range wanted {
-		outcomes[i].Response = content(wanted[i].ID)
+		results[i].Response = content(wanted[i].ID)
 	}
-	return response(http.StatusOK, frame.Read.EncodeOutcomes(outcomes)), errors.Join(err, invalid)
+	return response(http.StatusOK, frame.Read.EncodeResults(results)), errors.Join(err, invalid)
 }
 
 func TestSmallChunksAreCopiedTogether(t *testing.T) {

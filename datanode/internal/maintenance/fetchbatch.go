@@ -78,13 +78,13 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chun
 				for i, r := range reads {
 					items[i] = frame.Wanted{ID: wanted[r.at].Chunk, Proof: accesstoken.Prove(r.source.AccessToken, "")}
 				}
-				outcomes, err := f.readBatch(ctx, reads[0].source, items)
+				results, err := f.readBatch(ctx, reads[0].source, items)
 				if err != nil {
 					f.failed(reads[0].source, items[0].ID, err)
 				}
-				for i, outcome := range outcomes {
-					if o := wanted[reads[i].at]; outcome.Err == nil && int64(len(outcome.Response)) == o.Size {
-						small[reads[i].at] = chunkstore.Small{ID: o.Chunk, Data: outcome.Response, CRC32C: o.CRC32C}
+				for i, result := range results {
+					if o := wanted[reads[i].at]; result.Err == nil && int64(len(result.Response)) == o.Size {
+						small[reads[i].at] = chunkstore.Small{ID: o.Chunk, Data: result.Response, CRC32C: o.CRC32C}
 					}
 				}
 				return nil
@@ -96,7 +96,7 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chun
 }
 
 // readBatch makes one request. The source has the access token of the first item.
-func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items []frame.Wanted) ([]frame.Outcome[[]byte], error) {
+func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items []frame.Wanted) ([]frame.Result[[]byte], error) {
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()
 	x, err := f.peers.Begin(ctx, peer.Request{Route: protocol.BatchRead, To: source, Target: protocol.BatchRead.Path(items[0].ID.String())})
@@ -114,11 +114,11 @@ func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items [
 	if response.StatusCode != http.StatusOK {
 		return nil, protocol.ReadError(response) // also from a version without batches
 	}
-	outcomes, err := frame.Read.ReadOutcomes(response.Body, response.ContentLength, len(items))
+	results, err := frame.Read.ReadResults(response.Body, response.ContentLength, len(items))
 	if err != nil {
 		return nil, x.Failure(err)
 	}
-	return outcomes, nil
+	return results, nil
 }
 
 // sources returns the other nodes that an order names, those that have failed lately last.

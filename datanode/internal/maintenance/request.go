@@ -137,7 +137,7 @@ func (j *scrub) copyState() protocol.ScrubReply {
 	return state
 }
 
-// endFirst ends the scrub whose turn it is, and keeps only its outcome. The caller holds mu.
+// endFirst ends the scrub whose turn it is, and keeps only its result. The caller holds mu.
 func (s *Scrubs) endFirst() {
 	job := s.running[0]
 	s.running = slices.Delete(s.running, 0, 1)

@@ -57,7 +57,7 @@ func (t *trim) decided() bool {
 	return t.confirmed >= t.Keep || len(t.Keepers)-len(t.refusals) < t.Keep
 }
 
-// trim gives up the replicas of different chunks, and returns the outcome for each. One that
+// trim gives up the replicas of different chunks, and returns the result for each. One that
 // is not held is done. A trim fails with Conflict when the replica is not what the order says,
 // is promised to another node, or when too few keepers confirm, Timeout when they took too
 // long, and like its fence, which is asked last; the replica stays then.

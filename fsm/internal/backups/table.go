@@ -28,7 +28,7 @@ type Copy struct {
 	Point   string // the last complete restore point; "" before the first
 	Taken   int64  // when its snapshot was taken, or else when the first run began
 	Problem string // why the last run has failed; from level 8 on
-	Lease   uint64 // of a run whose outcome is not reported yet; likewise
+	Lease   uint64 // of a run whose result is not reported yet; likewise
 
 	// If Surveyed, Whole has the sorted inodes of the directories that Point holds whole. From level 13 on.
 	Surveyed bool

@@ -54,11 +54,11 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 		if l.known == nil || len(l.known) >= maxLanes { // addresses come and go
 			l.known = make(map[protocol.Target]*batch.Lane[ticketed[Q], A])
 		}
-		lane = batch.NewLane(l.nodes.crew, func(ctx context.Context, items []ticketed[Q]) []frame.Outcome[A] {
-			outcomes, err := l.send(ctx, node, items)
+		lane = batch.NewLane(l.nodes.crew, func(ctx context.Context, items []ticketed[Q]) []frame.Result[A] {
+			results, err := l.send(ctx, node, items)
 			switch {
 			case err == nil:
-				return outcomes
+				return results
 			case ctx.Err() != nil: // the Client is being closed, which ends no transfer
 				err = frame.ErrAlone
 			}
@@ -70,7 +70,7 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 }
 
 // send makes one request. It returns nothing at all when the DataNode takes no batch.
-func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Outcome[A], error) {
+func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Result[A], error) {
 	to.AccessToken = items[0].accessToken
 	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
 	if err != nil {
@@ -96,11 +96,11 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
 		return nil, nil
 	}
-	outcomes, err := l.kind.ReadOutcomes(x.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
+	results, err := l.kind.ReadResults(x.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
 	if err != nil {
 		return nil, x.Failure(err)
 	}
-	return outcomes, nil
+	return results, nil
 }
 
 // PutEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
@@ -125,7 +125,7 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 		errs = d.race(race{
 			targets: targets, needed: c.Needed, began: began, grace: limit, cancel: cancel,
 			put: func(i int) error {
-				err := puts[i].outcome(c)
+				err := puts[i].result(c)
 				if errors.Is(err, frame.ErrAlone) {
 					_, err = d.put(ctx, c, targets[i:i+1], putOptions{})
 				}
@@ -145,7 +145,7 @@ type batchedPut struct {
 	wait func() (protocol.ChunkInfo, error)
 }
 
-func (p batchedPut) outcome(c Chunk) error {
+func (p batchedPut) result(c Chunk) error {
 	held, err := p.wait()
 	if err == nil && held != (protocol.ChunkInfo{ID: c.ID, Size: int64(len(c.Data)), CRC32C: c.Sum}) {
 		return dfs.Errorf(dfs.Internal, "it confirmed another chunk than was sent")
@@ -168,7 +168,7 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 		case <-ctx.Done():
 			return false
 		}
-		if p.outcome(c) != nil {
+		if p.result(c) != nil {
 			return false
 		}
 	}

@@ -105,6 +105,6 @@ func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, pati
 }
 
 // Reserve asks once for count chunks for small files of a replication, 0 for the default.
-func (c *Caller) Reserve(replication, count int) []frame.Outcome[frame.Reserved] {
+func (c *Caller) Reserve(replication, count int) []frame.Result[frame.Reserved] {
 	return c.ids.Carry(c.crew.Context(), slices.Repeat([]int{replication}, count))
 }

@@ -25,7 +25,7 @@ const (
 // It grows with the demand and is refilled beside the work; nobody waits for it.
 type stock struct {
 	start func(func()) bool // runs a function in the background
-	fetch func(count int) []frame.Outcome[frame.Reserved]
+	fetch func(count int) []frame.Result[frame.Reserved]
 	warm  bool
 
 	mu        sync.Mutex // guards what follows
@@ -122,19 +122,19 @@ func (s *stock) refill(now time.Time) {
 
 // add takes in the chunks that were asked for at a time, unless the stock was dropped since.
 // Why there are none, the plain call of the next file finds out.
-func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], requestedAt time.Time, drops int) {
+func (s *stock) add(results []frame.Result[frame.Reserved], requestedAt time.Time, drops int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refilling = false
-	for i, outcome := range outcomes {
-		if outcome.Err != nil || drops != s.drops {
+	for i, result := range results {
+		if result.Err != nil || drops != s.drops {
 			s.demand /= 2
 			return
 		}
 		life := frame.ReservedLife
-		if s.warm && i >= len(outcomes)-warmChunks {
+		if s.warm && i >= len(results)-warmChunks {
 			life = warmLife
 		}
-		s.chunks = append(s.chunks, stocked{outcome.Response, requestedAt.Add(life)})
+		s.chunks = append(s.chunks, stocked{result.Response, requestedAt.Add(life)})
 	}
 }

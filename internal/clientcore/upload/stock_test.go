@@ -25,8 +25,8 @@ func TestStockFollowsTheDemand(t *testing.T) {
 		var refill func()
 		now, used, issued := time.Now(), 0, []time.Time{}
 		s := &stock{warm: test.warm, start: func(f func()) bool { refill = f; return true }}
-		s.fetch = func(count int) []frame.Outcome[frame.Reserved] {
-			chunks := make([]frame.Outcome[frame.Reserved], count)
+		s.fetch = func(count int) []frame.Result[frame.Reserved] {
+			chunks := make([]frame.Result[frame.Reserved], count)
 			for i := range chunks {
 				chunks[i].Response.ID, issued = dfs.ChunkID(len(issued)), append(issued, now)
 			}

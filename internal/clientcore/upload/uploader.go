@@ -49,7 +49,7 @@ type Uploader struct {
 func New(config Config) *Uploader {
 	up := &Uploader{Config: config, FanOut: fanOutLimit}
 	for replication := range up.stocks {
-		up.stocks[replication] = stock{start: up.Start, warm: up.Warm, fetch: func(count int) []frame.Outcome[frame.Reserved] {
+		up.stocks[replication] = stock{start: up.Start, warm: up.Warm, fetch: func(count int) []frame.Result[frame.Reserved] {
 			return up.Names.Reserve(replication, count)
 		}}
 	}

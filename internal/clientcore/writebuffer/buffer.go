@@ -100,7 +100,7 @@ func (c *Client) New(ctx context.Context, path dfs.Path, entry Committed, option
 		v, err := b.layout.VersionOf(opened.File, shared)
 		if err != nil {
 			b.layout.Close()
-			return nil, c.Session.Outcome(err)
+			return nil, c.Session.Result(err)
 		}
 		b.layout.Add(v)
 		if !shared && v.Partial() {
@@ -181,7 +181,7 @@ func (b *Buffer) Pin(session uint64) error {
 }
 
 // public gives an error, which may be nil, the form that package client promises.
-func (b *Buffer) public(err error) error { return b.c.Session.Outcome(err) }
+func (b *Buffer) public(err error) error { return b.c.Session.Result(err) }
 
 func (b *Buffer) stale() error {
 	return dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", b.path)

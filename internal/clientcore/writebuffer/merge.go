@@ -135,7 +135,7 @@ func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condi
 	return err
 }
 
-// written goes on from the outcome of a write, which has raised the file's chunk size to at least chunkSize.
+// written goes on from the result of a write, which has raised the file's chunk size to at least chunkSize.
 func (b *Buffer) written(write *upload.Write, chunkSize int64) {
 	reply, entry, foreign := &write.Reply, b.entry, write.Reply.Foreign
 	entry.Version, entry.Size = reply.Version, reply.Size

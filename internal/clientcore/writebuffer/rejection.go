@@ -179,7 +179,7 @@ func (b *Buffer) resetIfEmpty() {
 	}
 }
 
-// rebase puts the changes on top of the outcome of a write that has left them out. The caller holds mu.
+// rebase puts the changes on top of the result of a write that has left them out. The caller holds mu.
 func (b *Buffer) rebase(write *upload.Write) {
 	b.layout.Clear()
 	if b.base == b.entry.Version && !write.Reply.Foreign {

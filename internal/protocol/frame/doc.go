@@ -1,8 +1,8 @@
 // Package frame is the wire format of batches. A batch is up to 64 questions of one kind
-// in one HTTP request, and its response has an outcome for each, in the same order. Every
+// in one HTTP request, and its response has a result for each, in the same order. Every
 // request can also be asked alone, by a plain call that means the same.
 //
-//   - frame.go: the frame around the items, and what an outcome is
+//   - frame.go: the frame around the items, and what a result is
 //   - kinds.go: the kinds of batches, and the fields of their items
 //
 // docs/dev/internal-api.md describes the frame, and decision 0029 gives the reasons.

@@ -15,7 +15,7 @@ import (
 const (
 	// ContentType is that of a batch and of its response.
 	ContentType = "application/x-dfs-batch"
-	// HeaderReasons, with the value 1, says that the sender of a batch reads outcomes that have a reason.
+	// HeaderReasons, with the value 1, says that the sender of a batch reads results that have a reason.
 	HeaderReasons = "X-DFS-Reasons"
 	// MaxItems is how many items a frame has at most.
 	MaxItems = 64
@@ -27,19 +27,19 @@ const (
 	usualItem  = 256     // bytes, without the data of a chunk
 )
 
-// ErrAlone is the outcome of an item with which nothing was done. It has to be asked for
+// ErrAlone is the result of an item with which nothing was done. It has to be asked for
 // by its plain call.
 var ErrAlone = errors.New("this request cannot be batched; send it alone")
 
-// Outcome is what became of one item. Answer counts only when Err is nil.
-type Outcome[A any] struct {
+// Result is what became of one item. Answer counts only when Err is nil.
+type Result[A any] struct {
 	Response A
 	Err      error
 }
 
-// Failed returns count outcomes with the same error.
-func Failed[A any](count int, err error) []Outcome[A] {
-	return slices.Repeat([]Outcome[A]{{Err: err}}, count)
+// Failed returns count results with the same error.
+func Failed[A any](count int, err error) []Result[A] {
+	return slices.Repeat([]Result[A]{{Err: err}}, count)
 }
 
 // Kind is a kind of batch, with requests Q and answers A.
@@ -77,19 +77,19 @@ func (k *Kind[Q, A]) Encode(requests []Q) []byte { return encode(k.version(), re
 // Decode reads a frame of requests. The data of chunks is not copied. Errors: dfs.Invalid.
 func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.request) }
 
-// EncodeOutcomes makes the frame that answers a batch. Errors lose their reasons.
-func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte {
-	return encode(k.version(), outcomes, k.outcome)
+// EncodeResults makes the frame that answers a batch. Errors lose their reasons.
+func (k *Kind[Q, A]) EncodeResults(results []Result[A]) []byte {
+	return encode(k.version(), results, k.result)
 }
 
-// EncodeWithReasons is EncodeOutcomes for a batch with HeaderReasons.
-func (k *Kind[Q, A]) EncodeWithReasons(outcomes []Outcome[A]) []byte {
-	return encode(k.version(), outcomes, func(o *Outcome[A], x *codec.Coder) { k.outcomeWith(dfs.ReasonOf(o.Err), o, x) })
+// EncodeWithReasons is EncodeResults for a batch with HeaderReasons.
+func (k *Kind[Q, A]) EncodeWithReasons(results []Result[A]) []byte {
+	return encode(k.version(), results, func(o *Result[A], x *codec.Coder) { k.resultWith(dfs.ReasonOf(o.Err), o, x) })
 }
 
-// ReadOutcomes reads the response to count requests, which has length bytes. Errors: those
+// ReadResults reads the response to count requests, which has length bytes. Errors: those
 // of body, and dfs.Invalid.
-func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Outcome[A], error) {
+func (k *Kind[Q, A]) ReadResults(body io.Reader, length int64, count int) ([]Result[A], error) {
 	if length < 0 || length > k.Route.ResponseLimit.Bytes {
 		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch needs a length of at most %d bytes", k.Route.ResponseLimit.Bytes)
 	}
@@ -97,14 +97,14 @@ func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Ou
 	if _, err := io.ReadFull(body, data); err != nil {
 		return nil, err
 	}
-	outcomes, err := decode(k.version(), data, k.outcome)
-	if err == nil && len(outcomes) != count {
-		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch of %d items has %d results", count, len(outcomes))
+	results, err := decode(k.version(), data, k.result)
+	if err == nil && len(results) != count {
+		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch of %d items has %d results", count, len(results))
 	}
-	return outcomes, err
+	return results, err
 }
 
-// The first byte of an outcome.
+// The first byte of a result.
 const (
 	done uint8 = iota
 	refused
@@ -112,10 +112,10 @@ const (
 	refusedWithReason
 )
 
-func (k *Kind[Q, A]) outcome(o *Outcome[A], x *codec.Coder) { k.outcomeWith("", o, x) }
+func (k *Kind[Q, A]) result(o *Result[A], x *codec.Coder) { k.resultWith("", o, x) }
 
-// outcomeWith codes an outcome. A writer gives it the reason that is to be sent.
-func (k *Kind[Q, A]) outcomeWith(reason dfs.Reason, o *Outcome[A], x *codec.Coder) {
+// resultWith codes a result. A writer gives it the reason that is to be sent.
+func (k *Kind[Q, A]) resultWith(reason dfs.Reason, o *Result[A], x *codec.Coder) {
 	state, refusal := done, protocol.ErrorBody{}
 	switch {
 	case errors.Is(o.Err, ErrAlone):
@@ -154,7 +154,7 @@ func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte 
 		switch item := any(&items[i]).(type) {
 		case *Chunk:
 			size += len(item.Data)
-		case *Outcome[[]byte]:
+		case *Result[[]byte]:
 			size += len(item.Response)
 		}
 	}

@@ -30,17 +30,17 @@ type sample struct {
 }
 
 func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, response A) sample {
-	outcomes := []frame.Outcome[A]{{Response: response}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
-	s := sample{request: kind.Encode([]Q{request}), response: kind.EncodeOutcomes(outcomes)}
-	read := func(data []byte, count int) ([]frame.Outcome[A], error) {
-		return kind.ReadOutcomes(bytes.NewReader(data), int64(len(data)), count)
+	results := []frame.Result[A]{{Response: response}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
+	s := sample{request: kind.Encode([]Q{request}), response: kind.EncodeResults(results)}
+	read := func(data []byte, count int) ([]frame.Result[A], error) {
+		return kind.ReadResults(bytes.NewReader(data), int64(len(data)), count)
 	}
 	s.check = func(t *testing.T) {
 		if got, err := kind.Decode(s.request); err != nil || !reflect.DeepEqual(got, []Q{request}) {
 			t.Errorf("%+v, %v; want %+v", got, err, request)
 		}
-		if got, err := read(s.response, 3); err != nil || !reflect.DeepEqual(got, outcomes) {
-			t.Errorf("%+v, %v; want %+v", got, err, outcomes)
+		if got, err := read(s.response, 3); err != nil || !reflect.DeepEqual(got, results) {
+			t.Errorf("%+v, %v; want %+v", got, err, results)
 		}
 		if _, err := read(s.response, 4); err == nil {
 			t.Error("an answer that lacks an outcome is believed")
@@ -189,14 +189,14 @@ func FuzzFrames(f *testing.F) {
 }
 
 func TestAReasonIsSentOnlyToWhoAsksForIt(t *testing.T) {
-	plain := []frame.Outcome[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x"}}, {Err: frame.ErrAlone}}
-	reasoned := []frame.Outcome[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x", Reason: dfs.Absent}}, {Err: frame.ErrAlone}}
-	if got, want := frame.Changes.EncodeOutcomes(reasoned), frame.Changes.EncodeOutcomes(plain); !bytes.Equal(got, want) {
+	plain := []frame.Result[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x"}}, {Err: frame.ErrAlone}}
+	reasoned := []frame.Result[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x", Reason: dfs.Absent}}, {Err: frame.ErrAlone}}
+	if got, want := frame.Changes.EncodeResults(reasoned), frame.Changes.EncodeResults(plain); !bytes.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	for _, want := range [][]frame.Outcome[[]byte]{plain, reasoned} {
+	for _, want := range [][]frame.Result[[]byte]{plain, reasoned} {
 		data := frame.Changes.EncodeWithReasons(want)
-		if got, err := frame.Changes.ReadOutcomes(bytes.NewReader(data), int64(len(data)), len(want)); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := frame.Changes.ReadResults(bytes.NewReader(data), int64(len(data)), len(want)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, %v; want %+v", got, err, want)
 		}
 	}

@@ -21,7 +21,7 @@ type Batched[Q, A any] interface {
 	// with the request ID of the question if that has one.
 	Do(ctx context.Context, request Q, alone func() Request) (A, error)
 	// Carry is that of batch.Lane.
-	Carry(ctx context.Context, requests []Q) []frame.Outcome[A]
+	Carry(ctx context.Context, requests []Q) []frame.Result[A]
 }
 
 type batched[Q, A any] struct {
@@ -40,7 +40,7 @@ func itemOf[Q any](ctx context.Context, request Q) item[Q] {
 	return item[Q]{request, dfs.BehalfIn(ctx)}
 }
 
-func (b *batched[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Outcome[A] {
+func (b *batched[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Result[A] {
 	items := make([]item[Q], len(requests))
 	for i := range requests {
 		items[i] = itemOf(ctx, requests[i])
@@ -76,9 +76,9 @@ func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A,
 	return *out, err
 }
 
-// settled tells whether the outcome of an item is final: the state has accepted or refused it.
-func settled(outcome error) bool {
-	switch dfs.CodeOf(outcome) {
+// settled tells whether the result of an item is final: the state has accepted or refused it.
+func settled(result error) bool {
+	switch dfs.CodeOf(result) {
 	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict,
 		dfs.ACLsDisabled, dfs.CrossDevice, dfs.Retained, dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
 		return true
@@ -101,13 +101,13 @@ func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first
 	return b.caller.do(ctx, t)
 }
 
-// lostBatch is the outcome of all items of a batch that got no response.
+// lostBatch is the result of all items of a batch that got no response.
 type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
 
 // sendAll makes one request for each user, all at once: a NameNode judges a batch as one caller's.
-func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Outcome[A] {
+func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Result[A] {
 	of := func(behalf string) []Q {
 		requests := make([]Q, 0, len(items))
 		for i := range items {
@@ -120,7 +120,7 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Ou
 	if requests := of(items[0].behalf); len(requests) == len(items) {
 		return b.send(ctx, items[0].behalf, requests)
 	}
-	outcomes := frame.Failed[A](len(items), frame.ErrAlone)
+	results := frame.Failed[A](len(items), frame.ErrAlone)
 	var sending sync.WaitGroup
 	for first := range items {
 		behalf := items[first].behalf
@@ -131,16 +131,16 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Ou
 			some := b.send(ctx, behalf, of(behalf))
 			for i := first; i < len(items) && len(some) > 0; i++ {
 				if items[i].behalf == behalf {
-					outcomes[i], some = some[0], some[1:]
+					results[i], some = some[0], some[1:]
 				}
 			}
 		})
 	}
 	sending.Wait()
-	return outcomes
+	return results
 }
 
-func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (outcomes []frame.Outcome[A]) {
+func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (results []frame.Result[A]) {
 	c, route := b.caller, b.kind.Route
 	leader := c.known.lastLeader()
 	if leader == "" {
@@ -150,7 +150,7 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 	responded := false
 	t.read = func(body io.Reader, length int64) (err error) {
 		responded = true
-		outcomes, err = b.kind.ReadOutcomes(body, length, len(requests))
+		results, err = b.kind.ReadResults(body, length, len(requests))
 		return err
 	}
 	v := c.try(ctx, t, leader)
@@ -158,7 +158,7 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 	switch {
 	case v.err == nil:
 		c.leads(ctx, leader)
-		return outcomes
+		return results
 	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
 	case v.spoken && !v.maybe && behalf != "": // nor is one user's refusal
 		return frame.Failed[A](len(requests), frame.ErrAlone)

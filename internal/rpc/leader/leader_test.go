@@ -616,7 +616,7 @@ func TestUnknownOutcome(t *testing.T) {
 		c := newCaller(t, newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), silence)).URL)
 		wantCode(t, mkdir(within(t, time.Second), c), dfs.UnknownOutcome, "lost")
 
-		wantCode(t, stat(within(t, 5*time.Second), newCaller(t, newNameNode(t, silence).URL)), dfs.Unavailable) // a read has no outcome
+		wantCode(t, stat(within(t, 5*time.Second), newCaller(t, newNameNode(t, silence).URL)), dfs.Unavailable) // a read has no result
 
 		c = newCaller(t, deadURL(t))
 		wantCode(t, mkdir(within(t, time.Second), c), dfs.Unavailable, "connection refused") // never left

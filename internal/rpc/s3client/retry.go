@@ -67,7 +67,7 @@ func isCut(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF) || code == "IncompleteBody" || code == "BadDigest" || Status(err) == http.StatusRequestTimeout
 }
 
-// GetAttemptToken is part of aws.RetryerV2. The SDK calls the result with an attempt's outcome.
+// GetAttemptToken is part of aws.RetryerV2. The SDK calls the result with an attempt's result.
 func (r *retryer) GetAttemptToken(context.Context) (func(error) error, error) {
 	return func(err error) error {
 		if err == nil {

@@ -139,8 +139,8 @@ func request(t *testing.T, ctx context.Context, method, url string, body io.Read
 	return r
 }
 
-// outcome is what a caller gets to see.
-type outcome struct {
+// result is what a caller gets to see.
+type result struct {
 	status int
 	text   string
 	header http.Header
@@ -149,18 +149,18 @@ type outcome struct {
 	err    error
 }
 
-func (o outcome) String() string {
+func (o result) String() string {
 	return fmt.Sprintf("%d %q, length %d, %.80q, error %v", o.status, o.text, o.length, o.body, o.err)
 }
 
-func call(rt http.RoundTripper, r *http.Request) outcome {
+func call(rt http.RoundTripper, r *http.Request) result {
 	response, err := rt.RoundTrip(r)
 	if err != nil {
-		return outcome{err: err}
+		return result{err: err}
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	return outcome{response.StatusCode, response.Status, response.Header, response.ContentLength, string(body), err}
+	return result{response.StatusCode, response.Status, response.Header, response.ContentLength, string(body), err}
 }
 
 var responses = []struct {

@@ -293,7 +293,7 @@ func (c *fakeCluster) touched(ids ...uint64) (all []inodes.Inode) {
 }
 
 // change is a request of a mount that does not queue. Full NameNodes still delete.
-func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (outcome inodes.Touched, _ error) {
+func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (result inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() (err error) {
 		if c.full() && o.Kind != inodes.OperationUnlink && o.Kind != inodes.OperationRmdir {
 			return refusal(client.ErrNoSpace)
@@ -302,11 +302,11 @@ func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (outcome i
 			c.lastID++
 			o.At.Inode = c.lastID
 		}
-		outcome.Inode, err = c.store(o)
-		outcome.Inodes = c.touched(outcome.Inode, o.At.Dir)
+		result.Inode, err = c.store(o)
+		result.Inodes = c.touched(result.Inode, o.At.Dir)
 		return err
 	})
-	return outcome, err
+	return result, err
 }
 
 func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what inodes.MakeOptions) (inodes.Touched, error) {
@@ -329,14 +329,14 @@ func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Place, set cl
 	return c.change(ctx, inodes.Operation{Kind: inodes.OperationSetattr, At: at.Ref, Attributes: set})
 }
 
-func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Place, _ bool, _ protocol.Keeping) (outcome inodes.Touched, _ error) {
+func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Place, _ bool, _ protocol.Keeping) (result inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.move(from.Ref, to.Ref)
 		if err == nil {
 			c.log = append(c.log, "move")
 		}
-		outcome.Inodes = c.touched(id, from.Dir, to.Dir)
+		result.Inodes = c.touched(id, from.Dir, to.Dir)
 		return err
 	})
-	return outcome, err
+	return result, err
 }

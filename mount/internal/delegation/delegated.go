@@ -67,8 +67,8 @@ func (d *Delegator) knowing(dir uint64) *delegation {
 }
 
 // indexOf returns the log index of a response from a subtree. That is current, so it gets the highest index that the
-// mount knows. But that may be the index of a change that is under way, whose outcome must not look older than the
-// answer. Under a write delegation the outcome is dated for that. The caller holds mu.
+// mount knows. But that may be the index of a change that is under way, whose result must not look older than the
+// answer. Under a write delegation the result is dated for that. The caller holds mu.
 func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uint64 {
 	if d.underWay > 0 && !g.write {
 		return info.Index
@@ -166,13 +166,13 @@ func (d *Delegator) listLocally(dir inodes.Place, after string) (page inodes.Ino
 	return page, known
 }
 
-// dated raises the indexes of an outcome under a write delegation to those of all answers before it.
-func (d *Delegator) dated(outcome inodes.Touched, index uint64) inodes.Touched {
+// dated raises the indexes of a result under a write delegation to those of all answers before it.
+func (d *Delegator) dated(result inodes.Touched, index uint64) inodes.Touched {
 	index = max(index, d.mount.LatestIndex())
-	for i := range outcome.Inodes {
-		outcome.Inodes[i].Index = max(outcome.Inodes[i].Index, index)
+	for i := range result.Inodes {
+		result.Inodes[i].Index = max(result.Inodes[i].Index, index)
 	}
-	return outcome
+	return result
 }
 
 // tryQueue has plan make a change in the subtree and queue it, or else return the zero Touched.
@@ -186,15 +186,15 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*de
 	if !usable || d.await(ctx, g, func() bool { return len(g.operations) < maxQueued }) != nil {
 		return inodes.Touched{}, false
 	}
-	var outcome inodes.Touched
+	var result inodes.Touched
 	d.mu.Lock()
 	if d.usable(g) && g.fulfils(at) {
-		outcome = plan(g)
+		result = plan(g)
 		d.schedule(g)
 	}
 	index := g.index
 	d.mu.Unlock()
-	return d.dated(outcome, index), outcome.Inode != 0
+	return d.dated(result, index), result.Inode != 0
 }
 
 // fulfils tells whether the directory of a place is known to have the path that is expected, if any is.
@@ -216,28 +216,28 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 		d.countChanges(dirs, -1)
 		return inodes.Touched{}, err
 	}
-	outcome, err := do()
+	result, err := do()
 	d.mu.Lock()
 	d.countChanges(dirs, -1)
 	d.doubt(ctx, err)
 	switch {
 	case err != nil:
-	case len(outcome.Inodes) == 0: // it is not known what has become of them
+	case len(result.Inodes) == 0: // it is not known what has become of them
 		d.retireAll()
 	default:
 		for _, g := range d.held {
-			follow(g, outcome)
-			g.absorb(outcome.Inodes...)
+			follow(g, result)
+			g.absorb(result.Inodes...)
 		}
 		d.boundMemory()
 	}
 	if writer = cmp.Or(d.writer(), writer); writer == nil { // others may have changed the inodes since
 		d.mu.Unlock()
-		return outcome, err
+		return result, err
 	}
 	index := writer.index
 	d.mu.Unlock()
-	return d.dated(outcome, index), err
+	return d.dated(result, index), err
 }
 
 // BeginRename has Open leave the files of a directory to the cluster until end is called.
@@ -273,21 +273,21 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Place, what inodes.Mak
 	}
 	// A directory is never queued. If another client made it too during an outage, all below it would be lost.
 	mayQueue := !what.Directory && what.Unfinished && d.mount.PinCount() < maxPinsForQueue
-	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched {
+	result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched {
 		if !mayQueue {
 			return inodes.Touched{}
 		}
 		return d.queueCreate(g, at.Ref, what)
 	})
 	if queued {
-		return outcome, nil
+		return result, nil
 	}
 	return d.change(ctx, []uint64{at.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Create(ctx, at, what) },
-		func(g *delegation, outcome inodes.Touched) {
-			g.setName(at.Ref, outcome.Inode)
-			if what.Directory && outcome.Inodes[0].Inode == outcome.Inode {
-				g.learnEmpty(at.Dir, outcome.Inodes[0])
+		func(g *delegation, res inodes.Touched) {
+			g.setName(at.Ref, res.Inode)
+			if what.Directory && res.Inodes[0].Inode == res.Inode {
+				g.learnEmpty(at.Dir, res.Inodes[0])
 			}
 		})
 }
@@ -342,15 +342,15 @@ func sizeOf(attributes client.Attributes) (bytes int) {
 }
 
 func (d *Delegator) Remove(ctx context.Context, at inodes.Place, directory bool, keep protocol.Keeping) (inodes.Touched, error) {
-	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueRemove(at.Ref, directory, keep) })
+	result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueRemove(at.Ref, directory, keep) })
 	if queued {
-		return outcome, nil
+		return result, nil
 	}
 	return d.change(ctx, []uint64{at.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Remove(ctx, at, directory, keep) },
-		func(g *delegation, outcome inodes.Touched) {
+		func(g *delegation, res inodes.Touched) {
 			g.setName(at.Ref, 0)
-			g.forget(outcome.Inode)
+			g.forget(res.Inode)
 		})
 }
 
@@ -379,9 +379,9 @@ func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keepi
 func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, remove []string) (inodes.Touched, error) {
 	// A commit may run beside a rename of its file, which would overtake a queued operation.
 	if len(remove) == 0 && !waiting.Persistent(ctx) {
-		outcome, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueSetAttributes(at.Ref, set) })
+		result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueSetAttributes(at.Ref, set) })
 		if queued {
-			return outcome, nil
+			return result, nil
 		}
 	}
 	return d.change(ctx, nil,
@@ -421,23 +421,23 @@ func (g *delegation) queueSetAttributes(at dfs.Ref, set client.Attributes) inode
 func (d *Delegator) Link(ctx context.Context, source, to inodes.Place) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{source.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Link(ctx, source, to) },
-		func(g *delegation, outcome inodes.Touched) { g.setName(to.Ref, outcome.Inode) })
+		func(g *delegation, result inodes.Touched) { g.setName(to.Ref, result.Inode) })
 }
 
 // Move follows a file. The caller moves a directory alone, unless the kernel has taken it for a file.
 func (d *Delegator) Move(ctx context.Context, from, to inodes.Place, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{from.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },
-		func(g *delegation, outcome inodes.Touched) {
-			i := slices.IndexFunc(outcome.Inodes, func(info inodes.Inode) bool {
-				return info.Name == to.Name && info.Inode != outcome.Inode && !info.IsDir() && !info.Deleted
+		func(g *delegation, result inodes.Touched) {
+			i := slices.IndexFunc(result.Inodes, func(info inodes.Inode) bool {
+				return info.Name == to.Name && info.Inode != result.Inode && !info.IsDir() && !info.Deleted
 			})
-			if i < 0 || outcome.Inodes[i].Links > 0 { // a rename between two names of one file changes nothing
+			if i < 0 || result.Inodes[i].Links > 0 { // a rename between two names of one file changes nothing
 				d.retire(g)
 				return
 			}
 			g.setName(from.Ref, 0)
-			g.setName(to.Ref, outcome.Inodes[i].Inode)
-			g.forget(outcome.Inode)
+			g.setName(to.Ref, result.Inodes[i].Inode)
+			g.forget(result.Inode)
 		})
 }

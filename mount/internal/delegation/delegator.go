@@ -52,7 +52,7 @@ type Delegator struct {
 	listable    int            // names that may be listed for the sake of a lookup; see fillAround
 	changing    map[uint64]int // requests under way that change names, by directory
 	suspended   int            // changes under way that a subtree cannot follow
-	doubted     time.Time      // when the outcome of a change was last unknown
+	doubted     time.Time      // when the result of a change was last unknown
 	demand      demand
 	reservation int
 	lostInodes  map[uint64]bool // that were made and never stored

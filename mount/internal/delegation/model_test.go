@@ -110,18 +110,18 @@ func (w *world) lock(id uint64) {
 }
 
 // agree compares the result of a change with the model's, and tells whether it was made.
-func (w *world) agree(o inodes.Operation, outcome inodes.Touched, err error) bool {
+func (w *world) agree(o inodes.Operation, result inodes.Touched, err error) bool {
 	w.t.Helper()
 	if client.CodeOf(err) == client.ErrNoSpace {
 		w.counts["refusals"]++
 		return false
 	}
 	if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
-		o.At.Inode = outcome.Inode
+		o.At.Inode = result.Inode
 	}
 	id, want := w.model.apply(o)
-	if client.CodeOf(err) != client.CodeOf(want) || err == nil && id != outcome.Inode {
-		w.t.Fatalf("%s gives inode %d and %v, want %d and %v", describe(o), outcome.Inode, err, id, want)
+	if client.CodeOf(err) != client.CodeOf(want) || err == nil && id != result.Inode {
+		w.t.Fatalf("%s gives inode %d and %v, want %d and %v", describe(o), result.Inode, err, id, want)
 	}
 	if err == nil {
 		w.told = append(w.told, describe(o))
@@ -132,11 +132,11 @@ func (w *world) agree(o inodes.Operation, outcome inodes.Touched, err error) boo
 // create returns the inode, or 0.
 func (w *world) create(at inodes.Place, kind string) uint64 {
 	o := inodes.Operation{Kind: kind, At: at.Ref, Attributes: withMode(w.nextMode())}
-	outcome, err := w.Create(w.ctx, at, inodes.MakeOptions{Directory: kind == inodes.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
-	if !w.agree(o, outcome, err) {
+	result, err := w.Create(w.ctx, at, inodes.MakeOptions{Directory: kind == inodes.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
+	if !w.agree(o, result, err) {
 		return 0
 	}
-	return outcome.Inode
+	return result.Inode
 }
 
 // writeFile makes a file and closes it as the mount does. It returns nil unless the close was late.
@@ -180,15 +180,15 @@ func (w *world) remove(at inodes.Place, kind string) {
 	} else if err != nil {
 		w.t.Fatal(err)
 	}
-	outcome, err := w.Remove(w.ctx, at, kind == inodes.OperationRmdir, protocol.Keeping{})
-	w.agree(inodes.Operation{Kind: kind, At: at.Ref}, outcome, err)
+	result, err := w.Remove(w.ctx, at, kind == inodes.OperationRmdir, protocol.Keeping{})
+	w.agree(inodes.Operation{Kind: kind, At: at.Ref}, result, err)
 }
 
 func (w *world) chmod(id uint64) {
 	w.lock(id)
 	o := inodes.Operation{Kind: inodes.OperationSetattr, At: w.placeOf(id).Ref, Attributes: withMode(w.nextMode())}
-	outcome, err := w.SetAttributes(w.ctx, w.placeOf(id), o.Attributes, nil)
-	w.agree(o, outcome, err)
+	result, err := w.SetAttributes(w.ctx, w.placeOf(id), o.Attributes, nil)
+	w.agree(o, result, err)
 }
 
 func (w *world) rename() {

@@ -172,9 +172,9 @@ func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
 	inDefaultWorld(t, func(w *world) {
 		w.mount = informed{w.mount, latest}
 		top := w.placeOf(topInode)
-		outcome, err := w.SetAttributes(w.ctx, top, withMode("1"), nil)
-		if err != nil || outcome.Inodes[0].Index >= latest {
-			w.t.Errorf("without a delegation, an outcome would hide later changes of others: %+v, %v", outcome, err)
+		result, err := w.SetAttributes(w.ctx, top, withMode("1"), nil)
+		if err != nil || result.Inodes[0].Index >= latest {
+			w.t.Errorf("without a delegation, an outcome would hide later changes of others: %+v, %v", result, err)
 		}
 		w.searchIn(topInode)
 		w.cluster.locked(func() { w.cluster.cutUntil = time.Now().Add(time.Second) })
@@ -183,9 +183,9 @@ func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			during, _ = w.Stat(w.ctx, top)
 		})
-		outcome, err = w.SetAttributes(w.ctx, top, withMode("2"), nil)
-		if err != nil || during.Inode != topInode || during.Index >= outcome.Inodes[0].Index {
-			w.t.Errorf("the answer %+v would hide the outcome %+v: %v", during, outcome, err)
+		result, err = w.SetAttributes(w.ctx, top, withMode("2"), nil)
+		if err != nil || during.Inode != topInode || during.Index >= result.Inodes[0].Index {
+			w.t.Errorf("the answer %+v would hide the outcome %+v: %v", during, result, err)
 		}
 	})
 }

@@ -36,7 +36,7 @@ func (c Client) call(ctx context.Context, route protocol.Route, request leader.R
 }
 
 // public gives an error, which may be nil, the form that those of package client have.
-func (c Client) public(err error) error { return clientcore.Of(c.client).Outcome(err) }
+func (c Client) public(err error) error { return clientcore.Of(c.client).Result(err) }
 
 func (c Client) pack(a client.Attributes) dfs.Attributes { return clientcore.Of(c.client).Pack(a) }
 
@@ -56,7 +56,7 @@ type Inode struct {
 	Index          uint64 // it has all changes up to this one: see Client.Changes
 }
 
-// Touched is the outcome of a change.
+// Touched is the result of a change.
 type Touched struct {
 	Inode  uint64       // that was made or changed, or that has lost its name; 0 for none
 	Inodes []Inode      // that one, what was moved, and their directories, as far as they can still be found

@@ -121,7 +121,7 @@ func (c Client) Apply(ctx context.Context, operations Operations) (applied uint6
 	return reply.Applied, err
 }
 
-// Committed is the outcome of a request that has committed changes of a write buffer.
+// Committed is the result of a request that has committed changes of a write buffer.
 type Committed struct {
 	Applied uint64 // as from Client.Apply; 0 if it is not known
 	File    Inode  // zero if it is not known

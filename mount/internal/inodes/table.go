@@ -235,15 +235,15 @@ func (t *Table[F]) Refresh(n *Node[F], info Inode, requestedAt time.Time) bool {
 	return true
 }
 
-// Touched takes the outcome of a change that this mount has made in some directories.
-func (t *Table[F]) Touched(outcome Touched, requestedAt time.Time, dirs ...*Node[F]) {
+// Touched takes the result of a change that this mount has made in some directories.
+func (t *Table[F]) Touched(result Touched, requestedAt time.Time, dirs ...*Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
 		dir.changed = time.Now()
 		dir.expire()
 	}
-	for _, info := range outcome.Inodes {
+	for _, info := range result.Inodes {
 		if n := t.byInode[info.Inode]; n != nil && t.standsFor(n, info) {
 			if info.Index == n.info.Index { // a change that is queued under a delegation has no index of its own
 				n.known = time.Time{}
@@ -254,7 +254,7 @@ func (t *Table[F]) Touched(outcome Touched, requestedAt time.Time, dirs ...*Node
 }
 
 // Moved notes that this mount has renamed something.
-func (t *Table[F]) Moved(from, to Name[F], outcome Touched) {
+func (t *Table[F]) Moved(from, to Name[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if old := to.Dir.children[to.Name]; old != nil {
@@ -263,19 +263,19 @@ func (t *Table[F]) Moved(from, to Name[F], outcome Touched) {
 	if n := from.Dir.children[from.Name]; n != nil {
 		n.detach(from)
 		n.attach(to)
-		t.nameChanged(n, outcome)
+		t.nameChanged(n, result)
 	}
 }
 
 // Exchanged notes that this mount has swapped two names.
-func (t *Table[F]) Exchanged(a, b Name[F], outcome Touched) {
+func (t *Table[F]) Exchanged(a, b Name[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	move := func(n *Node[F], from, to Name[F]) {
 		if n != nil {
 			n.detach(from)
 			n.attach(to)
-			t.nameChanged(n, outcome)
+			t.nameChanged(n, result)
 		}
 	}
 	wasA, wasB := a.Dir.children[a.Name], b.Dir.children[b.Name]
@@ -284,24 +284,24 @@ func (t *Table[F]) Exchanged(a, b Name[F], outcome Touched) {
 }
 
 // nameChanged keeps a lookup that was under way from bringing an old name back.
-func (t *Table[F]) nameChanged(n *Node[F], outcome Touched) {
-	if len(outcome.Inodes) > 0 {
-		n.changedAt = max(n.changedAt, outcome.Inodes[0].Index)
+func (t *Table[F]) nameChanged(n *Node[F], result Touched) {
+	if len(result.Inodes) > 0 {
+		n.changedAt = max(n.changedAt, result.Inodes[0].Index)
 	}
 }
 
-// Unnamed notes that this mount has taken a name from the inode of outcome. For a node that the
+// Unnamed notes that this mount has taken a name from the inode of result. For a node that the
 // cluster does not describe any more, that was the last name unless the file has links.
-func (t *Table[F]) Unnamed(at Name[F], n *Node[F], outcome Touched) {
+func (t *Table[F]) Unnamed(at Name[F], n *Node[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == nil {
 		return
 	}
-	t.nameChanged(n, outcome)
+	t.nameChanged(n, result)
 	n.detach(at)
-	described := slices.ContainsFunc(outcome.Inodes, func(info Inode) bool { return info.Inode == outcome.Inode })
-	if outcome.Inode == n.info.Inode && !described {
+	described := slices.ContainsFunc(result.Inodes, func(info Inode) bool { return info.Inode == result.Inode })
+	if result.Inode == n.info.Inode && !described {
 		n.info.Deleted, n.info.Links, n.info.CTime = n.info.Links < 2, max(0, n.info.Links-1), time.Now()
 		n.expire()
 	}

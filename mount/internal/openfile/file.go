@@ -258,7 +258,7 @@ func (f *File[F]) draftState() inodes.DraftState {
 	return state
 }
 
-// note takes the outcome of a use of the draft, which may have committed, met another writer, or been refused.
+// note takes the result of a use of the draft, which may have committed, met another writer, or been refused.
 // It returns what the caller is told. Whether a refusal can end is for the next Commit to judge.
 func (f *File[F]) note(what inodes.Edit, err error) error {
 	if f.State() == Lost {

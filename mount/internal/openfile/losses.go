@@ -176,14 +176,14 @@ func (f *File[F]) Abandon() error {
 	}
 	cause := cmp.Or(f.cause, error(dfs.Errorf(dfs.Unavailable, "the mount has ended")))
 	_ = f.Lose(cause) // the result says more
-	outcome := "they are lost"
+	result := "they are lost"
 	switch {
 	case f.isSavedWhole():
-		outcome = "they are saved in " + f.saved
+		result = "they are saved in " + f.saved
 	case f.saved != "":
-		outcome = "some are lost, and the others are saved in " + f.saved
+		result = "some are lost, and the others are saved in " + f.saved
 	}
-	return fmt.Errorf("the changes of %s are not stored; %s: %w", f.path(), outcome, cause)
+	return fmt.Errorf("the changes of %s are not stored; %s: %w", f.path(), result, cause)
 }
 
 func (f *File[F]) isSavedWhole() bool {

@@ -220,8 +220,8 @@ func (r *rig) saved() (content string) {
 	return content
 }
 
-// outcome is the result of a call, the state, and what is stored and saved. A dot is a zero, and a dash nothing.
-func (r *rig) outcome(err error) string {
+// result is the result of a call, the state, and what is stored and saved. A dot is a zero, and a dash nothing.
+func (r *rig) result(err error) string {
 	result := map[bool]string{true: "ok", false: "fails"}[err == nil]
 	state := []string{"Closed", "Clean", "Dirty", "Held", "Lost"}[r.State()]
 	return strings.ReplaceAll(fmt.Sprint(result, " ", state, " ", cmp.Or(r.stored(), "-"), " ", cmp.Or(r.saved(), "-")), "\x00", ".")
@@ -277,7 +277,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.refuse()
 			err := r.write(Write{Data: x, Appends: true, Synchronous: true})
 			r.allow()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			return err
 		}, [...]string{"fails Clean 0123 -", "fails Clean 012AB -", "fails Clean 012AB -", lost}},
 		{"a hole", func(r *rig) error { return r.Allocate(r.ctx, r.h, 1, 1, false, true) },
@@ -286,7 +286,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.refuse()
 			err := r.Allocate(r.ctx, r.h, 1, 1, false, true)
 			r.allow()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			return err
 		}, [...]string{"fails Clean 0123 -", "fails Clean 012AB -", "fails Clean 012AB -", lost}},
 		{"a truncation at a full quota", func(r *rig) error {
@@ -387,7 +387,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 		{"a deletion by another, and the end of the refusal", func(r *rig) error {
 			r.remove()
 			r.allow()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			return r.m.Sync(r.ctx, SyncCommand)
 		}, [...]string{"ok Clean - -", "ok Clean - -", "fails Clean - ...AB", "fails Lost - ...AB"}},
 		{"the last close, and a move to the trash", func(r *rig) error {
@@ -461,8 +461,8 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 				for i, state := range []State{Clean, Dirty, Held, Lost} {
 					r := next()
 					r.reach(state)
-					if err := row.do(r); r.outcome(err) != row.want[i] {
-						r.t.Errorf("from state %d: got %q, want %q: %v", state, r.outcome(err), row.want[i], err)
+					if err := row.do(r); r.result(err) != row.want[i] {
+						r.t.Errorf("from state %d: got %q, want %q: %v", state, r.result(err), row.want[i], err)
 					}
 				}
 			})
@@ -552,8 +552,8 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 				r.draft.Supervise(interval, func() bool { return !r.removed })
 				time.Sleep(time.Second)
 				row.do(r, began)
-				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.outcome(err) != row.want {
-					r.t.Errorf("got %q, want %q: %v", r.outcome(err), row.want, err)
+				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.result(err) != row.want {
+					r.t.Errorf("got %q, want %q: %v", r.result(err), row.want, err)
 				}
 			})
 		})
@@ -601,7 +601,7 @@ func TestAppendsOutlastAnotherWriter(t *testing.T) {
 		r.overtake(4)
 		r.allow()
 		r.timer(0)
-		if got := r.outcome(nil); got != "ok Closed 0123ZAB -" {
+		if got := r.result(nil); got != "ok Closed 0123ZAB -" {
 			r.t.Error(got)
 		}
 	})
@@ -613,13 +613,13 @@ func TestAMappedPageJoinsHeldAppends(t *testing.T) {
 			r := next()
 			r.must(r.write(Write{Data: []byte("AB"), Appends: true}))
 			r.refuse()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			r.must(r.write(Write{Data: []byte("x"), Mapped: true, Forced: true, Since: time.Now()}))
 			if overtaken {
 				r.overtake(4)
 			}
 			r.allow()
-			if got := r.outcome(r.sync()); got != want {
+			if got := r.result(r.sync()); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
@@ -636,7 +636,7 @@ func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 			}
 			return errorOf(send(nil))
 		})
-		if got := r.outcome(r.write(Write{Data: []byte("AB"), Appends: true, Synchronous: true})); got != "ok Clean 0123AB -" {
+		if got := r.result(r.write(Write{Data: []byte("AB"), Appends: true, Synchronous: true})); got != "ok Clean 0123AB -" {
 			t.Error(got)
 		}
 	})
@@ -685,7 +685,7 @@ func TestALostLockFencesTheFilesThatOthersHaveWritten(t *testing.T) {
 		time.Sleep(silence)
 		r.must(r.lockElsewhere(guard))
 		r.overtake(1)
-		if got := r.outcome(r.write(Write{Data: []byte("B"), Offset: 1, Synchronous: true})); got != "fails Lost AZ23 -" {
+		if got := r.result(r.write(Write{Data: []byte("B"), Offset: 1, Synchronous: true})); got != "fails Lost AZ23 -" {
 			r.t.Error(got)
 		}
 	})

@@ -20,11 +20,11 @@ const itemBytes = 1 << 10
 type Item[Q, A any] struct {
 	Request
 	Args *Q
-	*frame.Outcome[A]
+	*frame.Result[A]
 }
 
 // Batch makes the endpoint for a kind of batch, which takes one place and one check of the
-// leadership. Serve sets the outcome of each item, or returns an error and has done nothing.
+// leadership. Serve sets the result of each item, or returns an error and has done nothing.
 // Items are audited, logged and counted like the plain calls that they stand for.
 func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) error) Endpoint {
 	return Endpoint{kind.Route, func(c *Request) (Reply, error) {
@@ -36,18 +36,18 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 		if err := c.Account.TryTake(int64(len(requests)) * itemBytes); err != nil {
 			return Reply{}, err
 		}
-		items, outcomes := make([]Item[Q, A], len(requests)), make([]frame.Outcome[A], len(requests))
+		items, results := make([]Item[Q, A], len(requests)), make([]frame.Result[A], len(requests))
 		for i := range items {
-			items[i] = Item[Q, A]{Request{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &requests[i], &outcomes[i]}
+			items[i] = Item[Q, A]{Request{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &requests[i], &results[i]}
 		}
 		if err := serve(c, items); err != nil {
 			return Reply{}, err
 		}
-		encode := kind.EncodeOutcomes
+		encode := kind.EncodeResults
 		if c.Header.Get(frame.HeaderReasons) == "1" {
 			encode = kind.EncodeWithReasons
 		}
-		response := encode(outcomes)
+		response := encode(results)
 		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
 			c.Account.Owe(int64(len(response)))
 		} else if err := c.Account.TryTake(int64(len(response))); err != nil {
@@ -58,7 +58,7 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 			if !kind.Alone.Mutates() {
 				c.reads = append(append(c.reads, items[i].Paths...), items[i].reads...)
 			}
-			c.server.itemEnded(&items[i].Request, i, outcomes[i].Err, took)
+			c.server.itemEnded(&items[i].Request, i, results[i].Err, took)
 		}
 		return OK(Bytes{frame.ContentType, response}), nil
 	}}

@@ -67,7 +67,7 @@ func (s *Server) admitChange(item *change, request http.Request, route *protocol
 	return s.enter(item.Request.Request, route.Class)
 }
 
-// serveChange sets the outcome of an item, and releases its concurrency slot.
+// serveChange sets the result of an item, and releases its concurrency slot.
 func (s *Server) serveChange(item *change, e *Endpoint) {
 	defer func() {
 		if p := recover(); p != nil { // net/http does not watch this goroutine

@@ -43,7 +43,7 @@ const (
 // ClockVote is what the NameNodes say of the leader's wall clock.
 type ClockVote int
 
-// The outcomes of a vote.
+// The results of a vote.
 const (
 	ClockUnconfirmed ClockVote = iota // no majority has about the same time
 	ClockConfirmed                    // a majority has
@@ -98,15 +98,15 @@ func (c *Clock) moment() moment { return moment{c.wall().Round(0), time.Now()} }
 // Compare takes in a new vote. It lasts until the next one, or until the wall clock is stepped. Alone
 // outlasts such a step, so the caller must take a new vote when the voters change.
 // Skews is how far the clock of each voter is ahead of the wall clock, if a majority has responded.
-func (c *Clock) Compare(vote func() (outcome ClockVote, skews []time.Duration)) {
+func (c *Clock) Compare(vote func() (result ClockVote, skews []time.Duration)) {
 	began := c.moment()
-	outcome, skews := vote()
+	result, skews := vote()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance() // the time so far went by the previous vote
-	c.vote = outcome
+	c.vote = result
 	c.voted = began
-	if outcome == ClockConfirmed || outcome == ClockAlone {
+	if result == ClockConfirmed || result == ClockAlone {
 		c.settled = true
 		return
 	}
@@ -115,7 +115,7 @@ func (c *Clock) Compare(vote func() (outcome ClockVote, skews []time.Duration)) 
 		return
 	}
 	c.catchUp(now.wall, skews)
-	if outcome == ClockRestarted && !c.settled {
+	if result == ClockRestarted && !c.settled {
 		c.coverOutage(now.wall, skews)
 	}
 }

@@ -98,7 +98,7 @@ func TestAStepOfTheWallClockVoidsTheVote(t *testing.T) {
 		l := newClockOwner(ClockConfirmed, 0, 0)
 		l.wallOff = time.Hour
 		l.expect(t, 0, false)
-		l.Compare(func() (ClockVote, []time.Duration) { l.wallOff = year; return ClockConfirmed, nil }) // between the comparison and its outcome
+		l.Compare(func() (ClockVote, []time.Duration) { l.wallOff = year; return ClockConfirmed, nil }) // between the comparison and its result
 		l.expect(t, 0, false)
 		l.vote(ClockConfirmed)
 		l.expect(t, year, true)

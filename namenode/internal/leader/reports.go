@@ -68,8 +68,8 @@ func (r *Reports) Take(ctx context.Context, report Report) (needInventory bool, 
 		return false, ctx.Err()
 	}
 	select {
-	case outcome := <-done:
-		return outcome.needInventory, outcome.err
+	case result := <-done:
+		return result.needInventory, result.err
 	case <-r.ctx.Done():
 		return false, notLeader()
 	case <-ctx.Done():
@@ -107,7 +107,7 @@ func (r *Reports) gather(first pendingReport) []pendingReport {
 	return batch
 }
 
-// withIdle puts the idle reports before those of a batch. Nobody waits for their outcome.
+// withIdle puts the idle reports before those of a batch. Nobody waits for their result.
 func (r *Reports) withIdle(batch []pendingReport) []pendingReport {
 	var idle []pendingReport
 	for _, report := range r.idle.takeCurrent(r.now()) {

@@ -35,7 +35,7 @@ type Leadership interface {
 type Proposer struct {
 	self         *Self
 	leadership   Leadership
-	commands     batch.Batcher[[]byte, fsm.Outcome]
+	commands     batch.Batcher[[]byte, fsm.ApplyResult]
 	workers      batch.Workers
 	recollection recollection
 }
@@ -45,7 +45,7 @@ type Proposer struct {
 func NewProposer(ctx context.Context, self *Self, leadership Leadership) *Proposer {
 	p := &Proposer{self: self, leadership: leadership}
 	p.commands.Start, p.commands.Limit, p.commands.Fit = p.workers.Start, maxEntriesInFlight, fitting
-	p.commands.Carry = func(commands [][]byte) []fsm.Outcome { return p.apply(ctx, commands) }
+	p.commands.Carry = func(commands [][]byte) []fsm.ApplyResult { return p.apply(ctx, commands) }
 	return p
 }
 
@@ -91,11 +91,11 @@ func fitting(commands [][]byte) int {
 
 // apply puts commands into the log as one entry. When that fails, it fails
 // for all of them alike.
-func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
+func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.ApplyResult {
 	response, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
-	outcomes, _ := response.([]fsm.Outcome)
-	if err == nil && len(outcomes) == len(commands) {
-		return outcomes
+	results, _ := response.([]fsm.ApplyResult)
+	if err == nil && len(results) == len(commands) {
+		return results
 	}
 	switch halted := p.self.Machine.Halted(); {
 	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
@@ -103,11 +103,11 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
 	case err == nil:
 		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), response)
 	}
-	outcomes = make([]fsm.Outcome, len(commands))
-	for i := range outcomes {
-		outcomes[i].Err = err
+	results = make([]fsm.ApplyResult, len(commands))
+	for i := range results {
+		results[i].Err = err
 	}
-	return outcomes
+	return results
 }
 
 // Propose puts a command into the log on behalf of request (zero for none) and
@@ -123,10 +123,10 @@ func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm
 type Proposal struct {
 	Command fsm.Command
 	Request fsm.RequestInfo
-	fsm.Outcome
+	fsm.ApplyResult
 }
 
-// ProposeAll is Propose for commands that enter the log at once. Each gets its own outcome. Those that
+// ProposeAll is Propose for commands that enter the log at once. Each gets its own result. Those that
 // conflict with delegations are proposed again when these have been recalled.
 func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
 	for len(all) > 0 {
@@ -203,8 +203,8 @@ func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte,
 	return entry, fsm.Result{}, nil
 }
 
-func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fsm.Result, error) {
-	outcome, begun, err := pending.Wait(ctx)
+func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.ApplyResult]) (fsm.Result, error) {
+	result, begun, err := pending.Wait(ctx)
 	switch {
 	case errors.Is(err, batch.ErrClosed):
 		return fsm.Result{}, dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
@@ -213,7 +213,7 @@ func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fs
 	case err != nil:
 		return fsm.Result{}, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", err)
 	}
-	return outcome.Result, outcome.Err
+	return result.Result, result.Err
 }
 
 func checkLevel(level, needed uint64) error {
@@ -270,7 +270,7 @@ func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
 }
 
 // Final marks an unavailability that the same request will meet again until
-// somebody does something about it, such as starting a DataNode, and an outcome
+// somebody does something about it, such as starting a DataNode, and a result
 // that will never be known.
 type Final struct{ Err error }
 

@@ -64,9 +64,9 @@ func TestOutcomeOfWhatCannotBeRead(t *testing.T) {
 	p := NewProposer(t.Context(), self, nil)
 	defer p.Close()
 	raise := fsm.Encode(&fsm.RaiseLevel{Level: fsm.MaxLevel + 1, Needs: "99.9"}, "", time.Now())
-	for _, outcome := range p.apply(t.Context(), [][]byte{raise, raise}) {
-		if dfs.CodeOf(outcome.Err) != dfs.UnknownOutcome {
-			t.Errorf("%v", outcome.Err)
+	for _, result := range p.apply(t.Context(), [][]byte{raise, raise}) {
+		if dfs.CodeOf(result.Err) != dfs.UnknownOutcome {
+			t.Errorf("%v", result.Err)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func ofBatches() []Mutant {
 			cut{"batch-of-trims-without-fence", "one.err = one.fence()", "one.err = nil"},
 		),
 		in("datanode/internal/maintenance/fetchbatch.go", "datanode/internal/maintenance", "TestSmallChunksAreCopiedTogether", "is held as",
-			cut{"batch-of-copies-trusts-its-source", "CRC32C: o.CRC32C}", "CRC32C: dfs.ChecksumOf(outcome.Response)}"},
+			cut{"batch-of-copies-trusts-its-source", "CRC32C: o.CRC32C}", "CRC32C: dfs.ChecksumOf(result.Response)}"},
 		),
 		in("namenode/internal/plan/repair/backlog.go", "namenode/internal/plan/repair", "TestBacklogKeepsTheTrimDelay", "trims are planned",
 			cut{"backlog-trims-at-once", "*tick < v.Delay", "*tick < 0"},

@@ -108,8 +108,8 @@ func (a Answer) Field(name string) string {
 	return string(text)
 }
 
-// Outcome is like "200" or "404 NoSuchKey".
-func (a Answer) Outcome() string {
+// Result is like "200" or "404 NoSuchKey".
+func (a Answer) Result() string {
 	if a.Status < http.StatusBadRequest {
 		return strconv.Itoa(a.Status)
 	}

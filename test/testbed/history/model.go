@@ -78,7 +78,7 @@ type Request struct {
 // Answer is what a client got.
 type Answer struct {
 	Code    dfs.Code // "" when the call was carried out
-	Unknown bool     // the outcome of a mutation is not known
+	Unknown bool     // the result of a mutation is not known
 	Tag     Tag      // of a Stat or Read
 	Listing [Names]Tag
 }

@@ -18,7 +18,7 @@ type Recorder struct {
 	mu       sync.Mutex
 	began    time.Time
 	calls    []porcupine.Operation
-	finished []time.Duration // since began, of the calls with a known outcome
+	finished []time.Duration // since began, of the calls with a known result
 	failed   int             // calls without a response of the namespace; guarded by mu
 }
 

@@ -30,20 +30,20 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-// inBatch sends questions by hand, compares the codes of their outcomes, and returns those.
-func inBatch[Q, A any](t *testing.T, v visitor, url string, kind *frame.Kind[Q, A], questions []Q, want ...dfs.Code) []frame.Outcome[A] {
+// inBatch sends questions by hand, compares the codes of their results, and returns those.
+func inBatch[Q, A any](t *testing.T, v visitor, url string, kind *frame.Kind[Q, A], questions []Q, want ...dfs.Code) []frame.Result[A] {
 	t.Helper()
 	response := v.expect(t, "", "POST", url, string(kind.Encode(questions)))
-	outcomes, err := kind.ReadOutcomes(strings.NewReader(response), int64(len(response)), len(questions))
+	results, err := kind.ReadResults(strings.NewReader(response), int64(len(response)), len(questions))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, code := range want {
-		if dfs.CodeOf(outcomes[i].Err) != code {
-			t.Fatalf("item %d at %s: %v; want %q", i, url, outcomes[i].Err, code)
+		if dfs.CodeOf(results[i].Err) != code {
+			t.Fatalf("item %d at %s: %v; want %q", i, url, results[i].Err, code)
 		}
 	}
-	return outcomes
+	return results
 }
 
 func TestEachItemIsJudged(t *testing.T) {
@@ -56,7 +56,7 @@ func TestEachItemIsJudged(t *testing.T) {
 			t.Fatal(err)
 		}
 		visitor{bearer: inproc.NewKey(t, c, "reader", "read:/")}.expect(t, dfs.Forbidden, "POST", nn+"ids", string(frame.IDs.Encode([]int{1})))
-		var ids []frame.Outcome[frame.Reserved]
+		var ids []frame.Result[frame.Reserved]
 		virtual.Eventually(t, "the leader has a stock", func() bool {
 			ids = inBatch(t, alice, nn+"ids", &frame.IDs, []int{1, 1, 1, 1, 1})
 			return ids[0].Err == nil

@@ -47,10 +47,10 @@ func TestEachChangeIsJudged(t *testing.T) {
 			change("POST", protocol.BatchChange.Pattern, ""),
 		}
 		for range 2 { // the second time they get the remembered responses
-			outcomes := inBatch(t, alice, nn+"/batch/change", &frame.Changes, changes,
+			results := inBatch(t, alice, nn+"/batch/change", &frame.Changes, changes,
 				"", "", dfs.Forbidden, dfs.Invalid, dfs.Invalid, dfs.Invalid, dfs.Invalid, dfs.UnknownOutcome)
-			if got := string(outcomes[0].Response); got != `{"path":"/a/new"}` || outcomes[8].Err != frame.ErrAlone || outcomes[9].Err != frame.ErrAlone {
-				t.Fatalf(`%s, %v, %v; want "/a/new", and the others to be left alone`, got, outcomes[8].Err, outcomes[9].Err)
+			if got := string(results[0].Response); got != `{"path":"/a/new"}` || results[8].Err != frame.ErrAlone || results[9].Err != frame.ErrAlone {
+				t.Fatalf(`%s, %v, %v; want "/a/new", and the others to be left alone`, got, results[8].Err, results[9].Err)
 			}
 		}
 		for _, i := range []int{0, 1, 7} { // and so they do alone

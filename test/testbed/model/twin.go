@@ -29,7 +29,7 @@ type Twin struct {
 	Remote string
 	Local  string
 	Random *rand.Rand
-	open   *operation // whose outcome is not known
+	open   *operation // whose result is not known
 }
 
 // operation is one change, done both ways. Each does all or nothing.

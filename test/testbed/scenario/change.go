@@ -72,12 +72,12 @@ func (r *run) try(ch change) bool {
 	return len(routes) > 0 && r.apply(pick(r.random, routes), ch)
 }
 
-// apply makes a change, judges its outcome and updates the model.
+// apply makes a change, judges its result and updates the model.
 func (r *run) apply(w route, ch change) bool {
 	began := time.Now()
 	c := r.as(w.user)
 	err := ch.do(w.protocol, c)
-	r.note("%s at %s: %s: %v", w, c.server, ch.what, outcome(err))
+	r.note("%s at %s: %s: %v", w, c.server, ch.what, resultOf(err))
 	subject := ch.paths()[0]
 	switch {
 	case !ch.allows(w.user) && err != nil:
@@ -139,7 +139,7 @@ func (r *run) recordUnknownOutcome(w route, ch change) {
 	}
 }
 
-func outcome(err error) any {
+func resultOf(err error) any {
 	if err == nil {
 		return "ok"
 	}
@@ -162,7 +162,7 @@ func (r *run) judgeError(w route, subject, what string, err error) {
 // read reads a file by one route, and judges the result. It returns an error that may pass.
 func (r *run) read(w route, name string) error {
 	got, err := w.read(r.as(w.user), name)
-	r.note("%s: read %s: %s, %v", w, name, describe(got), outcome(err))
+	r.note("%s: read %s: %s, %v", w, name, describe(got), resultOf(err))
 	if !w.user.mayRead(name) {
 		if err == nil {
 			r.violate(access, name, "%s is denied and could read %s", w, name)

@@ -107,7 +107,7 @@ func rebootWhatMayStop(r *run, awaitReturn func()) {
 	for _, id := range shuffled(r.random, r.bed.Servers()) {
 		r.workFor(noticed)
 		_, refusal := r.operate("admin", "reboot-check", "--claim", id)
-		r.note("operator: claim the reboot of %s: %v", id, outcome(refusal))
+		r.note("operator: claim the reboot of %s: %v", id, resultOf(refusal))
 		if refusal != nil {
 			continue
 		}
@@ -128,7 +128,7 @@ func (c *cluster) expectWritesWithout(gone string) {
 	c.expectWrite("during the allowed reboot of " + gone)
 	for _, id := range slices.DeleteFunc(c.voters(), func(id string) bool { return id == gone }) {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
-		c.note("operator: transfer the leadership to %s: %v", id, outcome(admin.New(c.library).Transfer(ctx, id)))
+		c.note("operator: transfer the leadership to %s: %v", id, resultOf(admin.New(c.library).Transfer(ctx, id)))
 		cancel()
 		c.expectWrite("during the allowed reboot of " + gone + ", after a transfer to " + id)
 	}

@@ -37,7 +37,7 @@ func (r *run) writeWithDefaults() error {
 	c := r.as(root)
 	c.limit = 2 * writeBound // half of it is --timeout. The users give up sooner in a fault than a slow link allows.
 	err := cliProtocol.put(c, probeFile, strings.Repeat("probe\n", 20_000))
-	r.note("write %s: %v", probeFile, outcome(err))
+	r.note("write %s: %v", probeFile, resultOf(err))
 	return err
 }
 
@@ -181,7 +181,7 @@ func testPolicy(r *run) {
 	r.settle()
 	for _, dir := range shuffled(r.random, r.areas) {
 		output, err := r.as(root).dfs("", "policy", "wait", dir)
-		r.note("operator: policy wait %s: %s: %v", dir, output, outcome(err))
+		r.note("operator: policy wait %s: %s: %v", dir, output, resultOf(err))
 		if match := survivedLosses.FindStringSubmatch(output); err == nil && match != nil {
 			takeAway(r, int(match[1][0]-'0'), "the policy of "+dir, dir)
 			return

@@ -31,7 +31,7 @@ func putOddKey(r *run) {
 func putFolder(r *run) {
 	dir := r.someBucketArea()
 	_, err := r.as(alice).s3(http.MethodPut, objectURL(dir+"/"), "")
-	r.note("alice by S3: put the folder %s/: %v", dir, outcome(err))
+	r.note("alice by S3: put the folder %s/: %v", dir, resultOf(err))
 	if err != nil {
 		r.judgeError(route{s3Protocol, alice}, dir, "put the folder "+dir, err)
 	}
@@ -41,7 +41,7 @@ func multipart(r *run) {
 	if len(r.uploads) <= r.random.IntN(5) {
 		name := r.newName(r.someBucketArea())
 		err := beginUpload(r, name)
-		r.note("alice by S3: upload the parts of %s: %v", name, outcome(err))
+		r.note("alice by S3: upload the parts of %s: %v", name, resultOf(err))
 		if err != nil {
 			r.judgeError(route{s3Protocol, alice}, name, "upload parts of "+name, err)
 		}
@@ -152,7 +152,7 @@ func (r *run) verifyVersions(c *cluster, invariant string) {
 			missing = filter(missing, func(save string) bool { return save != string(response.Body) })
 		}
 		if len(missing) > 0 {
-			r.violate(invariant, name, "none of the %d versions of %s has the save of %s (reading them: %v)", len(versions), name, describe(missing[0]), outcome(err))
+			r.violate(invariant, name, "none of the %d versions of %s has the save of %s (reading them: %v)", len(versions), name, describe(missing[0]), resultOf(err))
 			f.saves = nil
 			r.files[name] = f
 		}
@@ -161,7 +161,7 @@ func (r *run) verifyVersions(c *cluster, invariant string) {
 		_, refusal := c.as(root).s3(http.MethodDelete, version.versionURL(), "")
 		response, err := c.fetch(version.versionURL())
 		if refusal == nil || string(response.Body) != version.content {
-			r.violate(invariant, version.path, "a version of %s is under legal hold; deleting it: %v; reading it: %v", version.path, outcome(refusal), outcome(err))
+			r.violate(invariant, version.path, "a version of %s is under legal hold; deleting it: %v; reading it: %v", version.path, resultOf(refusal), resultOf(err))
 			return
 		}
 	}

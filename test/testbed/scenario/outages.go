@@ -246,7 +246,7 @@ func wrongClock(r *run) {
 	for range 3 {
 		r.work(8)
 		ctx, cancel := context.WithTimeout(r.t.Context(), 3*time.Second)
-		r.note("operator: transfer the leadership to %s: %v", id, outcome(admin.New(r.library).Transfer(ctx, id)))
+		r.note("operator: transfer the leadership to %s: %v", id, resultOf(admin.New(r.library).Transfer(ctx, id)))
 		cancel()
 	}
 	r.work(8)

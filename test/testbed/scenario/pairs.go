@@ -194,7 +194,7 @@ func unmountTwoDisks(r *run) {
 		}
 		return nil
 	})
-	r.note("operator: has waited for the rebuild: %v", outcome(err))
+	r.note("operator: has waited for the rebuild: %v", resultOf(err))
 	if err == nil && len(victims) == 2 {
 		r.did("kept a disk each of %v away until their shards were rebuilt", victims)
 	}

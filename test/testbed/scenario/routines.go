@@ -86,7 +86,7 @@ func maintain(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	r.settle()
 	_, refusal := r.operate("admin", "reboot-check", "--claim", id)
-	r.note("operator: claim the reboot of %s: %v", id, outcome(refusal))
+	r.note("operator: claim the reboot of %s: %v", id, resultOf(refusal))
 	if refusal != nil {
 		r.must("admin", "server", "maintenance", id)
 	}
@@ -152,7 +152,7 @@ func replaceExclusiveMount(r *run) {
 	got, err := readWhole(second, "/file")
 	kill()
 	if err != nil || string(got) != content {
-		r.violate(durability, options.Root, "the next exclusive mount reads %s, want %s: %v", describe(string(got)), describe(content), outcome(err))
+		r.violate(durability, options.Root, "the next exclusive mount reads %s, want %s: %v", describe(string(got)), describe(content), resultOf(err))
 	}
 	r.must("rm", "-r", "-f", "--permanent", options.Root)
 	r.did("replaced the mount of %s", options.Root)

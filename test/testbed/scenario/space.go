@@ -130,7 +130,7 @@ var releaseAdvice = regexp.MustCompile("`dfs lock release ([0-9]+)`")
 func (c *cluster) releaseSilentMounts(status health.Status) {
 	for _, match := range releaseAdvice.FindAllStringSubmatch(strings.Join(status.Advice, " "), -1) {
 		_, err := c.operate("lock", "release", match[1])
-		c.note("operator: as the status advises, dfs lock release %s: %v", match[1], outcome(err))
+		c.note("operator: as the status advises, dfs lock release %s: %v", match[1], resultOf(err))
 	}
 }
 
@@ -144,7 +144,7 @@ func checkExpiry(r *run) {
 		}
 		err := eventually(r.Patience, func() error {
 			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s does not expire; reading it: %v", name, outcome(err))
+				return fmt.Errorf("%s does not expire; reading it: %v", name, resultOf(err))
 			}
 			return nil
 		})
@@ -195,7 +195,7 @@ func (r *run) uploadBulk(name string, size int) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := r.library.Upload(ctx, name, strings.NewReader(r.randomBytes(size)), client.UploadOptions{Size: int64(size), Overwrite: true})
-	r.note("upload %s: %v", name, outcome(err))
+	r.note("upload %s: %v", name, resultOf(err))
 	return err
 }
 
@@ -289,7 +289,7 @@ func writeAsAShell(r *run, m FileSystem) map[string]string {
 			continue
 		}
 		n, err := f.Write([]byte(data))
-		r.note("a shell: write %s: %d bytes, %v; close: %v", name, n, outcome(err), outcome(f.Close()))
+		r.note("a shell: write %s: %d bytes, %v; close: %v", name, n, resultOf(err), resultOf(f.Close()))
 		if err == nil || errors.Is(err, syscall.ENOSPC) {
 			accepted[name] = data[:n]
 		}

@@ -77,7 +77,7 @@ func checkTemporaryCredentials(r *run) {
 			return err
 		})
 		if !errors.Is(err, fs.ErrPermission) {
-			r.violate(access, "operator", "a temporary credential %s is not refused a write: %v", what, outcome(err))
+			r.violate(access, "operator", "a temporary credential %s is not refused a write: %v", what, resultOf(err))
 		}
 	}
 	mustBeRefused("that may only read", r.temporary.readOnly)

@@ -75,9 +75,9 @@ func outgrowVoters(r *run) {
 		err = r.library.MkdirWith(r.t.Context(), fmt.Sprint(dir, "/", i), client.MkdirOptions{Attributes: note})
 	}
 	size := r.nameNode(r.leader()).Fitness.StateBytes
-	r.note("== the fault: the namespace takes %d bytes: %v", size, outcome(err))
+	r.note("== the fault: the namespace takes %d bytes: %v", size, resultOf(err))
 	if !errors.Is(err, client.ErrNoSpace) || size < limit-noteSize || size > limit+2*noteSize {
-		r.violate(reports, "fault", "a majority of the voters has %d bytes for the namespace, which has grown to %d: %v", limit, size, outcome(err))
+		r.violate(reports, "fault", "a majority of the voters has %d bytes for the namespace, which has grown to %d: %v", limit, size, resultOf(err))
 	}
 	r.expect(reports, "the status says that the namespace is full", func() bool {
 		status := r.status()

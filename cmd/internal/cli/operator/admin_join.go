@@ -112,8 +112,8 @@ func serverNamed(status *health.Status, name string) *health.ServerStatus {
 func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name string) error {
 	waiting, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
-	changed, outcome := false, ""
-	for outcome == "" {
+	changed, result := false, ""
+	for result == "" {
 		status, err := c.Status(waiting)
 		server := serverNamed(&status, name)
 		switch {
@@ -123,7 +123,7 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 		case server == nil:
 			return dfs.Errorf(dfs.NotFound, "there is no server %s; a separate NameNode needs its RAFT_ADDR and HTTP_URL", name)
 		case server.Votes():
-			outcome = "is a voting member"
+			result = "is a voting member"
 		case server.DataNode.Server == nil: // this leader has not heard of it yet
 		case server.Report.KeptOut:
 			changed = true
@@ -134,9 +134,9 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 		case server.Report.Voters == 0 && server.NameNode == nil:
 			return takesNoVote(server)
 		case server.NameNode == nil && status.Votes != nil && len(status.NameNodes) >= status.Votes.Wanted && status.Votes.Invited != name:
-			outcome = "is a spare, and takes a vote when one is vacant"
+			result = "is a spare, and takes a vote when one is vacant"
 		}
-		if outcome == "" && dfs.Sleep(waiting, pollInterval) != nil {
+		if result == "" && dfs.Sleep(waiting, pollInterval) != nil {
 			return dfs.Errorf(dfs.Timeout, "%s does not vote yet; 'dfs status' says why, and this command can be repeated", name)
 		}
 	}
@@ -144,7 +144,7 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 	if err != nil {
 		return err
 	}
-	return run.Show(subcommand.WithChanged(group, changed), "%s %s; leader: %s", name, outcome, group.Leader.ID)
+	return run.Show(subcommand.WithChanged(group, changed), "%s %s; leader: %s", name, result, group.Leader.ID)
 }
 
 // takesNoVote explains a server that asks for no vote.

@@ -38,9 +38,9 @@ func printRemoval(run *subcommand.Run, change admin.Change, err error, ifExists 
 // revokeHeld revokes grants in one step. The cluster refuses that if one of them is not held; with
 // ifExists, those that are held are then revoked one by one. The error is dfs.NotFound if none is.
 func revokeHeld(grants []string, ifExists bool, revoke func(grants []string) (admin.Change, error)) (admin.Change, error) {
-	change, outcome := revoke(grants)
-	if !ifExists || dfs.CodeOf(outcome) != dfs.NotFound || len(grants) == 1 {
-		return change, outcome
+	change, result := revoke(grants)
+	if !ifExists || dfs.CodeOf(result) != dfs.NotFound || len(grants) == 1 {
+		return change, result
 	}
 	for _, grant := range grants {
 		one, err := revoke([]string{grant})
@@ -51,9 +51,9 @@ func revokeHeld(grants []string, ifExists bool, revoke func(grants []string) (ad
 			return one, err
 		}
 		change = one
-		outcome = nil
+		result = nil
 	}
-	return change, outcome
+	return change, result
 }
 
 func findKey(ctx context.Context, c *admin.Client, name string) (admin.Key, error) {

@@ -120,7 +120,7 @@ func TestNoRestoreOrImportBringsARuleThatDeletesMore(t *testing.T) {
 
 		requests := s.farKey("importer", "own:/s3")
 		for _, target := range []string{"/source", "/source/k"} {
-			if response := requests.Do(ctx, "PUT", target, nil); !strings.HasPrefix(response.Outcome(), "200") {
+			if response := requests.Do(ctx, "PUT", target, nil); !strings.HasPrefix(response.Result(), "200") {
 				t.Fatal(response)
 			}
 		}

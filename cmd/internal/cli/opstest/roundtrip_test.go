@@ -174,7 +174,7 @@ func (s *served) sight(app *gateways.S3) map[string]string {
 		for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", dfs.HeaderMTime} {
 			response.Header.Del(name)
 		}
-		seen["GET "+target] = response.Outcome()
+		seen["GET "+target] = response.Result()
 		if response.Status == http.StatusOK {
 			seen["GET "+target] = fmt.Sprint(response.Header, string(response.Body))
 		}

@@ -25,7 +25,7 @@ func IfExists(command *cobra.Command, thing string) *bool {
 	return command.Flags().Bool("if-exists", false, "succeed if "+thing+" does not exist")
 }
 
-// Removed turns the error of a removal into its outcome. With ifExists, nothing to remove is a success.
+// Removed turns the error of a removal into its result. With ifExists, nothing to remove is a success.
 func Removed(err error, ifExists bool) (changed bool, _ error) {
 	if ifExists && dfs.CodeOf(err) == dfs.NotFound {
 		return false, nil

@@ -83,7 +83,7 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 		}
 		err = arguments.Errorf("%s see `%s --help`", mistake, command.CommandPath())
 	}
-	return r.ExitCode(printed.outcome(err))
+	return r.ExitCode(printed.result(err))
 }
 
 // Family makes a command that only has others below it.

@@ -55,9 +55,9 @@ func (o *output) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// outcome is what a run ends with: its own failure, or that of its output, unless
+// result is what a run ends with: its own failure, or that of its output, unless
 // that has been told.
-func (o *output) outcome(err error) error {
+func (o *output) result(err error) error {
 	if o.err != nil && (err == nil || errors.Is(err, ErrReported)) {
 		return o.err
 	}

@@ -215,7 +215,7 @@ func (r *Remote) await() (done func(), _ error) {
 }
 
 // refresh fetches metadata and keys if wanted, which is called with mu held, says so. Those who come
-// during a fetch share its outcome. After a failure the earlier keys stay.
+// during a fetch share its result. After a failure the earlier keys stay.
 func (r *Remote) refresh(ctx context.Context, wanted func() bool) error {
 	arrived := time.Now()
 	done, err := r.await()

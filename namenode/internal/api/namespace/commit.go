@@ -82,7 +82,7 @@ type preallocated struct {
 	replication int
 	maxSize     int64
 	badClaim    error // why the chunk is not the caller's
-	retried     bool  // the caller does not know the outcome of an earlier try
+	retried     bool  // the caller does not know the result of an earlier try
 
 	stored fsm.StoredChunk // names DataNodes once they have confirmed it
 	err    error           // why nothing is to be proposed

@@ -177,7 +177,7 @@ func (n *Namespace) noteProgress(token uint64) {
 }
 
 // proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a
-// log entry. The write does not depend on their outcome, which the holder learns from completeForHolder.
+// log entry. The write does not depend on their result, which the holder learns from completeForHolder.
 func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
 	defer func() {
 		if err == nil {

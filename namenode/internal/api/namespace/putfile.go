@@ -188,7 +188,7 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 	}
 }
 
-// responded makes the command of a file, and tells whether the file has its outcome already:
+// responded makes the command of a file, and tells whether the file has its result already:
 // the request makes no sense, or was answered before.
 func (n *Namespace) responded(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.request, f.req); f.Err != nil {

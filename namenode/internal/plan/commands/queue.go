@@ -128,7 +128,7 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 	finished := make(progress)
 	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool {
 		if e.state == closed && e.trims() { // whoever has planned it
-			return q.showsOutcome(byNum[e.Node], e.expires)
+			return q.showsResult(byNum[e.Node], e.expires)
 		}
 		work, ours := e.Work.(W)
 		if !ours {
@@ -150,7 +150,7 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 			}
 		}
 		if e.trims() {
-			return e.state == closed && (e.id == 0 || q.showsOutcome(node, e.expires))
+			return e.state == closed && (e.id == 0 || q.showsResult(node, e.expires))
 		}
 		return e.state == closed && !now.Before(e.next)
 	})
@@ -162,9 +162,9 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 	return failures
 }
 
-// showsOutcome tells whether the state has what came of a trim that expires at a time. The node is
+// showsResult tells whether the state has what came of a trim that expires at a time. The node is
 // nil if it was forgotten.
-func (q *Queue) showsOutcome(node *fsm.Node, expires time.Time) bool {
+func (q *Queue) showsResult(node *fsm.Node, expires time.Time) bool {
 	return node == nil || node.Liveness == fsm.Down || node.Inventoried && q.nodes[node.Num].heard.After(expires)
 }
 

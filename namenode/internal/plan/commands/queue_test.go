@@ -219,7 +219,7 @@ func TestWhatIsInFlight(t *testing.T) {
 	}
 }
 
-// In each case the planner no longer wants the trim. It stays pending until the state must show its outcome.
+// In each case the planner no longer wants the trim. It stays pending until the state must show its result.
 func TestTrimStaysPending(t *testing.T) {
 	beats := func(b *bed, d time.Duration) {
 		for range d / beat {

@@ -98,7 +98,7 @@ func (p *Planner) Trouble(now time.Time) string {
 	return p.failure
 }
 
-// Proposal is a command for the log. Its outcome must be given to Applied.
+// Proposal is a command for the log. Its result must be given to Applied.
 type Proposal struct {
 	Command fsm.Command
 	layout  *layout // of a new stripe
