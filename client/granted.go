@@ -15,15 +15,15 @@ func (c *Client) walkGranted(ctx context.Context, name string, options WalkOptio
 	return func(yield func(Entry, error) bool) {
 		plain, begun := options, false
 		plain.GrantedOnly, plain.PastClosed = false, true
-		var refusal error
+		var rejection error
 		for entry, err := range c.Walk(ctx, name, plain) {
 			if !begun && dfs.Hidden(err) && !strings.Contains(options.Prefix, "/") {
-				refusal = err
+				rejection = err
 			} else if begun = true; !yield(entry, err) {
 				return
 			}
 		}
-		if refusal == nil {
+		if rejection == nil {
 			return
 		}
 		var ways []Entry

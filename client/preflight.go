@@ -19,7 +19,7 @@ type Preflight struct {
 	c   *Client
 	ctx context.Context
 	// askInBatch is Ask of a batch.Batcher, which as a field would be compiled again by every importer.
-	askInBatch func(context.Context, dfs.Planned) (refusal error, begun bool, err error)
+	askInBatch func(context.Context, dfs.Planned) (rejection error, begun bool, err error)
 	pending    []dfs.Growth // belongs to the one batch under way
 
 	mu      sync.Mutex
@@ -45,8 +45,8 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 func (p *Preflight) send(changes []dfs.Planned) []error {
 	var reply protocol.PreflightReply
 	err := p.c.names.Call(p.ctx, protocol.Preflight, leader.Request{Body: protocol.PreflightRequest{Changes: changes, Pending: p.pending}, Out: &reply})
-	if err == nil && len(reply.Refusals) != len(changes) {
-		err = dfs.Errorf(dfs.Internal, "the NameNode has checked %d of %d changes", len(reply.Refusals), len(changes))
+	if err == nil && len(reply.Rejections) != len(changes) {
+		err = dfs.Errorf(dfs.Internal, "the NameNode has checked %d of %d changes", len(reply.Rejections), len(changes))
 	}
 	if err == nil {
 		p.pending = reply.Pending
@@ -55,8 +55,8 @@ func (p *Preflight) send(changes []dfs.Planned) []error {
 	for i := range results {
 		if err != nil {
 			results[i] = err
-		} else if refusal := reply.Refusals[i]; refusal.Code != "" {
-			results[i] = refusal.Err()
+		} else if rejection := reply.Rejections[i]; rejection.Code != "" {
+			results[i] = rejection.Err()
 		}
 	}
 	return results
@@ -86,8 +86,8 @@ func (p *Preflight) ask(name string, change dfs.Planned) error {
 }
 
 func (p *Preflight) check(change dfs.Planned) error {
-	refusal, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
-	return cmp.Or(err, refusal)
+	rejection, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
+	return cmp.Or(err, rejection)
 }
 
 // Delete checks Client.Delete with the options Recursive and Permanent.

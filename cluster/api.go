@@ -46,7 +46,7 @@ func Salvage(dir string, machine raft.FSM) (Remains, error) { return raftdir.Sal
 func Look(dir string) (Remains, error) { return raftdir.Look(dir) }
 
 // Ask asks who answers at the Raft port addr, on behalf of id, which does not
-// run. Unavailable means that nobody does; a refusal, too, is a response.
+// run. Unavailable means that nobody does; a rejection, too, is a response.
 func Ask(ctx context.Context, id dfs.NodeID, addr string) (PeerInfo, error) {
 	return raftport.Ask(ctx, id, addr)
 }

@@ -43,8 +43,8 @@ func (g *Group) Apply(ctx context.Context, entry []byte) (response any, err erro
 		return nil, applyError(err)
 	}
 	response = future.Response()
-	if refusal, ok := response.(error); ok {
-		return nil, refusal
+	if rejection, ok := response.(error); ok {
+		return nil, rejection
 	}
 	return response, nil
 }

@@ -32,7 +32,7 @@ func (n *node) replaySlowly() {
 	n.start()
 }
 
-func wantRefusal(t *testing.T, err error, words string) {
+func wantRejection(t *testing.T, err error, words string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), words) {
 		t.Errorf("the error is %v, want one with %q", err, words)
@@ -47,7 +47,7 @@ func TestAMemberThatReplaysItsLogDoesNotGetTheLeadership(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		nodes[1].replaySlowly()
 		time.Sleep(2 * time.Second)
-		wantRefusal(t, nodes[0].Transfer(testContext(t), "nn2"), "it has applied the log up to")
+		wantRejection(t, nodes[0].Transfer(testContext(t), "nn2"), "it has applied the log up to")
 		nodes[0].stop()
 		time.Sleep(time.Second)
 		if !nodes[2].IsLeader() {
@@ -85,7 +85,7 @@ func TestALeaderWithTooLittleMemoryHandsOver(t *testing.T) {
 			t.Error("the leader does not know at once that it will hand over")
 		}
 		virtual.Eventually(t, "a large member leads", func() bool { return nodes[1].IsLeader() || nodes[2].IsLeader() })
-		wantRefusal(t, leaderOf(t, nodes...).Transfer(testContext(t), "nn1"), "nn1 cannot become the leader: it has 64.0 MiB of memory")
+		wantRejection(t, leaderOf(t, nodes...).Transfer(testContext(t), "nn1"), "nn1 cannot become the leader: it has 64.0 MiB of memory")
 	})
 }
 
@@ -160,7 +160,7 @@ func withoutSpaceForSnapshots(t *testing.T) (nodes []*node, full *atomic.Bool) {
 		n.Group.machine.growth.loaded(1<<30, time.Second)
 	}
 	time.Sleep(2 * linkLife)
-	wantRefusal(t, nodes[0].Transfer(testContext(t), ""), "for two snapshots")
+	wantRejection(t, nodes[0].Transfer(testContext(t), ""), "for two snapshots")
 	return nodes, full
 }
 

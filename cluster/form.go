@@ -138,7 +138,7 @@ func (f *formation) callRoll(ctx context.Context) (roll, error) {
 		info := response.Info
 		switch {
 		case response.Err != nil:
-			f.port.NoteRefusal(string(others[i].Address), response.Err)
+			f.port.NoteRejection(string(others[i].Address), response.Err)
 			found.silent = append(found.silent, dfs.NodeID(others[i].ID))
 		case info.ClusterID != "" && found.cluster != "" && info.ClusterID != found.cluster:
 			return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)

@@ -89,7 +89,7 @@ func (g *Group) open(ctx context.Context) error {
 		cfg: g.cfg, address: g.address, hadState: g.dir.HadState, logger: g.cfg.Logger, contacts: make(chan dfs.ClusterID, 1),
 	}
 	view := g.newView()
-	refused := &refusals{life: g.lifecycle, report: g.cfg.Refused}
+	refused := &rejections{life: g.lifecycle, report: g.cfg.Refused}
 	view.Contradicted, view.DoubtsLeader = refused.note, g.cfg.DoubtsLeader
 	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
 	view.Connected = g.noteLimit

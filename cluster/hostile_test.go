@@ -54,10 +54,10 @@ func TestHostileFilesAreRefused(t *testing.T) {
 				} {
 					opened := make(chan error, 1)
 					go func() { opened <- open() }()
-					refusal := receive(t, what+" with a "+kind+" for "+pattern, opened)
-					said := what == "salvage" || refusal != nil && strings.Contains(refusal.Error(), raftdir.RejoinAdvice)
-					if dfs.CodeOf(refusal) != dfs.Corrupt || !said || strings.Contains(refusal.Error(), "goroutine") {
-						t.Errorf("%s with a %s for %s: %v", what, kind, pattern, refusal)
+					rejection := receive(t, what+" with a "+kind+" for "+pattern, opened)
+					said := what == "salvage" || rejection != nil && strings.Contains(rejection.Error(), raftdir.RejoinAdvice)
+					if dfs.CodeOf(rejection) != dfs.Corrupt || !said || strings.Contains(rejection.Error(), "goroutine") {
+						t.Errorf("%s with a %s for %s: %v", what, kind, pattern, rejection)
 					}
 				}
 			}

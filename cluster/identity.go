@@ -36,8 +36,8 @@ type identity struct {
 	addressSaid bool   // configured, not guessed
 }
 
-// refusals limits how often Config.Refused is called.
-type refusals struct {
+// rejections limits how often Config.Refused is called.
+type rejections struct {
 	life   *lifecycle
 	report func(error)
 
@@ -46,7 +46,7 @@ type refusals struct {
 }
 
 // note passes on that another member refuses this process.
-func (r *refusals) note(err error) {
+func (r *rejections) note(err error) {
 	if r.life.isClosed() {
 		return
 	}

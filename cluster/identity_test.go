@@ -45,8 +45,8 @@ func copyOf(t *testing.T, n *node) *node {
 	return c
 }
 
-// refusals collects what a member is told of its seat.
-func (n *node) refusals() <-chan error {
+// rejections collects what a member is told of its seat.
+func (n *node) rejections() <-chan error {
 	refused := make(chan error, 1)
 	n.cfg.Refused = func(err error) {
 		select {
@@ -57,7 +57,7 @@ func (n *node) refusals() <-chan error {
 	return refused
 }
 
-func awaitRefusal(t *testing.T, refused <-chan error) {
+func awaitRejection(t *testing.T, refused <-chan error) {
 	t.Helper()
 	wantCode(t, receive(t, "it is refused", refused), dfs.Conflict)
 }
@@ -118,9 +118,9 @@ func TestCopyIsRefused(t *testing.T) {
 		awaitEntry(t, original, "b")
 		settle(t, nodes...)
 		for range 2 { // with the same count as the original's, and then with a higher one
-			refused := clone.refusals()
+			refused := clone.rejections()
 			clone.startAgain()
-			awaitRefusal(t, refused)
+			awaitRejection(t, refused)
 			err := checkSeat(t, leader, clone)
 			wantCode(t, err, dfs.Conflict)
 			wantCode(t, leader.UpdateAddress(testContext(t), clone.cfg.ID, clone.RaftAddr()), dfs.Conflict)
@@ -163,14 +163,14 @@ func TestMovedMember(t *testing.T) {
 		apply(t, []*node{leader}, "a")
 		awaitEntry(t, moved, "a")
 
-		refused := original.refusals()
+		refused := original.rejections()
 		original.startAgain()
-		awaitRefusal(t, refused)
+		awaitRejection(t, refused)
 		wantCode(t, checkSeat(t, leader, original), dfs.Conflict)
 		original.stop()
 		original.cfg.Incarnation.Count = 100 // it was restarted again and again
 		original.startAgain()
-		awaitRefusal(t, refused)
+		awaitRejection(t, refused)
 		apply(t, []*node{leader}, "b")
 		awaitEntry(t, moved, "b")
 	})
@@ -185,7 +185,7 @@ func TestReaddressedMember(t *testing.T) {
 		original := others(nodes, leader)[0]
 		original.stop()
 		clone := copyOf(t, original)
-		refused := original.refusals()
+		refused := original.rejections()
 		original.startAgain()
 		apply(t, nodes, "a")
 		awaitEntry(t, original, "a")
@@ -219,7 +219,7 @@ func TestReaddressedMember(t *testing.T) {
 		move(t, leader, fresh)
 		apply(t, append(others(nodes, original), fresh), "b")
 		awaitEntry(t, fresh, "b")
-		awaitRefusal(t, refused)
+		awaitRejection(t, refused)
 	})
 }
 
@@ -254,9 +254,9 @@ func TestOldMetaDirIsRefused(t *testing.T) {
 		// It comes back at the address of the victim.
 		old.cfg.RaftAddr, old.cfg.Advertise = victim.cfg.RaftAddr, victim.cfg.RaftAddr
 		old.cfg.Incarnation.Count = victim.cfg.Incarnation.Count
-		refused := old.refusals()
+		refused := old.rejections()
 		old.startAgain()
-		awaitRefusal(t, refused)
+		awaitRejection(t, refused)
 		err := checkSeat(t, leader, old)
 		wantCode(t, err, dfs.Conflict)
 		if !strings.Contains(err.Error(), "has acknowledged entries up to") || !strings.Contains(err.Error(), "dfs admin remove nn2") {
@@ -291,9 +291,9 @@ func TestRolledBackTermIsRefused(t *testing.T) {
 		})
 		victim.stop()
 		victim.editStore(func(s *raftdir.Store) error { return s.SetUint64([]byte("CurrentTerm"), leader.Term()-1) })
-		refused := victim.refusals()
+		refused := victim.rejections()
 		victim.startAgain()
-		awaitRefusal(t, refused)
+		awaitRejection(t, refused)
 		wantCode(t, checkSeat(t, leader, victim), dfs.Conflict)
 	})
 }
@@ -343,9 +343,9 @@ func TestOtherGenerationIsRefused(t *testing.T) {
 		for _, n := range others(nodes, late) {
 			generations[n.cfg.Dir].Store(5)
 		}
-		refused := late.refusals()
+		refused := late.rejections()
 		late.start()
-		awaitRefusal(t, refused)
+		awaitRejection(t, refused)
 		for _, n := range others(nodes, late) {
 			if _, err := late.port.Dial(raft.ServerAddress(n.RaftAddr()), virtual.Timeout); dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "generation 5") {
 				t.Errorf("%s talks to another generation: %v", n.cfg.ID, err)
@@ -573,7 +573,7 @@ func TestSnapshotNeedsItsDirectory(t *testing.T) {
 func TestRefusedIsCalledOnceASecond(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		calls := 0
-		r := &refusals{life: newLifecycle(nil), report: func(error) { calls++ }}
+		r := &rejections{life: newLifecycle(nil), report: func(error) { calls++ }}
 		for range 100 {
 			r.note(dfs.Errorf(dfs.Conflict, "no"))
 		}

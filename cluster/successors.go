@@ -58,17 +58,17 @@ func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
 // those could serve, it waits a little for any that is still applying the log, as after a start.
 func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidates []raft.Server, least fitness.Grade) ([]successor, error) {
 	for deadline := time.Now().Add(catchUpTimeout); ; {
-		successors, behind, refusal := l.judge(ctx, candidates, least)
+		successors, behind, rejection := l.judge(ctx, candidates, least)
 		serves := len(successors) > 0 && successors[0].grade >= fitness.Serves
 		if serves || !behind || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, fitnessPoll) != nil {
-			return successors, refusal
+			return successors, rejection
 		}
 	}
 }
 
-// judge asks the candidates once. Behind says that one lacks only progress. Refusal says what those
+// judge asks the candidates once. Behind says that one lacks only progress. Rejection says what those
 // lack that are no successors.
-func (l *leadership) judge(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, refusal error) {
+func (l *leadership) judge(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, rejection error) {
 	responses := l.fitness.probe(ctx, candidates)
 	needs := l.fitness.needs()
 	var reasons []string
@@ -94,11 +94,11 @@ func (l *leadership) judge(ctx context.Context, candidates []raft.Server, least 
 	slices.SortStableFunc(successors, bestFirst)
 	switch why := strings.Join(reasons, "; "); {
 	case silence != nil:
-		refusal = dfs.Errorf(dfs.Unavailable, "%s%w", why, dfs.Private(silence, ""))
+		rejection = dfs.Errorf(dfs.Unavailable, "%s%w", why, dfs.Private(silence, ""))
 	case behind:
-		refusal = dfs.Errorf(dfs.Unavailable, "%s", why)
+		rejection = dfs.Errorf(dfs.Unavailable, "%s", why)
 	default:
-		refusal = dfs.Errorf(dfs.Conflict, "%s", why)
+		rejection = dfs.Errorf(dfs.Conflict, "%s", why)
 	}
-	return successors, behind, refusal
+	return successors, behind, rejection
 }

@@ -56,9 +56,9 @@ func (d *Dashboard) offerArchive(c *request) (any, error) {
 	}
 	checks := c.checks()
 	err = eachRow(rows, func(row *objectError) error {
-		refusal := checks.GetObject(dir, row.Key, "")
-		if !checks.pass(refusal) {
-			row.Message = dfs.MessageOf(refusal)
+		rejection := checks.GetObject(dir, row.Key, "")
+		if !checks.pass(rejection) {
+			row.Message = dfs.MessageOf(rejection)
 		}
 		return nil
 	})

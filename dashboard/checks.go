@@ -25,7 +25,7 @@ type checks struct {
 
 func (c *request) checks() *checks { return &checks{Preflight: c.client.Preflight(c.ctx)} }
 
-// pass takes the result of a check. An error that is no refusal is kept for failure: an outage
+// pass takes the result of a check. An error that is no rejection is kept for failure: an outage
 // must not look like a lack of rights.
 func (k *checks) pass(err error) bool {
 	if err == nil {

@@ -338,7 +338,7 @@ func (d *Dashboard) serve(c *request) (any, error) {
 		case c.r.Method == http.MethodOptions:
 			return nil, preflight(c)
 		case name == "GET session" && d.lacksKey(c.r):
-			return session{Login: true, SignInURL: d.signInURL()}, nil // no refusal: browsers report each as an error
+			return session{Login: true, SignInURL: d.signInURL()}, nil // no rejection: browsers report each as an error
 		case d.routes[name].places == d.signIns:
 			err = d.admitStranger(c)
 		default:

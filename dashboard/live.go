@@ -120,7 +120,7 @@ func (d *Dashboard) live(c *request) (any, error) {
 
 // reporter knows what one viewer has been told.
 type reporter struct {
-	denied bool // the status; each refusal goes into the audit log, so it is not asked for again
+	denied bool // the status; each rejection goes into the audit log, so it is not asked for again
 
 	leader      string       // whose history it was
 	state       health.State // at that time

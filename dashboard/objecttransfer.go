@@ -31,9 +31,9 @@ func planUpload(c *request) (any, error) {
 			plan.Path, plan.Size, plan.Version = o.Path, o.Size, o.Version
 		}
 	}
-	refusal := checks.PutObject(c.path(), key, plan.Exists)
-	if !checks.pass(refusal) {
-		plan.Refusal = dfs.MessageOf(refusal)
+	rejection := checks.PutObject(c.path(), key, plan.Exists)
+	if !checks.pass(rejection) {
+		plan.Rejection = dfs.MessageOf(rejection)
 	}
 	return plan, checks.failure()
 }

@@ -30,8 +30,8 @@ func (c *request) uploadOptions() client.UploadOptions {
 // uploadPlan tells the page what an upload would meet, before the browser sends the file. After a lost
 // response, it tells what has become of the upload.
 type uploadPlan struct {
-	Exists  bool   `json:"exists"` // false for a key that may not look
-	Refusal string `json:"refusal,omitempty"`
+	Exists    bool   `json:"exists"` // false for a key that may not look
+	Rejection string `json:"refusal,omitempty"`
 
 	Path    string `json:"path,omitempty"` // of what exists
 	Size    int64  `json:"size,omitempty"`
@@ -114,7 +114,7 @@ func (c *request) sendFile(name string, length int64) error {
 }
 
 // send answers with the first bytes of a file. The status waits for some, so that a file that
-// cannot be read gets a refusal.
+// cannot be read gets a rejection.
 func (c *request) send(file *client.File, name string, length int64) error {
 	source, stop := read(file, length)
 	defer stop()

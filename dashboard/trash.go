@@ -268,14 +268,14 @@ func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
 
 // restored is the result of a restore of many files.
 type restored struct {
-	Restored int       `json:"restored"`
-	Refused  int       `json:"refused"`
-	Failed   []refusal `json:"failed"`           // the first of those
-	Others   int       `json:"others,omitempty"` // items of the same folders in the trash that were not asked for
-	Files    int64     `json:"files,omitempty"`  // in the items that were restored
+	Restored int         `json:"restored"`
+	Refused  int         `json:"refused"`
+	Failed   []rejection `json:"failed"`           // the first of those
+	Others   int         `json:"others,omitempty"` // items of the same folders in the trash that were not asked for
+	Files    int64       `json:"files,omitempty"`  // in the items that were restored
 }
 
-type refusal struct {
+type rejection struct {
 	Key     string `json:"key"`
 	Message string `json:"message"`
 }
@@ -286,7 +286,7 @@ func (r *restored) add(name string, err error) {
 		return
 	}
 	if r.Refused++; len(r.Failed) < pageSize {
-		r.Failed = append(r.Failed, refusal{name, dfs.MessageOf(err)})
+		r.Failed = append(r.Failed, rejection{name, dfs.MessageOf(err)})
 	}
 }
 
@@ -317,7 +317,7 @@ func (d *Dashboard) restoreTrashRows(c *request) (any, error) {
 		return nil, err
 	}
 	defer d.toTheEnd(c)()
-	result := restored{Failed: []refusal{}, Others: others}
+	result := restored{Failed: []rejection{}, Others: others}
 	for _, s := range spans {
 		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}
 		folder.Report = func(item client.Trashed, _ string, err error) {

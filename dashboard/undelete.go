@@ -71,7 +71,7 @@ func (d *Dashboard) undeleteObjects(c *request) (any, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
 	}
 	defer d.toTheEnd(c)()
-	result := restored{Failed: []refusal{}}
+	result := restored{Failed: []rejection{}}
 	report := func(o undelete.Object, err error) { result.add(o.Key, err) }
 	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report)
 	return result, result.stopped(err)

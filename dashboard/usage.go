@@ -162,7 +162,7 @@ func setQuota(c *request) (any, error) {
 	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
 }
 
-// withWholeNeed has the refusal of an upload by a quota count all of the file. The cluster refuses it at
+// withWholeNeed has the rejection of an upload by a quota count all of the file. The cluster refuses it at
 // the first chunk that does not fit, and knows of no later ones.
 func withWholeNeed(upload func(*request) (any, error)) func(*request) (any, error) {
 	return func(c *request) (any, error) {

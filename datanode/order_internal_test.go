@@ -152,7 +152,7 @@ func TestGenerationsCountBeforeTerms(t *testing.T) {
 
 // Urgent news go at once, but together; and not to those who do not listen.
 func TestUrgentHeartbeats(t *testing.T) {
-	refusal := fails(dfs.Conflict, "dn1 is alive elsewhere")
+	rejection := fails(dfs.Conflict, "dn1 is alive elsewhere")
 	for name, c := range map[string]struct {
 		response responder
 		news     []time.Duration
@@ -162,7 +162,7 @@ func TestUrgentHeartbeats(t *testing.T) {
 		"together":      {yes, []time.Duration{10 * time.Millisecond, 20 * time.Millisecond, 199 * time.Millisecond}, []time.Duration{0, urgentInterval, urgentInterval + 2*time.Second, urgentInterval + 4*time.Second}},
 		"later":         {yes, []time.Duration{time.Second}, []time.Duration{0, time.Second, 3 * time.Second}},
 		"not answered":  {lost, []time.Duration{10 * time.Millisecond}, []time.Duration{0, urgentInterval, urgentInterval + 2*time.Second, urgentInterval + 4*time.Second}},
-		"while refused": {refusal, []time.Duration{10 * time.Millisecond}, []time.Duration{0}},
+		"while refused": {rejection, []time.Duration{10 * time.Millisecond}, []time.Duration{0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 type standing struct {
 	progress *progress // never nil in a node that was opened
 
-	mu       sync.Mutex
-	accepted bool  // since this start; guarded by mu
-	refusal  error // the last word, if it was a refusal of the identity; guarded by mu
+	mu        sync.Mutex
+	accepted  bool  // since this start; guarded by mu
+	rejection error // the last word, if it was a rejection of the identity; guarded by mu
 }
 
 // Standing is what the NameNodes have last said of a DataNode. Before their first word it is
@@ -29,14 +29,14 @@ func (d *DataNode) Standing() Standing {
 	s := d.standing
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Standing{Accepted: s.accepted && s.refusal == nil, Refused: s.refusal != nil, Key: d.enrolment.Key()}
+	return Standing{Accepted: s.accepted && s.rejection == nil, Refused: s.rejection != nil, Key: d.enrolment.Key()}
 }
 
 // isAccepted tells whether the last word of the NameNodes has accepted this node.
 func (s *standing) isAccepted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.accepted && s.refusal == nil
+	return s.accepted && s.rejection == nil
 }
 
 // wasAccepted tells whether the NameNodes have accepted any heartbeat of this process.
@@ -50,35 +50,35 @@ func (s *standing) wasAccepted() bool {
 func (s *standing) accept() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	news := !s.accepted || s.refusal != nil
-	s.accepted, s.refusal = true, nil
+	news := !s.accepted || s.rejection != nil
+	s.accepted, s.rejection = true, nil
 	return news
 }
 
-// refuse notes a refusal, and tells whether that is news.
+// refuse notes a rejection, and tells whether that is news.
 func (s *standing) refuse(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	news := s.refusal == nil || s.refusal.Error() != err.Error()
-	s.refusal = err
+	news := s.rejection == nil || s.rejection.Error() != err.Error()
+	s.rejection = err
 	return news
 }
 
-// refused returns the refusal that is in force, or nil, in words that anybody may
+// refused returns the rejection that is in force, or nil, in words that anybody may
 // read.
 func (s *standing) refused() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return inOwnWords(s.refusal)
+	return inOwnWords(s.rejection)
 }
 
-// inOwnWords says what a refusal means. What the NameNode has said, of other
+// inOwnWords says what a rejection means. What the NameNode has said, of other
 // daemons and where they are, is for the log.
-func inOwnWords(refusal error) error {
-	if refusal == nil {
+func inOwnWords(rejection error) error {
+	if rejection == nil {
 		return nil
 	}
-	code := dfs.CodeOf(refusal)
+	code := dfs.CodeOf(rejection)
 	why := "the NameNodes refuse this DataNode; its log says why"
 	switch code {
 	case dfs.Conflict:
@@ -88,7 +88,7 @@ func inOwnWords(refusal error) error {
 	case dfs.Unreachable:
 		why = "the NameNodes do not reach this DataNode at its advertised address: set -self (on a server, --advertise); its log says more"
 	}
-	return dfs.Errorf(code, "%s%w", why, dfs.Private(refusal, ""))
+	return dfs.Errorf(code, "%s%w", why, dfs.Private(rejection, ""))
 }
 
 // standstill returns which work of this node stands still, or nil.
@@ -99,11 +99,11 @@ func (s *standing) standstill() error {
 	return s.progress.standstill()
 }
 
-// ill returns why a person has to do something: the refusal that is in force, or
+// ill returns why a person has to do something: the rejection that is in force, or
 // work that stands still; or nil.
 func (s *standing) ill() error { return cmp.Or(s.refused(), s.standstill()) }
 
-// check tells why the node takes no chunks: the refusal in force, work that
+// check tells why the node takes no chunks: the rejection in force, work that
 // stands still, or Unavailable before the first accepted heartbeat.
 func (s *standing) check() error {
 	if err := s.ill(); err != nil {

@@ -53,7 +53,7 @@ func (c *CreateBucket) permit(v View) error {
 		return dfs.Errorf(dfs.Invalid, "a bucket gets its lifecycle and CORS rules after it is created")
 	}
 	if inner := v.request(iam.PutObject, dfs.RightAdd, c.Path, ""); len(inner.Above) > 0 && inner.Above[0].Dir != c.Path && v.Denies(inner) {
-		return v.refusal(inner)
+		return v.rejection(inner)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
 	err := cmp.Or(v.demand(q), v.demandImpliedByBucket(c))

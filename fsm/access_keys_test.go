@@ -93,7 +93,7 @@ func TestKeyWithoutGrantsChangesNothing(t *testing.T) {
 	}
 }
 
-// etcd CVE-2026-44283: the refusal of a change is the same whatever stands at the path.
+// etcd CVE-2026-44283: the rejection of a change is the same whatever stands at the path.
 func TestRefusalsTellNothing(t *testing.T) {
 	r := securedRig(t)
 	k := r.key("k", "write:/t1")

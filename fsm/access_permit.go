@@ -107,11 +107,11 @@ func (v View) demandDeparture(path, to dfs.Path) error {
 	if missing != nil {
 		return nil
 	}
-	refusal := v.demandScheduled(dir, path)
-	if refusal != nil && !to.IsZero() && v.keepsScheduledSafe(path, to) {
-		refusal = nil
+	rejection := v.demandScheduled(dir, path)
+	if rejection != nil && !to.IsZero() && v.keepsScheduledSafe(path, to) {
+		rejection = nil
 	}
-	return cmp.Or(v.demandQuotas(dir, path), refusal)
+	return cmp.Or(v.demandQuotas(dir, path), rejection)
 }
 
 // demandQuotas judges the quotas that leave or reach a path along with a directory.

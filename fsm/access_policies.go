@@ -58,7 +58,7 @@ func (v View) Demand(right dfs.Right, path dfs.Path) error {
 	if right > dfs.RightWrite {
 		return cmp.Or(v.Rights.Demand(right, path), v.demandOpen(path))
 	}
-	return v.refusal(v.refused(right, path, v.needsOf))
+	return v.rejection(v.refused(right, path, v.needsOf))
 }
 
 // needsOf returns what a right at a path stands for.
@@ -194,34 +194,34 @@ func (v View) demand(q *access.Request) error {
 	if v.Allows(q) {
 		return nil
 	}
-	return v.refusal(q)
+	return v.rejection(q)
 }
 
 // undenied is demand for a request that needs no allow of its own.
 func (v View) undenied(q *access.Request) error {
 	if v.Denies(q) {
-		return v.refusal(q)
+		return v.rejection(q)
 	}
 	return nil
 }
 
-// refusal says that a request is forbidden to a caller who may know of its bucket, and to others
+// rejection says that a request is forbidden to a caller who may know of its bucket, and to others
 // that there is nothing. A gateway is told that it is forbidden, in the same words whatever is at the
 // path. It is nil for nil.
-func (v View) refusal(q *access.Request) error {
+func (v View) rejection(q *access.Request) error {
 	if q == nil {
 		return nil
 	}
 	err := v.Rights.Demand(q.Right, q.Path)
 	switch {
 	case v.hidesUndo(q.Path):
-		return v.undoRefusal(q.Right, q.Path)
+		return v.undoRejection(q.Right, q.Path)
 	case q.Closed != nil:
 		return q.Closed
 	case v.Key() == dfs.Anonymous:
 		return cmp.Or(err, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
 	case v.narrowed(q) && (dfs.CodeOf(err) != dfs.NotFound || v.knowsOf(q)):
-		return sessionRefusal(q.Action, q.Path)
+		return sessionRejection(q.Action, q.Path)
 	case err == nil:
 		return dfs.Errorf(dfs.Forbidden, "a policy denies %s on %s to key %s, or may deny it below", cmp.Or(q.Action, "this"), q.Path, v.Key())
 	case dfs.CodeOf(err) != dfs.NotFound:
@@ -234,7 +234,7 @@ func (v View) refusal(q *access.Request) error {
 	return err
 }
 
-// knowsOf tells whether a refusal may say that it is one.
+// knowsOf tells whether a rejection may say that it is one.
 func (v View) knowsOf(q *access.Request) bool {
 	if v.seesMissing(q) {
 		return false
@@ -326,7 +326,7 @@ func (v View) DemandListing(dir dfs.Path, prefix string, shallow bool) error {
 	if isUploadDir(dir) {
 		return cmp.Or(v.demandRead(dir), v.demandUploadAction(iam.ListMultipartUploadParts, dir))
 	}
-	return v.refusal(v.refused(dfs.RightRead, dir, func(right dfs.Right, dir dfs.Path) []need {
+	return v.rejection(v.refused(dfs.RightRead, dir, func(right dfs.Right, dir dfs.Path) []need {
 		q := v.request(iam.ListBucket, right, dir, "/"+prefix)
 		if shallow {
 			q.Delimiter = "/"

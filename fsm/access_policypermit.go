@@ -22,7 +22,7 @@ func (v View) isFile(path dfs.Path) bool {
 // demandDelete is Demand for taking away what is at a path.
 func (v View) demandDelete(path dfs.Path) error {
 	v = v.upTo(allButFile)
-	return v.refusal(v.refused(dfs.RightWrite, path, v.needsOfDelete))
+	return v.rejection(v.refused(dfs.RightWrite, path, v.needsOfDelete))
 }
 
 func (v View) needsOfDelete(right dfs.Right, path dfs.Path) (needs []need) {
@@ -91,7 +91,7 @@ func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) e
 		if action != "" {
 			q := v.requestAt(action, dfs.RightWrite, path, n)
 			if v.Denies(q) || action == iam.PutObjectTagging && v.state.level >= dfs.Level012 && !v.Allows(q) {
-				return v.refusal(q)
+				return v.rejection(q)
 			}
 		}
 	}
@@ -199,7 +199,7 @@ func (v View) demandObject(action string, right dfs.Right, bucket dfs.Path, key 
 	if q.Action == iam.GetObject && (n == nil || n.IsDeleteMarker()) && v.Allows(v.objectRequest(iam.ListBucket, right, bucket, key, nil)) && !v.Denies(q) {
 		return (&ObjectRef{Bucket: bucket, Key: key}).missing() // as a listing would show
 	}
-	return v.objectRefusal(q, bucket)
+	return v.objectRejection(q, bucket)
 }
 
 func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) *access.Request {
@@ -215,15 +215,15 @@ func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key
 	return q
 }
 
-// objectRefusal tells a caller who could make a bucket that it is missing.
-func (v View) objectRefusal(q *access.Request, bucket dfs.Path) error {
+// objectRejection tells a caller who could make a bucket that it is missing.
+func (v View) objectRejection(q *access.Request, bucket dfs.Path) error {
 	if _, err := v.state.tree.Bucket(bucket); err != nil && q.Closed == nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
 		return err
 	}
 	if q.Closed == nil && q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) && !v.narrowed(q) {
 		return dfs.Errorf(dfs.Forbidden, "the versions of objects are not public; this needs a key with %s:%s", q.Right, q.Path)
 	}
-	return v.refusal(q)
+	return v.rejection(q)
 }
 
 // demandListing needs a grant on the directory of the prefix, which also holds the names that begin alike.
@@ -232,7 +232,7 @@ func (v View) demandListing(action string, bucket dfs.Path, query tree.ObjectQue
 	q := v.objectRequest(action, dfs.RightRead, bucket, query.Prefix, nil)
 	q.Path, q.Delimiter, q.Above = dir, query.Delimiter, v.state.scopesOf(originalOf(dir))
 	if !v.Allows(q) {
-		return v.objectRefusal(q, bucket)
+		return v.objectRejection(q, bucket)
 	}
 	return v.undenied(v.requestBelow(*q))
 }

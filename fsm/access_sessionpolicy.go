@@ -12,7 +12,7 @@ import (
 
 // The actions that only the session policy of a temporary credential has to allow: see access.Rights.Strict.
 
-func sessionRefusal(action string, path dfs.Path) error {
+func sessionRejection(action string, path dfs.Path) error {
 	return dfs.Errorf(dfs.Forbidden, "the session policy of this credential does not allow %s on %s", cmp.Or(action, "this"), path)
 }
 
@@ -23,7 +23,7 @@ func (v View) narrowed(q *access.Request) bool {
 
 func (v View) demandOfSession(q *access.Request) error {
 	if v.Strict() && !v.SessionPermits(q) {
-		return sessionRefusal(q.Action, q.Path)
+		return sessionRejection(q.Action, q.Path)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (v View) demandImplied(attributes dfs.Attributes, bucket dfs.Path, key stri
 }
 
 // demandImpliedByBucket is for the tags of a new bucket, and for its object lock. Later commands
-// enable that, and their refusal would leave a bucket without it.
+// enable that, and their rejection would leave a bucket without it.
 func (v View) demandImpliedByBucket(c *CreateBucket) (err error) {
 	var actions []string
 	tags, _ := c.Attributes.Get(dfs.AttrTags)

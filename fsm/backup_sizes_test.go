@@ -140,7 +140,7 @@ func TestWhoSeesTheSizesOfSnapshots(t *testing.T) {
 	for _, c := range []struct {
 		by   access.Caller
 		want []string
-		home int64 // of alice; -1 for a refusal
+		home int64 // of alice; -1 for a rejection
 	}{
 		{access.Caller{}, []string{fmt.Sprint("all ", size), "bobs 0", "trashed 0"}, size},
 		{alice, []string{"all"}, size},

@@ -17,8 +17,8 @@ import (
 // hidesUndo is asked before any grant or policy.
 func (v View) hidesUndo(path dfs.Path) bool { return !v.Admin() && v.state.tree.InUndo(path) }
 
-// undoRefusal is what the caller would get if the snapshot did not exist.
-func (v View) undoRefusal(right dfs.Right, path dfs.Path) error {
+// undoRejection is what the caller would get if the snapshot did not exist.
+func (v View) undoRejection(right dfs.Right, path dfs.Path) error {
 	return cmp.Or(v.Rights.Demand(right, path), dfs.Errorf(dfs.NotFound, "there is no %s", path))
 }
 

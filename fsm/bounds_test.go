@@ -93,7 +93,7 @@ func TestRememberedAnswersAreSmall(t *testing.T) {
 	if err != nil || first.Path != deep || first.Parent != 0 {
 		t.Fatalf("%+v, %v", first, err)
 	}
-	_, refusal := r.applyAs("mkdir", &Mkdir{Path: r.path(deep)})
+	_, rejection := r.applyAs("mkdir", &Mkdir{Path: r.path(deep)})
 	if _, err := r.applyAs("beat", &Heartbeats{Reports: []NodeReport{{Node: 1, Incarnation: 1, Seq: 1, Count: 5}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestRememberedAnswersAreSmall(t *testing.T) {
 	}
 	_, again := r.applyAs("mkdir", &Mkdir{Path: r.path(deep)})
 	message := dfs.MessageOf(again)
-	if whole := dfs.MessageOf(refusal); dfs.CodeOf(again) != dfs.CodeOf(refusal) || len(message) > request.MaxSentence || !utf8.ValidString(message) ||
+	if whole := dfs.MessageOf(rejection); dfs.CodeOf(again) != dfs.CodeOf(rejection) || len(message) > request.MaxSentence || !utf8.ValidString(message) ||
 		!strings.HasPrefix(whole, message[:40]) || !strings.HasSuffix(whole, message[len(message)-40:]) {
 		t.Errorf("the refusal is %q again, first %q", message, whole)
 	}

@@ -431,7 +431,7 @@ func busyRig(t testing.TB) *rig {
 		&Heartbeats{Reports: []NodeReport{{Node: 3, Incarnation: 1, Seq: 1, Count: 7}}},
 		&Purge{Limit: 1},
 	} {
-		_, _ = r.applyAs(dfs.RequestID(fmt.Sprintf("request-%d", i)), c) // refusals are remembered, too
+		_, _ = r.applyAs(dfs.RequestID(fmt.Sprintf("request-%d", i)), c) // rejections are remembered, too
 	}
 	return r
 }

@@ -156,7 +156,7 @@ func TestPutFileRefusals(t *testing.T) {
 			c := stock.put("/d/f", stock.chunks[1])
 			test.change(c)
 			r.refused(test.code, c)
-			r.must(stock.put("/d/f", stock.chunks[1])) // a refusal spoils nothing
+			r.must(stock.put("/d/f", stock.chunks[1])) // a rejection spoils nothing
 		})
 	}
 }

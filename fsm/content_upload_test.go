@@ -188,7 +188,7 @@ func TestCommitRefusals(t *testing.T) {
 				c.Final = final
 				test.change(c)
 				r.refused(test.code, c)
-				r.must(u.commit()) // a refusal spoils nothing
+				r.must(u.commit()) // a rejection spoils nothing
 			})
 		}
 	}

@@ -390,7 +390,7 @@ func TestDocumentsAreWhatEncodingJSONWrites(t *testing.T) {
 		m := New(nil)
 		d := newDriver(t, m)
 		for i := range *stepsFlag {
-			_, _ = m.Apply(uint64(i+1), d.next()) // refusals are fine
+			_, _ = m.Apply(uint64(i+1), d.next()) // rejections are fine
 			if i%100 == 0 {
 				sameAsReference(t, m.Freeze())
 			}

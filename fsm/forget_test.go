@@ -253,7 +253,7 @@ func TestSweepingMeanwhile(t *testing.T) {
 	index := uint64(0)
 	apply := func(entry []byte) {
 		index++
-		_, _ = m.ApplyGroup(index, entry) // refusals are fine
+		_, _ = m.ApplyGroup(index, entry) // rejections are fine
 	}
 	apply(Encode(&RaiseLevel{Level: MaxLevel, Needs: "0.2.0"}, "", epoch))
 	swept := 0

@@ -17,7 +17,7 @@ import (
 )
 
 // FuzzApply applies an arbitrary entry to machines with some of everything, at the
-// first level and at the highest: no panic, the invariants hold, and a refusal
+// first level and at the highest: no panic, the invariants hold, and a rejection
 // changes nothing.
 func FuzzApply(f *testing.F) {
 	for _, c := range everyCommand(f) {
@@ -56,7 +56,7 @@ func applyFuzzed(t *testing.T, snapshot, data []byte) {
 	if err == nil && len(results) != len(entries) {
 		t.Fatalf("%d commands have %d outcomes", len(entries), len(results))
 	}
-	mayChange := false // a refusal is remembered, too
+	mayChange := false // a rejection is remembered, too
 	for i := range results {
 		mayChange = mayChange || results[i].Err == nil || entries[i].Request != ""
 	}

@@ -311,7 +311,7 @@ func TestGarbageForEver(t *testing.T) {
 	before, most := m.Freeze(), 0
 	for i := range *stepsFlag {
 		index := uint64(i + 1)
-		_, _ = m.Apply(index, d.next()) // refusals are fine
+		_, _ = m.Apply(index, d.next()) // rejections are fine
 		s := m.Freeze()
 		s.GarbageAfter(0, func(g Garbage) bool {
 			if since, was := before.store.Garbage.Get(g.ID); was && since != g.Since || !was && g.Since != index {

@@ -159,7 +159,7 @@ func goldenState(t *testing.T, level uint64) *State {
 			&Mkdir{Path: r.path("/d/e/f/g"), Parents: true},
 		} {
 			request := RequestInfo{ID: dfs.RequestID(fmt.Sprintf("asked-%d", i)), Digest: uint64(i + 1)}
-			_, _ = r.applyEntry(EncodeRequest(c, request, r.now)) // refusals are remembered, too
+			_, _ = r.applyEntry(EncodeRequest(c, request, r.now)) // rejections are remembered, too
 		}
 		return r.m.Freeze()
 	case 3:

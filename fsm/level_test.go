@@ -262,7 +262,7 @@ func TestSeatMember(t *testing.T) {
 func TestSupersedes(t *testing.T) {
 	for _, test := range []struct {
 		i, known Incarnation
-		want     string // of the refusal; "" for none
+		want     string // of the rejection; "" for none
 	}{
 		{Incarnation{Count: 1, Nonce: 7}, Incarnation{}, ""},
 		{Incarnation{Count: 1, Nonce: 7}, Incarnation{Count: 1, Nonce: 7}, ""},

@@ -230,7 +230,7 @@ func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 	recalled := 0
 	for range *stepsFlag / 30 {
 		for range 20 {
-			_, _ = r.apply(d.command()) // refusals are fine
+			_, _ = r.apply(d.command()) // rejections are fine
 		}
 		var holder access.Caller
 		session, _ := r.apply(&TakeLease{Seconds: 30})
@@ -243,8 +243,8 @@ func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 		before := reliedOn(r.m.Freeze(), top)
 		for i := 0; i < 60 && err == nil && len(r.m.Freeze().Delegations()) > 0; i++ {
 			c := d.command()
-			_, refusal := r.apply(c)
-			if errors.As(refusal, new(*Delegated)) {
+			_, rejection := r.apply(c)
+			if errors.As(rejection, new(*Delegated)) {
 				recalled++
 			}
 			after := reliedOn(r.m.Freeze(), top)

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Delegated is the refusal of a command that conflicts with delegations. It is not remembered: the leader
+// Delegated is the rejection of a command that conflicts with delegations. It is not remembered: the leader
 // recalls them, and proposes the command again.
 type Delegated struct{ Tokens []uint64 }
 

@@ -16,7 +16,7 @@ func TestExchangeNames(t *testing.T) {
 	r.must(&SetQuota{r.path("/shared"), dfs.Quota{Files: 1}})
 	r.must(&TakeSnapshot{r.path("/scratch"), "before"})
 	file, dir := r.stat("/shared/f").Inode, r.stat("/scratch/d").Inode
-	for _, refusal := range []struct {
+	for _, rejection := range []struct {
 		code dfs.Code
 		a, b string
 	}{
@@ -25,8 +25,8 @@ func TestExchangeNames(t *testing.T) {
 		{dfs.Forbidden, "/shared/f", "/backup/f"},
 		{dfs.OverQuota, "/shared/f", "/scratch/two"},
 	} {
-		r.as(k, refusal.code, r.exchange(refusal.a, refusal.b))
-		r.as(k, refusal.code, r.exchange(refusal.b, refusal.a))
+		r.as(k, rejection.code, r.exchange(rejection.a, rejection.b))
+		r.as(k, rejection.code, r.exchange(rejection.b, rejection.a))
 	}
 	r.as(k, "", r.exchange("/shared/f", "/shared/f"))
 	r.as(k, "", r.exchange("/shared/f", "/scratch/d")) // the quota is full, and stays so

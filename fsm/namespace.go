@@ -77,8 +77,8 @@ func (c *Mkdir) settleACL(tx *transaction) error {
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	terms := orZero(c.Terms)
 	at, err := tx.tree.PlaceBelow(c.Path, c.Parents)
-	attributes, refusal := dfs.Attributes("").Change(terms.Attributes, nil)
-	if err := cmp.Or(err, refusal, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+	attributes, rejection := dfs.Attributes("").Change(terms.Attributes, nil)
+	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
 	bare := !attributes.HasPermissions()
@@ -388,7 +388,7 @@ func (c *SetAttributes) permit(v View) error {
 		q := v.requestAt(action, dfs.RightWrite, path, n)
 		q.Name = strings.TrimSuffix(q.Name, "/")
 		if action != "" && !v.Allows(q) {
-			return cmp.Or(edit, v.refusal(q))
+			return cmp.Or(edit, v.rejection(q))
 		}
 	}
 	if n.Directory {

@@ -48,15 +48,15 @@ func (tx *transaction) checkLinked(n *tree.Inode, from, to dfs.Path) error {
 
 // checkOwnAttributes judges the tags and the ACL of a file as if they were set at path.
 func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
-	refusal := tx.acting.demandTagsOf(n, path)
+	rejection := tx.acting.demandTagsOf(n, path)
 	text, _ := n.Attributes().Get(dfs.AttrACL)
 	switch acl, err := iam.ParseACL(text); {
 	case err != nil: // it allows nothing
-		return refusal
+		return rejection
 	case acl.Public() && access.BlockOf(tx.scopesOf(path)).BlockPublicAcls:
 		return dfs.Errorf(dfs.Forbidden, "the file has a public ACL, which a public access block forbids at %s; copy it, since a copy has no ACL", path)
 	}
-	return cmp.Or(refusal, tx.demandSharing(n.Attributes(), path.Parent(), path.Name(), nil))
+	return cmp.Or(rejection, tx.demandSharing(n.Attributes(), path.Parent(), path.Name(), nil))
 }
 
 // checkAnyAttributes is checkOwnAttributes for a tree, or a file with several names.
@@ -98,7 +98,7 @@ func (v View) demandAny(action string, n *tree.Inode, path dfs.Path, needs func(
 	if v.Allows(q) || !v.state.mayHold(n, needs) {
 		return nil
 	}
-	return v.refusal(q)
+	return v.rejection(q)
 }
 
 func (v View) demandAnyTags(n *tree.Inode, path dfs.Path) error {
@@ -134,16 +134,16 @@ func (v View) demandTagsOf(n *tree.Inode, to dfs.Path) error {
 
 // demandRulesOf keeps a tree from bringing lifecycle rules to where a policy denies setting any.
 func (v View) demandRulesOf(top *tree.Inode, to dfs.Path) error {
-	refusal := v.demandSettings(to, "", dfs.AttrLifecycle)
+	rejection := v.demandSettings(to, "", dfs.AttrLifecycle)
 	hasRules := func(dir *tree.Inode) bool {
 		_, has := dir.Attributes().Get(dfs.AttrLifecycle)
 		return has
 	}
-	if refusal == nil || hasRules(top) {
-		return refusal
+	if rejection == nil || hasRules(top) {
+		return rejection
 	}
 	if found, known := v.state.tree.SearchBelow(top, maxRestoreSearch, hasRules); found || !known {
-		return refusal
+		return rejection
 	}
 	return nil
 }

@@ -123,8 +123,8 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		return Result{ID: job, More: true}, nil
 	}
 	at, err := tx.placeFor(top, c.From, c.To, &c.Placing, false)
-	buckets, refusal := tx.revivals(c, job)
-	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To), refusal); err != nil {
+	buckets, rejection := tx.revivals(c, job)
+	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To), rejection); err != nil {
 		return Result{}, err
 	}
 	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {

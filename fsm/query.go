@@ -154,7 +154,7 @@ func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, m
 }
 
 // Response returns what the request was answered, if it is remembered. An ID that
-// was used to ask for something else gets the refusal that Apply would give.
+// was used to ask for something else gets the rejection that Apply would give.
 func (s *State) Response(request RequestInfo, command Command) (result Result, err error, known bool) {
 	r, ok := s.requests.Get(request.ID)
 	if !ok || request.ID == "" {

@@ -559,7 +559,7 @@ func TestChunksAreUsedOnce(t *testing.T) {
 		if d.rng.IntN(500) == 0 {
 			d.renew(m)
 		}
-		results, _ := m.ApplyGroup(index, d.next()) // refusals are fine
+		results, _ := m.ApplyGroup(index, d.next()) // rejections are fine
 		for _, o := range results {
 			if o.Err != nil || o.Result.Index != index || o.Result.Count == 0 || o.Result.Upload == 0 {
 				continue
@@ -633,7 +633,7 @@ func TestFrozenStateStaysAsItIs(t *testing.T) {
 		}
 	})
 	for i := range *stepsFlag {
-		_, _ = live.ApplyGroup(uint64(i+1), d.next()) // refusals are fine
+		_, _ = live.ApplyGroup(uint64(i+1), d.next()) // rejections are fine
 		if i%every == 0 {
 			frozen := live.Freeze()
 			wg.Go(func() { written[i/every] = bothDocuments(t, frozen) })

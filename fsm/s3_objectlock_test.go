@@ -93,7 +93,7 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 			continue
 		}
 		tried[numberOf(command)] = true
-		_, _ = r.applyEntry(entry) // refusals are fine
+		_, _ = r.applyEntry(entry) // rejections are fine
 		if d.chance(500) {
 			r.m = restored(t, r.m)
 			d.m = r.m

@@ -29,7 +29,7 @@ func (r *ObjectRef) code(x *codec.Coder) {
 	x.VersionID(&r.Version)
 }
 
-// missing is the refusal for a version that is not there.
+// missing is the rejection for a version that is not there.
 func (r *ObjectRef) missing() error {
 	if r.Version != 0 {
 		return dfs.Errorf(dfs.NoSuchVersion, "%.200q in %s has no version %s", r.Key, r.Bucket, r.Version)

@@ -40,7 +40,7 @@ func (v View) demandBypass(ref *ObjectRef, release Release, n *tree.Inode) error
 func (v View) demandRelease(action string, ref *ObjectRef, n *tree.Inode) error {
 	q := v.objectRequest(action, dfs.RightOwn, ref.Bucket, ref.Key, n)
 	if v.Denies(q) {
-		return v.refusal(q)
+		return v.rejection(q)
 	}
 	_, locked := v.state.tree.BucketAround(q.Path)
 	q.Above = slices.DeleteFunc(q.Above, func(s access.Scope) bool { return !locked.Within(s.Dir) })

@@ -124,9 +124,9 @@ func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, pa
 	changed := *old
 	changed.Implicit = false
 	changed.SetAttributes(next)
-	if refusal := checkAttributes(old, next, path.String()); refusal != nil {
+	if rejection := checkAttributes(old, next, path.String()); rejection != nil {
 		if tx.level < dfs.SavesLevel || !tx.tree.RetainsByDefault(old) || !old.Attributes().SameObject(next) {
-			return refusal
+			return rejection
 		}
 		age := tx.clock - old.MTime
 		beforeSetClock := age < 0 && tx.level >= dfs.ClockLevel

@@ -58,7 +58,7 @@ func (c *ApplyPolicy) apply(tx *transaction) (result Result, _ error) {
 	finder := newGapFinder(tx.acting, top, c.Mode)
 	for _, key := range c.Records {
 		gap, found := finder.find(key, tx.tree.FileRecord(key))
-		if !found || gap.Own || gap.Refusal != nil {
+		if !found || gap.Own || gap.Rejection != nil {
 			continue
 		}
 		tx.store.AbandonWeaker(tx.now(), gap.Wanted)
@@ -73,11 +73,11 @@ func (c *ApplyPolicy) apply(tx *transaction) (result Result, _ error) {
 
 // PolicyGap is a file, a version or a file of a snapshot whose replication is not that of its policy.
 type PolicyGap struct {
-	Record  tree.RecordKey
-	Wanted  int
-	Own     bool  // a user has chosen its replication, which stays
-	Refusal error // why it cannot change
-	file    *tree.Inode
+	Record    tree.RecordKey
+	Wanted    int
+	Own       bool  // a user has chosen its replication, which stays
+	Rejection error // why it cannot change
+	file      *tree.Inode
 }
 
 // Bytes returns the size of the file without its holes.
@@ -160,7 +160,7 @@ func (f gapFinder) find(key tree.RecordKey, n *tree.Inode) (PolicyGap, bool) {
 	}
 	gap := PolicyGap{Record: key, Wanted: wanted, Own: n.OwnReplication(), file: n}
 	if key.Died == 0 && !gap.Own {
-		gap.Refusal = f.check(n, wanted)
+		gap.Rejection = f.check(n, wanted)
 	}
 	return gap, true
 }

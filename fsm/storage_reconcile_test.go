@@ -144,7 +144,7 @@ func TestApplyPolicy(t *testing.T) {
 				t.Errorf("the replications are %v, want %v", got, test.want)
 			}
 			r.view(access.Caller{}).PolicyGaps(r.path("/d"), test.mode, func(gap PolicyGap) bool {
-				if !gap.Own && gap.Refusal == nil {
+				if !gap.Own && gap.Rejection == nil {
 					t.Errorf("%+v is left", gap)
 				}
 				return true

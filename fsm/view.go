@@ -144,7 +144,7 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
 func (v View) Stat(path dfs.Path) (Entry, error) {
 	if v.hidesUndo(path) {
-		return Entry{}, v.undoRefusal(dfs.RightRead, path)
+		return Entry{}, v.undoRejection(dfs.RightRead, path)
 	}
 	hidden := v.upTo(onlyWay).demandRead(path)
 	if dfs.ReasonOf(hidden) == dfs.Closed {
@@ -173,7 +173,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
 	if v.Strict() && v.operation().ListsBuckets {
 		if !v.SessionListsBuckets(path) {
-			return nil, false, sessionRefusal(iam.ListAllMyBuckets, path)
+			return nil, false, sessionRejection(iam.ListAllMyBuckets, path)
 		}
 		v.Rights = v.WithoutSession()
 	}

@@ -125,7 +125,7 @@ type Exchange struct {
 }
 
 // run serves the request, unless there is a reason to refuse it already.
-func (x *Exchange) run(protocol Protocol, refusal error) {
+func (x *Exchange) run(protocol Protocol, rejection error) {
 	var err error
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
@@ -134,7 +134,7 @@ func (x *Exchange) run(protocol Protocol, refusal error) {
 		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
 		x.w.WriteHeader(http.StatusContinue)
 	}
-	err = cmp.Or(err, refusal)
+	err = cmp.Or(err, rejection)
 	if err == nil && x.gateway.LocalOnly() && edge.CheckLocal(x.Request, x.gateway.hosts) != nil {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}

@@ -118,7 +118,7 @@ func Open(ctx context.Context, config Config) (*Gateway, error) {
 		g.Close()
 		return nil, err
 	}
-	if g.Keyless() || g.HasCredential() { // the NameNodes would count each look as a refusal
+	if g.Keyless() || g.HasCredential() { // the NameNodes would count each look as a rejection
 		g.tasks.Go(g.watchQuorum)
 	}
 	return g, nil

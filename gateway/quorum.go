@@ -62,7 +62,7 @@ func (g *Gateway) hearsOfLeader() bool {
 	return group.Leader != nil
 }
 
-// leaderResponds waits for a leader that has a quorum. A refusal is a response.
+// leaderResponds waits for a leader that has a quorum. A rejection is a response.
 func (g *Gateway) leaderResponds(patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(g.ctx, patience)
 	defer cancel()

@@ -105,7 +105,7 @@ func (r Root) Name(full string) string {
 // Is tells whether a path in the cluster is the root.
 func (r Root) Is(full dfs.Path) bool { return full == r.dir }
 
-// ExplainMissing is for a download that has found nothing. It returns the refusal of a key that may only
+// ExplainMissing is for a download that has found nothing. It returns the rejection of a key that may only
 // upload there, or else missing. Clients look before they upload, so a look of that key never finds anything.
 func (u User) ExplainMissing(ctx context.Context, path string, missing error) error {
 	if _, err := u.Usage(ctx, path); errors.Is(err, client.ErrForbidden) {

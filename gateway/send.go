@@ -24,7 +24,7 @@ const (
 var errSlowClient = errors.New("the client is slow")
 
 // Send answers with a range of a file. The status waits for the first bytes, so that a file that
-// cannot be read gets a refusal.
+// cannot be read gets a rejection.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
 	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
 		whole := shortBodies.Get().(*bytes.Buffer)

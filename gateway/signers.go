@@ -96,9 +96,9 @@ func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, e
 
 func (g *Gateway) askSigners(accessKey string, known bool) (all []Signer, err error) {
 	if !known {
-		done, refusal := g.admitLookup(accessKey)
-		if refusal != nil {
-			return nil, refusal
+		done, rejection := g.admitLookup(accessKey)
+		if rejection != nil {
+			return nil, rejection
 		}
 		defer func() { done(err) }()
 	}
@@ -161,7 +161,7 @@ func (g *Gateway) Vouch(ctx context.Context, user User, password, remote string,
 		known, err := credential.ParseKey(text)
 		return err == nil && known.Secret.Equal(shown.Secret)
 	})
-	if !found { // with its own key, the user gets the NameNodes' refusal
+	if !found { // with its own key, the user gets the NameNodes' rejection
 		if dfs.CodeOf(err) == dfs.NotFound {
 			err = nil
 		}

@@ -25,7 +25,7 @@ func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, 
 			err := fs.create(ctx, t, in, text, out)
 			switch {
 			case errors.Is(err, client.ErrForbidden) && canUpload(in.Flags):
-				return syscall.EACCES // the uploader tries next, and logs its own refusal
+				return syscall.EACCES // the uploader tries next, and logs its own rejection
 			case in.Flags&syscall.O_EXCL != 0:
 				return err
 			case errors.Is(err, client.ErrExists): // somebody else was faster

@@ -42,7 +42,7 @@ func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) f
 
 // isHidden tells whether the key has no right at a path. The cluster then calls its inode stale, as if that were deleted.
 func isHidden(ctx context.Context, c *client.Client, path string) bool {
-	if _, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !waiting.IsRefusal(err) {
+	if _, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !waiting.IsRejection(err) {
 		return false
 	}
 	return errors.Is(c.Preflight(ctx).Put(path, client.Amount{}, true), client.ErrForbidden) // a key that may only add sees no file either

@@ -55,7 +55,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 			return result, fuse.OK
 		}
 		// An error would be SIGBUS, for a page that collectMapped has taken from the program, or while a login has ended.
-		refused := waiting.IsRefusal(err) && h.Reader() != nil
+		refused := waiting.IsRejection(err) && h.Reader() != nil
 		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
 		// Of a thread in another PID namespace, only that it has some signal is known.
 		if !waits || givesUp(in.Pid) || in.Pid == 0 && isClosed(interrupted) || fs.ctx.Err() != nil {

@@ -55,12 +55,12 @@ func beginReplacement(config *Config) (*replacement, error) {
 func (r *replacement) clone() (id string, _ error) {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, r.staging, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
-		return "", r.refusal(err)
+		return "", r.rejection(err)
 	}
 	r.tree = os.NewFile(uintptr(tree), r.staging)
 	info, err := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", tree))
 	if err != nil {
-		return "", r.refusal(err)
+		return "", r.rejection(err)
 	}
 	_, rest, _ := strings.Cut(string(info), "mnt_id:\t")
 	id, _, _ = strings.Cut(rest, "\n")
@@ -79,7 +79,7 @@ func (r *replacement) complete(lockHolders func(root string) ([]string, error)) 
 		return err
 	}
 	if err := unix.MoveMount(int(r.tree.Fd()), "", unix.AT_FDCWD, r.dir, unix.MOVE_MOUNT_F_EMPTY_PATH|moveMountBeneath); err != nil {
-		return r.refusal(err)
+		return r.rejection(err)
 	}
 	return unmount(r.dir, true)
 }
@@ -127,7 +127,7 @@ func isFenced(dir string) bool {
 	return errors.Is(err, unix.EIO)
 }
 
-func (r *replacement) refusal(cause error) error {
+func (r *replacement) rejection(cause error) error {
 	return dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced (%w), which needs Linux 6.5; stop its programs, run `dfs umount %[1]s`, and mount again", r.dir, cause)
 }
 

@@ -44,16 +44,16 @@ type session struct {
 
 	calls chan struct{} // held while the lease is renewed or replaced
 
-	mu      sync.Mutex
-	token   uint64   // 0 while there is none
-	file    *os.File // of the token; nil if it has none
-	renewed time.Time
-	denial  error         // of the last request for one; nil if that has succeeded
-	refusal error         // of the last renewal, for the sake of the key; may be nil
-	awake   time.Duration // on the clock, when the process was last seen running
-	sleeps  int
-	pins    map[uint64]*pin // by inode
-	revoked []uint64        // the inodes that it has lost, as of the last renewal; sorted
+	mu        sync.Mutex
+	token     uint64   // 0 while there is none
+	file      *os.File // of the token; nil if it has none
+	renewed   time.Time
+	denial    error         // of the last request for one; nil if that has succeeded
+	rejection error         // of the last renewal, for the sake of the key; may be nil
+	awake     time.Duration // on the clock, when the process was last seen running
+	sleeps    int
+	pins      map[uint64]*pin // by inode
+	revoked   []uint64        // the inodes that it has lost, as of the last renewal; sorted
 }
 
 // pin is a file that is open, or was until lately.
@@ -88,11 +88,11 @@ func (s *session) Term() openfile.Term {
 	return openfile.Term{Token: s.token, Sleeps: s.sleeps}
 }
 
-// Refusal implements openfile.Session.
-func (s *session) Refusal() error {
+// Rejection implements openfile.Session.
+func (s *session) Rejection() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refusal
+	return s.rejection
 }
 
 // isPossible tells whether the mount has a session or can get one later. An anonymous client cannot, and can never write.
@@ -132,11 +132,11 @@ func (s *session) Renew(ctx context.Context) uint64 {
 		return s.current()
 	}
 	token, began := s.current(), time.Now()
-	var refusal error
+	var rejection error
 	if token != 0 {
 		err := s.sendRenewal(ctx, token, 0)
 		if errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden) {
-			refusal = err
+			rejection = err
 		}
 		if errors.Is(err, client.ErrConflict) {
 			s.log.Warn("the session has ended: its locks are lost, and so are open files that were moved or deleted", "error", err)
@@ -151,11 +151,11 @@ func (s *session) Renew(ctx context.Context) uint64 {
 		token = lease.Token
 		s.noteDenial(err)
 		if errors.Is(err, client.ErrUnauthenticated) && clientcore.Of(s.c).HasCredential() {
-			refusal = err
+			rejection = err
 		}
 	}
 	s.mu.Lock()
-	s.refusal = refusal
+	s.rejection = rejection
 	s.mu.Unlock()
 	s.set(token, began)
 	return token

@@ -18,8 +18,8 @@ const aliveAttribute = "security.alive" // is read to learn whether the process 
 
 // attributeOf returns the attribute that stores an extended attribute other than an ACL.
 func attributeOf(name string) (string, fuse.Status) {
-	attribute, refusal := posix.AttributeOf(name)
-	return attribute, fuse.Status(refusal)
+	attribute, rejection := posix.AttributeOf(name)
+	return attribute, fuse.Status(rejection)
 }
 
 // fill returns the size also when there is no room: that is how programs ask for it.

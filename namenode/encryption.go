@@ -23,7 +23,7 @@ import (
 
 const (
 	encryptionInterval = 2 * time.Second // between looks at whether the cluster requires it
-	maxNamedDirs       = 20              // in a refusal
+	maxNamedDirs       = 20              // in a rejection
 )
 
 // unlockMetaDir comes before anything else looks at the meta-dir. It writes nothing.

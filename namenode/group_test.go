@@ -57,7 +57,7 @@ func TestAFollowerShowsItsNodesBesideTheRedirect(t *testing.T) {
 		nodes, leader := group(t)
 		follower := others(nodes, leader)[0]
 		var ids []dfs.NodeID
-		// Clients read no more than 64 KiB of a refusal, so a longer table is left out.
+		// Clients read no more than 64 KiB of a rejection, so a longer table is left out.
 		for _, c := range []struct{ registered, shown int }{{2, 2}, {400, 0}} {
 			known := len(ids)
 			for len(ids) < c.registered {

@@ -99,7 +99,7 @@ func (l *loading) log(ctx context.Context) {
 func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	slow := l.slow
 	if r.URL.Path == protocol.Identity.Pattern {
-		slow = nil // a refusal would say that another process has this address
+		slow = nil // a rejection would say that another process has this address
 	}
 	select {
 	case <-l.done:

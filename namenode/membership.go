@@ -33,9 +33,9 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 		return err
 	}
 	defer caller.Close()
-	refusal := n.announceTo(ctx, caller, cluster.EntryID{})
-	if dfs.CodeOf(refusal) != dfs.Conflict || len(n.config.Join) == 0 {
-		return refusal
+	rejection := n.announceTo(ctx, caller, cluster.EntryID{})
+	if dfs.CodeOf(rejection) != dfs.Conflict || len(n.config.Join) == 0 {
+		return rejection
 	}
 	// The leader gives that code also to one that it has not added yet, which only has to wait.
 	var view protocol.LeaderReply
@@ -43,7 +43,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 		return err
 	}
 	if !slices.ContainsFunc(view.Members, func(m protocol.Member) bool { return m.ID == n.config.ID }) {
-		return dfs.Errorf(dfs.NotFound, "%s", dfs.MessageOf(refusal))
+		return dfs.Errorf(dfs.NotFound, "%s", dfs.MessageOf(rejection))
 	}
 	return n.announceTo(ctx, caller, cluster.EntryID{}) // it may have been added in between
 }
@@ -185,7 +185,7 @@ func (w *membershipWatch) comparePeers() {
 }
 
 // announceOnce makes the address known; what fails is tried again later, but
-// for the refusal of a member that has lost its memory.
+// for the rejection of a member that has lost its memory.
 func (w *membershipWatch) announceOnce(ctx context.Context) {
 	known := w.announced || w.knownAsIs() && !w.group.NeedsAddressUpdate()
 	if known && !w.member.Doubts.Any() {

@@ -51,7 +51,7 @@ func (s Site) Fingerprint() dfs.Fingerprint {
 // CheckLocal is edge.CheckLocal with the names of the NameNode.
 func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.guard.Hosts) }
 
-// Admit judges who has made a request, and counts and audits a refusal, as for any call.
+// Admit judges who has made a request, and counts and audits a rejection, as for any call.
 func (s Site) Admit(r *http.Request) error {
 	route := protocol.Route{Method: r.Method, Pattern: protocol.DashboardPrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
 	if r.Method == http.MethodPost && r.URL.Path == protocol.DashboardPrefix+"api/logout" {

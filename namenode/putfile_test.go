@@ -106,7 +106,7 @@ func TestAnExclusionWaitsForNoDataNode(t *testing.T) {
 	})
 }
 
-// Refusals of a hand-out are those of an upload, and take nothing from the log.
+// Rejections of a hand-out are those of an upload, and take nothing from the log.
 func TestHandOutRefusals(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
@@ -235,7 +235,7 @@ func TestPutFileRefusals(t *testing.T) {
 					t.Errorf("%s: %+v; want %q", name, failure, test.code)
 				}
 			}
-			n.must(http.MethodPut, "/files", good, nil) // a refusal spoils nothing
+			n.must(http.MethodPut, "/files", good, nil) // a rejection spoils nothing
 			n.must(http.MethodDelete, "/files?path=/new", nil, nil)
 		}
 	})

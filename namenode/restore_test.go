@@ -198,7 +198,7 @@ func copyFile(t *testing.T, from, to string) {
 	}
 }
 
-// TestRestoreRefuses: each refusal names what is wrong, and leaves the directory
+// TestRestoreRefuses: each rejection names what is wrong, and leaves the directory
 // as it was.
 func TestRestoreRefuses(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

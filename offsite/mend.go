@@ -55,17 +55,17 @@ type mender struct {
 	packs   archive.Listing
 	dir     string // that the points are of
 
-	working   iolock.Mutex // guards what follows
-	top       string
-	read      rangeReader           // with the caches of one page
-	tried     map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
-	back      map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
-	rewritten map[rewrite]bool
-	refusals  map[string]error // of rewrites, by path: a file in use has another version each time
-	states    map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
-	damaged   map[string]error // by path, as last listed; in a dry run, as they would be
-	snapshots map[string]bool  // those that are damaged, likewise
-	mended    []string         // paths; in order after a round
+	working    iolock.Mutex // guards what follows
+	top        string
+	read       rangeReader           // with the caches of one page
+	tried      map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
+	back       map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
+	rewritten  map[rewrite]bool
+	rejections map[string]error // of rewrites, by path: a file in use has another version each time
+	states     map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
+	damaged    map[string]error // by path, as last listed; in a dry run, as they would be
+	snapshots  map[string]bool  // those that are damaged, likewise
+	mended     []string         // paths; in order after a round
 }
 
 // rewrite says that a version of a file was given the bytes that it had in a lost chunk.
@@ -78,7 +78,7 @@ func newMender(r *restore, a *archive.Archive, points []archive.Object, pages, p
 	return &mender{
 		restore: r, archive: a, points: points, pages: pages, packs: packs, dir: dir,
 		tried: make(map[dfs.ChunkID]error), back: make(map[dfs.ChunkID]int),
-		rewritten: make(map[rewrite]bool), refusals: make(map[string]error),
+		rewritten: make(map[rewrite]bool), rejections: make(map[string]error),
 	}
 }
 
@@ -200,7 +200,7 @@ func (m *mender) whyDamaged(u use) error {
 	if u.current() && m.rewritten[rewrite{u.Version, c.ID}] {
 		return nil
 	}
-	return cmp.Or(m.refusals[u.Path], c.why)
+	return cmp.Or(m.rejections[u.Path], c.why)
 }
 
 func (m *mender) note(c *lostChunk, snapshots map[uint64]string) {
@@ -363,7 +363,7 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 		for _, u := range uses {
 			m.rewritten[rewrite{version, u.chunk.ID}] = err == nil
 			if err != nil {
-				m.refusals[u.Path] = err
+				m.rejections[u.Path] = err
 			}
 		}
 	}

@@ -94,7 +94,7 @@ func TestDisksOfAServer(t *testing.T) {
 	type start struct {
 		move, to  string // disks change their places before the start
 		add, drop string
-		refusal   string
+		rejection string
 	}
 	for name, test := range map[string]struct {
 		disks              string
@@ -105,24 +105,24 @@ func TestDisksOfAServer(t *testing.T) {
 		"a shorter list":          {"a b", []start{{add: "a"}}, "a b", "a b"},
 		"one of two is unmounted": {"a b", []start{{move: "a", to: "x", add: "a b"}, {add: "c"}}, "a b c", "b c"},
 		"the only one is unmounted": {"a", []start{
-			{move: "a", to: "x", refusal: "may not be mounted"}, {add: "a", refusal: "may not be mounted"}, {add: "b", refusal: "may not be mounted"},
+			{move: "a", to: "x", rejection: "may not be mounted"}, {add: "a", rejection: "may not be mounted"}, {add: "b", rejection: "may not be mounted"},
 			{move: "x", to: "a"},
 		}, "a", "a"},
 		"one that the others do not know is unmounted": {"a b", []start{
-			{move: "b", to: "x", add: "c"}, {move: "x a c", to: "b y z", refusal: "/c is missing"},
+			{move: "b", to: "x", add: "c"}, {move: "x a c", to: "b y z", rejection: "/c is missing"},
 		}, "a b c", "b"},
-		"a disk has moved": {"a b", []start{{move: "a", to: "c", add: "c", refusal: "or has moved"}, {add: "c", drop: "a"}}, "b c", "b c"},
+		"a disk has moved": {"a b", []start{{move: "a", to: "c", add: "c", rejection: "or has moved"}, {add: "c", drop: "a"}}, "b c", "b c"},
 		"a disk is dropped": {"a b", []start{
-			{drop: "c", refusal: "is none of"}, {drop: "a b", refusal: "would leave no"},
+			{drop: "c", rejection: "is none of"}, {drop: "a b", rejection: "would leave no"},
 			{move: "a", to: "x", drop: "a"}, {drop: "a"},
 		}, "b", "b"},
 		"all working disks are drained into a new one": {"a b", []start{{drop: "a b", add: "c"}}, "a b c", "a b c"},
 		"one of two is replaced in its place":          {"a b", []start{{move: "a", to: "x", drop: "a", add: "a"}}, "b a", "b a"},
 		"flags that stay replace no second time": {"a", []start{
-			{move: "a", to: "x", drop: "a", add: "a"}, {move: "a", to: "y", drop: "a", add: "a", refusal: "start once without it"},
+			{move: "a", to: "x", drop: "a", add: "a"}, {move: "a", to: "y", drop: "a", add: "a", rejection: "start once without it"},
 		}, "a", ""},
 		"the only one is replaced twice": {"a", []start{
-			{move: "a", to: "x", drop: "a", add: "a"}, {move: "a", to: "y", refusal: "--drop-data-dir"}, {drop: "a", add: "a"},
+			{move: "a", to: "x", drop: "a", add: "a"}, {move: "a", to: "y", rejection: "--drop-data-dir"}, {drop: "a", add: "a"},
 		}, "a", "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -134,8 +134,8 @@ func TestDisksOfAServer(t *testing.T) {
 					}
 				}
 				err := b.start(start.add, start.drop)
-				if (err == nil) != (start.refusal == "") || err != nil && !strings.Contains(err.Error(), start.refusal) {
-					t.Fatalf("start %d: %v; want %q", i, err, start.refusal)
+				if (err == nil) != (start.rejection == "") || err != nil && !strings.Contains(err.Error(), start.rejection) {
+					t.Fatalf("start %d: %v; want %q", i, err, start.rejection)
 				}
 			}
 			b.expect(test.remembered, test.stores)
@@ -245,7 +245,7 @@ func TestSeedFromEnvironment(t *testing.T) {
 	if err := os.WriteFile("saved", []byte("\ufeffhunter2hunter2\r\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for variables, refusal := range map[string]string{
+	for variables, rejection := range map[string]string{
 		"ACCESS_KEY=app|SECRET_KEY=hunter2hunter2|BUCKETS=one, two,": "",
 		"ACCESS_KEY=app\r|SECRET_KEY_FILE=saved|BUCKETS=one,two":     "",
 		"ACCESS_KEY=app":                                  "must be given together",
@@ -257,15 +257,15 @@ func TestSeedFromEnvironment(t *testing.T) {
 		"BUCKETS=one two":                                 "separate names with commas",
 		"BUCKET=one":                                      "$DFS_INIT_BUCKET is not known",
 	} {
-		t.Run(refusal, func(t *testing.T) {
+		t.Run(rejection, func(t *testing.T) {
 			for variable := range strings.SplitSeq(variables, "|") {
 				name, value, _ := strings.Cut(variable, "=")
 				t.Setenv(seedPrefix+name, value)
 			}
 			got, err := seedFromEnvironment()
 			switch {
-			case refusal != "":
-				if err == nil || !strings.Contains(err.Error(), refusal) || strings.Contains(err.Error(), "hunter2") {
+			case rejection != "":
+				if err == nil || !strings.Contains(err.Error(), rejection) || strings.Contains(err.Error(), "hunter2") {
 					t.Errorf("%q: %v", variables, err)
 				}
 			case err != nil || got.credential.ID != "app" || got.credential.Secret != "hunter2hunter2" || !slices.Equal(got.buckets, []string{"one", "two"}):

@@ -67,7 +67,7 @@ func (s *server) holdPlace(ctx context.Context, group admin.Group) (bool, error)
 	standing := s.dataNode.Load().Standing()
 	switch {
 	case standing.Refused:
-		return false, s.explainRefusal(ctx, string(standing.Key))
+		return false, s.explainRejection(ctx, string(standing.Key))
 	case standing.Accepted && s.record.Replaces:
 		return false, s.replaceNameNode(ctx, group)
 	}
@@ -77,8 +77,8 @@ func (s *server) holdPlace(ctx context.Context, group admin.Group) (bool, error)
 // lastReplicas goes with all advice to empty a data directory.
 const lastReplicas = "if 'dfs fsck' names lost files, KEEP its data directories, which may hold their last replicas, and join with them as --data-dir (docs/runbooks/machines.md)"
 
-// explainRefusal acts on a refusal of the DataNode that is due to its key.
-func (s *server) explainRefusal(ctx context.Context, key string) error {
+// explainRejection acts on a rejection of the DataNode that is due to its key.
+func (s *server) explainRejection(ctx context.Context, key string) error {
 	operator, name := admin.New(s.client), string(s.record.DataNodeID)
 	security, err := operator.Security(ctx)
 	if err != nil {

@@ -35,7 +35,7 @@ const (
 )
 
 // serverSetup finds out who a server is. At a first start it checks all that can be checked before
-// it writes the record, so that a refusal leaves nothing behind, and a kill nothing that is in the way.
+// it writes the record, so that a rejection leaves nothing behind, and a kill nothing that is in the way.
 type serverSetup struct {
 	console *daemon.Console
 	flags   *Config
@@ -130,12 +130,12 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	return s.explainBind(entry.CheckReached(ctx, s.plan.ports, secrets, nil))
 }
 
-// explainBind adds to a refusal of the ports that they are open on one address.
-func (s *serverSetup) explainBind(refusal error) error {
-	if refusal == nil || s.record.Bind == "" {
-		return refusal
+// explainBind adds to a rejection of the ports that they are open on one address.
+func (s *serverSetup) explainBind(rejection error) error {
+	if rejection == nil || s.record.Bind == "" {
+		return rejection
 	}
-	return fmt.Errorf("%w; this server listens only on %s, which --bind changes", refusal, s.record.Bind)
+	return fmt.Errorf("%w; this server listens only on %s, which --bind changes", rejection, s.record.Bind)
 }
 
 func (s *serverSetup) otherCluster(id dfs.ClusterID) error {

@@ -61,7 +61,7 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	return best.status, c.session.Result(best.err)
 }
 
-// worth ranks answers without a leader: that of who reaches most, then a refusal, then silence.
+// worth ranks answers without a leader: that of who reaches most, then a rejection, then silence.
 func worth(s *health.Status, err error) (rank int) {
 	if err != nil {
 		if slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout}, dfs.CodeOf(err)) {

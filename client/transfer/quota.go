@@ -42,10 +42,10 @@ func (r *run) putWithinQuota(ctx context.Context, j job) (moved int64, err error
 	if err := t.writers.Acquire(ctx, 1); err != nil {
 		return 0, err
 	}
-	moved, refusal := r.put(ctx, j)
+	moved, rejection := r.put(ctx, j)
 	t.writers.Release(1)
-	if !overQuota(refusal) {
-		return moved, refusal
+	if !overQuota(rejection) {
+		return moved, rejection
 	}
 
 	if err := t.writers.Acquire(ctx, allWriters); err != nil {

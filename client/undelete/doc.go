@@ -14,7 +14,7 @@ import (
 // atOnce is how many requests run side by side, so that they share log entries.
 const atOnce = 32
 
-// concernsOne tells a refusal of one file from a failure that the others would meet, too.
+// concernsOne tells a rejection of one file from a failure that the others would meet, too.
 func concernsOne(err error) bool {
 	return slices.Contains([]dfs.Code{
 		dfs.Exists, dfs.NotDirectory, dfs.IsSymlink, dfs.CrossDevice, dfs.Invalid,

@@ -63,7 +63,7 @@ func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq
 }
 
 // Unmark removes the delete markers of objects. That copies nothing, so it needs no room in a
-// quota. Report gets each object with its refusal or nil; calls do not overlap. Unmark returns only
+// quota. Report gets each object with its rejection or nil; calls do not overlap. Unmark returns only
 // an error that has stopped it.
 func Unmark(ctx context.Context, bucket client.Bucket, objects iter.Seq2[Object, error], report func(Object, error)) error {
 	var reporting sync.Mutex

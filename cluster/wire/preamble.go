@@ -72,7 +72,7 @@ const (
 	flagFacts        // its facts follow
 )
 
-// Code is what a refusal means to the dialler.
+// Code is what a rejection means to the dialler.
 func (s Status) Code() dfs.Code {
 	switch s {
 	case StatusWrongCluster:

@@ -116,7 +116,7 @@ func (c *catalog) fileEntry(info Info, on *disk.Disk) inventory.Entry {
 func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.refusal(on); err != nil {
+	if err := c.rejection(on); err != nil {
 		return err
 	}
 	c.put(id, e)
@@ -128,15 +128,15 @@ func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 func (c *catalog) addIfUnknown(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, held := c.inventory.Get(id); held || c.claims[id] != nil || c.refusal(on) != nil {
+	if _, held := c.inventory.Get(id); held || c.claims[id] != nil || c.rejection(on) != nil {
 		return false
 	}
 	c.inventory.Add(id, e)
 	return true
 }
 
-// refusal tells why no chunk may be recorded on a disk. It is called under the lock.
-func (c *catalog) refusal(on *disk.Disk) error {
+// rejection tells why no chunk may be recorded on a disk. It is called under the lock.
+func (c *catalog) rejection(on *disk.Disk) error {
 	switch {
 	case !on.Serves():
 		return on.Failure()
@@ -172,11 +172,11 @@ func (c *catalog) unseal(volume uint8) {
 func (c *catalog) addPacked(writes []*segment.Write, on *disk.Disk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	refusal := c.refusal(on)
+	rejection := c.rejection(on)
 	for _, w := range writes {
 		switch {
-		case refusal != nil:
-			w.Err = refusal
+		case rejection != nil:
+			w.Err = rejection
 		case w.Moves():
 			if !c.inventory.Move(w.ID, w.From, w.At) {
 				w.Err = notHeld(w.ID)

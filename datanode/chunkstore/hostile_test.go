@@ -130,7 +130,7 @@ func TestStrangersWhereAChunkIsToGo(t *testing.T) {
 }
 
 // Nothing else in a data directory is opened that is no file, and no start or
-// probe waits for it. Where it cannot be done without, the refusal names it.
+// probe waits for it. Where it cannot be done without, the rejection names it.
 func TestStrangersElsewhere(t *testing.T) {
 	for _, place := range []struct {
 		path    string

@@ -471,7 +471,7 @@ func TestOnlyAnEmptyDirectoryOfOnesOwnIsAdded(t *testing.T) {
 		}
 		m.must(errors.Join(os.WriteFile(m.path("used/.hidden"), nil, 0o600), os.Chmod(m.path("open"), 0o777),
 			os.Symlink("empty", m.path("link")), os.Symlink("../used", m.path("linked/tmp"))))
-		refusals := map[string]string{
+		rejections := map[string]string{
 			m.path("missing"): "does not exist", m.path("used"): "not empty", m.path("used/.hidden"): "not a directory", m.path("open"): "everybody may write",
 			m.path("link"): "symbolic link", m.path("link/below"): "symbolic link", m.path("linked"): "not empty", m.path("empty"): "not empty",
 			m.path("empty:fast"): "use :ssd or :hdd", m.path("missing:SSD"): "use :ssd or :hdd", m.path("missing:1"): "does not exist",
@@ -479,13 +479,13 @@ func TestOnlyAnEmptyDirectoryOfOnesOwnIsAdded(t *testing.T) {
 		}
 		if os.Geteuid() == 0 {
 			m.must(os.Chown(m.path("foreign"), 1, 1))
-			refusals[m.path("foreign")] = "does not belong"
+			rejections[m.path("foreign")] = "does not belong"
 		}
 		m.setHook(func(op disk.Op, path string) error {
 			t.Errorf("%s: %s", op, path)
 			return syscall.EIO
 		})
-		for dir, says := range refusals {
+		for dir, says := range rejections {
 			m.refused(m.AddDir(t.Context(), dir, ""), dfs.Invalid, says)
 		}
 		m.hook.Store(nil)

@@ -223,12 +223,12 @@ func (s *Store) targetsOfMove(id dfs.ChunkID, from *disk.Disk, targets []*disk.D
 // holdMoved lets a move take effect, unless the rule forbids that by now. The new file is deleted then.
 func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
 	s.partners.mu.Lock()
-	var refusal error
+	var rejection error
 	switch age := time.Since(rule.requestedAt); {
 	case s.partners.enabled.Load() && age > responseLifetime:
-		refusal = dfs.Errorf(dfs.Timeout, "the move of chunk %s took %s, so its stripe may have changed", w.id, age.Round(time.Second))
+		rejection = dfs.Errorf(dfs.Timeout, "the move of chunk %s took %s, so its stripe may have changed", w.id, age.Round(time.Second))
 	case !s.mayMove(w.id, source.volume.Disk, w.volume.Disk, rule):
-		refusal = errPartnerInTheWay
+		rejection = errPartnerInTheWay
 	default:
 		defer s.partners.mu.Unlock()
 		return w.hold(source.Info)
@@ -237,7 +237,7 @@ func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
 	if err := w.volume.Remove(w.volume.files.Path(w.id)); err != nil {
 		w.volume.Log.Warn("the copy of an abandoned move stays until the next start", "chunk", w.id, "error", err)
 	}
-	return refusal
+	return rejection
 }
 
 // CreateApart is Create, or with reserve CreateInReserve, for a shard that is to be on another disk than

@@ -130,7 +130,7 @@ func (e *Enrolment) Key() dfs.Fingerprint {
 	return credential.FingerprintOf(e.key)
 }
 
-// Collector returns the metrics of refusals.
+// Collector returns the metrics of rejections.
 func (e *Enrolment) Collector() prometheus.Collector { return e.failures }
 
 // Caller is the part of leader.Caller that is needed here.

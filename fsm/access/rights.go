@@ -22,7 +22,7 @@ type Caller struct {
 }
 
 // GatewayKind says whether a gateway asks on behalf of the caller. Their protocols say "missing" only
-// of what is missing, so a refusal must not look like that.
+// of what is missing, so a rejection must not look like that.
 type GatewayKind uint8
 
 // The kinds of gateways. The zero value is none.

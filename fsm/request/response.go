@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// MaxSentence is how many bytes of the sentence of a refusal are remembered from
+// MaxSentence is how many bytes of the sentence of a rejection are remembered from
 // level 2 on. It also bounds the directory of a quota. With that, a name of dfs.MaxNameLength
 // bytes at most, and an ID of dfs.MaxRequestIDLength, all answers take 100 MiB at most.
 const MaxSentence = 160

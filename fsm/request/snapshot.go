@@ -12,9 +12,9 @@ import (
 // record is a remembered answer. leveled tells whether it is of level 2 or above.
 type record struct {
 	*Response
-	refusal dfs.Error
-	quota   dfs.QuotaExcess // of the refusal
-	leveled bool
+	rejection dfs.Error
+	quota     dfs.QuotaExcess // of the rejection
+	leveled   bool
 }
 
 func (r *record) code(x *document.Coder) {
@@ -38,9 +38,9 @@ func (r *record) code(x *document.Coder) {
 		document.Positive(x, "node", &r.Result.Node, chunk.MaxNodes-1)
 		document.SomeNumbers(x, "need_inventory", &r.Result.NeedInventory, chunk.MaxNodes-1)
 		document.SomeBool(x, "more", &r.Result.More)
-		document.SomeText(x, "code", &r.refusal.Code)
-		document.SomeText(x, "message", &r.refusal.Message)
-		document.SomeText(x, "reason", &r.refusal.Reason)
+		document.SomeText(x, "code", &r.rejection.Code)
+		document.SomeText(x, "message", &r.rejection.Message)
+		document.SomeText(x, "reason", &r.rejection.Reason)
 		document.SomeText(x, "quota_dir", &r.quota.Dir)
 		document.SomeText(x, "quota_unit", &r.quota.Unit)
 		document.SomeInt(x, "quota_limit", &r.quota.Limit)
@@ -50,12 +50,12 @@ func (r *record) code(x *document.Coder) {
 
 // take puts a response behind the others: they come in the order of the log.
 func (r *record) take(m Memory) error {
-	if r.refusal.Code != "" {
-		refusal := r.refusal
+	if r.rejection.Code != "" {
+		rejection := r.rejection
 		if r.quota != (dfs.QuotaExcess{}) {
-			refusal.Quota = new(r.quota)
+			rejection.Quota = new(r.quota)
 		}
-		r.Err = &refusal
+		r.Err = &rejection
 	}
 	if _, newest := m.Span(); r.Index < newest {
 		return fmt.Errorf("a request of log entry %d comes after one of %d", r.Index, newest)
@@ -74,10 +74,10 @@ func (m Memory) Code(x *document.Coder, leveled bool) {
 		m.Scan(func(a *Response) bool {
 			*r = record{Response: a, leveled: leveled}
 			if a.Err != nil {
-				r.refusal = *a.Err
+				r.rejection = *a.Err
 			}
-			if r.refusal.Quota != nil {
-				r.quota = *r.refusal.Quota
+			if r.rejection.Quota != nil {
+				r.quota = *r.rejection.Quota
 			}
 			r.code(x)
 			return x.Good()

@@ -40,7 +40,7 @@ func (t *Tree) Changeable(named dfs.Path, inode uint64) (*Inode, dfs.Path, error
 	return n, path, err
 }
 
-// ReplacedMeanwhile is the refusal for an inode that is not to be found any more.
+// ReplacedMeanwhile is the rejection for an inode that is not to be found any more.
 func ReplacedMeanwhile(path dfs.Path) error {
 	return dfs.Errorf(dfs.Conflict, "%s was replaced, moved or deleted meanwhile; look at it, then try again", path)
 }

@@ -169,26 +169,28 @@ func (t *Tree) updateAll(records []*Inode, changed *Inode) {
 }
 
 // CheckChange tells whether all quotas hold when the inode old becomes changed, under all its
-// names. A refusal tells only of directories above old. Errors: dfs.OverQuota, dfs.TooLarge.
-func (t *Tree) CheckChange(old, changed *Inode) (refusal error) {
+// names. A rejection tells only of directories above old. Errors: dfs.OverQuota, dfs.TooLarge.
+func (t *Tree) CheckChange(old, changed *Inode) (rejection error) {
 	records, growth := t.Records(old), changed.own().Plus(old.own().Negated())
 	if changed.ChunkCount() > old.ChunkCount() {
-		refusal = checkLinkedChunks(len(records), changed)
+		rejection = checkLinkedChunks(len(records), changed)
 	}
-	if refusal != nil || t.accounts.quotas.Len() == 0 {
-		return refusal
+	if rejection != nil || t.accounts.quotas.Len() == 0 {
+		return rejection
 	}
 	sums := make(map[uint64]dfs.Usage)
 	for _, n := range records {
 		t.accounts.addShares(&t.index, &t.trash, sums, n, growth)
 	}
-	t.climb(old.Parent, func(dir uint64) { refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir])) })
-	for dir, sum := range sums { // in any order: the refusal is the same
-		if refusal == nil && t.accounts.checkQuota(&t.index, &t.trash, dir, sum) != nil {
-			refusal = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
+	t.climb(old.Parent, func(dir uint64) {
+		rejection = cmp.Or(rejection, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir]))
+	})
+	for dir, sum := range sums { // in any order: the rejection is the same
+		if rejection == nil && t.accounts.checkQuota(&t.index, &t.trash, dir, sum) != nil {
+			rejection = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
 		}
 	}
-	return refusal
+	return rejection
 }
 
 // validate makes sure that the records of each linked inode are several, and hold the same.

@@ -83,7 +83,7 @@ func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
 	return nil
 }
 
-// NoSnapshot is the refusal for one that a directory lacks.
+// NoSnapshot is the rejection for one that a directory lacks.
 func NoSnapshot(path dfs.Path, name string) error {
 	return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
 }

@@ -246,11 +246,13 @@ func (a *accounts) addShares(live *index, trash *trashBin, sums map[uint64]dfs.U
 	})
 }
 
-func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (refusal error) {
+func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (rejection error) {
 	if a.quotas.Len() > 0 {
-		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) { refusal = cmp.Or(refusal, a.checkQuota(live, trash, dir, growth)) })
+		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) {
+			rejection = cmp.Or(rejection, a.checkQuota(live, trash, dir, growth))
+		})
 	}
-	return refusal
+	return rejection
 }
 
 // growths calls visit with what each directory above a place gains when so much comes to it, and both
@@ -417,7 +419,7 @@ func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
 
 // PlanGrowth is CheckRoom for a change that is not made, at a path that need not be possible yet. It adds
 // the growth to pending, which has that of earlier ones. Discards says that a file at the path goes for good.
-func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (refusal error) {
+func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (rejection error) {
 	at := Place{deepest: Root}
 	if dirs := t.directoriesOn(path.Parent()); len(dirs) > 0 {
 		at.deepest = dirs[len(dirs)-1]
@@ -432,13 +434,13 @@ func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.
 	t.accounts.growths(&t.index, &t.trash, at, size, moved, func(dir uint64, growth dfs.Usage) {
 		if t.accounts.quotaOf(dir) != (dfs.Quota{}) {
 			after[dir] = pending[dir].Plus(growth)
-			refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, &t.trash, dir, after[dir]))
+			rejection = cmp.Or(rejection, t.accounts.checkQuota(&t.index, &t.trash, dir, after[dir]))
 		}
 	})
-	if refusal == nil {
+	if rejection == nil {
 		maps.Copy(pending, after)
 	}
-	return refusal
+	return rejection
 }
 
 // RoomAt returns what the quotas on the way to a path leave free.

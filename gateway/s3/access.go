@@ -88,7 +88,7 @@ func withOwnership(err error) error {
 	return err
 }
 
-// existsError is the refusal of CreateBucket.
+// existsError is the rejection of CreateBucket.
 func (b bucket) existsError() error {
 	if owner, err := b.owner(); err != nil || owner != nameOf(b.user) {
 		return s3err.New(http.StatusConflict, "BucketAlreadyExists", "The requested bucket name is not available. The bucket namespace is shared by all users of the system. Please select a different name and try again.").With("BucketName", b.name)

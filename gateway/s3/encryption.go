@@ -23,14 +23,14 @@ const (
 var errNotEncrypted = s3err.New(http.StatusNotImplemented, "NotImplemented",
 	"This cluster does not require encryption at rest. Run 'dfs admin encryption require', or start the gateway with --disks-encrypted if the disks are encrypted in another way; else do not ask for server-side encryption.")
 
-// needEncryption is for a request that asks for encryption. It returns refusal if there is none.
-func (c *request) needEncryption(refusal error) error {
+// needEncryption is for a request that asks for encryption. It returns rejection if there is none.
+func (c *request) needEncryption(rejection error) error {
 	if c.protocol.config.DisksEncrypted {
 		return nil
 	}
 	required, err := c.protocol.gateway.EncryptionRequired(c.Context, true)
 	if err == nil && !required {
-		return refusal
+		return rejection
 	}
 	return err
 }
@@ -42,8 +42,8 @@ func (c *request) checkEncryptionHeaders() error {
 		if !strings.HasPrefix(name, encryptionHeader) && !strings.HasPrefix(name, "X-Amz-Copy-Source-Server-Side-Encryption") {
 			continue
 		}
-		refusal := c.checkEncryption(name, strings.Join(values, ","))
-		if refusal == nil {
+		rejection := c.checkEncryption(name, strings.Join(values, ","))
+		if rejection == nil {
 			continue
 		}
 		if c.op.name == "PutObject" {
@@ -51,7 +51,7 @@ func (c *request) checkEncryptionHeaders() error {
 				return err
 			}
 		}
-		return refusal
+		return rejection
 	}
 	return nil
 }

@@ -109,11 +109,11 @@ func (b bucket) hasAny(options client.ListObjectsOptions) func(listing) (bool, e
 
 // unlisted puts the result of a listing into the words of S3.
 func (b bucket) unlisted(prefix string, err error) error {
-	refusal := b.notFound(client.Object{}, "", b.denied(err))
-	if dfs.CodeOf(refusal) == dfs.Forbidden {
-		return dfs.Errorf(dfs.Forbidden, "this key may not list bucket %s with the prefix '%s'; give a prefix that it may read, up to its slash (%w)", b.name, prefix, refusal)
+	rejection := b.notFound(client.Object{}, "", b.denied(err))
+	if dfs.CodeOf(rejection) == dfs.Forbidden {
+		return dfs.Errorf(dfs.Forbidden, "this key may not list bucket %s with the prefix '%s'; give a prefix that it may read, up to its slash (%w)", b.name, prefix, rejection)
 	}
-	return refusal
+	return rejection
 }
 
 // writeObject writes what listings say of one, after its key and its time. The owner may be "".

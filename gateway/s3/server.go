@@ -79,16 +79,16 @@ func (f *Protocol) Serve(x *gateway.Exchange) error {
 	if c.isSTS() {
 		return err
 	}
-	return c.signed.ExplainRefusal(err)
+	return c.signed.ExplainRejection(err)
 }
 
 // Refuse implements gateway.Protocol.
 func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 	x.Header().Set("X-Amz-Request-Id", x.ID)
 	x.Header().Set("X-Amz-Id-2", x.ID)
-	if refusal, ok := errors.AsType[*sts.Error](err); ok {
+	if rejection, ok := errors.AsType[*sts.Error](err); ok {
 		x.Header().Set("X-Amzn-Requestid", x.ID)
-		x.Reply(refusal.Status, sts.ContentType, refusal.Document(x.ID))
+		x.Reply(rejection.Status, sts.ContentType, rejection.Document(x.ID))
 		return
 	}
 	response := s3err.From(err)

@@ -55,9 +55,9 @@ func (c *request) serveSTS() error {
 }
 
 func (c *request) refuseSTS(action sts.Action, err error) error {
-	refusal := sts.From(action, err)
-	c.Reason = refusal.Error()
-	return refusal
+	rejection := sts.From(action, err)
+	c.Reason = rejection.Error()
+	return rejection
 }
 
 func (c *request) respondSTS(request sts.Request, body []byte) ([]byte, error) {

@@ -163,13 +163,13 @@ func (c *request) checkPut() error {
 // explainLost is for a write that has found nothing. If its place is there for the caller, the leader
 // has given up the transfer, as it does after a long outage, and the client should send it again.
 func (c *request) explainLost(to commit, lost error) error {
-	var refusal error
+	var rejection error
 	if to.key == "" {
-		_, refusal = c.upload()
+		_, rejection = c.upload()
 	} else {
-		refusal = c.checkPut()
+		rejection = c.checkPut()
 	}
-	return cmp.Or(refusal, dfs.Errorf(dfs.Unavailable, "%w", lost))
+	return cmp.Or(rejection, dfs.Errorf(dfs.Unavailable, "%w", lost))
 }
 
 func (c *request) postObject() error {

@@ -6,6 +6,6 @@
 //   - turnstile.go: one request at a time, in the order in which they were sent
 //   - session.go: the requests that name a path
 //   - handle.go, file.go: an open file, whose changes nobody else sees before it is closed or synced
-//   - space.go: the refusal of a write that would not fit
+//   - space.go: the rejection of a write that would not fit
 //   - listing.go: directories, and what is told of an entry
 package sftp

@@ -121,7 +121,7 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 
 // create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
 func (f *file) create(flags sftp.FileOpenFlags) error {
-	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a refusal at the close
+	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a rejection at the close
 	writes := preflight.Edit(f.path) == nil
 	var err error
 	if !writes {

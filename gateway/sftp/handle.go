@@ -99,16 +99,16 @@ func (h *handle) ReadAt(p []byte, offset int64) (n int, err error) {
 		err = dfs.Errorf(dfs.Conflict, "%w", err)
 	}
 	h.record.Err = cmp.Or(h.record.Err, err)
-	return n, refusalOf(err)
+	return n, rejectionOf(err)
 }
 
 // WriteAt implements io.WriterAt.
 func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
 	if err := h.allow(h.flags.Write, kindWrite); err != nil || len(p) == 0 {
-		return 0, refusalOf(err)
+		return 0, rejectionOf(err)
 	}
 	if err := h.file.write(p, offset, h.flags.Append); err != nil {
-		return 0, refusalOf(err)
+		return 0, rejectionOf(err)
 	}
 	h.record.In += int64(len(p))
 	return len(p), nil
@@ -130,5 +130,5 @@ func (h *handle) Close() (err error) {
 	h.file.release()
 	s.handles.Give(s.address)
 	_ = s.note(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
-	return refusalOf(err)
+	return rejectionOf(err)
 }

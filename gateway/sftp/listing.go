@@ -186,7 +186,7 @@ func (l *listing) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
 		if !more {
 			return i, io.EOF
 		}
-		infos[i], l.failure = fileInfo{e.Info()}, refusalOf(err)
+		infos[i], l.failure = fileInfo{e.Info()}, rejectionOf(err)
 	}
 	return 0, l.failure // again and again, so that nobody takes a part for the whole
 }

@@ -129,9 +129,9 @@ func TestAPathLeadsWhereItsComponentsLead(t *testing.T) {
 			for _, top := range []string{"/s3/b", "/s3/b/.snapshot/s"} {
 				for _, name := range names {
 					got, err := c.RealPath(ctx, top+name)
-					want, refusal := walk(s, c, top+name)
-					if err == nil && got != want || !errors.Is(err, refusal) && fmt.Sprint(err) != fmt.Sprint(refusal) {
-						t.Errorf("%s finds %q at %s, %v; want %q, %v", who, got, top+name, err, want, refusal)
+					want, rejection := walk(s, c, top+name)
+					if err == nil && got != want || !errors.Is(err, rejection) && fmt.Sprint(err) != fmt.Sprint(rejection) {
+						t.Errorf("%s finds %q at %s, %v; want %q, %v", who, got, top+name, err, want, rejection)
 					}
 				}
 			}

@@ -126,26 +126,26 @@ func (s *session) begin(operation, subject string) (context.Context, *gateway.Re
 func (s *session) note(record *gateway.Record, err error) error {
 	record.Code, record.Err = codeOf(err), err
 	s.gateway.Note(record)
-	return refusalOf(err)
+	return rejectionOf(err)
 }
 
 func codeOf(err error) string { return string(cmp.Or(dfs.CodeOf(err), "ok")) }
 
-// refusal is an error without its causes: the library would take an io.EOF among them for the end
+// rejection is an error without its causes: the library would take an io.EOF among them for the end
 // of the file.
-type refusal struct {
+type rejection struct {
 	message string
 	status  error
 }
 
-func (r refusal) Error() string { return r.message }
-func (r refusal) Unwrap() error { return r.status }
+func (r rejection) Error() string { return r.message }
+func (r rejection) Unwrap() error { return r.status }
 
-func refusalOf(err error) error {
-	if _, done := err.(refusal); err == nil || done {
+func rejectionOf(err error) error {
+	if _, done := err.(rejection); err == nil || done {
 		return err
 	}
-	r := refusal{dfs.Printable(dfs.MessageOf(err)), sftp.ErrSSHFxFailure}
+	r := rejection{dfs.Printable(dfs.MessageOf(err)), sftp.ErrSSHFxFailure}
 	switch dfs.CodeOf(err) {
 	case dfs.NotFound, dfs.NotDirectory:
 		r.status = sftp.ErrSSHFxNoSuchFile
@@ -256,7 +256,7 @@ func (s *session) command(ctx context.Context, r *sftp.Request) error {
 	return dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
 }
 
-// forbidden returns the refusal of a path of a command that the user may not see, or nil. The
+// forbidden returns the rejection of a path of a command that the user may not see, or nil. The
 // NameNodes refuse a change there as if nothing were found.
 func (s *session) forbidden(ctx context.Context, r *sftp.Request) error {
 	for _, name := range []string{r.Filepath, r.Target} {

@@ -144,7 +144,7 @@ func statusOf(request packet, err error) packet {
 		Message, Language string
 	}
 	if err != nil {
-		refused, code := refusalOf(err), sftp.ErrSSHFxFailure
+		refused, code := rejectionOf(err), sftp.ErrSSHFxFailure
 		errors.As(refused, &code) // as the library finds it
 		status.Code, status.Message = uint32(code), refused.Error()
 	}

@@ -144,14 +144,14 @@ func (c *request) tags(header string) (tags []string) {
 // modified is as exact as HTTP can say it.
 func (c *request) modified() time.Time { return c.entry.MTime.Truncate(time.Second) }
 
-// verdict gives the refusal of a change the status that WebDAV wants. What was asked for has been
+// verdict gives the rejection of a change the status that WebDAV wants. What was asked for has been
 // seen, so what is missing now is the directory of something new.
 func (c *request) verdict(err error) error {
 	switch conditional := c.condition.Version != 0 || len(c.condition.Tokens) > 0; {
 	case errors.Is(err, client.ErrExists), conditional && errors.Is(err, client.ErrConflict):
-		return refusal{err, http.StatusPreconditionFailed}
+		return rejection{err, http.StatusPreconditionFailed}
 	case missing(err):
-		return refusal{dfs.Errorf(dfs.Conflict, "%w", err), http.StatusConflict}
+		return rejection{dfs.Errorf(dfs.Conflict, "%w", err), http.StatusConflict}
 	}
 	return err
 }

@@ -199,22 +199,22 @@ func href(name string, directory bool) string {
 	return strings.ReplaceAll((&url.URL{Path: name}).EscapedPath(), "&", "%26")
 }
 
-// refusal is an error for which WebDAV has a status of its own.
-type refusal struct {
+// rejection is an error for which WebDAV has a status of its own.
+type rejection struct {
 	error
 	status int
 }
 
-func (r refusal) Unwrap() error { return r.error }
+func (r rejection) Unwrap() error { return r.error }
 
 func refuse(status int, format string, args ...any) error {
-	return refusal{dfs.Errorf(dfs.Invalid, format, args...), status}
+	return rejection{dfs.Errorf(dfs.Invalid, format, args...), status}
 }
 
 // Refuse implements gateway.Protocol.
 func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 	status, message := gateway.Status(err), dfs.MessageOf(err)
-	if r, ok := errors.AsType[refusal](err); ok {
+	if r, ok := errors.AsType[rejection](err); ok {
 		status = r.status
 	}
 	switch {

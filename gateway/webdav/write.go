@@ -136,7 +136,7 @@ func (c *request) mkcol() error {
 	}
 	err := c.user.MkdirWith(c.Context, c.path.String(), client.MkdirOptions{If: c.condition})
 	if errors.Is(err, client.ErrExists) {
-		return refusal{err, http.StatusMethodNotAllowed}
+		return rejection{err, http.StatusMethodNotAllowed}
 	} else if err != nil {
 		return c.verdict(err)
 	}

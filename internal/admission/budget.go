@@ -137,7 +137,7 @@ func (b *Budget) take(ctx context.Context, a *Account, bytes int64, patience tim
 }
 
 // tryTake takes bytes, or returns what is closed when more of them are free, or, when
-// nobody is to wait, the refusal.
+// nobody is to wait, the rejection.
 func (b *Budget) tryTake(a *Account, bytes int64, wait bool) (freed <-chan struct{}, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

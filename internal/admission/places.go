@@ -36,7 +36,7 @@ type Places struct {
 // waiter is a call that waits for a place.
 type waiter struct{ granted chan struct{} }
 
-// NewPlaces makes count places. What is what the calls are called in a refusal, in the
+// NewPlaces makes count places. What is what the calls are called in a rejection, in the
 // plural, like "calls of clients".
 func NewPlaces(what string, count int) *Places {
 	return &Places{what: what, count: count, held: make(map[string]int), queues: make(map[string][]*waiter)}
@@ -52,7 +52,7 @@ func (p *Places) Take(address string) error {
 		p.grant(address)
 		return nil
 	}
-	return p.refusal(address)
+	return p.rejection(address)
 }
 
 // Wait takes a place like Take, but waits for one up to patience. A place that becomes
@@ -79,7 +79,7 @@ func (p *Places) Wait(ctx context.Context, address string, patience time.Duratio
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.refusal(address)
+		return p.rejection(address)
 	}
 }
 
@@ -92,7 +92,7 @@ func (p *Places) enqueue(address string) (*waiter, error) {
 		p.grant(address)
 		return nil, nil
 	case len(p.queues[address]) >= share*(waitersPerPlace*p.count-p.waiting):
-		return nil, p.refusal(address)
+		return nil, p.rejection(address)
 	}
 	w := &waiter{granted: make(chan struct{})}
 	p.queues[address] = append(p.queues[address], w)
@@ -159,8 +159,8 @@ func (p *Places) grant(address string) {
 	p.held[address]++
 }
 
-// refusal counts a refusal and says why; p.mu is held.
-func (p *Places) refusal(address string) error {
+// rejection counts a rejection and says why; p.mu is held.
+func (p *Places) rejection(address string) error {
 	p.refused++
 	if held := p.held[address]; held > 0 && p.taken < p.count {
 		return dfs.Errorf(dfs.OverLimit, "%d of %d %s are being served, %d of them for your address, which is its share; try again", p.taken, p.count, p.what, held)

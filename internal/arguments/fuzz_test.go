@@ -42,7 +42,7 @@ func FuzzParseDuration(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		d, err := ParseDuration(text)
-		if before, refusal := time.ParseDuration(text); refusal == nil && (err != nil || d != before) {
+		if before, rejection := time.ParseDuration(text); rejection == nil && (err != nil || d != before) {
 			t.Fatalf("%q is %s, %v; want %s", text, d, err, before)
 		}
 		if err != nil && (dfs.CodeOf(err) != dfs.Invalid || d != 0) || d < 0 && !strings.Contains(text, "-") {

@@ -174,10 +174,10 @@ func (a Attributes) MarshalJSON() ([]byte, error) { return json.Marshal(maps.Col
 
 // UnmarshalJSON reads an object of strings that has each name once.
 func (a *Attributes) UnmarshalJSON(data []byte) (err error) {
-	refusal := Errorf(Invalid, `attributes are an object of strings with each name once, like {"color":"red"}`)
+	rejection := Errorf(Invalid, `attributes are an object of strings with each name once, like {"color":"red"}`)
 	d := json.NewDecoder(bytes.NewReader(data))
 	if begin, _ := d.Token(); begin != json.Delim('{') { // a token that fails is nil
-		return refusal
+		return rejection
 	}
 	all := make(map[string]string)
 	for d.More() && len(all) <= MaxAttributes {
@@ -186,7 +186,7 @@ func (a *Attributes) UnmarshalJSON(data []byte) (err error) {
 		name, _ := first.(string)
 		value, ok := second.(string)
 		if _, twice := all[name]; twice || !ok {
-			return refusal
+			return rejection
 		}
 		all[name] = value
 	}

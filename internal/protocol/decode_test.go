@@ -131,7 +131,7 @@ func TestDecodeJSON(t *testing.T) {
 	}
 }
 
-// A refusal says which field is wrong, and what about it.
+// A rejection says which field is wrong, and what about it.
 func TestDecodeSaysWhere(t *testing.T) {
 	tests := []struct{ text, want string }{
 		{`{"count":"7"}`, `field "count" cannot be a JSON string`},

@@ -19,10 +19,10 @@ type PreflightRequest struct {
 
 // PreflightReply answers POST /preflight.
 type PreflightReply struct {
-	Refusals []ErrorBody  `json:"refusals"` // one for each change; without a code if it would be accepted
-	Pending  []dfs.Growth `json:"pending,omitempty"`
-	Room     dfs.Room     `json:"room,omitzero"`
-	Space    *dfs.Space   `json:"space,omitempty"` // comes with Room
+	Rejections []ErrorBody  `json:"refusals"` // one for each change; without a code if it would be accepted
+	Pending    []dfs.Growth `json:"pending,omitempty"`
+	Room       dfs.Room     `json:"room,omitzero"`
+	Space      *dfs.Space   `json:"space,omitempty"` // comes with Room
 }
 
 // UsableRoom is how many bytes of files still fit on the DataNodes, with the default replication.

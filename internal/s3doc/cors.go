@@ -27,7 +27,7 @@ func AllowOrigins(origins, methods []string) s3meta.CORSRule {
 	}
 }
 
-// CheckCORS refuses rules that S3 does not take. Errors: *Refusal.
+// CheckCORS refuses rules that S3 does not take. Errors: *Rejection.
 func CheckCORS(rules []s3meta.CORSRule) error {
 	if len(rules) == 0 || len(rules) > maxCORSRules || len(s3meta.EncodeCORS(rules)) > MaxCORS {
 		return malformed("A bucket has 1 to 100 CORS rules, of 60 KiB together.")
@@ -72,7 +72,7 @@ type CORSJSON struct {
 	Rules []s3meta.CORSRule `json:"CORSRules"`
 }
 
-// ParseCORSJSON reads and checks a CORSJSON. Errors: *Refusal.
+// ParseCORSJSON reads and checks a CORSJSON. Errors: *Rejection.
 func ParseCORSJSON(text string) ([]s3meta.CORSRule, error) {
 	var document CORSJSON
 	decoder := json.NewDecoder(strings.NewReader(text))

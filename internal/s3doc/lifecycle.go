@@ -71,13 +71,13 @@ func (d date) MarshalText() ([]byte, error) {
 
 func (d *date) UnmarshalText(text []byte) error { return (*time.Time)(d).UnmarshalText(text) }
 
-var errTransition = &Refusal{Code: NoTransitions, Message: "DFS-Go has only the storage class STANDARD, and no transitions."}
+var errTransition = &Rejection{Code: NoTransitions, Message: "DFS-Go has only the storage class STANDARD, and no transitions."}
 
 func unsupported(element xml.Name) error {
-	return &Refusal{Code: NotImplemented, Message: fmt.Sprintf("%.40s in a lifecycle rule", element.Local)}
+	return &Rejection{Code: NotImplemented, Message: fmt.Sprintf("%.40s in a lifecycle rule", element.Local)}
 }
 
-// Parse checks the document, and returns its rules. Errors: *Refusal, after the number of its rule.
+// Parse checks the document, and returns its rules. Errors: *Rejection, after the number of its rule.
 func (document Lifecycle) Parse() (rules []dfs.LifecycleRule, err error) {
 	if len(document.Rules) == 0 || len(document.Rules) > s3meta.MaxRules || len(document.Other) > 0 {
 		return nil, malformed(fmt.Sprintf("A lifecycle is 1 to %d rules.", s3meta.MaxRules))
@@ -99,7 +99,7 @@ func (document Lifecycle) Parse() (rules []dfs.LifecycleRule, err error) {
 	return rules, nil
 }
 
-// CheckRule is Parse for one rule that was not given as a document. Errors: *Refusal.
+// CheckRule is Parse for one rule that was not given as a document. Errors: *Rejection.
 func CheckRule(rule dfs.LifecycleRule) error {
 	if rule.ID == "" || len(rule.ID) > s3meta.MaxRuleID {
 		return invalidRequest(fmt.Sprintf("A rule needs an ID of 1 to %d bytes.", s3meta.MaxRuleID))

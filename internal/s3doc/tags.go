@@ -19,14 +19,14 @@ const (
 
 var tagText = regexp.MustCompile(`^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$`)
 
-// EncodeTags checks tags, and returns the value of dfs.AttrTags. Errors: *Refusal.
+// EncodeTags checks tags, and returns the value of dfs.AttrTags. Errors: *Rejection.
 func EncodeTags(tags []s3meta.Tag, limit int) (string, error) {
 	if len(tags) > limit {
 		code, what := "InvalidTag", "Object tags"
 		if limit == MaxBucketTags {
 			code, what = "BadRequest", "Bucket tag count"
 		}
-		return "", &Refusal{Code: code, Message: what + " cannot be greater than " + strconv.Itoa(limit)}
+		return "", &Rejection{Code: code, Message: what + " cannot be greater than " + strconv.Itoa(limit)}
 	}
 	for i, t := range tags {
 		key := [2]string{"TagKey", t.Key}
@@ -43,5 +43,5 @@ func EncodeTags(tags []s3meta.Tag, limit int) (string, error) {
 }
 
 func invalidTag(message string, details ...[2]string) error {
-	return &Refusal{"InvalidTag", message, details}
+	return &Rejection{"InvalidTag", message, details}
 }

@@ -15,8 +15,8 @@ import (
 
 const secret = "s3cr3t/+Key"
 
-// expectRefusal wants an error that gives the cause, and not the secret.
-func expectRefusal(t *testing.T, input, cause string) {
+// expectRejection wants an error that gives the cause, and not the secret.
+func expectRejection(t *testing.T, input, cause string) {
 	t.Helper()
 	_, _, err := Read([]byte(input), "")
 	if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
@@ -33,7 +33,7 @@ func TestPairs(t *testing.T) {
 		"": "neither", secret: "line 1", "a short": "8 to 256", "\n" + secret + " swapped-columns": "line 2", "a@b " + secret: "third column",
 		"anonymous " + secret: "third column", "a " + secret + "\na " + secret: "same", "PK\x03\x04cut": "damaged",
 	} {
-		expectRefusal(t, text, cause)
+		expectRejection(t, text, cause)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestPairsAsPeopleSaveThem(t *testing.T) {
 		"\napp \"@": "line 2: a quote is not closed", "app,@ ann": "line 1: a field has a space", "app ,@ ,ann": "line 1: a field begins with a separator",
 		"Backup machines\nID SECRET\napp @": "line 2: these are column titles", "app,,@": "line 1: a secret access key",
 	} {
-		expectRefusal(t, strings.ReplaceAll(text, "@", secret), cause)
+		expectRejection(t, strings.ReplaceAll(text, "@", secret), cause)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("the member of a disabled group: %+v", users[2])
 	}
 	for _, files := range []map[string]string{{"groups": "-"}, {"users": `{"a":{"secretKey":SECRET}}`}} {
-		expectRefusal(t, string(archive(t, files)), "")
+		expectRejection(t, string(archive(t, files)), "")
 	}
 }
 

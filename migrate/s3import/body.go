@@ -26,7 +26,7 @@ var (
 	errChanged  = differs("it was replaced meanwhile; run the command again")
 )
 
-// objectError tells the refusals that concern one object from failures of the source.
+// objectError tells the rejections that concern one object from failures of the source.
 func objectError(err error) error {
 	if err == nil {
 		return nil

@@ -9,6 +9,6 @@
 //   - object.go, body.go, parts.go, integrity.go: one version, its attributes, and the check of its bytes
 //   - locks.go: retention and legal holds
 //   - settings.go, merge.go: a bucket's settings at the source, and here
-//   - leftbehind.go: what is only named, and the refusal of encrypted objects
+//   - leftbehind.go: what is only named, and the rejection of encrypted objects
 //   - verify.go: the comparison
 package s3import

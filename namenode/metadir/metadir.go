@@ -76,7 +76,7 @@ func Open(path string, id dfs.NodeID) (*Dir, error) {
 	return m, nil
 }
 
-// Check returns the identity that Open would find, or its refusal. It only reads, and takes no lock.
+// Check returns the identity that Open would find, or its rejection. It only reads, and takes no lock.
 func Check(path string, id dfs.NodeID) (Identity, error) {
 	if err := mayUse(path); err != nil {
 		return Identity{}, err

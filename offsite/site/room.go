@@ -82,10 +82,10 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	if err != nil {
 		return err
 	}
-	var refusal error
+	var rejection error
 	if w.Differs && (old != nil || w.Replaces == nil) { // a key or a bucket policy may allow only the plain write
-		if refusal = r.preflight.Stage(name); refusal != nil && !refused(refusal) {
-			return refusal
+		if rejection = r.preflight.Stage(name); rejection != nil && !refused(rejection) {
+			return rejection
 		}
 	}
 	r.mu.Lock()
@@ -94,15 +94,15 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 		r.dirs[dir] = true
 	}
 	r.stored += stored
-	if refusal != nil {
-		r.skip(replaced{name: name, entryPath: e.Path}, "this key may not move it there: "+refusal.Error())
+	if rejection != nil {
+		r.skip(replaced{name: name, entryPath: e.Path}, "this key may not move it there: "+rejection.Error())
 	}
 	if old == nil {
 		return nil
 	}
 	r.stored -= old.stored
 	r.largest = max(r.largest, min(stored, old.stored))
-	if w.Differs && refusal == nil {
+	if w.Differs && rejection == nil {
 		r.replaced = append(r.replaced, *old)
 	}
 	return nil

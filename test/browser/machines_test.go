@@ -23,7 +23,7 @@ func TestAnAdministratorActsOnMachines(t *testing.T) {
 	bed := faults.New(t, faults.Options{Servers: []faults.Server{{}, {}, {Env: []string{"DFS_NAMENODE_TRASH_EXPIRY=720h"}}}})
 	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: bed.Key("ops", "admin")}
 	p.LogIn("s1", p.key)
-	p.MayFail(bed.Servers()...) // each refusal is a failed request
+	p.MayFail(bed.Servers()...) // each rejection is a failed request
 	perform(t, []step{
 		{"finds the way", p.findsTheWay}, {"watches S3", p.watchesS3}, {"changes settings", p.changesSettings},
 		{"starts maintenance", p.startsMaintenance}, {"changes disks", p.changesDisks}, {"only watches", p.onlyWatches},
@@ -207,7 +207,7 @@ func (p *person) isRefusedRemoval() {
 	p.visit("#server?name=s3")
 	p.click("main", "Remove server")
 	p.click("dialog", "Remove the server")
-	p.waitFor(":is(dialog [role=alert], .failures)", "s3 cannot be emptied") // a slow refusal comes after the dialog has closed
+	p.waitFor(":is(dialog [role=alert], .failures)", "s3 cannot be emptied") // a slow rejection comes after the dialog has closed
 	run(p.Tab, chromedp.KeyEvent("\x1b"))
 	if service := p.dataNode("s3").Service; service != admin.InService {
 		p.t.Errorf("s3 is %s", service)

@@ -24,7 +24,7 @@ func TestLockedIsNeitherEmptyNorLost(t *testing.T) {
 	s.Remount(id, nil)
 	dir, data := s.Dir(id), s.Dirs(id)
 	other, fingerprint := s.newKey("other.key")
-	refusals := func(locked string, commands map[string][]string) {
+	rejections := func(locked string, commands map[string][]string) {
 		t.Helper()
 		before := s.listing(append(data, dir)...)
 		for line, says := range commands {
@@ -41,7 +41,7 @@ func TestLockedIsNeitherEmptyNorLost(t *testing.T) {
 	start := "server --advertise " + s.Address(id) + " --dir " + dir
 	dataNode := "datanode -addr " + s.Address(id) + ":0 -namenode " + s.URL(id) + " -data-dir "
 	nameNode := "namenode -addr " + s.Address(id) + ":0 -meta-dir " + s.MetaDir(id)
-	refusals(dir, map[string][]string{
+	rejections(dir, map[string][]string{
 		start:                                                 locked,
 		start + " --init":                                     locked,
 		start + " --master-key " + other:                      wrong,
@@ -57,7 +57,7 @@ func TestLockedIsNeitherEmptyNorLost(t *testing.T) {
 	})
 
 	s.dfs("encryption", "unlock", dir, data[0], "--master-key", s.MasterKey())
-	refusals(data[1], map[string][]string{
+	rejections(data[1], map[string][]string{
 		start:                                 locked,
 		start + " --drop-data-dir " + data[1]: locked,
 		dataNode + strings.Join(data, ","):    locked,

@@ -230,7 +230,7 @@ func TestSecretRotationSurvivesKills(t *testing.T) {
 	old = r.awaitOneSecret()
 	stop()
 
-	// Refusals leave the secret as it is.
+	// Rejections leave the secret as it is.
 	obstacle := filepath.Join(r.Dir(late), "secret.tmp")
 	if err := os.MkdirAll(filepath.Join(obstacle, "full"), 0o700); err != nil {
 		t.Fatal(err)

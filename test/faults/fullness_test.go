@@ -58,7 +58,7 @@ func TestFullInodes(t *testing.T) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-reserve", "4MiB")
 	})
 	h.fill(12)
-	// dn2 can still make a file, so no refusal tells it: it has to count.
+	// dn2 can still make a file, so no rejection tells it: it has to count.
 	give := []func(){useInodes(t, h.b.Dir("dn2"), disk.ReservedFiles/2)}
 	h.waitReason("dn2", "inodes")
 	stored := len(h.paths)

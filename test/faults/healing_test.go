@@ -681,7 +681,7 @@ func TestFullDataNodes(t *testing.T) {
 func (h *healing) checkLoad(l *ledger) {
 	h.t.Helper()
 	l.check(h.t, readLoad(h.t, h.c))
-	l.checkRefusals(h.t)
+	l.checkRejections(h.t)
 }
 
 // TestOldLeaderWakesWithWork: a leader that was stopped while another took over wakes up with

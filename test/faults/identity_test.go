@@ -23,7 +23,7 @@ const (
 	fewChanges     = 25               // acknowledged ones, that show that work goes on
 	manyChanges    = 200              // acknowledged ones, between a copy and its use
 	noteTime       = 3 * time.Second  // in which the state learns what members have acknowledged
-	refusalTime    = 30 * time.Second // in which a process that may not be who it is ends
+	rejectionTime  = 30 * time.Second // in which a process that may not be who it is ends
 )
 
 // outcast is what a process says that may not be the member it says it is.
@@ -93,7 +93,7 @@ func (m *imposture) refused(name string, from int) {
 	if !outcast.MatchString(said) {
 		m.t.Errorf("%s does not say why it ended: %s", name, said)
 	}
-	if took := time.Since(began); took > refusalTime {
+	if took := time.Since(began); took > rejectionTime {
 		m.t.Errorf("%s went on for %s", name, took)
 	}
 }
@@ -243,7 +243,7 @@ func (m *imposture) clone(way cloning) {
 func (m *imposture) oneEnds(original, copied string) bool {
 	m.t.Helper()
 	a := newAsker(m.b, isolatedTimeout)
-	deadline := time.Now().Add(refusalTime)
+	deadline := time.Now().Add(rejectionTime)
 	ready := 0
 	for m.b.Running(original) && m.b.Running(copied) {
 		if status, _ := a.ask("GET", m.b.URL(copied)+protocol.Ready.Pattern, ""); status == 200 {

@@ -41,15 +41,15 @@ type ledger struct {
 	may     map[string][]content // the last one is what was tried last
 	moves   map[move]bool        // open renames
 	acks    []time.Time
-	refused []refusal
+	refused []rejection
 	eras    []*era
 	file    *os.File // every acknowledgement, for people
 }
 
 type move struct{ from, to string }
 
-// refusal is a change that ended with an error.
-type refusal struct {
+// rejection is a change that ended with an error.
+type rejection struct {
 	change change
 	err    error
 }
@@ -91,7 +91,7 @@ func (l *ledger) try(c change, m *move) (result func(context.Context, error)) {
 			return // the client gave up, as one does that dies
 		}
 		if err != nil {
-			l.refused = append(l.refused, refusal{c, err})
+			l.refused = append(l.refused, rejection{c, err})
 			return
 		}
 		l.acks = append(l.acks, time.Now())
@@ -258,8 +258,8 @@ func (l *ledger) faults(found map[string]content) (faults []string) {
 	return faults
 }
 
-// checkRefusals finds errors that no fault excuses: nobody else touched the paths.
-func (l *ledger) checkRefusals(t *testing.T) {
+// checkRejections finds errors that no fault excuses: nobody else touched the paths.
+func (l *ledger) checkRejections(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -170,10 +170,10 @@ func readLoad(t *testing.T, c *client.Client) map[string]content {
 	return found
 }
 
-// checkAll checks the refusals, and the whole namespace against the ledger.
+// checkAll checks the rejections, and the whole namespace against the ledger.
 func (l *ledger) checkAll(t *testing.T, c *client.Client) {
 	t.Helper()
-	l.checkRefusals(t)
+	l.checkRejections(t)
 	l.check(t, readBack(t, c, "/"))
 }
 

@@ -86,7 +86,7 @@ func TestPausedSender(t *testing.T) {
 		b.WaitReady()
 	}
 	work.quit()
-	l.checkRefusals(t)
+	l.checkRejections(t)
 	b.SameState(c)
 	for _, id := range b.NameNodes() {
 		b.WaitUntil("nothing of a snapshot is left", func() bool {

@@ -49,7 +49,7 @@ func TestSnapshotsUnderLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.check(t, readLoad(t, c))
-	l.checkRefusals(t)
+	l.checkRejections(t)
 	gaps := l.gaps(moments)
 	t.Logf("%d times three snapshots of %d directories, %d changes, gap without an acknowledgement: median %s, longest %s; term %d before, %d after",
 		len(moments), count, l.count(), quantile(gaps, 0.5), quantile(gaps, 1), before.Term, after.Term)

@@ -23,7 +23,7 @@ import (
 
 const (
 	pageSize = 4096
-	advice   = "remove this NameNode from the group" // in each refusal to start
+	advice   = "remove this NameNode from the group" // in each rejection to start
 )
 
 // damage is something that happened to the directory of a NameNode.

@@ -75,7 +75,7 @@ func (l *trafficLoad) expect(when string, encrypted bool) {
 			return strings.HasPrefix(n.URL, "https:") != encrypted || l.refusesPlain(n.ID) != encrypted
 		})
 	})
-	l.goOn() // a client learns from a refusal that the URLs which it has kept are outdated
+	l.goOn() // a client learns from a rejection that the URLs which it has kept are outdated
 	packets, size := l.b.Capture(confidential, l.goOn)
 	l.t.Logf("%s: %d packets have the text, in %d bytes of traffic", when, packets, size)
 	if size < int64(slices.Max(trafficSizes)) || encrypted != (packets == 0) {

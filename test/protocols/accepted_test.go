@@ -26,7 +26,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
-// TestThroughTheKernelNoAcceptedWriteIsLost has programs on two mounts write the same files through refusals, outages
+// TestThroughTheKernelNoAcceptedWriteIsLost has programs on two mounts write the same files through rejections, outages
 // and a sleep. They ignore the error of close, so that excuses nothing:
 //
 //   - Every accepted write is stored, superseded, or saved in a local file. Without a second writer it is stored.
@@ -299,12 +299,12 @@ func (r *trial) work(calls int) {
 // committed takes the result of a call that commits a file.
 func (r *trial) committed(s *side, name, call string, err error) {
 	r.note("%s: %s %s: %v", s.name, call, name, err)
-	r.expectRefusal(call, err)
+	r.expectRejection(call, err)
 	r.mark(s, name, func(a *act) { a.synced, a.late = err == nil, err != nil })
 }
 
-func (r *trial) expectRefusal(call string, err error) {
-	if err != nil && !isRefusal(err) && !errors.Is(err, syscall.EIO) { // that is of a file which is lost
+func (r *trial) expectRejection(call string, err error) {
+	if err != nil && !isRejection(err) && !errors.Is(err, syscall.EIO) { // that is of a file which is lost
 		r.Errorf("%s: %v", call, err)
 	}
 }
@@ -335,7 +335,7 @@ func (r *trial) descriptor(s *side, name string) *descriptor {
 	}
 	fd, err := syscall.Open(s.dir+"/"+name, flags, 0o644)
 	r.note("%s: open %s, synchronous: %t: %v", s.name, name, synchronous, err)
-	if r.expectRefusal("open", err); err != nil {
+	if r.expectRejection("open", err); err != nil {
 		return nil
 	}
 	s.open[name] = &descriptor{fd: fd, synchronous: synchronous}
@@ -366,7 +366,7 @@ func (r *trial) write(s *side, name string) {
 		_, err = syscall.Pwrite(d.fd, a.content(kernelPage), offset)
 	}
 	r.note("%s: write %d to page %d of %s, hole: %t: %v", s.name, a.number, a.page, name, a.hole, err)
-	r.expectRefusal("write", err)
+	r.expectRejection("write", err)
 	if err != nil {
 		r.expectNoTrace(a, d)
 		return
@@ -375,7 +375,7 @@ func (r *trial) write(s *side, name string) {
 	d.wrote = d.wrote || !a.synced
 }
 
-// expectNoTrace looks for a failed write through its own descriptor, and through both mounts. A refusal may fail those reads.
+// expectNoTrace looks for a failed write through its own descriptor, and through both mounts. A rejection may fail those reads.
 func (r *trial) expectNoTrace(a *act, d *descriptor) {
 	page := make([]byte, kernelPage)
 	if n, _ := syscall.Pread(d.fd, page, int64(a.page)*kernelPage); n > 0 && bytes.Contains(page[:n], a.content(8)) {

@@ -71,7 +71,7 @@ type history struct {
 	holders, count atomic.Int64 // of the lock, and of the updates under it
 	lines, calls   atomic.Int64
 
-	refusals     bool // are expected
+	rejections   bool // are expected
 	refused      atomic.Int64
 	refusedLines sync.Map
 	countInDoubt atomic.Bool
@@ -219,7 +219,7 @@ func (k kernelThread) increment() error {
 		return fmt.Errorf("the counter is %q, want %s", found, want)
 	}
 	next := fmt.Append(nil, k.count.Add(1))
-	if k.random.IntN(2) == 0 && !k.refusals { // a close that was refused may be stored after the lock has passed on
+	if k.random.IntN(2) == 0 && !k.rejections { // a close that was refused may be stored after the lock has passed on
 		err = os.WriteFile(name, next, 0o644)
 	} else {
 		temporary := fmt.Sprintf("%s.%s", name, next)
@@ -256,7 +256,7 @@ func (k kernelThread) run(t *testing.T, role []kernelCall, over *atomic.Bool) {
 	}
 	for !over.Load() && !t.Failed() {
 		c := pick(k.random, choices)
-		if err := c.call(k); k.refusals && isRefusal(err) {
+		if err := c.call(k); k.rejections && isRejection(err) {
 			k.refused.Add(1)
 			time.Sleep(20 * time.Millisecond)
 		} else if err != nil {
@@ -322,18 +322,18 @@ func TestThroughTheKernel(t *testing.T) {
 	}
 }
 
-// TestThroughTheKernelWithRefusals makes the same calls while each refusal comes and goes. A call may then fail with
-// the error of the refusal. Each mount maps a file of its own, so every write that has succeeded must stay.
+// TestThroughTheKernelWithRefusals makes the same calls while each rejection comes and goes. A call may then fail with
+// the error of the rejection. Each mount maps a file of its own, so every write that has succeeded must stay.
 func TestThroughTheKernelWithRefusals(t *testing.T) {
 	if !*kernelFlag {
 		t.Skip("the suite mount-kernel runs this")
 	}
-	site, refusals := newRefusingSite(t)
+	site, rejections := newRefusingSite(t)
 	first, second := site.mount(), site.mount()
-	verify := callAtRandom(t, first.dir, second.dir, &history{refusals: true}, func(*rand.Rand) {
+	verify := callAtRandom(t, first.dir, second.dir, &history{rejections: true}, func(*rand.Rand) {
 		// A page fault waits for the next login, and a garbage collection would wait for the page fault.
 		defer debug.SetGCPercent(debug.SetGCPercent(-1))
-		for _, r := range refusals {
+		for _, r := range rejections {
 			time.Sleep(2 * time.Second)
 			r.hold(site, first.dir, 2*time.Second)
 		}
@@ -363,7 +363,7 @@ func callAtRandom(t *testing.T, first, second string, past *history, meanwhile f
 	random := faults.Random(t)
 	one, two := newMachine(first, 0), newMachine(second, 1)
 	one.other, two.other = two, one
-	if past.refusals { // after a refusal, one of two writers loses the file
+	if past.rejections { // after a rejection, one of two writers loses the file
 		two.name = "/second"
 	}
 	initial := make([]byte, kernelFileSize)

@@ -92,7 +92,7 @@ func renewDuringUpload(t *testing.T, s *site) {
 	tokens := sts.New(sts.Options{BaseEndpoint: new(s.S3URL("s1")), Region: "us-east-1", HTTPClient: s.GatewayClient()})
 	for want, token := range map[string][]byte{"InvalidIdentityToken": tokenOf("logs", "another"), "AccessDenied": tokenOf("other", "dfs")} {
 		_, err := tokens.AssumeRoleWithWebIdentity(ctx, &sts.AssumeRoleWithWebIdentityInput{RoleArn: new(role), RoleSessionName: new("pod"), WebIdentityToken: new(string(token))})
-		if refusal, ok := errors.AsType[smithy.APIError](err); !ok || refusal.ErrorCode() != want {
+		if rejection, ok := errors.AsType[smithy.APIError](err); !ok || rejection.ErrorCode() != want {
 			t.Errorf("%v; want %s", err, want)
 		}
 	}

@@ -71,7 +71,7 @@ type move struct {
 	documents                           int
 }
 
-// minioCaller reuses no connection, because MinIO now and then resets one after a refusal.
+// minioCaller reuses no connection, because MinIO now and then resets one after a rejection.
 func minioCaller(url, id, secret string) *gateways.S3 {
 	return gateways.NewS3(url, id, secret).Over(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}})
 }

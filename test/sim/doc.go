@@ -2,7 +2,7 @@
 // faults that overlap with each other and with concurrent users. cmd/internal/simulation does the
 // same for 'dfs server', with all features but one user at a time.
 //
-// During the faults it checks safety: nothing acknowledged is lost, a refusal
+// During the faults it checks safety: nothing acknowledged is lost, a rejection
 // changes nothing, and calls are linearizable. While a quorum is undisturbed, and after the faults,
 // it checks liveness: writes succeed within a bound, and repair ends.
 //

@@ -358,7 +358,7 @@ func (s *Store) storeLogs(entries []*raft.Log) error {
 	if err := s.room.admit(s.log.Pending()); err != nil {
 		return err
 	}
-	// A leader asks before it appends, because raft would step down for a refusal here.
+	// A leader asks before it appends, because raft would step down for a rejection here.
 	if leads := s.leads != nil && s.leads(); !leads && slices.ContainsFunc(entries, isCommand) {
 		if err := s.room.admitCommands(); err != nil {
 			return err

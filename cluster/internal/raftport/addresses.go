@@ -6,36 +6,36 @@ import (
 )
 
 const (
-	maxRemembered   = 512 // addresses of which something is remembered
-	refusalLogEvery = time.Minute
+	maxRemembered     = 512 // addresses of which something is remembered
+	rejectionLogEvery = time.Minute
 )
 
 // addresses is what a port remembers of those that it has dialled.
 type addresses struct {
 	mu      sync.Mutex
-	refused map[string]refusal
+	refused map[string]rejection
 }
 
-type refusal struct {
+type rejection struct {
 	message string
 	logged  time.Time
 }
 
 func newAddresses() *addresses {
-	return &addresses{refused: make(map[string]refusal)}
+	return &addresses{refused: make(map[string]rejection)}
 }
 
-// isNews tells whether the message of a refusal is to be logged.
+// isNews tells whether the message of a rejection is to be logged.
 func (a *addresses) isNews(addr, message string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	last := a.refused[addr]
-	if last.message == message && time.Since(last.logged) < refusalLogEvery {
+	if last.message == message && time.Since(last.logged) < rejectionLogEvery {
 		return false
 	}
 	if len(a.refused) > maxRemembered {
 		clear(a.refused)
 	}
-	a.refused[addr] = refusal{message: message, logged: time.Now()}
+	a.refused[addr] = rejection{message: message, logged: time.Now()}
 	return true
 }

@@ -57,9 +57,9 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 	me := p.view.Self()
 	response := wire.Welcome{Info: me}
 	h, err = wire.ParseHello(body)
-	if refusal := p.checkPeer(conn, h.ID); refusal != nil {
+	if rejection := p.checkPeer(conn, h.ID); rejection != nil {
 		// A stranger learns the name of this node, and nothing of its state.
-		response.Info, err = member.Info{ID: me.ID, Standing: nobody()}, refusal
+		response.Info, err = member.Info{ID: me.ID, Standing: nobody()}, rejection
 	}
 	if err != nil {
 		response.Status, response.Reason = wire.StatusInvalid, err.Error()

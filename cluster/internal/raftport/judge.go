@@ -12,7 +12,7 @@ import (
 
 var errPreserved = dfs.Errorf(dfs.Conflict, "this NameNode keeps its log as it is, because the others have lost committed entries; see 'dfs status'")
 
-// boycott is the refusal of all messages of a leader that has contradicted a committed entry. It could
+// boycott is the rejection of all messages of a leader that has contradicted a committed entry. It could
 // commit nothing here, and its heartbeats would keep it in office for ever.
 type boycott struct {
 	id    dfs.NodeID

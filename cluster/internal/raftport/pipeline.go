@@ -26,7 +26,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 }
 
 // pipeline closes itself after a response that makes raft stop reading answers: a
-// newer term, a refusal or a failure. Raft may be sending at that moment, and
+// newer term, a rejection or a failure. Raft may be sending at that moment, and
 // waits for its place to become free, which only the reading of responses does: it
 // would wait for ever, go on with heartbeats of an old term and never shut down.
 type pipeline struct {

@@ -67,7 +67,7 @@ func (p *Port) whoIsAt(addr string) (member.Info, error) {
 }
 
 // Ask asks who answers at the Raft port addr, on behalf of id, which does not
-// run. Unavailable means that nobody does; a refusal, too, is a response.
+// run. Unavailable means that nobody does; a rejection, too, is a response.
 func Ask(ctx context.Context, id dfs.NodeID, addr string) (member.Info, error) {
 	v := noView()
 	v.Self = func() member.Info { return member.Info{ID: id, Standing: nobody()} }

@@ -119,23 +119,23 @@ func (c *carried) next() error {
 	if err != nil {
 		return err
 	}
-	refusal := c.judge(m, c.from)
-	if errors.Is(refusal, errNoMember) { // any more; others may know better, when it dials again
-		return refusal
+	rejection := c.judge(m, c.from)
+	if errors.Is(rejection, errNoMember) { // any more; others may know better, when it dials again
+		return rejection
 	}
-	if refusal != nil && !c.view.preserved() { // which was logged once
-		c.logger.Warn("refused a message of another NameNode", "node", c.from.id, "from", c.conn.RemoteAddr(), "error", refusal)
+	if rejection != nil && !c.view.preserved() { // which was logged once
+		c.logger.Warn("refused a message of another NameNode", "node", c.from.id, "from", c.conn.RemoteAddr(), "error", rejection)
 	}
 	switch {
-	case m.Snapshot != nil && refusal == nil:
+	case m.Snapshot != nil && rejection == nil:
 		if err := c.install(m.Snapshot); err != nil {
 			return err
 		}
 		return errResponded
 	case m.Snapshot != nil:
-		return errors.Join(c.respond(raft.RPCResponse{Error: refusal}), errResponded)
-	case refusal != nil:
-		return c.respond(raft.RPCResponse{Error: refusal})
+		return errors.Join(c.respond(raft.RPCResponse{Error: rejection}), errResponded)
+	case rejection != nil:
+		return c.respond(raft.RPCResponse{Error: rejection})
 	}
 	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
 		c.contacts.noteLeader(c.conn)

@@ -62,15 +62,15 @@ func (v *vouching) end(id dfs.NodeID, good bool) {
 
 // vouchFor decides whether a dialler that the configuration lacks is a member.
 func (p *Port) vouchFor(ctx context.Context, h wire.Hello) (wire.Status, string) {
-	refusal := string(h.ID) + " is not a member of the Raft group that " + string(p.view.ID) + " knows"
+	rejection := string(h.ID) + " is not a member of the Raft group that " + string(p.view.ID) + " knows"
 	if !p.vouching.begin(h.ID) {
-		return wire.StatusStranger, refusal
+		return wire.StatusStranger, rejection
 	}
 	others := slices.DeleteFunc(slices.Clone(p.view.Members()), func(m raft.Server) bool { return m.ID == raft.ServerID(p.view.ID) })
 	good := p.isVouchedFor(ctx, h, others)
 	p.vouching.end(h.ID, good)
 	if !good {
-		return wire.StatusStranger, refusal
+		return wire.StatusStranger, rejection
 	}
 	return wire.StatusOK, ""
 }

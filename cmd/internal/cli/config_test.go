@@ -146,9 +146,9 @@ func TestAFileAcceptsWhatConfigSetAccepts(t *testing.T) {
 		for _, text := range []string{key.Default, "1ms", "1m", "0", "64", "2000000", "off", "a b", "s3.example.com:9100"} {
 			writeConfig(t, fmt.Sprintf("%s: {%s: %q}", section, key.Name, text))
 			got := run(t, cli.Main, "", "config", "check", "--server", "s", "c.yaml")
-			_, refusal := key.Parse(text)
-			if (got.code == 0) != (refusal == nil) || refusal != nil && !strings.Contains(got.errors, "c.yaml:1: "+key.Name) {
-				t.Errorf("%s: %s in a file: %+v; for the cluster: %v", key.Name, text, got, refusal)
+			_, rejection := key.Parse(text)
+			if (got.code == 0) != (rejection == nil) || rejection != nil && !strings.Contains(got.errors, "c.yaml:1: "+key.Name) {
+				t.Errorf("%s: %s in a file: %+v; for the cluster: %v", key.Name, text, got, rejection)
 			}
 		}
 	}

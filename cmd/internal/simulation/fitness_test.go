@@ -49,15 +49,15 @@ func TestOneLargeVoterDoesNotRaiseTheLimitOfTheNamespace(t *testing.T) {
 		for _, leader := range []string{"s1", "s2", "s3"} {
 			w.run("admin", "transfer", leader)
 			time.Sleep(time.Second) // the last leader shares its last status for a moment
-			var refusal error
-			for i := 0; i < 12 && refusal == nil; i++ {
+			var rejection error
+			for i := 0; i < 12 && rejection == nil; i++ {
 				name := fmt.Sprint("/", leader, "-", i)
-				if _, refusal = w.Dfs("touch", name); refusal == nil {
-					_, refusal = w.Dfs("attr", "set", name, "note", strings.Repeat("x", 60_000))
+				if _, rejection = w.Dfs("touch", name); rejection == nil {
+					_, rejection = w.Dfs("attr", "set", name, "note", strings.Repeat("x", 60_000))
 				}
 			}
-			if refusal == nil || !strings.Contains(refusal.Error(), "the namespace takes") {
-				t.Fatalf("under %s, the last write ends with %v", leader, refusal)
+			if rejection == nil || !strings.Contains(rejection.Error(), "the namespace takes") {
+				t.Fatalf("under %s, the last write ends with %v", leader, rejection)
 			}
 			status := w.awaitFinding(health.LimitReached, "The memory of s2 and s3 sets the limit.")
 			if status.Leader != leader || status.Has(health.NameNodeUnfit) {

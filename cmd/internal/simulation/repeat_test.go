@@ -143,7 +143,7 @@ func repeatEach(t *testing.T, flags []string, isRight func(first, second string,
 		}
 		names := strings.NewReplacer("TMP", tmp, "DISK", w.NewDisk("s1", 1<<30), "TOKEN", strings.TrimSpace(w.run("admin", "token")))
 		for line := range strings.Lines(repeatable) {
-			command, refusal, _ := strings.Cut(strings.TrimSpace(line), ": ")
+			command, rejection, _ := strings.Cut(strings.TrimSpace(line), ": ")
 			args := append(strings.Fields(names.Replace(strings.TrimLeft(command, "!+="))), flags...)
 			if command == "" {
 				continue
@@ -151,7 +151,7 @@ func repeatEach(t *testing.T, flags []string, isRight func(first, second string,
 			first, err := w.Dfs(args...)
 			switch {
 			case command[0] == '!':
-				if err == nil || !strings.Contains(err.Error(), refusal) {
+				if err == nil || !strings.Contains(err.Error(), rejection) {
 					t.Errorf("%s: %v", line, err)
 				}
 			case err != nil:

@@ -23,7 +23,7 @@ import (
 
 // The first chunks of the file would fit.
 func TestAnUploadThatCannotFitIsRefusedAtOnce(t *testing.T) {
-	const size, refusal = 1 << 30, "no space for a file of 1024 MiB"
+	const size, rejection = 1 << 30, "no space for a file of 1024 MiB"
 	virtual.Parallel(t, func(t *testing.T) {
 		b := New(t, Server{Disks: []int64{reserve + 400<<20}})
 		b.WaitReady()
@@ -33,7 +33,7 @@ func TestAnUploadThatCannotFitIsRefusedAtOnce(t *testing.T) {
 		b.must(os.WriteFile(image, nil, 0o600))
 		b.must(os.Truncate(image, size))
 		for _, args := range [][]string{{"put", image, "/image"}, {"append", image, "/image"}} {
-			if _, err := b.Dfs(args...); err == nil || !strings.Contains(err.Error(), refusal) {
+			if _, err := b.Dfs(args...); err == nil || !strings.Contains(err.Error(), rejection) {
 				t.Errorf("%s: %v", args[0], err)
 			}
 		}
@@ -66,7 +66,7 @@ func TestAnUploadThatCannotFitIsRefusedAtOnce(t *testing.T) {
 			b.must(err)
 			body, err := io.ReadAll(response.Body)
 			b.must(errors.Join(err, response.Body.Close()))
-			if response.StatusCode != http.StatusInsufficientStorage || !strings.Contains(string(body), refusal) {
+			if response.StatusCode != http.StatusInsufficientStorage || !strings.Contains(string(body), rejection) {
 				t.Errorf("%s: %s: %s", url, response.Status, body)
 			}
 		}

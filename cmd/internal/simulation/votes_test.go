@@ -295,10 +295,10 @@ func TestTheAdviceForAServerWithVoters0GivesItAVote(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		w := watchVotes(t, Server{}, Server{}, withVoters("0", ""))
 		w.awaitVoters("s1", "s2")
-		_, refusal := w.Dfs("admin", "join", "s3")
-		flag := regexp.MustCompile(`restart it with (--voters) (\d+)`).FindStringSubmatch(fmt.Sprint(refusal))
+		_, rejection := w.Dfs("admin", "join", "s3")
+		flag := regexp.MustCompile(`restart it with (--voters) (\d+)`).FindStringSubmatch(fmt.Sprint(rejection))
 		if flag == nil {
-			t.Fatalf("the advice is %v", refusal)
+			t.Fatalf("the advice is %v", rejection)
 		}
 		w.Stop("s3")
 		w.StartServer("s3", flag[1:]...)

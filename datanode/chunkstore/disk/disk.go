@@ -67,7 +67,7 @@ type Disk struct {
 	idle     chan struct{} // closed when closed and not busy
 	unlocked error         // what came of last and of giving the lock free; set before idle is closed
 	figures  Figures
-	short    refusal   // what was refused although the figures allow it
+	short    rejection // what was refused although the figures allow it
 	told     Reason    // why the disk takes no files, as it was logged
 	toldAt   time.Time // when
 	silence  int       // probes on end for which the disk has not answered

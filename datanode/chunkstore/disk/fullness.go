@@ -36,10 +36,10 @@ const (
 	tellInterval = 10 * time.Second
 )
 
-// refusal is what a disk was found to refuse, although its figures do not say
+// rejection is what a disk was found to refuse, although its figures do not say
 // so: a quota, a reserve of the file system, a table that is full. The zero
-// refusal is none.
-type refusal struct {
+// rejection is none.
+type rejection struct {
 	reason Reason
 	size   int64 // of the smallest file for which there was no space; 0: any
 	naming bool  // of a new file or name: who appends to a file may go on
@@ -74,7 +74,7 @@ func (d *Disk) learn(op Op, size int64, err error) {
 		why = Inodes // or a directory that cannot grow, which comes to the same
 	}
 	if old := d.short; old.reason == "" || size <= old.size {
-		d.short = refusal{why, size, naming && why != ReadOnly}
+		d.short = rejection{why, size, naming && why != ReadOnly}
 	}
 	d.mu.Unlock()
 	d.tell()
@@ -87,7 +87,7 @@ func (d *Disk) WentWell(size int64, named bool) {
 	short := d.short
 	over := short.reason != "" && size >= short.size && (named || !short.naming)
 	if over {
-		d.short = refusal{}
+		d.short = rejection{}
 	}
 	d.mu.Unlock()
 	if over {

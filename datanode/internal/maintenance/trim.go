@@ -47,14 +47,14 @@ type trim struct {
 	protocol.Order
 	fence func() error
 
-	confirmed int
-	refusals  []string
-	err       error
+	confirmed  int
+	rejections []string
+	err        error
 }
 
 // decided tells whether enough keepers have confirmed, or too many have not.
 func (t *trim) decided() bool {
-	return t.confirmed >= t.Keep || len(t.Keepers)-len(t.refusals) < t.Keep
+	return t.confirmed >= t.Keep || len(t.Keepers)-len(t.rejections) < t.Keep
 }
 
 // trim gives up the replicas of different chunks, and returns the result for each. One that
@@ -173,7 +173,7 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 				continue
 			}
 			one.err = dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d remaining replicas had to be confirmed, and too few were (%s)",
-				one.Chunk, one.Keep, len(one.Keepers), strings.Join(one.refusals, "; "))
+				one.Chunk, one.Keep, len(one.Keepers), strings.Join(one.rejections, "; "))
 		}
 		remove(confirmed)
 	}
@@ -184,9 +184,9 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 func (t *trim) note(v *verdict) {
 	switch {
 	case v.err != nil:
-		t.refusals = append(t.refusals, string(v.keeper)+": "+v.err.Error())
+		t.rejections = append(t.rejections, string(v.keeper)+": "+v.err.Error())
 	case !slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Order))):
-		t.refusals = append(t.refusals, string(v.keeper)+": it does not confirm its replica, which is missing, damaged, different or about to go")
+		t.rejections = append(t.rejections, string(v.keeper)+": it does not confirm its replica, which is missing, damaged, different or about to go")
 	default:
 		t.confirmed++
 	}

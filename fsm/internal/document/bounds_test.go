@@ -54,8 +54,8 @@ func TestRecordsAreBounded(t *testing.T) {
 		extents: slices.Repeat([]dfs.Extent{{Offset: math.MaxInt64, Length: dfs.MaxChunkSize, Chunk: 1, Skip: dfs.MaxChunkSize}}, dfs.MaxExtents),
 	}
 	for name, c := range map[string]struct {
-		records []*largest
-		refusal string
+		records   []*largest
+		rejection string
 	}{
 		"the largest records, together above the bound of one": {[]*largest{&upload, &file, &file}, ""},
 		"a long string": {[]*largest{{text: strings.Repeat("a", maxStringBytes+1)}}, "a string of more than 4 MiB"},
@@ -72,7 +72,7 @@ func TestRecordsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := Read(&written, int64(written.Len()), code)
-		if c.refusal == "" && (err != nil || taken != len(c.records)) || c.refusal != "" && (err == nil || !strings.Contains(err.Error(), c.refusal)) {
+		if c.rejection == "" && (err != nil || taken != len(c.records)) || c.rejection != "" && (err == nil || !strings.Contains(err.Error(), c.rejection)) {
 			t.Errorf("%s: %d records were read: %v", name, taken, err)
 		}
 	}

@@ -64,7 +64,7 @@ type Summary struct {
 	Sealed  int   // chunks that it has named or adopted
 }
 
-// Gone is the refusal for an upload that is not open.
+// Gone is the rejection for an upload that is not open.
 func Gone(id dfs.UploadID) error {
 	return dfs.Errorf(dfs.NotFound, "there is no upload %s: it was committed, given up or has expired; start the upload again", id)
 }

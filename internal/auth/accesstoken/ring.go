@@ -15,7 +15,7 @@ type Ring struct {
 	Epoch uint64   // of the cluster; access tokens of the epoch before it are the oldest that count
 }
 
-// The refusals of Check, all dfs.Unauthenticated.
+// The rejections of Check, all dfs.Unauthenticated.
 var (
 	ErrMissing = dfs.Errorf(dfs.Unauthenticated, "this DataNode requires a chunk access token: ask a NameNode for the file, and send the token from its response in %s", protocol.HeaderGrant)
 	ErrExpired = dfs.Errorf(dfs.Unauthenticated, "the chunk access token has expired: ask a NameNode again")

@@ -36,7 +36,7 @@ type Record struct {
 	Paths     []dfs.Path    `json:"paths,omitempty"`
 	Objects   []Object      `json:"objects,omitempty"`
 	Subject   string        `json:"subject,omitempty"` // the key, node or secret that the call is about
-	Code      dfs.Code      `json:"code"`              // "ok", or that of the refusal
+	Code      dfs.Code      `json:"code"`              // "ok", or that of the rejection
 	RequestID dfs.RequestID `json:"request_id,omitempty"`
 	Index     uint64        `json:"index"`             // how far the log was applied at the response
 	Dropped   uint64        `json:"dropped,omitempty"` // records that are missing before this one

@@ -91,7 +91,7 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 	}
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusTooManyRequests { // to ask for each alone would make it worse
-		return nil, refusalOf(response)
+		return nil, rejectionOf(response)
 	}
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
 		return nil, nil

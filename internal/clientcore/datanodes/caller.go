@@ -134,7 +134,7 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
-		return reply, refusalOf(response)
+		return reply, rejectionOf(response)
 	}
 	// The response is short: that some of it comes is no progress, or a node could
 	// spend days on it.
@@ -157,17 +157,17 @@ func (d *Caller) PutSigned(ctx context.Context, c Chunk, to protocol.MendTarget)
 	return err
 }
 
-// BusyError is a refusal for lack of a free slot. The same request will do
+// BusyError is a rejection for lack of a free slot. The same request will do
 // later.
 type BusyError struct {
 	error
 	After time.Duration // that the node asks to wait
 }
 
-// Unwrap returns the refusal.
+// Unwrap returns the rejection.
 func (e *BusyError) Unwrap() error { return e.error }
 
-func refusalOf(response *http.Response) error {
+func rejectionOf(response *http.Response) error {
 	err := protocol.ReadError(response)
 	if dfs.CodeOf(err) != dfs.OverLimit {
 		return err

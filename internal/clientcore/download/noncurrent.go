@@ -55,7 +55,7 @@ func (v *Version) describeNoncurrent(ctx context.Context, describe describer) (f
 	return file, found && err == nil, nil
 }
 
-// isFinal tells whether asking again would get the same refusal.
+// isFinal tells whether asking again would get the same rejection.
 func isFinal(err error) bool {
 	switch dfs.CodeOf(err) {
 	case dfs.Unavailable, dfs.Timeout, dfs.OverLimit, dfs.Internal:

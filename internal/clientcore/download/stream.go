@@ -15,12 +15,12 @@ import (
 // Stream gives the bytes of a range in order, verified, in pieces that are
 // fetched ahead, several at once. It is for one goroutine.
 type Stream struct {
-	v       *Version
-	ctx     context.Context // of the fetching; ends with its first failure
-	end     context.CancelFunc
-	buffers *datanodes.Buffers
-	only    []part // in place of what follows, when nothing is fetched ahead
-	refusal error  // why it gives nothing
+	v         *Version
+	ctx       context.Context // of the fetching; ends with its first failure
+	end       context.CancelFunc
+	buffers   *datanodes.Buffers
+	only      []part // in place of what follows, when nothing is fetched ahead
+	rejection error  // why it gives nothing
 
 	queue    chan *Fetched
 	group    *errgroup.Group
@@ -43,7 +43,7 @@ func (v *Version) Stream(ctx context.Context, from, to int64) *Stream {
 // streamWithin is Stream that holds so many pieces at most.
 func (v *Version) streamWithin(ctx context.Context, from, to int64, most int) *Stream {
 	if err := v.checkRange(from, to); err != nil {
-		return &Stream{v: v, ctx: ctx, end: func() {}, refusal: err}
+		return &Stream{v: v, ctx: ctx, end: func() {}, rejection: err}
 	}
 	list := v.partsOf(from, to)
 	var largest int64
@@ -126,7 +126,7 @@ func (s *Stream) Next() (*Fetched, error) {
 
 func (s *Stream) fetchOnly() (*Fetched, error) {
 	if len(s.only) == 0 {
-		return nil, cmp.Or(s.refusal, io.EOF)
+		return nil, cmp.Or(s.rejection, io.EOF)
 	}
 	p := s.only[0]
 	s.only = s.only[1:]

@@ -126,7 +126,7 @@ func (s *Source) Check() error {
 	}
 	// What the kernel makes up takes no room, and its size says nothing.
 	if all := s.read.Load(); all != s.before.Size && s.before.Blocks > 0 {
-		return s.refusal(fmt.Sprintf("%d bytes of its %d could be read", all, s.before.Size))
+		return s.rejection(fmt.Sprintf("%d bytes of its %d could be read", all, s.before.Size))
 	}
 	return nil
 }
@@ -139,18 +139,18 @@ func (s *Source) changed() error {
 	}
 	switch {
 	case now.Size != s.before.Size:
-		return s.refusal(fmt.Sprintf("it had %d bytes and has %d now", s.before.Size, now.Size))
+		return s.rejection(fmt.Sprintf("it had %d bytes and has %d now", s.before.Size, now.Size))
 	case now.Mtim != s.before.Mtim:
-		return s.refusal("somebody wrote to it")
+		return s.rejection("somebody wrote to it")
 	case unix.Stat(s.name, &named) != nil || named.Ino != s.before.Ino || named.Dev != s.before.Dev:
-		return s.refusal("another file has its name now, or none")
+		return s.rejection("another file has its name now, or none")
 	case now.Ctim != s.before.Ctim:
-		return s.refusal("somebody changed it, or its name or mode")
+		return s.rejection("somebody changed it, or its name or mode")
 	}
 	return nil
 }
 
-func (s *Source) refusal(how string) error {
+func (s *Source) rejection(how string) error {
 	message := fmt.Sprintf("%s changed during the upload: %s; nothing is stored: upload it when it is left alone, or send it to `upload -`", s.name, how)
 	return &dfs.Error{Code: dfs.Conflict, Message: message, Cause: ErrChanged}
 }

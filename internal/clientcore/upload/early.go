@@ -11,7 +11,7 @@ import (
 
 const (
 	// earlyPause is how long commits come after their chunks once an early one was refused. Each
-	// refusal may have cost protocol.MaxAwait, and a log entry.
+	// rejection may have cost protocol.MaxAwait, and a log entry.
 	earlyPause = time.Minute
 )
 

@@ -50,7 +50,7 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 
 // reviser returns the leader.Request.Revise of a commit. The commit ends its upload, so only one list
 // of chunks is ever applied, and a rescue fails afterwards. A preallocated chunk has no upload, and
-// gets nil: there the leader makes its refusal final.
+// gets nil: there the leader makes its rejection final.
 func (u *Upload) reviser(chunks []protocol.CommittedChunk) func(context.Context) error {
 	if u.id == 0 {
 		return nil

@@ -227,7 +227,7 @@ func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, c
 	return c
 }
 
-// helped lists the refusals of a put that an upload from the beginning may not
+// helped lists the rejections of a put that an upload from the beginning may not
 // meet, each of which says that the put has not happened and will not: the chunk
 // in stock has expired or the path has changed, a DataNode lost the chunk, too few
 // DataNodes answer for it.

@@ -81,9 +81,9 @@ func Retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	return err
 }
 
-// IsRefusal tells whether an error says that nothing was changed, and that the same request may succeed later:
+// IsRejection tells whether an error says that nothing was changed, and that the same request may succeed later:
 // after somebody has made room, signed in again, or lifted a restriction.
-func IsRefusal(err error) bool {
+func IsRejection(err error) bool {
 	switch dfs.CodeOf(err) {
 	case dfs.OverQuota, dfs.NoSpace, dfs.OverLimit, dfs.Unauthenticated, dfs.Forbidden, dfs.Locked, dfs.Retained:
 		return true

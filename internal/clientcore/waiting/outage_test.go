@@ -59,8 +59,8 @@ func TestOnlyTheReasonMakesANotFoundFinal(t *testing.T) {
 	gone := dfs.Errorf(dfs.NotFound, "there is no upload that key a may see") // the words do not count
 	hidden := dfs.NotVisible("x")
 	for name, c := range map[string]struct {
-		err     error
-		refusal bool
+		err       error
+		rejection bool
 	}{
 		"gone":                 {gone, false},
 		"gone, wrapped":        {dfs.Errorf(dfs.NotFound, "a: %w", gone), false},
@@ -71,8 +71,8 @@ func TestOnlyTheReasonMakesANotFoundFinal(t *testing.T) {
 		"of a later version":   {&dfs.Error{Code: dfs.NotFound, Reason: "other"}, true},
 		"a file that has gone": {dfs.Errorf(dfs.Conflict, "%w", hidden), false},
 	} {
-		if IsRefusal(c.err) != c.refusal {
-			t.Errorf("%s: want %v", name, c.refusal)
+		if IsRejection(c.err) != c.rejection {
+			t.Errorf("%s: want %v", name, c.rejection)
 		}
 	}
 }

@@ -49,7 +49,7 @@ type Buffer struct {
 	finished bool          // the cluster needs no FinishSave for the last commit
 
 	// See rejection.go.
-	refusedSince time.Time // valid while the store has a refusal
+	refusedSince time.Time // valid while the store has a rejection
 	base         uint64    // the version on which the changes were made
 	guarded      bool      // the commit fails unless the file is still at base
 
@@ -215,7 +215,7 @@ func (b *Buffer) fail(err error) error {
 // change prepares for an append or for another change. A buffer holds only one of the two kinds,
 // because it is not known yet where appends go.
 func (b *Buffer) change(appends bool) error {
-	crowded := len(b.store.changes) >= maxChanges && b.store.refusal == nil
+	crowded := len(b.store.changes) >= maxChanges && b.store.rejection == nil
 	if b.shared && (b.appending != appends || crowded) {
 		err := b.Merge("")
 		if err != nil && b.failure == nil && b.appending && !appends {

@@ -61,7 +61,7 @@ func (b *Buffer) Resize(size int64, attributes dfs.Attributes) error {
 		return err
 	}
 	err := b.Merge("")
-	if b.store.refusal != nil && b.failure == nil && size <= b.Size() {
+	if b.store.rejection != nil && b.failure == nil && size <= b.Size() {
 		return b.shrinkRefused(size, attributes)
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (b *Buffer) ref() protocol.FileRef {
 func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condition dfs.Condition, late *protocol.Late) (err error) {
 	s := &b.store
 	staging := s.staging
-	if s.refusal != nil { // its chunks are read back, and go into a new upload
+	if s.rejection != nil { // its chunks are read back, and go into a new upload
 		staging = nil
 	}
 	edits, rest := b.edits(s.changes, staging)

@@ -10,23 +10,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A shared buffer survives the failure of its commit, or of a chunk that it sends ahead. Whether that is a refusal
+// A shared buffer survives the failure of its commit, or of a chunk that it sends ahead. Whether that is a rejection
 // which will end is for its owner to judge. From then until a commit succeeds:
 //
 //   - It is guarded: its commit may come arbitrarily late, so it names the version on which the changes were made.
 //   - All changes stay readable. Further writes go to the spool, which bounds them.
 //   - The upload of the chunks that were sent ahead stays open, but only to read them back. Each Merge begins a
 //     new upload, so one that fails half way leaves nothing behind that would take the room of the next.
-//   - If the refusal lasts, those chunks move to the spool, because an upload expires when its renewals are refused too.
+//   - If the rejection lasts, those chunks move to the spool, because an upload expires when its renewals are refused too.
 //   - The buffer may collect more changes than one commit can have. They are then committed in batches.
 //   - Appends that another kind of change follows become plain writes.
 
-// unstageAfter is how long a refusal lasts before the chunks that were sent ahead move to the spool.
+// unstageAfter is how long a rejection lasts before the chunks that were sent ahead move to the spool.
 // Most programs close the file before that.
 const unstageAfter = 10 * time.Second
 
 // Rejection returns why the buffer could not store the changes that it keeps, or nil.
-func (b *Buffer) Rejection() error { return b.public(b.store.refusal) }
+func (b *Buffer) Rejection() error { return b.public(b.store.rejection) }
 
 // Guard treats the changes that the buffer has now like rejected ones: their commit overwrites nobody.
 func (b *Buffer) Guard() { b.guarded = b.changed }
@@ -51,15 +51,15 @@ func (b *Buffer) condition() dfs.Condition {
 	return dfs.Condition{Version: b.base}
 }
 
-// refuse is keeps that also records the refusal.
+// refuse is keeps that also records the rejection.
 func (b *Buffer) refuse(err error) bool {
 	if !b.keeps(err) {
 		return false
 	}
-	if b.store.refusal == nil {
+	if b.store.rejection == nil {
 		b.refusedSince = time.Now()
 	}
-	b.store.refusal = err
+	b.store.rejection = err
 	b.guarded = b.changed
 	return true
 }
@@ -67,7 +67,7 @@ func (b *Buffer) refuse(err error) bool {
 // prepareRetry comes before each commit. It does nothing unless the last one was refused.
 func (b *Buffer) prepareRetry() error {
 	s := &b.store
-	if s.refusal == nil {
+	if s.rejection == nil {
 		return nil
 	}
 	leavesRoom := s.sent <= b.scratch.disk.Free()/2 // for other files
@@ -172,7 +172,7 @@ func (b *Buffer) placeAppends() error {
 	return nil
 }
 
-// resetIfEmpty ends the refusal of a buffer that has nothing left to commit.
+// resetIfEmpty ends the rejection of a buffer that has nothing left to commit.
 func (b *Buffer) resetIfEmpty() {
 	if len(b.store.changes) == 0 && b.cut == uncut && b.Size() == b.entry.Size {
 		b.committed(b.entry, nil)
@@ -219,7 +219,7 @@ func (b *Buffer) MergeOrDiscard(attributes dfs.Attributes) error {
 	if b.failure != nil || !b.changed {
 		return b.failure
 	}
-	err := b.store.refusal
+	err := b.store.rejection
 	if err == nil {
 		err = b.sendEdits(b.ctx, attributes, dfs.Condition{}, nil)
 	}

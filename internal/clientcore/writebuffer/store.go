@@ -24,17 +24,17 @@ type changeStore struct {
 	begin     func() (*upload.Staging, error)
 	refuse    func(error) bool // see Buffer.refuse
 
-	changes Changes
-	spool   Spool
-	staging *upload.Staging // nil until tail outgrows a chunk in stock
-	sent    int64           // bytes of the log that are in chunks of the staging
-	copies  Spool           // of the first of those, at their places in the log; only the owner uses it
-	copied  int64           // bytes in copies
-	tail    []byte
-	memory  *[]byte // of the staging, in which tail lies
-	next    int64   // the offset behind what was logged last
-	writing bool    // it has a turn of the Scratch to send
-	refusal error   // of the last try to store the changes; the log then grows by no chunk
+	changes   Changes
+	spool     Spool
+	staging   *upload.Staging // nil until tail outgrows a chunk in stock
+	sent      int64           // bytes of the log that are in chunks of the staging
+	copies    Spool           // of the first of those, at their places in the log; only the owner uses it
+	copied    int64           // bytes in copies
+	tail      []byte
+	memory    *[]byte // of the staging, in which tail lies
+	next      int64   // the offset behind what was logged last
+	writing   bool    // it has a turn of the Scratch to send
+	rejection error   // of the last try to store the changes; the log then grows by no chunk
 }
 
 // write returns how many bytes it has taken.
@@ -43,7 +43,7 @@ func (s *changeStore) write(p []byte, offset int64) (done int, _ error) {
 		at := offset + int64(done)
 		n, err := s.writeSome(p[done:][:min(int64(len(p)-done), PageSize-at%PageSize)], at)
 		if err != nil {
-			return done, cmp.Or(s.refusal, err) // that is why it has needed the spool
+			return done, cmp.Or(s.rejection, err) // that is why it has needed the spool
 		}
 		done += n
 	}
@@ -62,7 +62,7 @@ func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
 	length := int64(len(s.tail) + len(p))
 	switch {
 	case s.memory == nil && length <= PageSize && length < s.chunkSize:
-	case offset >= s.next && s.refusal == nil && s.scratch.writes.Hold(&s.writing):
+	case offset >= s.next && s.rejection == nil && s.scratch.writes.Hold(&s.writing):
 		// A tail that fits a chunk in stock needs no upload, and so takes only one log entry.
 		if s.staging != nil || length > frame.MaxReserved || length >= s.chunkSize {
 			if err := s.growTail(); s.refuse(err) {
@@ -208,7 +208,7 @@ func (s *changeStore) bytes() (sum int64) {
 func (s *changeStore) release() {
 	s.releaseLog()
 	s.spool.Clear()
-	s.changes, s.refusal = nil, nil
+	s.changes, s.rejection = nil, nil
 }
 
 // releaseLog is release for a log that no change refers to any more.

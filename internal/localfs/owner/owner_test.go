@@ -59,7 +59,7 @@ func TestWhoMayUse(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		files  files
-		nn, dn string // part of the refusal; "" when it may be used
+		nn, dn string // part of the rejection; "" when it may be used
 	}{
 		"nothing":                  {files{}, "", ""},
 		"files of somebody else":   {files{"lost+found/": "", "photo.jpg": "x", "lock": ""}, "", ""},

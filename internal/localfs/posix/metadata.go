@@ -119,8 +119,8 @@ func (m Metadata) Stored() (map[string]string, error) {
 		all[dfs.AttrDefaultACL] = m.DefaultACL.String()
 	}
 	for xattr, value := range m.Xattrs {
-		attribute, refusal := AttributeOf(xattr)
-		if refusal != 0 {
+		attribute, rejection := AttributeOf(xattr)
+		if rejection != 0 {
 			return nil, dfs.Errorf(dfs.TooLarge, "the name of the extended attribute %.80q is too long", xattr)
 		}
 		all[attribute] = EncodeValue([]byte(value))

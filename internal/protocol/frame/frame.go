@@ -116,30 +116,30 @@ func (k *Kind[Q, A]) result(o *Result[A], x *codec.Coder) { k.resultWith("", o, 
 
 // resultWith codes a result. A writer gives it the reason that is to be sent.
 func (k *Kind[Q, A]) resultWith(reason dfs.Reason, o *Result[A], x *codec.Coder) {
-	state, refusal := done, protocol.ErrorBody{}
+	state, rejection := done, protocol.ErrorBody{}
 	switch {
 	case errors.Is(o.Err, ErrAlone):
 		state = alone
 	case o.Err != nil:
-		state, refusal = refused, protocol.BodyOf(o.Err)
+		state, rejection = refused, protocol.BodyOf(o.Err)
 		limit := maxMessage
 		if reason != "" {
 			state, limit = refusedWithReason, maxMessage-1-dfs.MaxReasonLength
 		}
-		refusal.Message = strings.ToValidUTF8(refusal.Message[:min(len(refusal.Message), limit)], "")
+		rejection.Message = strings.ToValidUTF8(rejection.Message[:min(len(rejection.Message), limit)], "")
 	}
 	var read error
 	switch codec.UpTo(x, &state, uint64(refusedWithReason)); state {
 	case done:
 		k.response(&o.Response, x)
 	case refused, refusedWithReason:
-		codec.Text(x, &refusal.Code, maxCode)
-		codec.Text(x, &refusal.Message, maxMessage)
+		codec.Text(x, &rejection.Code, maxCode)
+		codec.Text(x, &rejection.Message, maxMessage)
 		if state == refusedWithReason {
-			codec.Text(x, &refusal.Reason, dfs.MaxReasonLength)
+			codec.Text(x, &rejection.Reason, dfs.MaxReasonLength)
 		}
-		refusal.Code = cmp.Or(refusal.Code, dfs.Internal) // the empty code means success
-		read = refusal.Err()
+		rejection.Code = cmp.Or(rejection.Code, dfs.Internal) // the empty code means success
+		read = rejection.Err()
 	case alone:
 		read = ErrAlone
 	}

@@ -160,7 +160,7 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 		c.leads(ctx, leader)
 		return results
 	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
-	case v.spoken && !v.maybe && behalf != "": // nor is one user's refusal
+	case v.spoken && !v.maybe && behalf != "": // nor is one user's rejection
 		return frame.Failed[A](len(requests), frame.ErrAlone)
 	case (v.spoken || v.stranger) && !v.maybe:
 		return nil

@@ -73,7 +73,7 @@ type Request struct {
 	TryTimeout time.Duration // 0 means that of the route
 	Setting    string        // where the operator has put the address; "" means that of the Caller
 	// Patience is how long a NameNode may go on refusing with dfs.Unavailable
-	// before the call ends with its last refusal. Such a call has changed nothing:
+	// before the call ends with its last rejection. Such a call has changed nothing:
 	// one with a try that may have been carried out goes on. 0 means that there
 	// is no end but that of the context.
 	Patience time.Duration
@@ -152,7 +152,7 @@ func (c *Caller) Endpoints() []string {
 func (c *Caller) ClusterID() dfs.ClusterID { return c.known.clusterID() }
 
 // Do makes a call and follows the leader until somebody answers or ctx ends. A
-// refusal keeps the code and the sentence of the NameNode; what does not show
+// rejection keeps the code and the sentence of the NameNode; what does not show
 // that it comes from one is not believed. Other errors: dfs.Unavailable at once
 // when something else answers at every address,
 // dfs.WrongCluster when the endpoints belong to two clusters; when ctx ends,
@@ -179,7 +179,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 		pause := c.pauseAfter(t, backoff)
 		c.known.recall()
 		if t.refusedFor() > t.endurance {
-			if v := c.endRefusals(ctx, t); v.final {
+			if v := c.endRejections(ctx, t); v.final {
 				return v.err
 			}
 		}
@@ -210,12 +210,12 @@ func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
 	return max(backoff, min(now.Sub(*since)/outageShare, outagePause))
 }
 
-// endRefusals tries to end a call that has been refused for its Patience.
-func (c *Caller) endRefusals(ctx context.Context, t *task) verdict {
+// endRejections tries to end a call that has been refused for its Patience.
+func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
 	if !t.maybe {
-		return verdict{err: t.refusal, final: true}
+		return verdict{err: t.rejection, final: true}
 	}
-	t.refusal = nil // its Patience begins anew
+	t.rejection = nil // its Patience begins anew
 	request := t.revisable
 	if request == nil || !c.revise(ctx, t) {
 		return verdict{}

@@ -635,8 +635,8 @@ func TestUnknownOutcome(t *testing.T) {
 func TestPatience(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		const patience = 300 * time.Millisecond
-		refusal := refuse(dfs.Unavailable, "too few replicas", "Retry-After", "1")
-		n := newNameNode(t, refusal)
+		rejection := refuse(dfs.Unavailable, "too few replicas", "Retry-After", "1")
+		n := newNameNode(t, rejection)
 		follower := newNameNode(t, refuse(dfs.NotLeader, "elsewhere", protocol.HeaderLeader, n.URL))
 		request := leader.Request{Body: protocol.MkdirRequest{}, Patience: patience}
 		err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request)
@@ -644,14 +644,14 @@ func TestPatience(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 
-		n.set(inTurn(refusal, respond))
+		n.set(inTurn(rejection, respond))
 		request.Patience = time.Minute
 		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request); err != nil {
 			t.Errorf("refused once: %v", err)
 		}
 
 		// The call goes on for longer than the patience: it is given up only then.
-		n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refusal))
+		n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), rejection))
 		request.Patience = patience
 		if err := newCaller(t, n.URL).Do(within(t, 10*patience), protocol.Mkdir, request); dfs.CodeOf(err) != dfs.UnknownOutcome {
 			t.Errorf("after a lost answer: %v", err)
@@ -707,7 +707,7 @@ func TestAnswerThatIsNotJSON(t *testing.T) {
 	})
 }
 
-// A refusal for want of room says nothing of an earlier try whose response was
+// A rejection for want of room says nothing of an earlier try whose response was
 // lost: it may be carried out yet. Allocations leave nothing that matters.
 func TestRefusalAfterALostAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

@@ -71,7 +71,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		return verdict{err: err, final: !c.known.forget(baseURL)}
 	}
 	if response.StatusCode/100 != 2 {
-		v := c.refusal(response)
+		v := c.rejection(response)
 		t.freeing = t.freeing || dfs.ReasonOf(v.err) == dfs.Freeing
 		if t.maybe && !t.route.Is(protocol.Harmless) && dfs.CodeOf(v.err) == dfs.Unauthenticated {
 			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode can confirm it any more: %w", v.err)
@@ -140,9 +140,9 @@ func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *pee
 	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), vacant: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
-// refusal judges a response that is not 2xx.
-func (c *Caller) refusal(response *http.Response) verdict {
-	err, spoken := readRefusal(response)
+// rejection judges a response that is not 2xx.
+func (c *Caller) rejection(response *http.Response) verdict {
+	err, spoken := readRejection(response)
 	v := verdict{err: err, spoken: spoken}
 	retryLater := response.Header.Get("Retry-After") != ""
 	switch dfs.CodeOf(err) {
@@ -170,8 +170,8 @@ func (c *Caller) refusal(response *http.Response) verdict {
 	return v
 }
 
-// readRefusal also tells whether the response had an error body, as all of ours.
-func readRefusal(response *http.Response) (err error, spoken bool) {
+// readRejection also tells whether the response had an error body, as all of ours.
+func readRejection(response *http.Response) (err error, spoken bool) {
 	var reply protocol.ErrorReply
 	if protocol.DecodeJSON(response.Body, maxErrorResponse, false, &reply) != nil || reply.Error.Code == "" {
 		return protocol.ReadError(response), false // by the status alone
@@ -237,8 +237,8 @@ type task struct {
 
 	freeing bool // some try was told dfs.Freeing
 
-	endurance time.Duration // of refusals
-	refusal   error         // the last dfs.Unavailable that a NameNode gave
+	endurance time.Duration // of rejections
+	rejection error         // the last dfs.Unavailable that a NameNode gave
 	refusedAt time.Time     // when the first one came
 	revisable *Request      // nil unless it has Revise
 
@@ -403,14 +403,14 @@ func (t *task) notUnderstood(baseURL string, err error) error {
 	return dfs.Errorf(dfs.Internal, "%s sent a response that this version does not understand: %w", baseURL, err)
 }
 
-// inDoubt tells whether an earlier try may be carried out in spite of a refusal.
+// inDoubt tells whether an earlier try may be carried out in spite of a rejection.
 // What the state refuses it remembers under the request ID; want of room or of
 // nodes is found before it is asked.
-func (t *task) inDoubt(refusal error) bool {
+func (t *task) inDoubt(rejection error) bool {
 	if !t.maybe || t.route.Is(protocol.Harmless) {
 		return false
 	}
-	code := dfs.CodeOf(refusal)
+	code := dfs.CodeOf(rejection)
 	return code == dfs.NoSpace || code == dfs.Unavailable
 }
 
@@ -421,7 +421,7 @@ func (t *task) respondedByLeader() bool {
 
 // refusedFor tells how long the call has been refused, 0 when it was not.
 func (t *task) refusedFor() time.Duration {
-	if t.refusal == nil {
+	if t.rejection == nil {
 		return 0
 	}
 	return time.Since(t.refusedAt)
@@ -430,10 +430,10 @@ func (t *task) refusedFor() time.Duration {
 func (t *task) failed(baseURL string, v verdict) {
 	t.maybe = t.maybe || v.maybe && t.route.Mutates()
 	if v.spoken && dfs.CodeOf(v.err) == dfs.Unavailable {
-		if t.refusal == nil {
+		if t.rejection == nil {
 			t.refusedAt = time.Now()
 		}
-		t.refusal = v.err
+		t.rejection = v.err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

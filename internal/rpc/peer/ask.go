@@ -11,7 +11,7 @@ import (
 )
 
 // Ask makes a call whose body and answer are JSON; request and answer may be nil.
-// Only the daemon that is meant is believed. A refusal keeps its code and sentence;
+// Only the daemon that is meant is believed. A rejection keeps its code and sentence;
 // other errors are those of Exchange.Failure, dfs.Conflict when another daemon
 // answered, and dfs.Unavailable when it cannot be understood.
 func (c *Client) Ask(ctx context.Context, request Request, req, resp any) error {

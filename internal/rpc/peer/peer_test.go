@@ -142,7 +142,7 @@ func (b *ownedBody) Close() error {
 }
 
 // TestBodies: a body is its owner's again when Send returns, also when the daemon
-// refuses before it has all of it, and then the refusal arrives whole.
+// refuses before it has all of it, and then the rejection arrives whole.
 func TestBodies(t *testing.T) {
 	const size = 4 << 20
 	eachKind(t, func(w http.ResponseWriter, r *http.Request) {

@@ -120,7 +120,7 @@ func (w *Want) is(who *protocol.IdentityReply) bool {
 		(w.Nonce == 0 || w.Nonce == who.Nonce)
 }
 
-// refusesWith tells whether a refusal with this header is of the DataNode that is wanted.
+// refusesWith tells whether a rejection with this header is of the DataNode that is wanted.
 func (w *Want) refusesWith(header http.Header) bool {
 	cluster := dfs.ClusterID(header.Get(protocol.HeaderClusterID))
 	return w.Role == dfs.RoleDataNode && header.Get(protocol.HeaderNodeID) == string(w.ID) &&

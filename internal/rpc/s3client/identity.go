@@ -20,13 +20,13 @@ type Identity struct {
 }
 
 // Identify asks the endpoint of a bucket, which may be "". It needs no permission: a gateway also
-// identifies itself in a refusal.
+// identifies itself in a rejection.
 func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error) {
 	ask := s3.WithAPIOptions(smithyhttp.SetHeaderValue(dfs.HeaderIdentity, "?"))
 	if bucket == "" {
 		output, err := c.ListBuckets(ctx, &s3.ListBucketsInput{}, ask)
 		if err != nil {
-			return identifyRefusal(err)
+			return identifyRejection(err)
 		}
 		identity := identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header)
 		if owner := output.Owner; identity.Cluster == "" && owner != nil && owner.DisplayName != nil && *owner.DisplayName == "minio" {
@@ -36,12 +36,12 @@ func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error
 	}
 	output, err := c.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &bucket}, ask)
 	if err != nil {
-		return identifyRefusal(err)
+		return identifyRejection(err)
 	}
 	return identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header), nil
 }
 
-func identifyRefusal(err error) (Identity, error) {
+func identifyRejection(err error) (Identity, error) {
 	if Status(err) == 0 || isBusy(err) {
 		return Identity{}, err
 	}

@@ -20,14 +20,14 @@ import (
 import smithyhttp "github.com/aws/smithy-go/transport/http"
 
 func TestRetriesEndUnlessThereIsProgress(t *testing.T) {
-	refusal := func(status int, after string) error {
+	rejection := func(status int, after string) error {
 		response := &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {after}}}
 		return &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: response}, Err: errors.New("refused")}
 	}
 	r := newRetryer(0)
 	attempts := func(status int) int {
 		for n := 1; ; n++ {
-			if _, err := r.RetryDelay(n, refusal(status, "")); err != nil || !r.IsErrorRetryable(refusal(status, "")) {
+			if _, err := r.RetryDelay(n, rejection(status, "")); err != nil || !r.IsErrorRetryable(rejection(status, "")) {
 				return n
 			}
 		}
@@ -42,7 +42,7 @@ func TestRetriesEndUnlessThereIsProgress(t *testing.T) {
 		t.Errorf("%v attempts, not %v", got, want)
 	}
 	for after, want := range map[string]time.Duration{"7": 7 * time.Second, "999999": maxRetryAfter, "Fri, 01 Jan 2100 00:00:00 GMT": maxRetryAfter} {
-		if delay, _ := r.RetryDelay(1, refusal(429, after)); delay != want {
+		if delay, _ := r.RetryDelay(1, rejection(429, after)); delay != want {
 			t.Errorf("Retry-After: %s gives %s", after, delay)
 		}
 	}

@@ -141,10 +141,10 @@ func (noMetadata) GetMetadata(context.Context, *imds.GetMetadataInput, ...func(*
 	return nil, errNoKey
 }
 
-// Code returns that of a store's refusal, like "NoSuchKey"; "" for any other error.
+// Code returns that of a store's rejection, like "NoSuchKey"; "" for any other error.
 func Code(err error) string {
-	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
-		return refusal.ErrorCode()
+	if rejection, ok := errors.AsType[smithy.APIError](err); ok {
+		return rejection.ErrorCode()
 	}
 	return ""
 }
@@ -158,8 +158,8 @@ func Reason(err error) string {
 	if errors.Is(err, errNoKey) {
 		why = errNoKey.Error()
 	}
-	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
-		why = refusal.ErrorCode() + ": " + cmp.Or(refusal.ErrorMessage(), "the object store gave no details")
+	if rejection, ok := errors.AsType[smithy.APIError](err); ok {
+		why = rejection.ErrorCode() + ": " + cmp.Or(rejection.ErrorMessage(), "the object store gave no details")
 	}
 	if region := otherRegion(err); region != "" {
 		why = fmt.Sprintf("the bucket is in the region %.40s; set AWS_REGION to that: %s", region, why)
@@ -167,7 +167,7 @@ func Reason(err error) string {
 	return dfs.Printable(why[:min(len(why), 500)])
 }
 
-// otherRegion returns the region that a refusal names, unless the request was signed for it.
+// otherRegion returns the region that a rejection names, unless the request was signed for it.
 func otherRegion(err error) string {
 	response := responseOf(err)
 	if response == nil || response.Request == nil {

@@ -390,7 +390,7 @@ func TestCancelled(t *testing.T) {
 // TestEarlyAnswer sends more than a server wants: it refuses, and then hangs up,
 // or goes on without reading.
 func TestEarlyAnswer(t *testing.T) {
-	const refusal = "HTTP/1.1 507 Insufficient Storage\r\nContent-Length: 4\r\n\r\nfull"
+	const rejection = "HTTP/1.1 507 Insufficient Storage\r\nContent-Length: 4\r\n\r\nfull"
 	for _, size := range []int{100, 60 << 10, 8 << 20} {
 		for _, hangUp := range []bool{false, true} {
 			t.Run(fmt.Sprint(size, hangUp), func(t *testing.T) {
@@ -400,7 +400,7 @@ func TestEarlyAnswer(t *testing.T) {
 						if line, err := r.ReadString('\n'); err != nil || line == "" {
 							return
 						}
-						io.WriteString(conn, refusal)
+						io.WriteString(conn, rejection)
 						if hangUp {
 							conn.CloseWrite()
 						}

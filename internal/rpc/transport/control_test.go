@@ -12,15 +12,15 @@ import (
 
 func TestControlRefusesAnAddress(t *testing.T) {
 	server := port.Serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the server was called") }))
-	refusal := errors.New("not this address")
+	rejection := errors.New("not this address")
 	var asked string
 	rt := transport.New(transport.Config{Control: func(_, address string, _ syscall.RawConn) error {
 		asked = address
-		return refusal
+		return rejection
 	}})
 	defer rt.CloseIdleConnections()
 	got := call(rt, request(t, t.Context(), http.MethodGet, server.URL, nil))
-	if !errors.Is(got.err, refusal) || asked != server.Listener.Addr().String() {
+	if !errors.Is(got.err, rejection) || asked != server.Listener.Addr().String() {
 		t.Errorf("asked about %q, and got %v", asked, got.err)
 	}
 }

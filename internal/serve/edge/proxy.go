@@ -142,7 +142,7 @@ func DescribeForwarding(out http.Header, in *http.Request) {
 }
 
 // ClaimsTLS tells whether a request that counts as plain says that a proxy has received it over TLS.
-// That is good only for explaining a refusal.
+// That is good only for explaining a rejection.
 func ClaimsTLS(r *http.Request) bool {
 	return r.TLS == nil && strings.EqualFold(lastHeaderValue(r, headerProto), "https")
 }

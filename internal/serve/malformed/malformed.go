@@ -114,14 +114,14 @@ func responseFor(text []byte) []byte {
 		return text
 	}
 	_, reason, _ := strings.Cut(phrase, ": ") // of a few that net/http knows
-	body, err := json.Marshal(protocol.ErrorReply{Error: protocol.BodyOf(refusal(status, reason))})
+	body, err := json.Marshal(protocol.ErrorReply{Error: protocol.BodyOf(rejection(status, reason))})
 	if err != nil {
 		return text
 	}
 	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s\n", status, http.StatusText(status), len(body)+1, body)
 }
 
-func refusal(status int, reason string) error {
+func rejection(status int, reason string) error {
 	switch status {
 	case http.StatusRequestHeaderFieldsTooLarge:
 		return dfs.Errorf(dfs.TooLarge, "the header of the request is too long")

@@ -127,27 +127,27 @@ func (c *LateClose) Hurry() { c.group.start() }
 // Done is closed by End.
 func (c *LateClose) Done() <-chan struct{} { return c.done }
 
-// Lasting returns a channel that is closed when those who wait for the commit are to fail with Refusal.
+// Lasting returns a channel that is closed when those who wait for the commit are to fail with Rejection.
 func (c *LateClose) Lasting() <-chan struct{} {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	return c.held.refusals.lasting
+	return c.held.rejections.lasting
 }
 
-// Refusal returns the one that has closed Lasting.
-func (c *LateClose) Refusal() error {
+// Rejection returns the one that has closed Lasting.
+func (c *LateClose) Rejection() error {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	return c.held.refusals.latest
+	return c.held.rejections.latest
 }
 
 // Repeats tells whether a commit that was refused is to be sent again, and waits until then.
-func (c *LateClose) Repeats(refusal error) bool {
-	if !temporary(refusal) {
+func (c *LateClose) Repeats(rejection error) bool {
+	if !temporary(rejection) {
 		return false
 	}
 	c.d.mu.Lock()
-	pause := c.d.refused(c.held, refusal)
+	pause := c.d.refused(c.held, rejection)
 	c.d.mu.Unlock()
 	return dfs.Sleep(c.d.life, pause) == nil
 }
@@ -188,7 +188,7 @@ func (d *Delegator) storeCloses(ctx context.Context) (failed bool, _ error) {
 		d.mu.Unlock()
 		return false, nil
 	}
-	closing, lasting := slices.Collect(maps.Keys(g.closing)), g.refusals.lasting
+	closing, lasting := slices.Collect(maps.Keys(g.closing)), g.rejections.lasting
 	g.group.start()
 	d.mu.Unlock()
 	for _, late := range closing {

@@ -67,7 +67,7 @@ func (c *fakeCluster) travel(ctx context.Context) error {
 	var wait time.Duration
 	c.locked(func() { wait = max(0, time.Until(c.cutUntil)) + time.Duration(c.random.Int64N(int64(c.delay)+1)) })
 	if dfs.Sleep(ctx, wait) != nil {
-		return refusal(client.ErrTimeout)
+		return rejection(client.ErrTimeout)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *fakeCluster) request(ctx context.Context, losable bool, serve func() er
 		c.index++
 		err = serve()
 		if losable && c.lossy && c.random.IntN(3) == 0 {
-			err = refusal(client.ErrUnknownOutcome)
+			err = rejection(client.ErrUnknownOutcome)
 		}
 	})
 	if err := c.travel(ctx); err != nil {
@@ -102,7 +102,7 @@ func (c *fakeCluster) full() bool { return time.Now().Before(c.fullUntil) }
 func (c *fakeCluster) Delegate(ctx context.Context, dir string, write bool, reserved int) (granted protocol.Delegation, _ error) {
 	err := c.request(ctx, false, func() error {
 		if c.recalling > 0 || write && c.full() {
-			return refusal(client.ErrUnavailable)
+			return rejection(client.ErrUnavailable)
 		}
 		granted = protocol.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2}
 		c.lastID += uint64(1 + reserved)
@@ -116,7 +116,7 @@ func (c *fakeCluster) RenewDelegation(ctx context.Context, token uint64, wait ti
 	err := c.request(ctx, true, func() error {
 		l := c.leases[token]
 		if l == nil || l.revoked {
-			return refusal(client.ErrConflict)
+			return rejection(client.ErrConflict)
 		}
 		l.heard, recalled = time.Now(), l.recalled
 		return nil
@@ -188,11 +188,11 @@ func (c *fakeCluster) applyBatch(batch inodes.Operations) (applied uint64, err e
 	l := c.leases[batch.Delegation]
 	switch {
 	case c.full():
-		return 0, refusal(client.ErrNoSpace)
+		return 0, rejection(client.ErrNoSpace)
 	case l == nil || l.revoked && !batch.Replay:
-		return 0, refusal(client.ErrConflict)
+		return 0, rejection(client.ErrConflict)
 	case batch.After > l.applied && !batch.Replay:
-		return 0, refusal(client.ErrInvalid)
+		return 0, rejection(client.ErrInvalid)
 	}
 	applied = max(l.applied, batch.After)
 	for ; applied-batch.After < uint64(len(batch.List)); applied++ {
@@ -201,7 +201,7 @@ func (c *fakeCluster) applyBatch(batch inodes.Operations) (applied uint64, err e
 			c.t.Errorf("%s is outside of %s", describe(o), l.top)
 		}
 		if l.revoked && c.changedSince(o) {
-			err = refusal(client.ErrConflict)
+			err = rejection(client.ErrConflict)
 			break
 		}
 		if _, err = c.store(o); err != nil {
@@ -230,7 +230,7 @@ func (c *fakeCluster) Apply(ctx context.Context, batch inodes.Operations) (appli
 func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode, delegation uint64, content int) (committed inodes.Committed, _ error) {
 	err := c.request(ctx, false, func() error {
 		if c.full() {
-			return refusal(client.ErrNoSpace)
+			return rejection(client.ErrNoSpace)
 		}
 		var applied uint64
 		if len(before.List) > 0 {
@@ -240,9 +240,9 @@ func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode
 		l := c.leases[delegation]
 		switch {
 		case !exists:
-			return refusal(client.ErrNotFound)
+			return rejection(client.ErrNotFound)
 		case delegation != 0 && (l == nil || l.revoked && e.version != inode):
-			return refusal(client.ErrConflict)
+			return rejection(client.ErrConflict)
 		}
 		c.tree.write(inode, content)
 		committed = inodes.Committed{Applied: applied, File: c.tree.inode(inode, c.index)}
@@ -296,7 +296,7 @@ func (c *fakeCluster) touched(ids ...uint64) (all []inodes.Inode) {
 func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (result inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() (err error) {
 		if c.full() && o.Kind != inodes.OperationUnlink && o.Kind != inodes.OperationRmdir {
-			return refusal(client.ErrNoSpace)
+			return rejection(client.ErrNoSpace)
 		}
 		if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
 			c.lastID++

@@ -259,7 +259,7 @@ func (d *Delegator) retire(g *delegation) {
 		defer close(g.returned)
 		g.users.Wait()
 		stored := false
-		for !stored && d.life.Err() == nil { // also through refusals
+		for !stored && d.life.Err() == nil { // also through rejections
 			stored = d.await(d.life, g, func() bool { return len(g.operations) == 0 }) == nil
 		}
 		d.mu.Lock()
@@ -332,7 +332,7 @@ func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 	d.mu.Unlock()
 	for _, g := range all {
 		d.mu.Lock()
-		lasting := g.refusals.lasting
+		lasting := g.rejections.lasting
 		d.mu.Unlock()
 		if err := d.waitFor(ctx, g, g.retired, lasting); err != nil {
 			resume()

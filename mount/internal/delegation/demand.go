@@ -17,7 +17,7 @@ import (
 const (
 	defaultAskAfter = 8           // operations in a row that no delegation covers
 	demandGap       = time.Second // after which operations are not in a row any more
-	// A subtree that was refused is asked for again after these times. A refusal costs no log entry.
+	// A subtree that was refused is asked for again after these times. A rejection costs no log entry.
 	readRefusedFor, writeRefusedFor = time.Second, 10 * time.Second
 )
 

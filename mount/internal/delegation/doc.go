@@ -65,5 +65,5 @@
 //   - delegator.go: asking for a delegation, renewing and returning it
 //   - delegated.go, subtree.go: the calls that are answered or queued, and what is known of the subtree
 //   - queue.go, closes.go: storing the queue, and files whose close has returned
-//   - refusals.go: keeping both while the cluster is full
+//   - rejections.go: keeping both while the cluster is full
 package delegation

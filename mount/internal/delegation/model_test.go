@@ -304,7 +304,7 @@ func (w *world) heal() {
 // sync returns the inodes whose operations or content were reported as lost.
 func (w *world) sync() (lost map[uint64]bool) {
 	w.heal()
-	for range 2 { // a refusal may still be on its way
+	for range 2 { // a rejection may still be on its way
 		if w.Drain(w.ctx) == nil {
 			break
 		}

@@ -31,17 +31,17 @@ type queue struct {
 	applied             uint64 // operations before those, stored or lost
 	nextInode, endInode uint64 // of the numbers that are reserved
 
-	sending  int  // requests under way with operations
-	timed    bool // a timer looks after them
-	urgent   chan struct{}
-	progress chan struct{} // closed and replaced when a request has ended
-	refusals refusals
+	sending    int  // requests under way with operations
+	timed      bool // a timer looks after them
+	urgent     chan struct{}
+	progress   chan struct{} // closed and replaced when a request has ended
+	rejections rejections
 }
 
 func newQueue(firstInode uint64, inodes int) queue {
 	return queue{
 		nextInode: firstInode, endInode: firstInode + uint64(inodes),
-		urgent: make(chan struct{}, 1), progress: make(chan struct{}), refusals: refusals{lasting: make(chan struct{})},
+		urgent: make(chan struct{}, 1), progress: make(chan struct{}), rejections: rejections{lasting: make(chan struct{})},
 	}
 }
 
@@ -181,7 +181,7 @@ func (d *Delegator) loseFirst(g *delegation, cause error) {
 func (d *Delegator) await(ctx context.Context, g *delegation, done func() bool) error {
 	for {
 		d.mu.Lock()
-		progress, lasting, over := g.progress, g.refusals.lasting, done()
+		progress, lasting, over := g.progress, g.rejections.lasting, done()
 		d.mu.Unlock()
 		if over {
 			return nil
@@ -283,7 +283,7 @@ func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, inod
 		case g.sending == 0:
 			g.kick()
 		}
-		progress, lasting := g.progress, g.refusals.lasting
+		progress, lasting := g.progress, g.rejections.lasting
 		d.mu.Unlock()
 		err := d.waitFor(ctx, g, progress, lasting)
 		d.mu.Lock()

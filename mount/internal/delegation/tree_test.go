@@ -29,7 +29,7 @@ type entry struct {
 
 func newTree() tree { return tree{topInode: {name: "top", directory: true}} }
 
-func refusal(code client.Code) error { return dfs.Errorf(dfs.Code(code), "%w", code) }
+func rejection(code client.Code) error { return dfs.Errorf(dfs.Code(code), "%w", code) }
 
 func (t tree) path(id uint64) string {
 	if id == 0 {
@@ -50,7 +50,7 @@ func (t tree) children(dir uint64) (ids []uint64) {
 
 func (t tree) find(at dfs.Ref) (uint64, error) {
 	if !t[at.Dir].directory {
-		return 0, refusal(client.ErrConflict)
+		return 0, rejection(client.ErrConflict)
 	}
 	found := at.Dir
 	if at.Name != "" {
@@ -63,9 +63,9 @@ func (t tree) find(at dfs.Ref) (uint64, error) {
 	}
 	switch {
 	case at.Inode != 0 && at.Inode != found:
-		return 0, refusal(client.ErrConflict)
+		return 0, rejection(client.ErrConflict)
 	case found == 0:
-		return 0, refusal(client.ErrNotFound)
+		return 0, rejection(client.ErrNotFound)
 	}
 	return found, nil
 }
@@ -76,7 +76,7 @@ func (t tree) apply(o inodes.Operation) (uint64, error) {
 	if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
 		switch _, err := t.find(dfs.Ref{Dir: o.At.Dir, Name: o.At.Name}); client.CodeOf(err) {
 		case "":
-			return 0, refusal(client.ErrExists)
+			return 0, rejection(client.ErrExists)
 		case client.ErrConflict:
 			return 0, err
 		}
@@ -94,11 +94,11 @@ func (t tree) apply(o inodes.Operation) (uint64, error) {
 		}
 		t[id] = e
 	case e.directory && o.Kind == inodes.OperationUnlink:
-		return 0, refusal(client.ErrIsDirectory)
+		return 0, rejection(client.ErrIsDirectory)
 	case !e.directory && o.Kind == inodes.OperationRmdir:
-		return 0, refusal(client.ErrNotDirectory)
+		return 0, rejection(client.ErrNotDirectory)
 	case len(t.children(id)) > 0:
-		return 0, refusal(client.ErrNotEmpty)
+		return 0, rejection(client.ErrNotEmpty)
 	default:
 		delete(t, id)
 	}
@@ -112,7 +112,7 @@ func (t tree) move(from, to dfs.Ref) (uint64, error) {
 		return 0, err
 	}
 	if _, err := t.find(to); err == nil {
-		return 0, refusal(client.ErrExists)
+		return 0, rejection(client.ErrExists)
 	}
 	e := t[id]
 	e.parent, e.name = to.Dir, to.Name

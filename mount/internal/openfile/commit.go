@@ -55,7 +55,7 @@ func (m *Mount[F]) mayEnd(err error) bool {
 	case client.ErrUnavailable, client.ErrTimeout: // of reading back a chunk, which does not wait through an outage
 		return true
 	}
-	return waiting.IsRefusal(err) || m.Life.Err() != nil
+	return waiting.IsRejection(err) || m.Life.Err() != nil
 }
 
 // store sends the changes once, with the attributes that go with them.

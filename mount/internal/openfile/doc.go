@@ -8,7 +8,7 @@
 //	Lost   fails                                fail             with the last handle
 //
 // A file is Held when the cluster has refused its commit for a reason that can end: a full quota, full DataNodes or
-// NameNodes, a login that has ended, a grant that was revoked. An outage is no refusal: the commit waits, and keeps
+// NameNodes, a login that has ended, a grant that was revoked. An outage is no rejection: the commit waits, and keeps
 // the turn of the file. state.go has the transitions. Five rules hold in every state:
 //
 //  1. Closing drops nothing, because shells, Python and Rust ignore the error of close. A held file stays without
@@ -17,7 +17,7 @@
 //  2. What is known to be refused is not accepted. (room.go)
 //  3. A call that fails leaves nothing behind. A synchronous write or a hole follows the commit of all earlier
 //     changes, is sent by itself, and is discarded if it fails. (write.go)
-//  4. A late commit overwrites nobody. After a refusal, a sleep, the end of the session or a stall of 30 seconds, the
+//  4. A late commit overwrites nobody. After a rejection, a sleep, the end of the session or a stall of 30 seconds, the
 //     cluster takes it only for the version on which the changes were made, unless they are appends, and not for a
 //     file that another has deleted. So an unlock need not wait for ever. (session.go, locks.go)
 //  5. Lost bytes are saved in a local file, which the log names. (losses.go)

@@ -259,7 +259,7 @@ func (f *File[F]) draftState() inodes.DraftState {
 }
 
 // note takes the result of a use of the draft, which may have committed, met another writer, or been refused.
-// It returns what the caller is told. Whether a refusal can end is for the next Commit to judge.
+// It returns what the caller is told. Whether a rejection can end is for the next Commit to judge.
 func (f *File[F]) note(what inodes.Edit, err error) error {
 	if f.State() == Lost {
 		return f.cause
@@ -273,8 +273,8 @@ func (f *File[F]) note(what inodes.Edit, err error) error {
 	} else {
 		f.apply(emptied, nil)
 	}
-	if refusal := f.draft.Rejection(); refusal != nil {
-		f.apply(refused, refusal)
+	if rejection := f.draft.Rejection(); rejection != nil {
+		f.apply(refused, rejection)
 	}
 	return AboutContent(err)
 }
@@ -284,7 +284,7 @@ func AboutContent(err error) error {
 	switch {
 	case !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrNotDirectory):
 		return err
-	case waiting.IsRefusal(err): // the key has lost its grant to read
+	case waiting.IsRejection(err): // the key has lost its grant to read
 		return dfs.Errorf(dfs.Forbidden, "%w", err)
 	}
 	return dfs.Errorf(dfs.Conflict, "%w", err)

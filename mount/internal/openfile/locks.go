@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// unlockWait is for how long after a refusal the cluster keeps the locks that programs release, so that the next
+	// unlockWait is for how long after a rejection the cluster keeps the locks that programs release, so that the next
 	// holder finds the changes. Afterwards the guard of the draft protects what that holder writes.
 	unlockWait = 30 * time.Second
 	// recentClose is for how long after a close its release may still be on its way, on a machine that is overloaded.
@@ -40,7 +40,7 @@ type holding struct {
 	through   *Handle        // it has asked last
 	exclusive bool           // what it has asked for last
 	granted   []byteRange    // disjoint; the program relies on these, or its uncommitted changes do
-	deferred  []dfs.FileLock // unlocks that wait for the end of a refusal, in order
+	deferred  []dfs.FileLock // unlocks that wait for the end of a rejection, in order
 }
 
 type byteRange struct{ first, last int64 }
@@ -151,7 +151,7 @@ func (f *File[F]) NoteLock(h *Handle, l dfs.FileLock, dir uint64, granted bool) 
 	return f.Ready()
 }
 
-// Unlock commits, and then releases a range, also if the changes were lost. It outlasts an outage. After a refusal
+// Unlock commits, and then releases a range, also if the changes were lost. It outlasts an outage. After a rejection
 // it succeeds, and the cluster keeps the range locked until Retry has sent it: SQLite would take an error
 // to mean that it still has the lock, and never ask for it again.
 func (f *File[F]) Unlock(l dfs.FileLock) error {
@@ -164,7 +164,7 @@ func (f *File[F]) Unlock(l dfs.FileLock) error {
 		held.deferred = append(held.deferred, l)
 	}
 	err := f.commitAndUnlock(holderOf(l))
-	if state := f.State(); state == Held || state != Lost && waiting.IsRefusal(err) && len(held.deferred) > 0 {
+	if state := f.State(); state == Held || state != Lost && waiting.IsRejection(err) && len(held.deferred) > 0 {
 		return nil
 	}
 	return err

@@ -49,7 +49,7 @@ type Mount[F any] struct {
 	room  room
 	held  atomic.Int64 // files that are Held
 	holds atomic.Int64 // how often a file has become that
-	told  atomic.Int64 // holds, when the Unmounter was last told of a refusal
+	told  atomic.Int64 // holds, when the Unmounter was last told of a rejection
 
 	mu   sync.Mutex
 	open map[*File[F]]bool // those that are not Closed
@@ -82,12 +82,12 @@ func (m *Mount[F]) files() []*File[F] {
 
 // CommitAll stores all that was written.
 func (m *Mount[F]) CommitAll(ctx context.Context) error {
-	err, refusal := m.commitAll(ctx, (*File[F]).CommitIfOpen)
-	return cmp.Or(err, refusal)
+	err, rejection := m.commitAll(ctx, (*File[F]).CommitIfOpen)
+	return cmp.Or(err, rejection)
 }
 
-// commitAll keeps the refusal of a held file apart from other errors.
-func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, refusal error) {
+// commitAll keeps the rejection of a held file apart from other errors.
+func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, rejection error) {
 	var uncollected error
 	for _, f := range m.files() { // first, so that no stalled commit keeps the pages of other files from being saved
 		if f.mayHaveChanges() {
@@ -103,12 +103,12 @@ func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (
 			continue
 		}
 		if failure := f.InTurn(ctx, func() error { return commit(f) }); f.State() == Held {
-			refusal = cmp.Or(refusal, f.asHeld(failure))
+			rejection = cmp.Or(rejection, f.asHeld(failure))
 		} else {
 			err = cmp.Or(err, failure)
 		}
 	}
-	return cmp.Or(ctx.Err(), err), refusal
+	return cmp.Or(ctx.Err(), err), rejection
 }
 
 // ErrHeld is wrapped by the error for a file that is Held, when all files are committed.
@@ -150,7 +150,7 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 // Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the
 // same held files only once. When it asks again, their changes are saved, so that it can end the mount.
 func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
-	err, refusal := m.commitAll(ctx, func(f *File[F]) error {
+	err, rejection := m.commitAll(ctx, func(f *File[F]) error {
 		if err := f.CommitIfOpen(); who != Unmounter || !f.endsWithItsHandles() {
 			return err
 		}
@@ -161,11 +161,11 @@ func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
 	}
 	err = cmp.Or(m.Losses.report(who), err)
 	holds := m.holds.Load()
-	repeated := who == Unmounter && refusal != nil && m.told.Swap(holds) == holds
+	repeated := who == Unmounter && rejection != nil && m.told.Swap(holds) == holds
 	if err == nil && repeated {
 		return m.saveHeld(ctx)
 	}
-	return cmp.Or(err, refusal)
+	return cmp.Or(err, rejection)
 }
 
 // saveHeld gives up the held files, and fails unless all their changes are saved. The end of the mount would save

@@ -26,7 +26,7 @@ const (
 )
 
 // room caches how much fits into directories. Every write of the mount counts against all of them, since they
-// may share a quota. So the cache can only admit a write; a refusal needs a fresh response. The zero value is empty.
+// may share a quota. So the cache can only admit a write; a rejection needs a fresh response. The zero value is empty.
 type room struct {
 	mu      sync.Mutex
 	written int64 // bytes by which files have grown
@@ -122,12 +122,12 @@ func (f *File[F]) checkRoomOf(h *Handle, growth int64) error {
 // up the earlier writes too.
 func (f *File[F]) checkRoom(growth int64) error {
 	m, info := f.m, f.m.Nodes.Info(f.Node)
-	if m.Session.Refusal() != nil {
+	if m.Session.Rejection() != nil {
 		ctx, cancel := context.WithTimeout(m.Life, roomWait)
 		defer cancel()
 		m.Session.Renew(ctx)
-		if refusal := m.Session.Refusal(); refusal != nil {
-			return refusal
+		if rejection := m.Session.Rejection(); rejection != nil {
+			return rejection
 		}
 	}
 	if m.held.Load() >= maxHeld {

@@ -20,8 +20,8 @@ import (
 // Session is the lease of the mount, and the files that it pins.
 type Session interface {
 	Term() Term
-	// Refusal returns why the cluster has refused the last renewal for the sake of the key, or nil.
-	Refusal() error
+	// Rejection returns why the cluster has refused the last renewal for the sake of the key, or nil.
+	Rejection() error
 	// Renew keeps the lease or takes another, and returns its token.
 	Renew(context.Context) uint64
 	// IsRevoked tells whether the cluster refuses the locks and the commits of a file until Acknowledge.
@@ -121,8 +121,8 @@ func (f *File[F]) send(ctx context.Context, request func() error) (err error) {
 			return err
 		}
 		session.Renew(ctx)
-		if refusal := session.Refusal(); refusal != nil {
-			return refusal
+		if rejection := session.Rejection(); rejection != nil {
+			return rejection
 		}
 		if session.Term() == f.term && !session.IsRevoked(f.inode()) {
 			return err

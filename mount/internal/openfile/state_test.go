@@ -36,14 +36,14 @@ const silence = 35 * time.Second
 
 // session is renewed only on demand, so it is silent whenever time passes.
 type session struct {
-	calls   inodes.Client
-	term    Term
-	refusal error
-	revoked []uint64
+	calls     inodes.Client
+	term      Term
+	rejection error
+	revoked   []uint64
 }
 
 func (s *session) Term() Term                        { return s.term }
-func (s *session) Refusal() error                    { return s.refusal }
+func (s *session) Rejection() error                  { return s.rejection }
 func (s *session) IsRevoked(inode uint64) bool       { return slices.Contains(s.revoked, inode) }
 func (s *session) Use(context.Context, uint64) error { return nil }
 func (s *session) Done(uint64)                       {}
@@ -54,10 +54,10 @@ func (s *session) Acknowledge(ctx context.Context, inode uint64) (err error) {
 }
 
 func (s *session) Renew(ctx context.Context) uint64 {
-	s.refusal = s.Acknowledge(ctx, 0)
-	if s.term.Token == 0 || errors.Is(s.refusal, client.ErrConflict) {
+	s.rejection = s.Acknowledge(ctx, 0)
+	if s.term.Token == 0 || errors.Is(s.rejection, client.ErrConflict) {
 		var lease client.Lease
-		lease, s.refusal = s.calls.NewSession(ctx, 30*time.Second, "a mount")
+		lease, s.rejection = s.calls.NewSession(ctx, 30*time.Second, "a mount")
 		s.term.Token = lease.Token
 	}
 	return s.term.Token

@@ -18,7 +18,7 @@ var ErrLeftRunning = errors.New("the request was interrupted")
 // Take waits for the turn. Like all that waits for the queue, it fails when a late close has been refused for long.
 func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
 
-// TakeAtLast is Take for work that no refusal excuses. It fails only with ctx.
+// TakeAtLast is Take for work that no rejection excuses. It fails only with ctx.
 func (f *File[F]) TakeAtLast(ctx context.Context) error { return f.take(ctx, false) }
 
 func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
@@ -37,7 +37,7 @@ func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 	case f.turn <- struct{}{}:
 		return nil
 	case <-lasting:
-		return late.Refusal()
+		return late.Rejection()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

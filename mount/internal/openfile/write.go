@@ -107,7 +107,7 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 		return f.store((*writebuffer.Buffer).MergeOrDiscard)
 	}
 	err := f.send(ctx, request)
-	if errors.Is(err, client.ErrNotFound) && !waiting.IsRefusal(err) { // its upload has expired during a stall
+	if errors.Is(err, client.ErrNotFound) && !waiting.IsRejection(err) { // its upload has expired during a stall
 		err = f.send(ctx, request)
 	}
 	f.made = false

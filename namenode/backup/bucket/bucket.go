@@ -198,7 +198,7 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	if !aws.ToBool(deleted.DeleteMarker) {
 		return nil
 	}
-	// A refusal is the owner's choice: an object lock, or a key that may not delete versions.
+	// A rejection is the owner's choice: an object lock, or a key that may not delete versions.
 	if err := b.free(ctx, name); err != nil && s3client.Status(err)/100 != 4 && s3client.Status(err) != http.StatusNotImplemented {
 		return b.failed("freed", name, err)
 	}

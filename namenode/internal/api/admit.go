@@ -64,7 +64,7 @@ func (c *Request) read(route *protocol.Route) error {
 	if c.body, err = body.ReadAll(); err != nil {
 		return err
 	}
-	c.Body = http.NoBody // the response to a refusal need not end the connection
+	c.Body = http.NoBody // the response to a rejection need not end the connection
 	return body.Finish(c.w)
 }
 

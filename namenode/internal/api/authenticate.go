@@ -59,7 +59,7 @@ func (g *Guard) RefuseToken(r *http.Request, why string) error {
 // usually one of a gateway or a dashboard.
 func (g *Guard) CountBadLogin() { g.failures.WithLabelValues(badLogin).Inc() }
 
-// refuse counts a refusal. An address that shows wrong credentials too often is told to
+// refuse counts a rejection. An address that shows wrong credentials too often is told to
 // wait; right ones from there are served all the same, so nobody can be locked out.
 func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 	if (reason == badKey || reason == badCertificate || reason == badJoin) && !g.callers.at(r.RemoteAddr).failures.Allow() {

@@ -41,7 +41,7 @@ func (c *Request) Reads(path dfs.Path) { c.reads = append(c.reads, path) }
 
 // serveCurrent has a call answered as if the holders of write delegations had no queues. What they have
 // acknowledged before the call is queued under a delegation that exists now. So if the handler has looked into
-// one of those, it runs again after that has ended. Changes are checked by Apply; here only their early refusals are.
+// one of those, it runs again after that has ended. Changes are checked by Apply; here only their early rejections are.
 func (s *Server) serveCurrent(c *Request, route *protocol.Route, serve Handler) (Reply, error) {
 	held := s.delegationsBefore(c, route)
 	if len(held) == 0 {

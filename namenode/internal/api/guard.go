@@ -93,7 +93,7 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	return g.Meta.SetTrust(&first.Trust)
 }
 
-// Check returns the refusal of Open, and changes nothing.
+// Check returns the rejection of Open, and changes nothing.
 func (g *Guard) Check(kept *dfs.Trust) error {
 	_, err := g.resume(kept)
 	return err

@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxRefusal is how many bytes of a refusal the clients of all releases read.
-const maxRefusal = 64 << 10
+// maxRejection is how many bytes of a rejection the clients of all releases read.
+const maxRejection = 64 << 10
 
 // redirectWithNodes answers GET /nodes on a follower. Status, headers and error are those of any
 // redirect to the leader, so clients follow it. The body also has the follower's own node table, for
@@ -28,7 +28,7 @@ func (s *Server) redirectWithNodes(c *Request, list Handler) (Reply, error) {
 		protocol.NodesReply
 		protocol.ErrorReply
 	}{nodes, protocol.ErrorReply{Error: protocol.BodyOf(redirect)}})
-	if err != nil || len(body) >= maxRefusal || c.Bill(len(body)) != nil {
+	if err != nil || len(body) >= maxRejection || c.Bill(len(body)) != nil {
 		return Reply{}, redirect
 	}
 	return Reply{http.StatusTemporaryRedirect, JSON(body)}, nil

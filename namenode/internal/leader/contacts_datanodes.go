@@ -52,15 +52,15 @@ func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
 // contact is what a leader knows of how a DataNode is reached. It is about one
 // claim: whoever claims something else is another until it was dialled.
 type contact struct {
-	claim   Claim
-	counts  bool          // its heartbeats do
-	heard   time.Time     // last heartbeat
-	reached time.Time     // last by anybody, or when the leader began to look; in running time
-	tried   time.Time     // last attempt
-	lost    time.Time     // when the leader ceased to reach it
-	own     bool          // the leader itself reached it then
-	refusal error         // why it does not count
-	dialing chan struct{} // closed when the attempt under way is over; nil when there is none
+	claim     Claim
+	counts    bool          // its heartbeats do
+	heard     time.Time     // last heartbeat
+	reached   time.Time     // last by anybody, or when the leader began to look; in running time
+	tried     time.Time     // last attempt
+	lost      time.Time     // when the leader ceased to reach it
+	own       bool          // the leader itself reached it then
+	rejection error         // why it does not count
+	dialing   chan struct{} // closed when the attempt under way is over; nil when there is none
 
 	stranger bool // its ID was not registered when it was last heard
 	outdated bool // its heartbeats are refused for its version
@@ -162,12 +162,12 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	if k.counts {
 		return nil, nil
 	}
-	if k.dialing == nil && (k.refusal == nil || now.Sub(k.tried) >= admissionRetry) {
+	if k.dialing == nil && (k.rejection == nil || now.Sub(k.tried) >= admissionRetry) {
 		c.begin(k, c.admission)
 	}
 	switch {
-	case k.refusal != nil:
-		return nil, k.refusal
+	case k.rejection != nil:
+		return nil, k.rejection
 	case k.dialing == nil || c.waiting >= c.maxWaiting:
 		return nil, beingDialled(who)
 	}
@@ -183,7 +183,7 @@ func (c *DataNodeContacts) hasRoom() bool {
 		if looks++; len(c.nodes) < maxContacts || looks > maxLooks {
 			break
 		}
-		if k.stranger && k.refusal != nil && k.dialing == nil {
+		if k.stranger && k.rejection != nil && k.dialing == nil {
 			delete(c.nodes, id)
 		}
 	}
@@ -222,7 +222,7 @@ func (c *DataNodeContacts) admission(k *contact) {
 	k.own, k.tried = seen.own == "", now
 	c.note(k, response)
 	if seen.Admits() {
-		k.counts, k.refusal, k.reached = true, nil, c.running()
+		k.counts, k.rejection, k.reached = true, nil, c.running()
 		k.problem = seen.Problem(k.claim.URL)
 		return
 	}
@@ -239,13 +239,13 @@ func (c *DataNodeContacts) note(k *contact, response probe.Response) {
 
 // refuse has the heartbeats count no more. The caller holds mu.
 func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
-	news := k.refusal == nil
+	news := k.rejection == nil
 	k.counts, k.problem = false, seen.Problem(k.claim.URL)
 	why := DescribeProblem(seen.own)
 	if seen.own == "" {
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
-	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
+	k.rejection = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
 	if news {
 		c.self.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
 	}
@@ -457,7 +457,7 @@ func (c *DataNodeContacts) Skews() (skews map[dfs.NodeID]time.Duration, unreacha
 	skews = make(map[dfs.NodeID]time.Duration, len(c.nodes))
 	for id, k := range c.nodes {
 		skews[id] = k.skew
-		if k.refusal != nil {
+		if k.rejection != nil {
 			unreachable++
 		}
 	}

@@ -32,7 +32,7 @@ func TestCrowdOfStrangers(t *testing.T) {
 		t.Errorf("one that is registered and was down: %v", err)
 	}
 	for _, k := range c.nodes {
-		k.refusal, k.tried = fmt.Errorf("nobody answers"), time.Now()
+		k.rejection, k.tried = fmt.Errorf("nobody answers"), time.Now()
 	}
 	if _, err := c.look(newcomer, false, false); dfs.CodeOf(err) != dfs.Unavailable || len(c.nodes) > maxContacts {
 		t.Errorf("when others were dialled in vain: %v, %d contacts", err, len(c.nodes))

@@ -156,7 +156,7 @@ func TestAStarvedServerKeepsItsOwnDataNode(t *testing.T) {
 type fakePeers struct {
 	successors []dfs.NodeID
 	last       time.Time
-	refusal    error
+	rejection  error
 }
 
 func (p *fakePeers) Members() ([]cluster.Member, error) {
@@ -168,7 +168,7 @@ func (p *fakePeers) RecordURL(context.Context, string) error { return nil }
 func (p *fakePeers) HandedOver() time.Time                   { return p.last }
 func (p *fakePeers) HandOver(_ context.Context, to dfs.NodeID) error {
 	p.successors, p.last = append(p.successors, to), time.Now()
-	return p.refusal
+	return p.rejection
 }
 
 // A leader that no other NameNode reaches hands over to one with a vote, and does not
@@ -198,7 +198,7 @@ func TestUnreachableLeaderHandsOver(t *testing.T) {
 			t.Errorf("behind a new firewall, it hands over to %v", peers.successors)
 		}
 		time.Sleep(handOverPause)
-		peers.refusal = errors.New("it is not fit")
+		peers.rejection = errors.New("it is not fit")
 		if c.LookAround(); !slices.Equal(peers.successors[3:], []dfs.NodeID{"nn3", ""}) {
 			t.Errorf("without a fit voter, it tries %q", peers.successors[3:])
 		}

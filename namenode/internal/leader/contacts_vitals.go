@@ -149,7 +149,7 @@ func (c *DataNodeContacts) Describe(node *health.DataNode) {
 	if k.heard.After(k.lost) { // else it may simply have ended
 		node.Unreachable = k.problem
 	}
-	node.Refused = (k.refusal != nil || k.outdated) && time.Since(k.heard) < c.suspectAfter
+	node.Refused = (k.rejection != nil || k.outdated) && time.Since(k.heard) < c.suspectAfter
 	node.Outdated = node.Refused && k.outdated
 	if !node.Writable {
 		node.Reason = k.reason

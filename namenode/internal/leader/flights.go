@@ -39,7 +39,7 @@ type Flights struct {
 	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
 	shards   map[fsm.NodeNum]int64  // bytes that the work on stripes will add
 	codedAt  time.Time              // when a stripe was last being encoded
-	fullAt   time.Time              // of the first refusal for lack of space since a chunk was placed
+	fullAt   time.Time              // of the first rejection for lack of space since a chunk was placed
 	random   *rand.Rand
 }
 
@@ -115,7 +115,7 @@ func (f *Flights) Full(replication int) bool {
 	return f.held == nil || !f.undo.mayYield() && !f.fitsWithout(f.held.counted().freeable, nil, request)
 }
 
-// unlessCoding turns a refusal for lack of space into one that clients retry, if coding is about to free some.
+// unlessCoding turns a rejection for lack of space into one that clients retry, if coding is about to free some.
 func (f *Flights) unlessCoding(noSpace error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

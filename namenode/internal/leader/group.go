@@ -29,7 +29,7 @@ type Reader interface {
 
 // Proposer puts commands into the log.
 type Proposer interface {
-	// Propose returns what the state machine answered, or its refusal.
+	// Propose returns what the state machine answered, or its rejection.
 	Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error)
 }
 

@@ -55,7 +55,7 @@ func (d *Policies) Apply(ctx context.Context, by fsm.RequestInfo, dir dfs.Path, 
 	if len(plan.Commands) > 0 { // they may have used up a quota
 		plan = repair.ReconcileFor(d.Freeze(), by, dir, mode)
 	}
-	return false, plan.Refusal
+	return false, plan.Rejection
 }
 
 func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.RequestInfo) (more bool, _ error) {

@@ -76,11 +76,11 @@ type voterRemoval struct {
 
 // invitation is the zero value while no spare is invited.
 type invitation struct {
-	server   string
-	nameNode string // its ID, once the server reports it; after a conversion of daemons it is not the name
-	size     int    // of the group that needs it
-	at       time.Time
-	refusal  string // why the leader has not let it in
+	server    string
+	nameNode  string // its ID, once the server reports it; after a conversion of daemons it is not the name
+	size      int    // of the group that needs it
+	at        time.Time
+	rejection string // why the leader has not let it in
 }
 
 // joinFailure is why a spare could not join. It is forgotten when the server restarts.
@@ -175,8 +175,8 @@ func (k *Votes) joinProblem(status *health.Status, s *health.ServerStatus, now t
 		return s.Report.NameNodeProblem
 	case now.Sub(k.invitation.at) < joinTimeout:
 		return ""
-	case k.invitation.refusal != "":
-		return k.invitation.refusal
+	case k.invitation.rejection != "":
+		return k.invitation.rejection
 	}
 	return "it has not asked to be added"
 }
@@ -308,11 +308,11 @@ func (k *Votes) HoldsBack(nameNode string) bool {
 }
 
 // Refused takes note of why an invited NameNode was not added.
-func (k *Votes) Refused(nameNode string, refusal error) {
+func (k *Votes) Refused(nameNode string, rejection error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.invitation.isFor(nameNode) {
-		k.invitation.refusal = dfs.MessageOf(refusal)
+		k.invitation.rejection = dfs.MessageOf(rejection)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // maxDoubts bounds the entries that wait for a leader. Beyond it, the newest takes the last place.
 const maxDoubts = 8
 
-// Doubts are committed entries from before a start, a refusal or a change of the leader. The leader
+// Doubts are committed entries from before a start, a rejection or a change of the leader. The leader
 // is asked for each: Raft does not notice a rolled-back one whose term is that of the entry.
 // It is safe for concurrent use.
 type Doubts struct {

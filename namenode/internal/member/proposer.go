@@ -112,7 +112,7 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.ApplyResu
 
 // Propose puts a command into the log on behalf of request (zero for none) and
 // returns what the state machine answered. The error is the state machine's
-// refusal, or says that this is not the leader, or that the outcome is unknown.
+// rejection, or says that this is not the leader, or that the outcome is unknown.
 func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	proposal := Proposal{Command: command, Request: request}
 	p.ProposeAll(ctx, []*Proposal{&proposal})
@@ -190,11 +190,11 @@ func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte,
 	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
 		return nil, fsm.Result{}, err
 	}
-	if refusal := p.leadership.CheckCommand(command); refusal != nil {
+	if rejection := p.leadership.CheckCommand(command); rejection != nil {
 		if result, err, known := p.Remembered(request, command); known {
 			return nil, result, err
 		}
-		return nil, fsm.Result{}, refusal
+		return nil, fsm.Result{}, rejection
 	}
 	entry := fsm.EncodeRequest(command, request, p.leadership.ClusterTime())
 	if err := fsm.Check(entry); err != nil {
@@ -229,7 +229,7 @@ func (p *Proposer) measures() (level uint64, weight int64) {
 	return level, weight
 }
 
-// memory returns nil while the namespace may grow, else the refusal of a change that
+// memory returns nil while the namespace may grow, else the rejection of a change that
 // makes it grow: long before a process dies for want of memory, since all NameNodes of
 // the group hold the same.
 func (p *Proposer) memory(weight int64) error {
@@ -257,7 +257,7 @@ func (p *Proposer) Remembered(request fsm.RequestInfo, command fsm.Command) (res
 }
 
 // Confirmed calls check, which looks at the state and may refuse a request. A
-// refusal counts only when the state is known not to be stale: a leader that
+// rejection counts only when the state is known not to be stale: a leader that
 // was deposed without noticing must not deny what another has acknowledged.
 func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
 	if check() == nil {

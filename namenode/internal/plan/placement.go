@@ -32,7 +32,7 @@ type PlaceRequest struct {
 
 const makeRoom = "delete files or add a DataNode"
 
-// ErrNotReady is the cause of a refusal that is over when DataNodes have read
+// ErrNotReady is the cause of a rejection that is over when DataNodes have read
 // their directories.
 var ErrNotReady = errors.New("DataNodes are not ready")
 

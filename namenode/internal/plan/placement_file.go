@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ErrFileTooLarge is the cause of a refusal for Request.FileSize.
+// ErrFileTooLarge is the cause of a rejection for Request.FileSize.
 var ErrFileTooLarge = errors.New("the file cannot fit")
 
 // filePieces is how many large chunks stand for a file in a trial.

@@ -21,8 +21,8 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-// refusals: each names its cause, and leaves nothing.
-func refusals(s *site) {
+// rejections: each names its cause, and leaves nothing.
+func rejections(s *site) {
 	type change func(*csi.CreateVolumeRequest)
 	parameter := func(key, value string) change {
 		return func(r *csi.CreateVolumeRequest) { r.Parameters = map[string]string{key: value} }

@@ -77,7 +77,7 @@ func TestDriver(t *testing.T) {
 	}
 	for name, scenario := range map[string]func(*site){
 		"sanity":       sanitySuite,
-		"refusals":     refusals,
+		"refusals":     rejections,
 		"foreign":      foreignDirectories,
 		"paging":       paging,
 		"crashes":      controllerCrashes,

@@ -91,7 +91,7 @@ func (r *Relay) redirect(w http.ResponseWriter, request *http.Request) {
 	refuse(w, request, dfs.Errorf(dfs.NotLeader, "this server has no vote; ask the NameNode at %s", target))
 }
 
-// drained reads the body of a request, so that its refusal need not end the connection.
+// drained reads the body of a request, so that its rejection need not end the connection.
 func drained(w http.ResponseWriter, request *http.Request) *http.Request {
 	body, err := admission.Calls.Body(w, request, admission.WorthReading, nil, 0)
 	if err == nil {

@@ -5,7 +5,7 @@ import "slices"
 // ofNamespace are bugs that count one holder of a chunk too few, let a condition, a quota or a
 // grant pass, or believe what an interrupted transfer has left.
 func ofNamespace() []Mutant {
-	const moments, refusals = "TestSnapshotsAndCopiesKeepTheirMoment", "TestRefusalsChangeNothing"
+	const moments, rejections = "TestSnapshotsAndCopiesKeepTheirMoment", "TestRefusalsChangeNothing"
 	return slices.Concat(
 		in("fsm/tree/copy.go", "fsm", "TestCopiedFileTakesLittleMemory", "fsck finds the references",
 			cut{"copy-counts-one-too-few", "t.refs.Retain(c.heldChunks())", ""},
@@ -29,9 +29,9 @@ func ofNamespace() []Mutant {
 		in("fsm/tree/discard.go", "fsm", "TestPinnedFileStays", "pinned that are not there",
 			cut{"purge-ignores-pins", "limit; {\n\tcase t.Pinned(n.ID) != nil:", "limit; {\n\tcase false:"},
 		),
-		in("fsm/target.go", "fsm", refusals, `want "conflict"`, cut{"any-version-will-do", "c.Version != 0 &&", "false &&"}),
-		in("fsm/tree/change.go", "fsm", refusals, `want "over_quota"`, cut{"rename-ignores-quotas", "t.CheckRoom(room, n, n)", "error(nil)"}),
-		in("fsm/lease/table.go", "fsm", refusals, `want "locked"`, cut{"one-shared-lock-is-enough", "l.Shared && other.Shared", "other.Shared"}),
+		in("fsm/target.go", "fsm", rejections, `want "conflict"`, cut{"any-version-will-do", "c.Version != 0 &&", "false &&"}),
+		in("fsm/tree/change.go", "fsm", rejections, `want "over_quota"`, cut{"rename-ignores-quotas", "t.CheckRoom(room, n, n)", "error(nil)"}),
+		in("fsm/lease/table.go", "fsm", rejections, `want "locked"`, cut{"one-shared-lock-is-enough", "l.Shared && other.Shared", "other.Shared"}),
 		in("fsm/namespace_copy.go", "fsm", "TestGrantsOfLevel4", `; want "`,
 			cut{"copy-of-anything", "v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd)", "v.Demand(dfs.RightAdd, c.To)"},
 		),

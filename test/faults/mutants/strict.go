@@ -56,7 +56,7 @@ func ofStrict() []Mutant {
 			`return dfs.Errorf(code, "DataNode %s %s%w", id, why, dfs.Private(err, ""))`, `return dfs.Errorf(dfs.CodeOf(err), "DataNode %s %s: %w", id, why, err)`,
 			datanode, "TestStrangersAreNotQuoted", `is in`),
 		one("health-quotes-a-stranger", "datanode/standing.go",
-			`return dfs.Errorf(code, "%s%w", why, dfs.Private(refusal, ""))`, `return dfs.Errorf(code, "%s: %w", why, refusal)`,
+			`return dfs.Errorf(code, "%s%w", why, dfs.Private(rejection, ""))`, `return dfs.Errorf(code, "%s: %w", why, rejection)`,
 			datanode, "TestRefusedIdentity", `marker`),
 		one("files-that-are-none", "internal/localfs/owner/read.go",
 			"case !info.Mode().IsRegular():", "case info.IsDir():", owner, "TestOpenFile", `still being opened|not a regular file`),

@@ -57,9 +57,9 @@ func (s *S3) Listen(t testing.TB, target string) *Listener {
 		t.Fatal(err)
 	}
 	if response.StatusCode != http.StatusOK {
-		refusal, _ := io.ReadAll(response.Body) // the test fails anyway
+		rejection, _ := io.ReadAll(response.Body) // the test fails anyway
 		_ = response.Body.Close()
-		t.Fatalf("%s may not listen to %s: %d %s", s.Name, target, response.StatusCode, refusal)
+		t.Fatalf("%s may not listen to %s: %d %s", s.Name, target, response.StatusCode, rejection)
 	}
 	l := new(Listener)
 	reading.Go(func() {

@@ -227,7 +227,7 @@ func TestPolicies(t *testing.T) {
 			t.Errorf("%+v", policy)
 		}
 		reader := inproc.ClientWith(t, k.Cluster, inproc.NewKey(t, k.c, "reader", "read:/c/own", "add:/c"))
-		for _, refusal := range []struct {
+		for _, rejection := range []struct {
 			by          *client.Client
 			path, words string
 			change      client.PolicyChange
@@ -241,8 +241,8 @@ func TestPolicies(t *testing.T) {
 			{k.c, "/missing", "", redundancy("3", false), dfs.NotFound},
 			{reader, "/c/own", "", redundancy("1", true), dfs.Forbidden},
 		} {
-			if _, err := refusal.by.SetPolicy(ctx, refusal.path, refusal.change); dfs.CodeOf(err) != refusal.code || !strings.Contains(err.Error(), refusal.words) {
-				t.Errorf("%s %v: %v", refusal.path, refusal.change, err)
+			if _, err := rejection.by.SetPolicy(ctx, rejection.path, rejection.change); dfs.CodeOf(err) != rejection.code || !strings.Contains(err.Error(), rejection.words) {
+				t.Errorf("%s %v: %v", rejection.path, rejection.change, err)
 			}
 		}
 		if _, err := reader.Policy(ctx, "/"); err == nil {

@@ -98,7 +98,7 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 		bob.header = http.Header{protocol.HeaderRequestID: {string(dfs.NewRequestID())}}
 		bob.expect(t, dfs.Forbidden, "PUT", nn+"/files", small)
 		bob.expect(t, dfs.Forbidden, "PUT", nn+"/files", small)
-		bob.expect(t, dfs.Invalid, "PUT", nn+"/files", `{"path":"/b"}`) // the refusal is remembered, so no other try can succeed
+		bob.expect(t, dfs.Invalid, "PUT", nn+"/files", `{"path":"/b"}`) // the rejection is remembered, so no other try can succeed
 
 		// Alice gives no request ID, and Bob finds the one that was made up in the audit log.
 		alice.expect(t, "", "POST", nn+"/keys", `{"id":"made"}`)

@@ -95,7 +95,7 @@ func (v visitor) stream(t *testing.T, url string) *http.Response {
 	return response
 }
 
-// call returns the code of the refusal, "" for none, and the body. Each call comes from
+// call returns the code of the rejection, "" for none, and the body. Each call comes from
 // another address of loopback, so that failures do not add up.
 func (v visitor) call(t *testing.T, method, url, body string) (dfs.Code, string) {
 	t.Helper()
@@ -121,8 +121,8 @@ func (v visitor) call(t *testing.T, method, url, body string) (dfs.Code, string)
 	if err != nil || response.Header.Get("X-Content-Type-Options") != "nosniff" {
 		t.Fatalf("%s %s: %v, %v, %s", method, url, err, response.Header, resp)
 	}
-	_, refusal, _ := strings.Cut(string(resp), `{"error":{"code":"`)
-	code, _, _ := strings.Cut(refusal, `"`)
+	_, rejection, _ := strings.Cut(string(resp), `{"error":{"code":"`)
+	code, _, _ := strings.Cut(rejection, `"`)
 	return dfs.Code(code), string(resp)
 }
 

@@ -227,8 +227,8 @@ func TestRotation(t *testing.T) {
 		backup, _ := takeBackup(t, inproc.ClientWith(t, cluster, second.Text()), "")
 		for _, baseURL := range append(cluster.URLs(), cluster.DataNode("dn1").URL()) {
 			fmt.Fprintln(log, certified(t, second, dfs.RoleOperator, "operator").expect(t, "", "GET", baseURL+"/metrics", ""))
-			_, refusal := visitor{bearer: key + "a"}.call(t, "GET", baseURL+"/whoami", "")
-			fmt.Fprintln(log, refusal)
+			_, rejection := visitor{bearer: key + "a"}.call(t, "GET", baseURL+"/whoami", "")
+			fmt.Fprintln(log, rejection)
 		}
 		dirs, _ := filepath.Glob(filepath.Join(filepath.Dir(cluster.SecretFile()), "?n?"))
 		lookForSecrets(t, append(dirs, logs, backup), first.Text(), second.Text(), first.Join().Text(), second.Join().Text(), key)

@@ -37,7 +37,7 @@ type caller struct {
 // transientText matches errors that a cluster without faults may give on a slow machine.
 var transientText = regexp.MustCompile(`(?i)unavailable|unreachable|not_leader|unknown_outcome|time(d )?out|deadline|status 503|input/output error|connection lost|leader|DataNodes?\b`)
 
-func isRefusal(err error) bool {
+func isRejection(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)
 }
 

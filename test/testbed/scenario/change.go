@@ -88,7 +88,7 @@ func (r *run) apply(w route, ch change) bool {
 	case err != nil:
 		r.judgeError(w, subject, ch.what, err)
 		if !w.inPlace && !ch.edits && lacksRoom(err) {
-			r.refusals++
+			r.rejections++
 			r.expectUnchanged(ch)
 			return false
 		}
@@ -149,7 +149,7 @@ func resultOf(err error) any {
 // judgeError decides whether an allowed operation on files that exist may fail like this.
 func (r *run) judgeError(w route, subject, what string, err error) {
 	switch {
-	case isRefusal(err):
+	case isRejection(err):
 		r.violate(access, subject, "%s is allowed and was refused to %s: %v", w, what, err)
 	case errors.Is(err, errStaleMetadata):
 		r.violate(rightBytes, subject, "%s: %s: %v", w, what, err)
@@ -175,7 +175,7 @@ func (r *run) read(w route, name string) error {
 		got = absent
 	case errors.Is(err, syscall.ESTALE) && f.accepts(absent):
 		return nil // it has expired while it was open
-	case isRefusal(err), errors.Is(err, errStaleMetadata):
+	case isRejection(err), errors.Is(err, errStaleMetadata):
 		r.judgeError(w, name, "read "+name, err)
 		return nil
 	case err != nil:

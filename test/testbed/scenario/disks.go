@@ -74,7 +74,7 @@ func makeRoomForLastCopies(r *run, id, old string) {
 
 var noRoomForDrain = regexp.MustCompile(`have room for|the disk is full|other disks are too little for them`)
 
-// removeDisk accepts a refusal for lack of room.
+// removeDisk accepts a rejection for lack of room.
 func removeDisk(r *run, id, old string, flags ...string) {
 	remove := append([]string{"admin", "disk", "remove", id, old}, flags...)
 	noRoom := false

@@ -106,9 +106,9 @@ func rebootWhatMayStop(r *run, awaitReturn func()) {
 	var rebooted []string
 	for _, id := range shuffled(r.random, r.bed.Servers()) {
 		r.workFor(noticed)
-		_, refusal := r.operate("admin", "reboot-check", "--claim", id)
-		r.note("operator: claim the reboot of %s: %v", id, resultOf(refusal))
-		if refusal != nil {
+		_, rejection := r.operate("admin", "reboot-check", "--claim", id)
+		r.note("operator: claim the reboot of %s: %v", id, resultOf(rejection))
+		if rejection != nil {
 			continue
 		}
 		pick(r.random, []func(...string){r.bed.Stop, r.bed.Kill})(id) // after a kill, any voter may be elected

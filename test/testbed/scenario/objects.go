@@ -105,11 +105,11 @@ func putHeldVersion(r *run) {
 
 func (o object) versionURL() string { return objectURL(o.path) + "?versionId=" + url.QueryEscape(o.id) }
 
-// fetch gets an S3 resource as root. It repeats all but a refusal.
+// fetch gets an S3 resource as root. It repeats all but a rejection.
 func (c *cluster) fetch(target string) (response gateways.Answer, err error) {
 	_ = eventually(c.Patience/3, func() error { // err has the result
 		response, err = c.as(root).s3(http.MethodGet, target, "")
-		if isRefusal(err) {
+		if isRejection(err) {
 			return nil
 		}
 		return err
@@ -158,10 +158,10 @@ func (r *run) verifyVersions(c *cluster, invariant string) {
 		}
 	}
 	for _, version := range r.held {
-		_, refusal := c.as(root).s3(http.MethodDelete, version.versionURL(), "")
+		_, rejection := c.as(root).s3(http.MethodDelete, version.versionURL(), "")
 		response, err := c.fetch(version.versionURL())
-		if refusal == nil || string(response.Body) != version.content {
-			r.violate(invariant, version.path, "a version of %s is under legal hold; deleting it: %v; reading it: %v", version.path, resultOf(refusal), resultOf(err))
+		if rejection == nil || string(response.Body) != version.content {
+			r.violate(invariant, version.path, "a version of %s is under legal hold; deleting it: %v; reading it: %v", version.path, resultOf(rejection), resultOf(err))
 			return
 		}
 	}

@@ -174,11 +174,11 @@ func tightQuota(r *run) {
 	r.must("quota", "set", dir, "--bytes", strconv.Itoa(limit))
 	limit = max(limit, used()) // a write that had timed out may have come between
 	r.troubled = true
-	refusals := r.refusals
+	rejections := r.rejections
 	r.work(40)
 	r.apply(route{cliProtocol, alice}, putting(r.newName(dir), r.randomBytes(limit+1)))
-	if r.refusals > refusals {
-		r.did("had %d changes refused under a quota on %s", r.refusals-refusals, dir)
+	if r.rejections > rejections {
+		r.did("had %d changes refused under a quota on %s", r.rejections-rejections, dir)
 	}
 	if now := used(); now > limit {
 		r.violate(reports, dir, "%s has %d bytes under a quota of %d", dir, now, limit)

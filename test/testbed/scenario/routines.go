@@ -85,14 +85,14 @@ func takeBackASlip(r *run) {
 func maintain(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	r.settle()
-	_, refusal := r.operate("admin", "reboot-check", "--claim", id)
-	r.note("operator: claim the reboot of %s: %v", id, resultOf(refusal))
-	if refusal != nil {
+	_, rejection := r.operate("admin", "reboot-check", "--claim", id)
+	r.note("operator: claim the reboot of %s: %v", id, resultOf(rejection))
+	if rejection != nil {
 		r.must("admin", "server", "maintenance", id)
 	}
 	r.troubled = true
 	r.bed.Stop(id)
-	if refusal == nil { // so all files can be read without it
+	if rejection == nil { // so all files can be read without it
 		r.verify(r.cluster, reports, "during a reboot that was allowed", r.below(""))
 		r.expectWritesWithout(id)
 	}
@@ -210,7 +210,7 @@ func endGrant(r *run) {
 	var err error
 	r.expect(access, string(job)+" can no longer read", func() bool {
 		_, err = s3Protocol.read(r.as(job), name)
-		return isRefusal(err)
+		return isRejection(err)
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		r.violate(access, name, "after its grant has ended, S3 tells %s that %s is missing", job, name)

@@ -74,7 +74,7 @@ type run struct {
 	sharedDirs    []string // of the loads whose calls are checked for linearizability
 	damaged       bool     // replicas were, so that some may be in quarantine
 	clockRanAhead bool     // of a lone server
-	refusals      int      // of changes, for a quota or for space
+	rejections    int      // of changes, for a quota or for space
 	deed          string   // what the procedure or fault of this round has done; "" for less than its name says
 }
 

@@ -98,13 +98,13 @@ func checkEmptyCluster(r *run) {
 			return err
 		}
 		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
-		refusal := errors.Join(unreleased, r.deleteRetained(status))
+		rejection := errors.Join(unreleased, r.deleteRetained(status))
 		r.releaseSilentMounts(status)
 		if status.Totals.Chunks > 0 || status.Capacity.RawUsed > 0 {
-			return errors.Join(refusal, fmt.Errorf("the status has %+v, %+v and %+v", status.Totals, status.Chunks, status.Capacity))
+			return errors.Join(rejection, fmt.Errorf("the status has %+v, %+v and %+v", status.Totals, status.Chunks, status.Capacity))
 		}
 		if left := r.bytesOnDisks("chunks/*/*"); left > 0 {
-			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files", left))
+			return errors.Join(rejection, fmt.Errorf("the disks have %d bytes of chunk files", left))
 		}
 		if left := r.bytesOnDisks("quarantine/*"); left > 0 && !r.damaged {
 			return fmt.Errorf("the disks have %d bytes in quarantine, although no replica was damaged", left)

@@ -71,7 +71,7 @@ func checkTemporaryCredentials(r *run) {
 			c := r.as(alice)
 			c.credential = credential
 			_, err = c.s3(http.MethodPut, "/inbox/refused", "")
-			if isRefusal(err) {
+			if isRejection(err) {
 				return nil
 			}
 			return err

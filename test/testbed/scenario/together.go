@@ -12,7 +12,7 @@ import (
 
 // The steps in this file have several users at the same files at the same time.
 
-// lostRaceText matches the refusal of an upload whose file another writer has replaced meanwhile.
+// lostRaceText matches the rejection of an upload whose file another writer has replaced meanwhile.
 var lostRaceText = regexp.MustCompile(`\(conflict\)|status 409`)
 
 // checkConcurrentCallers has three protocols replace one file at once, while a fourth caller reads

@@ -150,7 +150,7 @@ func ownerOf(e *client.Entry) string {
 	return cmp.Or(key, uid)
 }
 
-// closedDirectories are the refusals of those that a walk has gone past.
+// closedDirectories are the rejections of those that a walk has gone past.
 type closedDirectories []error
 
 func (c *closedDirectories) noting(entries iter.Seq2[client.Entry, error]) iter.Seq2[client.Entry, error] {
@@ -170,7 +170,7 @@ func (c *closedDirectories) note(e *client.Entry) {
 
 // report names each, and fails if there is any.
 func (c *closedDirectories) report(ctx context.Context, r *subcommand.Run) error {
-	return subcommand.Each(ctx, r, *c, func(refusal error) error { return refusal })
+	return subcommand.Each(ctx, r, *c, func(rejection error) error { return rejection })
 }
 
 // closing prints what there is before the error.

@@ -98,7 +98,7 @@ func (t *treeFlags) compares() bool { return t.DryRun || t.conditional() }
 // conditional tells whether a flag may keep a single file from being copied.
 func (t *treeFlags) conditional() bool { return t.skip || t.ifNewer || len(t.Rules) > 0 }
 
-// predictExists gives the dry run of a single file the refusal that the real run would meet. That
+// predictExists gives the dry run of a single file the rejection that the real run would meet. That
 // does not compare content, as the transfer of a tree does.
 func (t *treeFlags) predictExists(ctx context.Context, c *client.Client, to dfs.Path) error {
 	if !t.DryRun || t.conditional() || t.overwrite {

@@ -76,13 +76,13 @@ type restoreLog struct {
 	failure error
 }
 
-func (l *restoreLog) add(line step, refusal error) {
+func (l *restoreLog) add(line step, rejection error) {
 	l.lines++
-	if refusal == nil {
+	if rejection == nil {
 		l.failure = cmp.Or(showStep(l.r, line), l.failure)
 		return
 	}
-	l.r.Complain(dfs.Errorf(dfs.CodeOf(refusal), "%s is not restored: %w", display.Quoted(line.Path), refusal))
+	l.r.Complain(dfs.Errorf(dfs.CodeOf(rejection), "%s is not restored: %w", display.Quoted(line.Path), rejection))
 	l.failure = cmp.Or(l.failure, subcommand.ErrReported)
 }
 

@@ -69,15 +69,15 @@ re-replicates its chunks. If its DataNode token was stolen too, rotate the secre
 	})
 }
 
-// checkApproved returns refusal unless a DataNode is enrolled with a key that begins with these digits.
-func checkApproved(ctx context.Context, c *admin.Client, id, digits string, refusal error) error {
+// checkApproved returns rejection unless a DataNode is enrolled with a key that begins with these digits.
+func checkApproved(ctx context.Context, c *admin.Client, id, digits string, rejection error) error {
 	security, err := c.Security(ctx)
 	if err != nil {
 		return err
 	}
 	approved := func(n admin.GuardedNode) bool { return n.ID == id && n.Key != "" && strings.HasPrefix(n.Key, digits) }
 	if !slices.ContainsFunc(security.DataNodes, approved) {
-		return refusal
+		return rejection
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func keyState(ctx context.Context, c *admin.Client, name string) state {
 }
 
 // existingKey returns what AddKey returned when it made the key, or names how the key differs from
-// the wanted one. Grants and a root that are not given are not compared. The cause is the refusal of AddKey.
+// the wanted one. Grants and a root that are not given are not compared. The cause is the rejection of AddKey.
 func existingKey(ctx context.Context, c *admin.Client, wanted admin.Key, cause error) (admin.Change, error) {
 	key, err := findKey(ctx, c, wanted.ID)
 	if dfs.CodeOf(err) == dfs.NotFound { // the caller does not manage it

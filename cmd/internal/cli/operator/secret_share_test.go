@@ -14,10 +14,10 @@ func TestShareSecret(t *testing.T) {
 	other := credential.NewSecret().Text()
 	const missing = "-"
 	for _, test := range []struct {
-		name    string
-		before  []string
-		written int
-		refusal string
+		name      string
+		before    []string
+		written   int
+		rejection string
 	}{
 		{"a new cluster", []string{missing, missing, missing}, 3, ""},
 		{"the first is lost", []string{missing, one + "\n", one + "\r\n"}, 1, ""},
@@ -39,7 +39,7 @@ func TestShareSecret(t *testing.T) {
 				}
 			}
 			written, err := shareSecret(files)
-			if len(written) != test.written || (err == nil) != (test.refusal == "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
+			if len(written) != test.written || (err == nil) != (test.rejection == "") || err != nil && !strings.Contains(err.Error(), test.rejection) {
 				t.Fatalf("it has written %v: %v", written, err)
 			}
 			for i, file := range files {

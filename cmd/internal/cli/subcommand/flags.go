@@ -78,7 +78,7 @@ func isEmpty(value pflag.Value) bool {
 
 // refuseUnknown returns a function that tells whether the help of a group of subcommands was asked
 // for in place of one that does not exist. Cobra would print that help and report success.
-func refuseUnknown(root *cobra.Command) (refusal func() error) {
+func refuseUnknown(root *cobra.Command) (rejection func() error) {
 	var err error
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(command *cobra.Command, args []string) {

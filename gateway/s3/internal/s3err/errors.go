@@ -107,8 +107,8 @@ func From(err error) Error {
 	if plain, ok := errors.AsType[Error](err); ok {
 		return plain
 	}
-	if refusal, ok := errors.AsType[*s3doc.Refusal](err); ok {
-		return fromRefusal(refusal)
+	if rejection, ok := errors.AsType[*s3doc.Rejection](err); ok {
+		return fromRejection(rejection)
 	}
 	code, status := dfs.CodeOf(err), gateway.Status(err)
 	switch {
@@ -138,17 +138,17 @@ func From(err error) Error {
 	return New(http.StatusInternalServerError, "InternalError", err.Error())
 }
 
-func fromRefusal(refusal *s3doc.Refusal) Error {
-	switch refusal.Code {
+func fromRejection(rejection *s3doc.Rejection) Error {
+	switch rejection.Code {
 	case s3doc.Malformed:
-		return ErrMalformedXML.With("additionalMessage", refusal.Message)
+		return ErrMalformedXML.With("additionalMessage", rejection.Message)
 	case s3doc.NotImplemented:
-		return NotImplemented(refusal.Message)
+		return NotImplemented(rejection.Message)
 	case s3doc.NoTransitions:
 		return ErrInvalidStorageClass
 	}
-	e := New(http.StatusBadRequest, refusal.Code, refusal.Message)
-	for _, detail := range refusal.Details {
+	e := New(http.StatusBadRequest, rejection.Code, rejection.Message)
+	for _, detail := range rejection.Details {
 		e = e.With(detail[0], detail[1])
 	}
 	return e

@@ -110,9 +110,9 @@ func (c *checker) fault(format string, args ...any) error {
 		}
 		place = append(place, name)
 	}
-	refusal := s3err.ErrMalformedXML
-	refusal.Message += fmt.Sprintf(" %s %s.", strings.Join(place, "/"), fmt.Sprintf(format, args...))
-	return refusal
+	rejection := s3err.ErrMalformedXML
+	rejection.Message += fmt.Sprintf(" %s %s.", strings.Join(place, "/"), fmt.Sprintf(format, args...))
+	return rejection
 }
 
 func (c *checker) start(token xml.StartElement) error {

@@ -75,11 +75,11 @@ func Decode(text []byte, into any) error {
 
 // malformed names the line and the cause of a syntax error.
 func malformed(err error) error {
-	refusal := s3err.ErrMalformedXML
+	rejection := s3err.ErrMalformedXML
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
-		refusal.Message = fmt.Sprintf("The XML is not well-formed in line %d: %.200s.", syntax.Line, dfs.Printable(syntax.Msg))
+		rejection.Message = fmt.Sprintf("The XML is not well-formed in line %d: %.200s.", syntax.Line, dfs.Printable(syntax.Msg))
 	}
-	return refusal
+	return rejection
 }
 
 // Unknown, as a field with the tag `xml:",any"`, collects the elements that a struct has no field for.

@@ -38,13 +38,13 @@ func (r *Request) sessionToken() (string, error) {
 	return token, nil
 }
 
-// expirySkew is how far the clock of a NameNode may be ahead for its refusal to be recognized.
+// expirySkew is how far the clock of a NameNode may be ahead for its rejection to be recognized.
 const expirySkew = 2 * time.Second
 
-// ExplainRefusal words the NameNodes' refusal of the credential that has signed the request. A temporary
+// ExplainRejection words the NameNodes' rejection of the credential that has signed the request. A temporary
 // one may have been valid when the request began. Amazon would finish that request, so clients use a
 // credential up to its last second. Any other was removed or disabled after the gateway had learned it.
-func (r *Request) ExplainRefusal(err error) error {
+func (r *Request) ExplainRejection(err error) error {
 	switch {
 	case r.AccessKey == "" || dfs.CodeOf(err) != dfs.Unauthenticated:
 		return err

@@ -39,7 +39,7 @@ type name struct {
 }
 
 // ofSignatures are the names of STS for what package signature says in those of S3. Any other
-// refusal of a signature is IncompleteSignature.
+// rejection of a signature is IncompleteSignature.
 var ofSignatures = map[string]name{
 	"InvalidAccessKeyId":    {http.StatusForbidden, "InvalidClientTokenId"},
 	"InvalidToken":          {http.StatusForbidden, "InvalidClientTokenId"},
@@ -49,7 +49,7 @@ var ofSignatures = map[string]name{
 	"RequestTimeTooSkewed":  {http.StatusBadRequest, "RequestExpired"},
 }
 
-// ofCluster are the names of STS for the refusals of the NameNodes.
+// ofCluster are the names of STS for the rejections of the NameNodes.
 var ofCluster = map[dfs.Code]name{
 	dfs.Invalid:         {http.StatusBadRequest, "ValidationError"},
 	dfs.TooLarge:        {http.StatusBadRequest, "ValidationError"},
@@ -66,12 +66,12 @@ func From(action Action, err error) *Error {
 	if plain, ok := errors.AsType[*Error](err); ok {
 		return plain
 	}
-	if refusal, ok := errors.AsType[s3err.Error](err); ok {
-		n, known := ofSignatures[refusal.Code]
+	if rejection, ok := errors.AsType[s3err.Error](err); ok {
+		n, known := ofSignatures[rejection.Code]
 		if !known {
 			n = name{http.StatusBadRequest, "IncompleteSignature"}
 		}
-		return newError(n.status, n.code, "%s", refusal.Message)
+		return newError(n.status, n.code, "%s", rejection.Message)
 	}
 	code := dfs.CodeOf(err)
 	n, known := ofCluster[code]

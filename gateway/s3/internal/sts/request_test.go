@@ -81,7 +81,7 @@ func TestErrorsOfTheCluster(t *testing.T) {
 	}
 }
 
-// FuzzParse: what passes is within the bounds and has lost no policy, and a refusal is valid XML.
+// FuzzParse: what passes is within the bounds and has lost no policy, and a rejection is valid XML.
 func FuzzParse(f *testing.F) {
 	f.Add("Action=AssumeRole", "DurationSeconds=900&RoleSessionName=ci&Policy="+url.QueryEscape(policy))
 	f.Add("X-Amz-Date=1", web+"WebIdentityToken=a.b.c&RoleArn=%00&PolicyArns=")

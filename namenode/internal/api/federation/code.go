@@ -142,15 +142,15 @@ func (r *Remote) complete(ctx context.Context, code Code, address, accessToken s
 }
 
 func (r *Remote) exchangeFailed(ctx context.Context, err error, code string) error {
-	var refusal *oauth2.RetrieveError
-	if !errors.As(err, &refusal) {
+	var rejection *oauth2.RetrieveError
+	if !errors.As(err, &rejection) {
 		return r.failed(ctx, err)
 	}
-	if status := refusal.Response.StatusCode; status >= http.StatusInternalServerError || refusal.ErrorCode == "" {
+	if status := rejection.Response.StatusCode; status >= http.StatusInternalServerError || rejection.ErrorCode == "" {
 		return r.failed(ctx, fmt.Errorf("its token endpoint responds with status %d", status))
 	}
-	description := strings.ReplaceAll(refusal.ErrorDescription, code, "...")
-	return dfs.Errorf(dfs.Unauthenticated, "identity provider %s refuses the login: %.40q %.200q", r.settings.Name, refusal.ErrorCode, description)
+	description := strings.ReplaceAll(rejection.ErrorDescription, code, "...")
+	return dfs.Errorf(dfs.Unauthenticated, "identity provider %s refuses the login: %.40q %.200q", r.settings.Name, rejection.ErrorCode, description)
 }
 
 // addUserInfo adds the claims that an ID token lacks. They count only for the same subject (section 5.3.2).

@@ -218,19 +218,19 @@ func TestASlowProviderHoldsUpOnlyWhatNeedsIt(t *testing.T) {
 		expect(t, "probe", r.Probe(t.Context()), "", "")
 		p.SetSlow(true)
 		ctx, leave := context.WithCancel(t.Context())
-		refusals := make(chan error, maxWaiting+1)
+		rejections := make(chan error, maxWaiting+1)
 		for range maxWaiting + 1 {
 			go func() {
 				_, err := r.Redeem(ctx, Code{Code: "code"})
-				refusals <- err
+				rejections <- err
 			}()
 		}
-		expect(t, "one login too many", <-refusals, dfs.Unreachable, "are waiting")
+		expect(t, "one login too many", <-rejections, dfs.Unreachable, "are waiting")
 		_, err := r.Verify(t.Context(), p.Token(idp.Claims{"sub": "1", "aud": idp.ClientID}))
 		expect(t, "a token with a known key", err, "", "")
 		leave()
 		for range maxWaiting {
-			expect(t, "a caller who has left", <-refusals, dfs.Unreachable, "canceled")
+			expect(t, "a caller who has left", <-rejections, dfs.Unreachable, "canceled")
 		}
 
 		expect(t, "probe", r.Probe(t.Context()), dfs.Unreachable, "corp")

@@ -39,7 +39,7 @@ func (n *Namespace) commitOnce(c *api.Request, upload dfs.UploadID, command fsm.
 		return result, nil
 	}
 	// The first try may have been under way with an earlier leader.
-	if first, refusal, known := n.State.Remembered(c.RequestInfo(), command); known && refusal == nil {
+	if first, rejection, known := n.State.Remembered(c.RequestInfo(), command); known && rejection == nil {
 		return first, nil
 	}
 	return fsm.Result{}, err
@@ -73,10 +73,10 @@ func (n *Namespace) sealUpload(c *api.Request, id dfs.UploadID, request *protoco
 
 // preallocated is a chunk of a pool that a request commits.
 //
-// After a refusal the client stores the bytes in another way, and a try of the request that is still
+// After a rejection the client stores the bytes in another way, and a try of the request that is still
 // under way must not succeed then. So only Apply, which remembers its results, refuses a chunk that
 // is not what the request says: such a chunk is proposed without DataNodes. So is one whose DataNodes
-// do not respond to a retry: its client can give up only after a refusal that holds for all tries.
+// do not respond to a retry: its client can give up only after a rejection that holds for all tries.
 type preallocated struct {
 	named       *protocol.CommittedChunk
 	replication int
@@ -99,9 +99,9 @@ func newPreallocated(c *api.Request, pool dfs.UploadID, claim string, named *pro
 
 func (p *preallocated) verified() bool { return p != nil && len(p.stored.Nodes) > 0 }
 
-// refusal returns what the caller is told of an error of Apply. What that says about the chunk of
+// rejection returns what the caller is told of an error of Apply. What that says about the chunk of
 // another key is not the caller's business. The receiver may be nil.
-func (p *preallocated) refusal(err error) error {
+func (p *preallocated) rejection(err error) error {
 	if code := dfs.CodeOf(err); p != nil && p.badClaim != nil && (code == dfs.Invalid || code == dfs.Conflict) {
 		return p.badClaim
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// delegate looks before it proposes, so that a refusal costs no log entry.
+// delegate looks before it proposes, so that a rejection costs no log entry.
 func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 	var r protocol.DelegateRequest
 	if err := c.Decode(&r); err != nil {

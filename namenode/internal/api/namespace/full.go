@@ -9,10 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// namingTrash adds to a refusal for lack of space what the trash holds. Only an admin learns whose it is.
-func (n *Namespace) namingTrash(c *api.Request, refusal error) error {
-	if dfs.CodeOf(refusal) != dfs.NoSpace {
-		return refusal
+// namingTrash adds to a rejection for lack of space what the trash holds. Only an admin learns whose it is.
+func (n *Namespace) namingTrash(c *api.Request, rejection error) error {
+	if dfs.CodeOf(rejection) != dfs.NoSpace {
+		return rejection
 	}
 	advice := ""
 	n.State.Read(func(s *fsm.State) {
@@ -32,5 +32,5 @@ func (n *Namespace) namingTrash(c *api.Request, refusal error) error {
 			}
 		}
 	})
-	return dfs.Errorf(dfs.NoSpace, "%w%s", refusal, advice)
+	return dfs.Errorf(dfs.NoSpace, "%w%s", rejection, advice)
 }

@@ -24,11 +24,11 @@ func TestLifeOfAFile(t *testing.T) {
 		wrong := protocol.CommitRequest{Chunks: []protocol.CommittedChunk{commit.Chunks[0], commit.Chunks[1]}}
 		wrong.Chunks[1].Size = 5
 		at := "/uploads/" + upload.UploadID.String()
-		if refusal := s.Call(protocol.CommitUpload, at+"/commit", wrong, nil); refusal.Code != dfs.Invalid {
-			t.Errorf("a commit of what nobody holds: %+v", refusal)
+		if rejection := s.Call(protocol.CommitUpload, at+"/commit", wrong, nil); rejection.Code != dfs.Invalid {
+			t.Errorf("a commit of what nobody holds: %+v", rejection)
 		}
-		if refusal := s.Call(protocol.Stat, "/stat?path=/d/f", nil, nil); refusal.Code != dfs.NotFound {
-			t.Errorf("before the commit: %+v", refusal)
+		if rejection := s.Call(protocol.Stat, "/stat?path=/d/f", nil, nil); rejection.Code != dfs.NotFound {
+			t.Errorf("before the commit: %+v", rejection)
 		}
 		s.Must(protocol.CommitUpload, at+"/commit", commit, nil)
 		var file protocol.File
@@ -60,15 +60,15 @@ func TestFsckAndReplication(t *testing.T) {
 		if s.Must(protocol.Fsck, "/fsck", nil, &report); !report.Healthy || report.Chunks != 1 {
 			t.Errorf("%+v", report)
 		}
-		if refusal := s.Call(protocol.SetReplication, "/replication", protocol.ReplicationRequest{Path: "/f", Replication: 4}, nil); refusal.Code != dfs.Invalid {
-			t.Errorf("4 replicas on 3 DataNodes: %+v", refusal)
+		if rejection := s.Call(protocol.SetReplication, "/replication", protocol.ReplicationRequest{Path: "/f", Replication: 4}, nil); rejection.Code != dfs.Invalid {
+			t.Errorf("4 replicas on 3 DataNodes: %+v", rejection)
 		}
 		s.Must(protocol.SetReplication, "/replication", protocol.ReplicationRequest{Path: "/f", Replication: 2}, nil)
 		if s.Must(protocol.Fsck, "/fsck", nil, &report); report.Healthy || report.UnderReplicated != 1 || report.Problems[0].Chunk != pool.First {
 			t.Errorf("%+v", report)
 		}
-		if refusal := s.Call(protocol.DropKept, "/cluster/kept", protocol.DropKeptRequest{Lose: 1}, nil); refusal.Code != dfs.Conflict {
-			t.Errorf("nothing is kept aside: %+v", refusal)
+		if rejection := s.Call(protocol.DropKept, "/cluster/kept", protocol.DropKeptRequest{Lose: 1}, nil); rejection.Code != dfs.Conflict {
+			t.Errorf("nothing is kept aside: %+v", rejection)
 		}
 	})
 }
@@ -79,8 +79,8 @@ func TestOnlyTheLeaderPlacesChunks(t *testing.T) {
 		s := serve(t)
 		s.Must(protocol.Mkdir, "/mkdir", protocol.MkdirRequest{Path: "/d"}, nil)
 		s.Depose()
-		if refusal := s.Call(protocol.CreateFile, "/files", protocol.CreateRequest{Path: "/f", NumChunks: 1}, nil); refusal.Code != dfs.NotLeader {
-			t.Errorf("%+v", refusal)
+		if rejection := s.Call(protocol.CreateFile, "/files", protocol.CreateRequest{Path: "/f", NumChunks: 1}, nil); rejection.Code != dfs.NotLeader {
+			t.Errorf("%+v", rejection)
 		}
 		s.Must(protocol.Stat, "/stat?path=/d&consistency=stale", nil, nil)
 		s.Must(protocol.Fsck, "/fsck?consistency=stale", nil, nil)

@@ -18,10 +18,10 @@ func (n *Namespace) preflight(c *api.Request) (api.Reply, error) {
 	for _, g := range request.Pending {
 		pending[g.Directory] = g.Size
 	}
-	reply := protocol.PreflightReply{Refusals: make([]protocol.ErrorBody, len(request.Changes))}
+	reply := protocol.PreflightReply{Rejections: make([]protocol.ErrorBody, len(request.Changes))}
 	for i, change := range request.Changes {
 		if err := n.checkPlanned(c, change, pending); err != nil {
-			reply.Refusals[i] = protocol.BodyOf(err)
+			reply.Rejections[i] = protocol.BodyOf(err)
 		}
 	}
 	for dir, size := range pending {

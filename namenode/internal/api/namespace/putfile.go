@@ -98,7 +98,7 @@ type smallFile struct {
 
 func (f *smallFile) reply() (protocol.PutReply, error) {
 	if f.Err != nil {
-		return protocol.PutReply{}, f.chunk.refusal(f.Err)
+		return protocol.PutReply{}, f.chunk.rejection(f.Err)
 	}
 	f.request.NoteObject("", f.Result.Version)
 	return protocol.PutReply{

@@ -135,7 +135,7 @@ func (l *solo) Serve(endpoints []api.Endpoint) {
 	l.handler = server.Routes(endpoints, http.NotFoundHandler())
 }
 
-// Call makes a call and decodes the response into out, or returns the refusal.
+// Call makes a call and decodes the response into out, or returns the rejection.
 func (l *solo) Call(route protocol.Route, target string, body, out any) protocol.ErrorBody {
 	l.t.Helper()
 	var content []byte
@@ -148,11 +148,11 @@ func (l *solo) Call(route protocol.Route, target string, body, out any) protocol
 	w := httptest.NewRecorder()
 	l.handler.ServeHTTP(w, httptest.NewRequest(route.Method, target, bytes.NewReader(content)))
 	if w.Code >= http.StatusMultipleChoices {
-		var refusal protocol.ErrorReply
-		if err := json.Unmarshal(w.Body.Bytes(), &refusal); err != nil || refusal.Error.Code == "" {
+		var rejection protocol.ErrorReply
+		if err := json.Unmarshal(w.Body.Bytes(), &rejection); err != nil || rejection.Error.Code == "" {
 			l.t.Fatalf("%s %s: %d %s", route.Method, target, w.Code, w.Body)
 		}
-		return refusal.Error
+		return rejection.Error
 	}
 	if out != nil {
 		if err := json.Unmarshal(w.Body.Bytes(), out); err != nil {
@@ -165,7 +165,7 @@ func (l *solo) Call(route protocol.Route, target string, body, out any) protocol
 // Must is Call for what has to succeed.
 func (l *solo) Must(route protocol.Route, target string, body, out any) {
 	l.t.Helper()
-	if refusal := l.Call(route, target, body, out); refusal.Code != "" {
-		l.t.Fatalf("%s %s: %+v", route.Method, target, refusal)
+	if rejection := l.Call(route, target, body, out); rejection.Code != "" {
+		l.t.Fatalf("%s %s: %+v", route.Method, target, rejection)
 	}
 }

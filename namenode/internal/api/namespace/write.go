@@ -60,7 +60,7 @@ func (n *Namespace) write(c *api.Request) (api.Reply, error) {
 	}
 	result, err := n.commitOnce(c, request.Upload, command, func() (fsm.Result, error) { return n.proposeWrite(c, command, &request, chunk) })
 	if err != nil {
-		return api.Reply{}, chunk.refusal(err)
+		return api.Reply{}, chunk.rejection(err)
 	}
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since

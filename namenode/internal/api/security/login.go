@@ -27,7 +27,7 @@ func (s *Security) loginOptions(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-// loginStep serves callers who have no credentials yet, and gives the audit log the reason of a refusal.
+// loginStep serves callers who have no credentials yet, and gives the audit log the reason of a rejection.
 func (s *Security) loginStep(serve api.Handler) api.Handler {
 	return func(c *api.Request) (reply api.Reply, err error) {
 		if err = s.admitLogin(c); err == nil {
@@ -208,7 +208,7 @@ func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.V
 	return api.Created(reply), err
 }
 
-// proposeLogin completes a command by the state. It spares the log a refusal that changes nothing.
+// proposeLogin completes a command by the state. It spares the log a rejection that changes nothing.
 func (s *Security) proposeLogin(c *api.Request, p *access.Provider, claims federation.Verified, command *fsm.LogIn) (fsm.Result, error) {
 	key, old, err := s.userFor(p, claims)
 	if old != nil || len(key.Grants) > 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// The refusal comes exactly when the next chain would no longer reach the first CA.
+// The rejection comes exactly when the next chain would no longer reach the first CA.
 func TestFirstCALastsUntilTheRotationThatIsRefused(t *testing.T) {
 	parse := func(der []byte, err error) *x509.Certificate {
 		t.Helper()
@@ -46,9 +46,9 @@ func TestFirstCALastsUntilTheRotationThatIsRefused(t *testing.T) {
 	first.AddCert(parse(inUse.Endorse(inUse)))
 
 	for rotations := 1; rotations <= 9; rotations++ {
-		refusal := check(protocol.RotateRequest{})
-		if (refusal != nil) != (rotations > 7) || refusal != nil && !strings.Contains(refusal.Error(), "--expire-oldest") {
-			t.Fatalf("rotation %d: %v", rotations, refusal)
+		rejection := check(protocol.RotateRequest{})
+		if (rejection != nil) != (rotations > 7) || rejection != nil && !strings.Contains(rejection.Error(), "--expire-oldest") {
+			t.Fatalf("rotation %d: %v", rotations, rejection)
 		}
 		if check(protocol.RotateRequest{ExpireOldest: true}) != nil || check(protocol.RotateRequest{NewCA: true}) != nil {
 			t.Fatalf("rotation %d is refused in spite of its flag", rotations)
@@ -59,7 +59,7 @@ func TestFirstCALastsUntilTheRotationThatIsRefused(t *testing.T) {
 		for _, text := range chainOf(policy) {
 			chain.AddCert(parse(base64.StdEncoding.DecodeString(text)))
 		}
-		if _, err := leaf.Verify(x509.VerifyOptions{Roots: first, Intermediates: chain}); (err == nil) != (refusal == nil) {
+		if _, err := leaf.Verify(x509.VerifyOptions{Roots: first, Intermediates: chain}); (err == nil) != (rejection == nil) {
 			t.Fatalf("after rotation %d the first CA gives: %v", rotations, err)
 		}
 	}

@@ -20,9 +20,9 @@ const (
 
 // Reconciliation is the changes of replication that can be made now.
 type Reconciliation struct {
-	Commands []*fsm.ApplyPolicy
-	More     bool  // there are too many for one plan
-	Refusal  error // why one of the other files cannot be changed
+	Commands  []*fsm.ApplyPolicy
+	More      bool  // there are too many for one plan
+	Rejection error // why one of the other files cannot be changed
 
 	// Bytes of the files that differ from their policy.
 	ready, refused, own int64
@@ -37,7 +37,7 @@ func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.Poli
 	p := new(Reconciliation)
 	view, err := s.As(by.By)
 	if err != nil {
-		p.Refusal = err
+		p.Rejection = err
 		return p
 	}
 	space := room{state: s}
@@ -45,9 +45,9 @@ func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.Poli
 		switch {
 		case gap.Own:
 			p.own += gap.Bytes()
-		case gap.Refusal != nil:
+		case gap.Rejection != nil:
 			p.refused += gap.Bytes()
-			p.Refusal = gap.Refusal
+			p.Rejection = gap.Rejection
 		case mode == fsm.RaiseToPolicies && !space.admit(gap.Chunks(), gap.Wanted):
 			p.NoRoom += gap.Bytes()
 		default:

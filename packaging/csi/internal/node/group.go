@@ -28,8 +28,8 @@ func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int
 			return published
 		}}
 		err := walk.volume(target.Path)
-		if walk.refusals > 0 {
-			s.Log.Warn("some files cannot be given to the fsGroup", "root", target.Root, "files", walk.refusals, "last", walk.lastRefusal)
+		if walk.rejections > 0 {
+			s.Log.Warn("some files cannot be given to the fsGroup", "root", target.Root, "files", walk.rejections, "last", walk.lastRejection)
 		}
 		return nil, err
 	})
@@ -47,10 +47,10 @@ func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int
 // groupWalk gives files the group and the modes that the kubelet would, but works on a volume that others change.
 // Through os.Root, no link that a pod makes meanwhile leads it out of the volume.
 type groupWalk struct {
-	group       int
-	wanted      func() bool // asked before each entry
-	refusals    int
-	lastRefusal error
+	group         int
+	wanted        func() bool // asked before each entry
+	rejections    int
+	lastRejection error
 }
 
 // volume changes the root last, so a root that is right stands for a walk that was completed.
@@ -146,7 +146,7 @@ func (w *groupWalk) tolerate(err error) error {
 	case syscall.ENOENT, syscall.ESTALE, syscall.ENOTDIR:
 		return nil
 	case syscall.EPERM, syscall.EACCES, syscall.EROFS, syscall.EOPNOTSUPP, syscall.EDQUOT:
-		w.refusals, w.lastRefusal = w.refusals+1, err
+		w.rejections, w.lastRejection = w.rejections+1, err
 		return nil
 	}
 	return err

@@ -63,7 +63,7 @@ func (s *Store) Create(ctx context.Context, r Request) (volume Volume, err error
 		if err == nil || plugin.Transient(err) {
 			return err
 		}
-		// After a final refusal nobody comes back to delete the volume. If that fails, the caller must repeat the call.
+		// After a final rejection nobody comes back to delete the volume. If that fails, the caller must repeat the call.
 		_, undone := s.remove(ctx, v, held)
 		return cmp.Or(undone, err)
 	})

@@ -20,14 +20,14 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/idp"
 )
 
-// refusal is a reason for which the cluster takes no commit, until end is called.
-type refusal struct {
+// rejection is a reason for which the cluster takes no commit, until end is called.
+type rejection struct {
 	name  string
 	begin func() (end func())
 }
 
-// newRefusingSite returns a site whose mounts use a login, and the refusals that those can meet.
-func newRefusingSite(t *testing.T) (*site, []refusal) {
+// newRefusingSite returns a site whose mounts use a login, and the rejections that those can meet.
+func newRefusingSite(t *testing.T) (*site, []rejection) {
 	need(t, "/dev/fuse")
 	s := newSite(t, faults.Options{
 		NameNodes: 1, NameNodeDisk: faults.Disk{Kind: faults.Tmpfs, Size: 256 * mib},
@@ -59,7 +59,7 @@ func newRefusingSite(t *testing.T) (*site, []refusal) {
 			}
 		}
 	}
-	return s, []refusal{
+	return s, []rejection{
 		{"a full quota", func() func() {
 			s.WaitUntil("the quota is what is used", func() bool {
 				used, err := operator.Usage(ctx, "/")
@@ -80,15 +80,15 @@ func newRefusingSite(t *testing.T) (*site, []refusal) {
 	}
 }
 
-// isRefusal tells whether an error is one that the manual names for a refusal.
-func isRefusal(err error) bool {
+// isRejection tells whether an error is one that the manual names for a rejection.
+func isRejection(err error) bool {
 	return errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EACCES)
 }
 
-// hold lets a refusal last for some time after it has reached a mount, and returns when that takes writes again.
-func (r refusal) hold(s *site, dir string, length time.Duration) {
+// hold lets a rejection last for some time after it has reached a mount, and returns when that takes writes again.
+func (r rejection) hold(s *site, dir string, length time.Duration) {
 	s.t.Log(r.name)
-	// An fsync of dir may wait for a page fault until the refusal ends, and the kernel locks dir meanwhile.
+	// An fsync of dir may wait for a page fault until the rejection ends, and the kernel locks dir meanwhile.
 	name, err := os.MkdirTemp(dir, "probes")
 	check(s.t, err)
 	probes, err := os.OpenRoot(name)
@@ -105,7 +105,7 @@ func (r refusal) hold(s *site, dir string, length time.Duration) {
 		return errors.Join(err, f.Close())
 	}
 	end := r.begin()
-	s.WaitUntil("the mount meets "+r.name, func() bool { return isRefusal(probe()) })
+	s.WaitUntil("the mount meets "+r.name, func() bool { return isRejection(probe()) })
 	time.Sleep(length)
 	end()
 	s.WaitUntil("the mount is over "+r.name, func() bool { return probe() == nil })
@@ -152,7 +152,7 @@ func (w *worker) stop(t *testing.T) {
 	}
 }
 
-// TestProgramsThroughRefusals has each refusal come and go under each program. As on a full local disk, its calls may
+// TestProgramsThroughRefusals has each rejection come and go under each program. As on a full local disk, its calls may
 // fail meanwhile, and PostgreSQL may restart. It then goes on, and has all that it has committed.
 func TestProgramsThroughRefusals(t *testing.T) {
 	skipUnlessPrograms(t)
@@ -182,7 +182,7 @@ func TestProgramsThroughRefusals(t *testing.T) {
 		"PostgreSQL": startPostgreSQL,
 	} {
 		t.Run(name, func(t *testing.T) {
-			site, refusals := newRefusingSite(t)
+			site, rejections := newRefusingSite(t)
 			m := site.openMount()
 			workers, verify := start(t, m.dir)
 			goOn := func() {
@@ -191,7 +191,7 @@ func TestProgramsThroughRefusals(t *testing.T) {
 				}
 			}
 			goOn()
-			for _, r := range refusals {
+			for _, r := range rejections {
 				r.hold(site, m.dir, 7*time.Second) // longer than the commit interval
 				goOn()
 			}
@@ -203,7 +203,7 @@ func TestProgramsThroughRefusals(t *testing.T) {
 	}
 }
 
-// Unlike a full disk, some refusals keep git from removing its lock files.
+// Unlike a full disk, some rejections keep git from removing its lock files.
 func startGit(t *testing.T, dir string) ([]*worker, func(string) error) {
 	_, err := bash(t, dir, `git init -q repo && cd repo && git config user.name test && git config user.email test@example.com && git config gc.auto 0`)
 	check(t, err)

@@ -30,8 +30,8 @@ type refusing struct {
 	begin, end func()
 }
 
-// refusals make one of each kind, for a key that is named like its directory.
-var refusals = map[string]func(r *refusing, key string){
+// rejections make one of each kind, for a key that is named like its directory.
+var rejections = map[string]func(r *refusing, key string){
 	"quota": func(r *refusing, _ string) {
 		r.errno = syscall.EDQUOT
 		r.begin = func() {
@@ -65,16 +65,16 @@ func (b bed) runRefusing(kind, name string, test func(refusing)) {
 		key := b.Key(root[1:], "read:"+root, "write:"+root)
 		r := refusing{spool: b.t.TempDir()}
 		r.pair = pair{b, root, b.mount(root, func(s *setup) { s.client.Credential, s.SpoolDir = key, r.spool }), b.mount(root)}
-		refusals[kind](&r, root[1:])
+		rejections[kind](&r, root[1:])
 		test(r)
 	})
 }
 
 func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	b := newBed(t, 1)
-	for kind := range refusals {
+	for kind := range rejections {
 		b.runRefusing(kind, "kept", writesAreKept)
-		b.runRefusing(kind, "locks", locksOutlastTheRefusal)
+		b.runRefusing(kind, "locks", locksOutlastTheRejection)
 		b.runRefusing(kind, "closed", closedFilesAreKept)
 		b.runRefusing(kind, "late", aLateCommitOverwritesNobody)
 		b.runRefusing(kind, "missed", aClosedFileThatAnotherDeletesIsSaved)
@@ -181,8 +181,8 @@ func hiddenFilesAreKept(r refusing) {
 	r.refused("stat of the deleted file", errorOf(os.Stat(deleted.Name())), syscall.ENOENT)
 }
 
-// locksOutlastTheRefusal would let another machine change a file, and overwrite that when the refusal ends.
-func locksOutlastTheRefusal(r refusing) {
+// locksOutlastTheRejection would let another machine change a file, and overwrite that when the rejection ends.
+func locksOutlastTheRejection(r refusing) {
 	f := r.open(r.one+"/f", os.O_CREATE|os.O_RDWR)
 	other := r.open(r.two+"/f", os.O_RDWR)
 	must(r.t, lockRange(f, unix.F_SETLK, unix.F_WRLCK, 0, 10), write(f, "under the lock"))
@@ -409,7 +409,7 @@ func (r refusing) hasSaved(want ...string) {
 	}
 }
 
-// The first umount reports the refusal. In an outage, the commit is still on its way when the mount ends.
+// The first umount reports the rejection. In an outage, the commit is still on its way when the mount ends.
 func TestTheEndOfAMountSavesWhatIsNotStored(t *testing.T) {
 	b := newBed(t, 1)
 	for _, refused := range []bool{true, false} {

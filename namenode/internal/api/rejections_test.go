@@ -75,7 +75,7 @@ func TestWhoIsAdmitted(t *testing.T) {
 			t.Errorf("%s: admitted as %q, %v; want %q", name, who, err, c.want)
 		}
 	}
-	// A NameNode that lags may have missed a grant, so its refusal must not be final.
+	// A NameNode that lags may have missed a grant, so its rejection must not be final.
 	for _, want := range []dfs.Code{dfs.Forbidden, dfs.NotLeader} {
 		r.behind = want == dfs.NotLeader
 		if _, err := admit(g, protocol.ListKeys, authorization, "Bearer "+ann.Text()); dfs.CodeOf(err) != want {

@@ -16,14 +16,14 @@ const (
 	longestPause    = 5 * time.Second // between two tries
 )
 
-// temporary tells whether a refusal ends when somebody makes room, or signs in again.
+// temporary tells whether a rejection ends when somebody makes room, or signs in again.
 func temporary(err error) bool {
 	code := client.CodeOf(err)
 	return code == client.ErrNoSpace || code == client.ErrUnauthenticated
 }
 
-// refusals are the temporary ones that the queue and the late closes of a delegation have met. Delegator.mu guards them.
-type refusals struct {
+// rejections are the temporary ones that the queue and the late closes of a delegation have met. Delegator.mu guards them.
+type rejections struct {
 	since   time.Time     // zero before the first
 	latest  error         // that has closed lasting
 	lasting chan struct{} // closed and replaced at each that comes Config.RoomWait after the first
@@ -32,7 +32,7 @@ type refusals struct {
 // refused notes one, and returns how long to wait before the next try. The caller holds mu.
 func (d *Delegator) refused(g *delegation, err error) time.Duration {
 	d.retire(g) // nothing more is queued
-	r := &g.refusals
+	r := &g.rejections
 	if r.since.IsZero() {
 		r.since = time.Now()
 		d.config.Log.Warn("the cluster refuses changes that were queued under a delegation; they are kept and sent again", "path", g.top, "error", err)
@@ -47,7 +47,7 @@ func (d *Delegator) refused(g *delegation, err error) time.Duration {
 }
 
 // waitFor waits until an event is closed. It gives up with ctx, or with the error of the cluster when lasting is
-// closed. The caller has taken that from the refusals of g, and does not hold mu.
+// closed. The caller has taken that from the rejections of g, and does not hold mu.
 func (d *Delegator) waitFor(ctx context.Context, g *delegation, event, lasting <-chan struct{}) error {
 	select {
 	case <-event:
@@ -60,5 +60,5 @@ func (d *Delegator) waitFor(ctx context.Context, g *delegation, event, lasting <
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return g.refusals.latest
+	return g.rejections.latest
 }

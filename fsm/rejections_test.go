@@ -13,15 +13,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// refusal is a command, with the code and a part of the message that it is refused with.
-type refusal struct {
+// rejection is a command, with the code and a part of the message that it is refused with.
+type rejection struct {
 	code    dfs.Code
 	cause   string
 	command Command
 }
 
 // refusedAs applies commands for a caller. Each has to be refused, and to change nothing.
-func (r *rig) refusedAs(by access.Caller, all ...refusal) {
+func (r *rig) refusedAs(by access.Caller, all ...rejection) {
 	r.t.Helper()
 	before := content(r.t, r.m.Freeze())
 	for _, want := range all {
@@ -45,7 +45,7 @@ func TestNothingSealedBeforeARotationIsStored(t *testing.T) {
 		login, setProvider("other", issuer), &ResealProvider{"corp", sealed.Text, sealed}, &ResealKey{"k", k.Generation, sealed},
 		&ImportKey{ID: "new", Secret: &sealed, Buckets: dfs.Root}, &ResealText{true, "hook", sealed.Text, sealed},
 	} {
-		r.refusedAs(access.Caller{}, refusal{dfs.Conflict, "has just changed", c})
+		r.refusedAs(access.Caller{}, rejection{dfs.Conflict, "has just changed", c})
 	}
 	next := access.Sealed{Text: "anew", By: "f2"}
 	for _, step := range []struct {
@@ -75,27 +75,27 @@ func TestRefusedChangesOfRights(t *testing.T) {
 	}
 	good := ImportedCredential{ID: "AKIA", Secret: sealed}
 	r.refusedAs(access.Caller{},
-		refusal{dfs.TooLarge, "at most 64 grants", &ChangeGrants{"k", nil, many}},
-		refusal{dfs.Invalid, "cannot be disabled", &DisableKey{dfs.Anonymous, true}},
-		refusal{dfs.Invalid, "no policy and no credentials", importing(dfs.Anonymous, good)},
-		refusal{dfs.Invalid, "access key ID", importing("new", good, ImportedCredential{ID: "a b", Secret: sealed})},
-		refusal{dfs.Invalid, "at most 4 credentials", importing("new", good, good, good, good, good)},
-		refusal{dfs.NotFound, "no key new", &ImportKey{ID: "new", Buckets: dfs.Root, Add: []ImportedCredential{good}}},
-		refusal{dfs.Invalid, "provider", setProvider("a.b", issuer)},
-		refusal{dfs.Invalid, "either a group or", r.rule("", "", "read:/")},
-		refusal{dfs.Invalid, "either a group or", r.rule("staff", "*", "read:/")},
-		refusal{dfs.Invalid, "at least one grant", r.rule("staff", "")},
-		refusal{dfs.Invalid, "255", r.rule("staff", "", "read:/"+strings.Repeat("{user}", 5))},
-		refusal{dfs.Invalid, "must expire", endless},
-		refusal{dfs.Invalid, "the root is no bucket", &SetBucketAccess{dfs.Root, iam.SettingACL, ":public-read"}},
-		refusal{dfs.Invalid, "which is no key", r.setting(iam.SettingACL, ":READ=future")},
+		rejection{dfs.TooLarge, "at most 64 grants", &ChangeGrants{"k", nil, many}},
+		rejection{dfs.Invalid, "cannot be disabled", &DisableKey{dfs.Anonymous, true}},
+		rejection{dfs.Invalid, "no policy and no credentials", importing(dfs.Anonymous, good)},
+		rejection{dfs.Invalid, "access key ID", importing("new", good, ImportedCredential{ID: "a b", Secret: sealed})},
+		rejection{dfs.Invalid, "at most 4 credentials", importing("new", good, good, good, good, good)},
+		rejection{dfs.NotFound, "no key new", &ImportKey{ID: "new", Buckets: dfs.Root, Add: []ImportedCredential{good}}},
+		rejection{dfs.Invalid, "provider", setProvider("a.b", issuer)},
+		rejection{dfs.Invalid, "either a group or", r.rule("", "", "read:/")},
+		rejection{dfs.Invalid, "either a group or", r.rule("staff", "*", "read:/")},
+		rejection{dfs.Invalid, "at least one grant", r.rule("staff", "")},
+		rejection{dfs.Invalid, "255", r.rule("staff", "", "read:/"+strings.Repeat("{user}", 5))},
+		rejection{dfs.Invalid, "must expire", endless},
+		rejection{dfs.Invalid, "the root is no bucket", &SetBucketAccess{dfs.Root, iam.SettingACL, ":public-read"}},
+		rejection{dfs.Invalid, "which is no key", r.setting(iam.SettingACL, ":READ=future")},
 	)
 	unrooted := r.newTemporary(policy("Deny - s3:* *"))
 	unrooted.Buckets = dfs.Path{}
 	r.refusedAs(k,
-		refusal{dfs.Invalid, "must expire", &AssumeRole{NewTemporary{ID: 1}}},
-		refusal{dfs.Invalid, "directory of the buckets", &AssumeRole{unrooted}},
-		refusal{dfs.Invalid, "after it is created", &CreateBucket{Path: r.path("/t1/b"), Attributes: attributes(t, dfs.AttrLifecycle, "[]")}},
+		rejection{dfs.Invalid, "must expire", &AssumeRole{NewTemporary{ID: 1}}},
+		rejection{dfs.Invalid, "directory of the buckets", &AssumeRole{unrooted}},
+		rejection{dfs.Invalid, "after it is created", &CreateBucket{Path: r.path("/t1/b"), Attributes: attributes(t, dfs.AttrLifecycle, "[]")}},
 	)
 }
 
@@ -106,7 +106,7 @@ func TestOwnerCannotUseUpTheKeysOfTheCluster(t *testing.T) {
 	for i := range 256 {
 		r.as(owner, "", add(fmt.Sprint("k", i)))
 	}
-	r.refusedAs(owner, refusal{dfs.OverLimit, "one key can make 256", add("more")})
+	r.refusedAs(owner, rejection{dfs.OverLimit, "one key can make 256", add("more")})
 	r.as(other, "", add("more"))
 }
 
@@ -125,7 +125,7 @@ func TestRestoredKeyStaysBoundToItsMaker(t *testing.T) {
 	c.Forms = []access.KeyForm{{CA: "f0", Generation: 7}}
 	made := access.Caller{Key: "made", Generation: r.must(c).Index}
 	r.as(made, "", r.empty("/t1/new", false))
-	r.refusedAs(made, refusal{dfs.NotFound, "", &Delete{Path: r.path("/t12/f")}})
+	r.refusedAs(made, rejection{dfs.NotFound, "", &Delete{Path: r.path("/t12/f")}})
 	if got := restored(t, r.m).Freeze().Key("made"); got.Maker != "owner" || !reflect.DeepEqual(got.Forms, c.Forms) {
 		t.Errorf("after a snapshot the key is %+v", got)
 	}
@@ -135,14 +135,14 @@ func TestRestoredKeyStaysBoundToItsMaker(t *testing.T) {
 		reformed.Forms = append(reformed.Forms, c.Forms[0])
 	}
 	r.refusedAs(access.Caller{},
-		refusal{dfs.NotFound, "no key gone", restoring("new", "gone", "read:/t1")},
-		refusal{dfs.NotFound, "no key made", restoring("new", "made", "read:/t1")},
-		refusal{dfs.Invalid, "only read, add and write", restoring("new", "owner", "own:/t1")},
-		refusal{dfs.Invalid, "only read, add and write", restoring("new", "owner", "admin")},
-		refusal{dfs.Invalid, "earlier forms", reformed},
-		refusal{dfs.Invalid, "no policy and no credentials", restoring(dfs.Anonymous, "", "write:/")},
-		refusal{dfs.Invalid, "cannot be a user", user("ann", "")},
-		refusal{dfs.Invalid, "cannot be a user", user("corp.ann", "owner")},
+		rejection{dfs.NotFound, "no key gone", restoring("new", "gone", "read:/t1")},
+		rejection{dfs.NotFound, "no key made", restoring("new", "made", "read:/t1")},
+		rejection{dfs.Invalid, "only read, add and write", restoring("new", "owner", "own:/t1")},
+		rejection{dfs.Invalid, "only read, add and write", restoring("new", "owner", "admin")},
+		rejection{dfs.Invalid, "earlier forms", reformed},
+		rejection{dfs.Invalid, "no policy and no credentials", restoring(dfs.Anonymous, "", "write:/")},
+		rejection{dfs.Invalid, "cannot be a user", user("ann", "")},
+		rejection{dfs.Invalid, "cannot be a user", user("corp.ann", "owner")},
 	)
 	r.must(user("corp.ann", ""))
 	r.wantGrants("corp.ann", "write:/home/corp.ann")
@@ -161,8 +161,8 @@ func TestDeletingAFolderByKeyKeepsQuotasAndSnapshots(t *testing.T) {
 	r.must(&Delete{Path: r.path("/s3/b/snapped/f")})
 	k := r.key("k", "write:/s3")
 	r.refusedAs(k,
-		refusal{dfs.Forbidden, "has a quota", &DeleteObject{ObjectRef: r.keyRef("limited/")}},
-		refusal{dfs.Conflict, "holds snapshots", &DeleteObject{ObjectRef: r.keyRef("snapped/")}},
+		rejection{dfs.Forbidden, "has a quota", &DeleteObject{ObjectRef: r.keyRef("limited/")}},
+		rejection{dfs.Conflict, "holds snapshots", &DeleteObject{ObjectRef: r.keyRef("snapped/")}},
 	)
 	r.as(k, "", &DeleteObject{ObjectRef: r.keyRef("open/")})
 	r.file("/s3/b/open/f")
@@ -184,13 +184,13 @@ func TestRefusalsInABucketWithObjectLock(t *testing.T) {
 	appending := r.putWith("/s3/b", "open/f")
 	appending.Terms.Append = true
 	r.refusedAs(access.Caller{},
-		refusal{dfs.Invalid, "years at most", forever},
-		refusal{dfs.Invalid, "a write by key takes no", appending},
-		refusal{dfs.NoSuchBucket, "/s3/gone", staging(func(c *RestoreVersion) { c.Bucket = p("/s3/gone") })},
-		refusal{dfs.Invalid, "is not versioned", staging(func(c *RestoreVersion) { c.Bucket = p("/s3/plain") })},
-		refusal{dfs.Invalid, "needs a staged file", staging(func(c *RestoreVersion) { c.Staged = dfs.Path{} })},
-		refusal{dfs.NotFound, "gone", staging(func(c *RestoreVersion) { c.Staged = p("/s3/b/.multipart/gone") })},
-		refusal{dfs.Invalid, "a staged file lies in", staging(func(c *RestoreVersion) { c.Staged = p("/s3/b/secret/f") })},
+		rejection{dfs.Invalid, "years at most", forever},
+		rejection{dfs.Invalid, "a write by key takes no", appending},
+		rejection{dfs.NoSuchBucket, "/s3/gone", staging(func(c *RestoreVersion) { c.Bucket = p("/s3/gone") })},
+		rejection{dfs.Invalid, "is not versioned", staging(func(c *RestoreVersion) { c.Bucket = p("/s3/plain") })},
+		rejection{dfs.Invalid, "needs a staged file", staging(func(c *RestoreVersion) { c.Staged = dfs.Path{} })},
+		rejection{dfs.NotFound, "gone", staging(func(c *RestoreVersion) { c.Staged = p("/s3/b/.multipart/gone") })},
+		rejection{dfs.Invalid, "a staged file lies in", staging(func(c *RestoreVersion) { c.Staged = p("/s3/b/secret/f") })},
 	)
 
 	governed := r.putWith("/s3/b", "governed")
@@ -201,8 +201,8 @@ func TestRefusalsInABucketWithObjectLock(t *testing.T) {
 	bypass := Release{Bypass: true}
 	r.must(r.setting(iam.SettingPolicy, policy("Deny denied s3:BypassGovernanceRetention b/*")))
 	r.refusedAs(r.key("denied", "own:/"),
-		refusal{dfs.Forbidden, "BypassGovernanceRetention", &DeleteObject{ObjectRef: ref, Release: bypass}},
-		refusal{dfs.Forbidden, "BypassGovernanceRetention", &UpdateObject{ObjectRef: ref, Retention: new(dfs.Retention), Release: bypass}},
+		rejection{dfs.Forbidden, "BypassGovernanceRetention", &DeleteObject{ObjectRef: ref, Release: bypass}},
+		rejection{dfs.Forbidden, "BypassGovernanceRetention", &UpdateObject{ObjectRef: ref, Retention: new(dfs.Retention), Release: bypass}},
 	)
 	r.as(r.key("owner", "own:/"), "", &DeleteObject{ObjectRef: ref, Release: bypass})
 }
@@ -213,7 +213,7 @@ func TestPolicyAloneAllowsNoHardLink(t *testing.T) {
 	k := r.key("k", "write:/t1")
 	r.must(r.setting(iam.SettingPolicy, policy("Allow k s3:* b/*", "Allow k s3:* b")))
 	r.as(k, "", r.putWith("/s3/b", "open/f"))
-	r.refusedAs(k, refusal{dfs.Forbidden, "", &Link{Target{Path: r.path("/s3/b/open/f")}, r.path("/t1/link")}})
+	r.refusedAs(k, rejection{dfs.Forbidden, "", &Link{Target{Path: r.path("/s3/b/open/f")}, r.path("/t1/link")}})
 }
 
 func TestReadsForBackupsNeedRead(t *testing.T) {

@@ -68,7 +68,7 @@ func (r refusedDrafts) fillQuota() (end func()) {
 }
 
 func (m *draftModel) refusedCommit() {
-	if err := m.d.Merge(client.Attributes{}); !waiting.IsRefusal(err) || m.d.Err() != nil {
+	if err := m.d.Merge(client.Attributes{}); !waiting.IsRejection(err) || m.d.Err() != nil {
 		m.t.Fatalf("the commit of %s says %v, and the draft %v; want a refusal that it survives", m.name, err, m.d.Err())
 	}
 }
@@ -184,7 +184,7 @@ func TestAFullSpoolRefusesOnlyTheWrite(t *testing.T) {
 		end := r.revoke()
 		m.write(1000, m.bytes(100_000))
 		m.refusedCommit()
-		if _, err := m.d.WriteAt(m.bytes(1<<20), int64(len(m.content))); !waiting.IsRefusal(err) {
+		if _, err := m.d.WriteAt(m.bytes(1<<20), int64(len(m.content))); !waiting.IsRejection(err) {
 			r.t.Fatalf("a write beyond the spool says %v", err)
 		}
 		m.read(0, 2<<20)

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
-// refusal is a request, with the code and a part of the message that it is refused with.
-type refusal struct {
+// rejection is a request, with the code and a part of the message that it is refused with.
+type rejection struct {
 	code  dfs.Code
 	cause string
 	route protocol.Route
@@ -24,7 +24,7 @@ type refusal struct {
 }
 
 // refuses makes requests, of which none may reach the log.
-func (s *served) refuses(t *testing.T, all ...refusal) {
+func (s *served) refuses(t *testing.T, all ...rejection) {
 	t.Helper()
 	synctest.Wait() // for the tasks
 	for _, want := range all {
@@ -63,15 +63,15 @@ func TestNoInodeLeadsOutOfTheRootOfAKey(t *testing.T) {
 		inside, outside := dfs.Ref{Dir: home, Name: "d"}, dfs.Ref{Dir: neighbor, Name: "d"}
 		const cause = "not below the root"
 		s.refuses(t,
-			refusal{dfs.Conflict, cause, protocol.GetInode, fmt.Sprint("?path=d&dir=", neighbor), nil},
-			refusal{dfs.Conflict, cause, protocol.ListInodes, fmt.Sprint("?path=d&dir=", neighbor), nil},
-			refusal{dfs.Conflict, cause, protocol.MakeNode, "", protocol.MakeNodeRequest{At: dfs.Ref{Dir: neighbor, Name: "new"}}},
-			refusal{dfs.Conflict, cause, protocol.RemoveName, "", protocol.RemoveNameRequest{At: outside, Directory: true}},
-			refusal{dfs.Conflict, cause, protocol.MoveName, "", protocol.MoveNameRequest{From: outside, To: inside, Replace: true}},
-			refusal{dfs.Conflict, cause, protocol.MoveName, "", protocol.MoveNameRequest{From: inside, To: outside, Replace: true}},
-			refusal{dfs.Conflict, cause, protocol.MoveName, "", protocol.MoveNameRequest{From: inside, To: outside, Exchange: true}},
-			refusal{dfs.Conflict, cause, protocol.LinkName, "", protocol.LinkNameRequest{Source: outside, To: dfs.Ref{Dir: home, Name: "new"}}},
-			refusal{dfs.Conflict, cause, protocol.ChangeNode, "", protocol.ChangeNodeRequest{At: outside, Remove: []string{"k"}}},
+			rejection{dfs.Conflict, cause, protocol.GetInode, fmt.Sprint("?path=d&dir=", neighbor), nil},
+			rejection{dfs.Conflict, cause, protocol.ListInodes, fmt.Sprint("?path=d&dir=", neighbor), nil},
+			rejection{dfs.Conflict, cause, protocol.MakeNode, "", protocol.MakeNodeRequest{At: dfs.Ref{Dir: neighbor, Name: "new"}}},
+			rejection{dfs.Conflict, cause, protocol.RemoveName, "", protocol.RemoveNameRequest{At: outside, Directory: true}},
+			rejection{dfs.Conflict, cause, protocol.MoveName, "", protocol.MoveNameRequest{From: outside, To: inside, Replace: true}},
+			rejection{dfs.Conflict, cause, protocol.MoveName, "", protocol.MoveNameRequest{From: inside, To: outside, Replace: true}},
+			rejection{dfs.Conflict, cause, protocol.MoveName, "", protocol.MoveNameRequest{From: inside, To: outside, Exchange: true}},
+			rejection{dfs.Conflict, cause, protocol.LinkName, "", protocol.LinkNameRequest{Source: outside, To: dfs.Ref{Dir: home, Name: "new"}}},
+			rejection{dfs.Conflict, cause, protocol.ChangeNode, "", protocol.ChangeNodeRequest{At: outside, Remove: []string{"k"}}},
 		)
 		s.Must(protocol.RemoveName, "/inodes/remove", protocol.RemoveNameRequest{At: inside, Directory: true}, nil)
 	})
@@ -85,10 +85,10 @@ func TestMisleadingRequestsAreRefused(t *testing.T) {
 		const deny = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::b/*"}}`
 		file := protocol.FileRef{Path: "/b/f"}
 		s.refuses(t,
-			refusal{dfs.Invalid, "a deny would bind nobody", protocol.SetBucketAccess, "", protocol.BucketAccessRequest{Path: "/b", Setting: string(iam.SettingPolicy), Value: deny}},
-			refusal{dfs.Invalid, "an exchange replaces nothing", protocol.MoveName, "", protocol.MoveNameRequest{From: dfs.Ref{Dir: dir, Name: "f"}, To: dfs.Ref{Dir: dir, Name: "g"}, Exchange: true, Replace: true}},
-			refusal{dfs.Invalid, "changes nothing else", protocol.WriteFile, "", protocol.WriteRequest{FileRef: file, Edits: []dfs.Edit{}, Finish: true, Upload: 1}},
-			refusal{dfs.Invalid, "one chunk with its pool", protocol.WriteFile, "", protocol.WriteRequest{FileRef: file, Edits: []dfs.Edit{}, Pool: 1}},
+			rejection{dfs.Invalid, "a deny would bind nobody", protocol.SetBucketAccess, "", protocol.BucketAccessRequest{Path: "/b", Setting: string(iam.SettingPolicy), Value: deny}},
+			rejection{dfs.Invalid, "an exchange replaces nothing", protocol.MoveName, "", protocol.MoveNameRequest{From: dfs.Ref{Dir: dir, Name: "f"}, To: dfs.Ref{Dir: dir, Name: "g"}, Exchange: true, Replace: true}},
+			rejection{dfs.Invalid, "changes nothing else", protocol.WriteFile, "", protocol.WriteRequest{FileRef: file, Edits: []dfs.Edit{}, Finish: true, Upload: 1}},
+			rejection{dfs.Invalid, "one chunk with its pool", protocol.WriteFile, "", protocol.WriteRequest{FileRef: file, Edits: []dfs.Edit{}, Pool: 1}},
 		)
 	})
 }
