@@ -38,17 +38,17 @@ type nameNode struct {
 	*httptest.Server
 	mu          sync.Mutex
 	cluster     dfs.ClusterID
-	nodes       map[dfs.NodeID]string            // addresses as heartbeats announced them
-	last        map[dfs.NodeID]heartbeat         // newest heartbeat of each node
-	beats       map[dfs.NodeID]int               // how many it has sent; their Seq stays 0 until one is accepted
-	override    map[dfs.NodeID]string            // addresses that the test wants told instead
-	refuse      map[dfs.NodeID]error             // what heartbeats are answered with
-	want        map[dfs.NodeID]bool              // whose inventory is asked for, once
-	held        map[dfs.NodeID]map[uint64]bool   // what inventories and changes told
-	pages       map[dfs.NodeID][]inventoryResult // inventories as they came in
-	orders      map[dfs.NodeID][]protocol.Order  // for the next response
-	corrupt     map[dfs.NodeID][]dfs.ChunkID     // what was reported so, ever
-	inventories map[dfs.NodeID]int               // how many have come to their last page
+	nodes       map[dfs.NodeID]string             // addresses as heartbeats announced them
+	last        map[dfs.NodeID]heartbeat          // newest heartbeat of each node
+	beats       map[dfs.NodeID]int                // how many it has sent; their Seq stays 0 until one is accepted
+	override    map[dfs.NodeID]string             // addresses that the test wants told instead
+	refuse      map[dfs.NodeID]error              // what heartbeats are answered with
+	want        map[dfs.NodeID]bool               // whose inventory is asked for, once
+	held        map[dfs.NodeID]map[uint64]bool    // what inventories and changes told
+	pages       map[dfs.NodeID][]inventoryResult  // inventories as they came in
+	commands    map[dfs.NodeID][]protocol.Command // for the next response
+	corrupt     map[dfs.NodeID][]dfs.ChunkID      // what was reported so, ever
+	inventories map[dfs.NodeID]int                // how many have come to their last page
 	term        uint64
 	interval    int64 // ms, that nodes are told; 0 leaves them their default
 }
@@ -69,7 +69,7 @@ func newNameNode(t testing.TB) *nameNode {
 		cluster: clusterA, nodes: map[dfs.NodeID]string{}, last: map[dfs.NodeID]heartbeat{}, beats: map[dfs.NodeID]int{},
 		override: map[dfs.NodeID]string{}, refuse: map[dfs.NodeID]error{}, want: map[dfs.NodeID]bool{},
 		held: map[dfs.NodeID]map[uint64]bool{}, pages: map[dfs.NodeID][]inventoryResult{},
-		orders: map[dfs.NodeID][]protocol.Order{}, corrupt: map[dfs.NodeID][]dfs.ChunkID{},
+		commands: map[dfs.NodeID][]protocol.Command{}, corrupt: map[dfs.NodeID][]dfs.ChunkID{},
 		inventories: map[dfs.NodeID]int{}, term: 1,
 	}
 	mux := http.NewServeMux()
@@ -100,10 +100,10 @@ func (n *nameNode) heartbeat(w http.ResponseWriter, r *http.Request) {
 	n.beats[h.ID]++
 	n.take(h)
 	reply := protocol.HeartbeatReply{
-		ClusterID: n.cluster, Term: n.term, Interval: n.interval, WantInventory: n.want[h.ID], Nodes: n.targets(), Orders: n.orders[h.ID],
+		ClusterID: n.cluster, Term: n.term, Interval: n.interval, WantInventory: n.want[h.ID], Nodes: n.targets(), Commands: n.commands[h.ID],
 	}
 	delete(n.want, h.ID)
-	delete(n.orders, h.ID)
+	delete(n.commands, h.ID)
 	w.Header().Set(protocol.HeaderClusterID, string(n.cluster))
 	protocol.WriteJSON(w, http.StatusOK, reply)
 }
@@ -177,24 +177,24 @@ func (n *nameNode) heard(t testing.TB, id dfs.NodeID, what string, wanted func(h
 	return last
 }
 
-// order puts orders into the next response to a node, and waits until it has read them.
-func (n *nameNode) order(t testing.TB, id dfs.NodeID, orders ...protocol.Order) {
+// command puts orders into the next response to a node, and waits until it has read them.
+func (n *nameNode) command(t testing.TB, id dfs.NodeID, commands ...protocol.Command) {
 	t.Helper()
 	var before int
 	n.set(func(n *nameNode) {
-		n.orders[id] = orders
+		n.commands[id] = commands
 		before = n.beats[id]
 	})
 	n.heard(t, id, "a heartbeat fetches the orders", func(heartbeat) bool { return n.beats[id] > before })
 	time.Sleep(delivery)
 }
 
-// orderAndSlowDown puts orders into the next response to a node, which also makes its heartbeats
+// commandAndSlowDown puts orders into the next response to a node, which also makes its heartbeats
 // rare. The check fails if the next regular one may have come by then.
-func (n *nameNode) orderAndSlowDown(t *testing.T, id dfs.NodeID, orders ...protocol.Order) (checkPrompt func()) {
+func (n *nameNode) commandAndSlowDown(t *testing.T, id dfs.NodeID, commands ...protocol.Command) (checkPrompt func()) {
 	const interval = time.Minute
 	began := time.Now()
-	n.set(func(n *nameNode) { n.interval, n.orders[id] = interval.Milliseconds(), orders })
+	n.set(func(n *nameNode) { n.interval, n.commands[id] = interval.Milliseconds(), commands })
 	return func() {
 		t.Helper()
 		if took := time.Since(began); took > interval/2 {

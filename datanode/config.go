@@ -77,7 +77,7 @@ type Config struct {
 	// that is known responds, and may be nil.
 	Remembered func() []string
 	// DoubtsLeader tells, without waiting, whether the leader may be of a history that was rolled
-	// back. Its orders then only add replicas, and the others are dropped. It may be nil.
+	// back. Its commands then only add replicas, and the others are dropped. It may be nil.
 	DoubtsLeader func() bool
 }
 

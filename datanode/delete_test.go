@@ -14,11 +14,11 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-func deleteOrder(ids ...dfs.ChunkID) protocol.Order {
-	return protocol.Order{Kind: protocol.OrderDelete, Chunks: ids}
+func deleteCommand(ids ...dfs.ChunkID) protocol.Command {
+	return protocol.Command{Kind: protocol.CommandDelete, Chunks: ids}
 }
 
-// came waits until so many orders of a kind have come to a result.
+// came waits until so many commands of a kind have come to a result.
 func came(t *testing.T, d *datanode.DataNode, kind, result string, count int) {
 	t.Helper()
 	virtual.Eventually(t, fmt.Sprintf("%d orders to %s that are %s on %s", count, kind, result, d.ID()), func() bool {
@@ -33,7 +33,7 @@ func TestDeleteOrder(t *testing.T) {
 		data := content(1, 1000)
 		putChunks(t, d, 4, data)
 		n.reported(t, "dn1", 4, true)
-		checkPrompt := n.orderAndSlowDown(t, "dn1", deleteOrder(1, 99, 3, 1), deleteOrder(77))
+		checkPrompt := n.commandAndSlowDown(t, "dn1", deleteCommand(1, 99, 3, 1), deleteCommand(77))
 		for id, held := range map[dfs.ChunkID]bool{1: false, 2: true, 3: false, 4: true} {
 			n.reported(t, "dn1", id, held)
 			if held {
@@ -71,13 +71,13 @@ func TestDeleteThatFails(t *testing.T) {
 		putChunks(t, d, 3, data)
 		n.reported(t, "dn1", 3, true)
 		broken.Store(true)
-		n.order(t, "dn1", deleteOrder(1, 2, 3))
+		n.command(t, "dn1", deleteCommand(1, 2, 3))
 		came(t, d, "delete", "failed", 1)
 		n.reported(t, "dn1", 3, false)
 		checkHolds(t, d, 2, data)
 		n.reported(t, "dn1", 2, true)
 		broken.Store(false)
-		n.order(t, "dn1", deleteOrder(1, 2, 3))
+		n.command(t, "dn1", deleteCommand(1, 2, 3))
 		came(t, d, "delete", "done", 1)
 		n.reported(t, "dn1", 2, false)
 	})
@@ -106,7 +106,7 @@ func TestDeletesAndCopiesDoNotWaitForEachOther(t *testing.T) {
 			<-release
 			sends(data, data)(w, r)
 		})
-		n.order(t, "dn1", copyOrder(10, data, hangs.target()), deleteOrder(1, 2), deleteOrder(3))
+		n.command(t, "dn1", copyCommand(10, data, hangs.target()), deleteCommand(1, 2), deleteCommand(3))
 		virtual.Eventually(t, "the copy to hang", func() bool { return len(hangs.queries()) > 0 })
 		n.reported(t, "dn1", 1, false)
 		n.reported(t, "dn1", 2, false)
@@ -139,9 +139,9 @@ func TestHangingDeleteHoldsUpNoCopy(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		armed.Store(true)
-		n.order(t, "dn1", deleteOrder(1))
+		n.command(t, "dn1", deleteCommand(1))
 		<-hanging
-		n.order(t, "dn1", copyOrder(2, data, newSource(t, sends(data, data)).target()))
+		n.command(t, "dn1", copyCommand(2, data, newSource(t, sends(data, data)).target()))
 		n.reported(t, "dn1", 2, true)
 		armed.Store(false)
 		close(release)
@@ -150,7 +150,7 @@ func TestHangingDeleteHoldsUpNoCopy(t *testing.T) {
 	})
 }
 
-// Orders that make no sense are refused, and nothing comes to harm.
+// Commands that make no sense are refused, and nothing comes to harm.
 func TestHostileDeletions(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n, nodes := three(t, nil)
@@ -158,40 +158,40 @@ func TestHostileDeletions(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "dn2,dn3")
 		n.reported(t, "dn3", 1, true)
-		with := func(change func(*protocol.Order)) protocol.Order {
-			o := trimOrder(1, data, 1, target(nodes[1]), target(nodes[2]))
+		with := func(change func(*protocol.Command)) protocol.Command {
+			o := trimCommand(1, data, 1, target(nodes[1]), target(nodes[2]))
 			change(&o)
 			return o
 		}
-		n.order(t, "dn1",
-			deleteOrder(),
-			deleteOrder(fill(protocol.MaxOrderChunks+1)...),
-			protocol.Order{Kind: protocol.OrderDelete, Chunk: 1}, // of the wrong field
+		n.command(t, "dn1",
+			deleteCommand(),
+			deleteCommand(fill(protocol.MaxCommandChunks+1)...),
+			protocol.Command{Kind: protocol.CommandDelete, Chunk: 1}, // of the wrong field
 		)
 		came(t, d, "delete", "refused", 3)
-		hostile := []protocol.Order{
-			with(func(o *protocol.Order) { o.Chunk = 0 }),
-			with(func(o *protocol.Order) { o.Size = 0 }),
-			with(func(o *protocol.Order) { o.Size = -1 }),
-			with(func(o *protocol.Order) { o.Size = dfs.MaxChunkSize + 1 }),
-			with(func(o *protocol.Order) { o.Keep = 0 }),
-			with(func(o *protocol.Order) { o.Keep = -1 }),
-			with(func(o *protocol.Order) { o.Keep = 3 }),
-			with(func(o *protocol.Order) { o.Keepers = nil }),
-			with(func(o *protocol.Order) { o.Keep, o.Keepers = 0, nil }),
-			with(func(o *protocol.Order) { o.Keepers[1] = o.Keepers[0] }),
-			with(func(o *protocol.Order) { o.Keepers[1].ID = "dn2" }), // at another address
-			with(func(o *protocol.Order) { o.Keepers[1] = target(d) }),
-			with(func(o *protocol.Order) { o.Keepers[0].ID = "" }),
-			with(func(o *protocol.Order) { o.Keepers[0].ID = "a/b" }),
-			with(func(o *protocol.Order) {
+		hostile := []protocol.Command{
+			with(func(o *protocol.Command) { o.Chunk = 0 }),
+			with(func(o *protocol.Command) { o.Size = 0 }),
+			with(func(o *protocol.Command) { o.Size = -1 }),
+			with(func(o *protocol.Command) { o.Size = dfs.MaxChunkSize + 1 }),
+			with(func(o *protocol.Command) { o.Keep = 0 }),
+			with(func(o *protocol.Command) { o.Keep = -1 }),
+			with(func(o *protocol.Command) { o.Keep = 3 }),
+			with(func(o *protocol.Command) { o.Keepers = nil }),
+			with(func(o *protocol.Command) { o.Keep, o.Keepers = 0, nil }),
+			with(func(o *protocol.Command) { o.Keepers[1] = o.Keepers[0] }),
+			with(func(o *protocol.Command) { o.Keepers[1].ID = "dn2" }), // at another address
+			with(func(o *protocol.Command) { o.Keepers[1] = target(d) }),
+			with(func(o *protocol.Command) { o.Keepers[0].ID = "" }),
+			with(func(o *protocol.Command) { o.Keepers[0].ID = "a/b" }),
+			with(func(o *protocol.Command) {
 				o.Keepers = nil
 				for i := range dfs.MaxReplication + 1 {
 					o.Keepers = append(o.Keepers, protocol.Target{ID: dfs.NodeID(fmt.Sprint("k", i)), URL: nodes[1].URL()})
 				}
 			}),
 		}
-		n.order(t, "dn1", hostile...)
+		n.command(t, "dn1", hostile...)
 		came(t, d, "trim", "refused", len(hostile))
 		for _, node := range nodes {
 			checkHolds(t, node, 1, data)

@@ -36,7 +36,7 @@ func peersOver(transport http.RoundTripper) *peer.Client {
 var seededChunks = []dfs.ChunkID{1, 2, 3} // which hold "data"
 
 // FuzzHeartbeatReply feeds what a NameNode may answer to a heartbeat. Only a response of
-// this cluster and of a term that is not over is believed; only its orders are obeyed.
+// this cluster and of a term that is not over is believed; only its commands are obeyed.
 func FuzzHeartbeatReply(f *testing.F) {
 	sum := dfs.ChecksumOf([]byte("data")).String()
 	head := `{"cluster_id":"` + string(clusterA) + `","orders":[`
@@ -87,8 +87,8 @@ func FuzzHeartbeatReply(f *testing.F) {
 				t.Fatalf("%s is to be found at %q", id, base)
 			}
 		}
-		if len(s.taken) != len(reply.Orders) {
-			t.Fatalf("%d of %d orders are obeyed", len(s.taken), len(reply.Orders))
+		if len(s.taken) != len(reply.Commands) {
+			t.Fatalf("%d of %d orders are obeyed", len(s.taken), len(reply.Commands))
 		}
 	})
 }

@@ -44,7 +44,7 @@ type heartbeater struct {
 	nodes     *directory
 	standing  *standing
 	enrolment *enrolment.Enrolment
-	orders    orderTaker
+	commands  commandExecutor
 	scrubbed  func() health.Scrub
 	server    func() *health.Server // nil for a separate daemon
 	doubts    func() bool           // the leader; may be nil
@@ -69,11 +69,11 @@ type heartbeater struct {
 	encryptionRequired func() // is called whenever a response says so
 }
 
-// orderTaker carries out the orders of an era's leader.
-type orderTaker interface {
-	Take(chunkstore.Era, []protocol.Order)
-	Decline(_ *protocol.Order, why error)
-	Results() (list, stripes []protocol.OrderResult, acknowledge func())
+// commandExecutor carries out the commands of an era's leader.
+type commandExecutor interface {
+	Take(chunkstore.Era, []protocol.Command)
+	Decline(_ *protocol.Command, why error)
+	Results() (list, stripes []protocol.CommandResult, acknowledge func())
 }
 
 // inventory is how far the full inventory has got that a NameNode asked for.
@@ -82,14 +82,14 @@ type inventory struct {
 	after   uint64 // the last chunk ID reported
 }
 
-func newHeartbeater(n node, self string, caller caller, nodes *directory, orders orderTaker) *heartbeater {
+func newHeartbeater(n node, self string, caller caller, nodes *directory, commands commandExecutor) *heartbeater {
 	identity := n.store.Identity()
 	return &heartbeater{
 		self: protocol.HeartbeatRequest{
 			ID: n.config.ID, URL: self, Rack: n.config.Rack,
 			Instance: identity.Instance, Incarnation: identity.Incarnation, Batching: true, MaxLevel: maxLevel,
 		},
-		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
+		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, commands: commands, metrics: n.metrics,
 		scrubbed:   func() (none health.Scrub) { return none },
 		coded:      func(bool) {},
 		scrubbedIn: func(string) (none chunkstore.ScrubState) { return none },
@@ -157,7 +157,7 @@ func (h *heartbeater) rest(ctx context.Context, started time.Time, pause time.Du
 // the next.
 func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.steps.Begin()
-	results, stripes, acknowledge := h.orders.Results() // first, so that the report has what they speak of
+	results, stripes, acknowledge := h.commands.Results() // first, so that the report has what they speak of
 	volumes := h.store.Volumes()
 	reportIsComplete := h.store.BeginReport()
 	report := h.report()
@@ -342,29 +342,29 @@ func eraOf(reply protocol.HeartbeatReply) chunkstore.Era {
 	return chunkstore.Era{Generation: reply.Generation, Term: reply.Term}
 }
 
-// obey hands the orders of a response on, once its term is noted where a restart
-// finds it: an order of an earlier one is refused from then on.
+// obey hands the commands of a response on, once its term is noted where a restart
+// finds it: a command of an earlier one is refused from then on.
 func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	era := eraOf(reply)
 	err := h.store.RaiseTerm(era.Generation, era.Term)
-	if len(reply.Orders) == 0 {
+	if len(reply.Commands) == 0 {
 		return
 	}
 	if err != nil { // to the leader, the response is lost
-		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Orders), "generation", era.Generation, "term", era.Term, "error", err)
+		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Commands), "generation", era.Generation, "term", era.Term, "error", err)
 		return
 	}
-	h.received = reply.Orders[len(reply.Orders)-1].ID
+	h.received = reply.Commands[len(reply.Commands)-1].ID
 	doubted := h.doubts != nil && h.doubts()
-	var taken []protocol.Order
-	for _, order := range reply.Orders {
-		if doubted && !order.Additive() {
-			h.orders.Decline(&order, errors.New("the leader may have been rolled back"))
+	var taken []protocol.Command
+	for _, command := range reply.Commands {
+		if doubted && !command.Additive() {
+			h.commands.Decline(&command, errors.New("the leader may have been rolled back"))
 			continue
 		}
-		taken = append(taken, order)
+		taken = append(taken, command)
 	}
-	h.orders.Take(era, taken)
+	h.commands.Take(era, taken)
 }
 
 // refused notes that the NameNodes do not accept who this node claims to be, or

@@ -24,11 +24,11 @@ const (
 	clusterB = dfs.ClusterID("fedcba9876543210fedcba9876543210")
 )
 
-// script answers calls one after the other and remembers them, and the orders that are
+// script answers calls one after the other and remembers them, and the commands that are
 // to be obeyed.
 type script struct {
-	results    []protocol.OrderResult
-	taken      []orderOf
+	results    []protocol.CommandResult
+	taken      []commandOf
 	heartbeats []protocol.HeartbeatRequest
 	queries    int // for the nodes
 	response   responder
@@ -49,22 +49,22 @@ func (s *script) Do(_ context.Context, route protocol.Route, request leader.Requ
 	return err
 }
 
-type orderOf struct {
+type commandOf struct {
 	era chunkstore.Era
-	protocol.Order
+	protocol.Command
 }
 
-func (s *script) Take(era chunkstore.Era, list []protocol.Order) {
+func (s *script) Take(era chunkstore.Era, list []protocol.Command) {
 	for _, o := range list {
-		s.taken = append(s.taken, orderOf{era, o})
+		s.taken = append(s.taken, commandOf{era, o})
 	}
 }
 
-func (s *script) Decline(o *protocol.Order, _ error) {
-	s.results = append(s.results, protocol.OrderResult{ID: o.ID, Status: protocol.ResultBusy})
+func (s *script) Decline(o *protocol.Command, _ error) {
+	s.results = append(s.results, protocol.CommandResult{ID: o.ID, Status: protocol.ResultBusy})
 }
 
-func (s *script) Results() (list, stripes []protocol.OrderResult, acknowledge func()) {
+func (s *script) Results() (list, stripes []protocol.CommandResult, acknowledge func()) {
 	return s.results, nil, func() { s.results = nil }
 }
 

@@ -87,7 +87,7 @@ func TestLocalReadsAreCounted(t *testing.T) {
 		replica.Close()
 		synctest.Wait()
 		sent, requests := b.count(s.metrics.sent), b.count(s.metrics.requests.WithLabelValues(protocol.GetChunk.Pattern, "200"))
-		load := reflect.ValueOf(s.maintenance).Elem().FieldByName("orders").Elem().FieldByName("clients").FieldByName("seconds").Float()
+		load := reflect.ValueOf(s.maintenance).Elem().FieldByName("commands").Elem().FieldByName("clients").FieldByName("seconds").Float()
 		if sent != 1000 || requests != 1 || load != 1 {
 			t.Errorf("the DataNode has counted %g bytes, %g requests and a client load of %g", sent, requests, load)
 		}

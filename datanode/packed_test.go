@@ -60,7 +60,7 @@ func TestSmallChunk(t *testing.T) {
 		checkQuarantine(t, c, 1)
 		put(t, d, 1, data, "")
 		checkHolds(t, d, 1, data)
-		n.order(t, "dn1", deleteOrder(1))
+		n.command(t, "dn1", deleteCommand(1))
 		came(t, d, "delete", "done", 1)
 		checkHoldsNot(t, d, 1)
 		virtual.Eventually(t, "the trash to be counted", func() bool {

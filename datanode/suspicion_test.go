@@ -82,11 +82,11 @@ func TestVerifyOrderAgainstTheNamespace(t *testing.T) {
 		data, other := content(1, 1000), content(2, 1000)
 		putChunks(t, d, 4, data)
 		n.reported(t, "dn1", 4, true)
-		verify := func(id dfs.ChunkID, data []byte) protocol.Order {
-			return protocol.Order{Kind: protocol.OrderVerify, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data)}
+		verify := func(id dfs.ChunkID, data []byte) protocol.Command {
+			return protocol.Command{Kind: protocol.CommandVerify, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data)}
 		}
-		n.order(t, "dn1", verify(1, data), verify(2, other), verify(3, data[:999]), protocol.Order{Kind: protocol.OrderVerify, Chunk: 4},
-			protocol.Order{Kind: protocol.OrderVerify, Chunk: 4, Size: -1}, protocol.Order{Kind: protocol.OrderVerify, Chunk: 4, Size: dfs.MaxChunkSize + 1})
+		n.command(t, "dn1", verify(1, data), verify(2, other), verify(3, data[:999]), protocol.Command{Kind: protocol.CommandVerify, Chunk: 4},
+			protocol.Command{Kind: protocol.CommandVerify, Chunk: 4, Size: -1}, protocol.Command{Kind: protocol.CommandVerify, Chunk: 4, Size: dfs.MaxChunkSize + 1})
 		n.reported(t, "dn1", 2, false)
 		n.reported(t, "dn1", 3, false)
 		came(t, d, "verify", "done", 4)

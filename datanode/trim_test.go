@@ -17,9 +17,9 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-func trimOrder(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target) protocol.Order {
-	return protocol.Order{
-		Kind: protocol.OrderTrim, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Keepers: keepers, Keep: keep,
+func trimCommand(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target) protocol.Command {
+	return protocol.Command{
+		Kind: protocol.CommandTrim, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Keepers: keepers, Keep: keep,
 	}
 }
 
@@ -57,10 +57,10 @@ func TestTrimOrder(t *testing.T) {
 		put(t, nodes[0], 1, data, "dn2,dn3")
 		put(t, nodes[0], 2, data, "dn2")
 		n.reported(t, "dn1", 2, true)
-		checkPrompt := n.orderAndSlowDown(t, "dn1",
-			trimOrder(1, data, 2, target(nodes[1]), target(nodes[2])),
-			trimOrder(2, data, 1, target(nodes[1]), target(nodes[2])), // one is enough
-			trimOrder(99, data, 1, target(nodes[1])),                  // not held: done
+		checkPrompt := n.commandAndSlowDown(t, "dn1",
+			trimCommand(1, data, 2, target(nodes[1]), target(nodes[2])),
+			trimCommand(2, data, 1, target(nodes[1]), target(nodes[2])), // one is enough
+			trimCommand(99, data, 1, target(nodes[1])),                  // not held: done
 		)
 		n.reported(t, "dn1", 1, false)
 		n.reported(t, "dn1", 2, false)
@@ -132,7 +132,7 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 				put(t, keeper, 4, other, "")
 			}
 			before := resultsOf(t, d, "trim", "failed")
-			n.order(t, "dn1", trimOrder(c.id, data, 1, c.keeper))
+			n.command(t, "dn1", trimCommand(c.id, data, 1, c.keeper))
 			came(t, d, "trim", "failed", before+1)
 			checkHolds(t, d, c.id, data)
 			if before == 0 && !metric(t, d, "dfs_datanode_trimmed_chunks_total 0") {
@@ -144,13 +144,13 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 		n.checkCorrupt(t, "dn2", 2)
 		// An honest keeper beside such ones is enough, and one that hangs is not waited for.
 		hangs := newKeeper(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		n.order(t, "dn1", trimOrder(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(keeper)))
+		n.command(t, "dn1", trimCommand(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(keeper)))
 		n.reported(t, "dn1", 5, false)
 		checkHolds(t, keeper, 5, data)
 	})
 }
 
-// resultsOf is how many orders of a kind have come to a result.
+// resultsOf is how many commands of a kind have come to a result.
 func resultsOf(t *testing.T, d *datanode.DataNode, kind, result string) int {
 	t.Helper()
 	_, after, found := strings.Cut(string(get(t, d.URL()+"/metrics", nil).body), fmt.Sprintf("dfs_datanode_orders_total{kind=%q,result=%q} ", kind, result))
@@ -167,7 +167,7 @@ func TestTrimOfOtherContent(t *testing.T) {
 		data, other := content(1, 1000), content(2, 1000)
 		put(t, nodes[0], 1, other, "")
 		put(t, nodes[1], 1, data, "dn3")
-		n.order(t, "dn1", trimOrder(1, data, 1, target(nodes[1]), target(nodes[2])))
+		n.command(t, "dn1", trimCommand(1, data, 1, target(nodes[1]), target(nodes[2])))
 		came(t, nodes[0], "trim", "failed", 1)
 		checkHolds(t, nodes[0], 1, other)
 		if metric(t, nodes[1], `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
@@ -185,14 +185,14 @@ func TestTrimsOfEachOther(t *testing.T) {
 		data := content(1, 5000)
 		trimmed := 0
 		for round := range rounds {
-			var orders [2][]protocol.Order
+			var commands [2][]protocol.Command
 			for i := range chunks {
 				id := dfs.ChunkID(round*chunks + i + 1)
 				put(t, nodes[0], id, data, "dn2")
-				orders[0] = append(orders[0], trimOrder(id, data, 1, target(nodes[1])))
-				orders[1] = append(orders[1], trimOrder(id, data, 1, target(nodes[0])))
+				commands[0] = append(commands[0], trimCommand(id, data, 1, target(nodes[1])))
+				commands[1] = append(commands[1], trimCommand(id, data, 1, target(nodes[0])))
 			}
-			n.set(func(n *nameNode) { n.orders["dn1"], n.orders["dn2"] = orders[0], orders[1] })
+			n.set(func(n *nameNode) { n.commands["dn1"], n.commands["dn2"] = commands[0], commands[1] })
 			for _, d := range nodes[:2] {
 				virtual.Eventually(t, "all trims", func() bool { return trimsOver(t, d) == (round+1)*chunks })
 			}
@@ -215,17 +215,17 @@ func TestTrimsOfThree(t *testing.T) {
 		n, nodes := three(t, nil)
 		const chunks = 40
 		data := content(1, 5000)
-		orders := map[dfs.NodeID][]protocol.Order{}
+		commands := map[dfs.NodeID][]protocol.Command{}
 		for id := dfs.ChunkID(1); id <= chunks; id++ {
 			put(t, nodes[0], id, data, "dn2,dn3")
 			for i, d := range nodes {
-				orders[d.ID()] = append(orders[d.ID()], trimOrder(id, data, 2, target(nodes[(i+1)%3]), target(nodes[(i+2)%3])))
+				commands[d.ID()] = append(commands[d.ID()], trimCommand(id, data, 2, target(nodes[(i+1)%3]), target(nodes[(i+2)%3])))
 			}
 		}
 		for round := range 3 {
 			n.set(func(n *nameNode) {
-				for id, list := range orders {
-					n.orders[id] = slices.Clone(list)
+				for id, list := range commands {
+					n.commands[id] = slices.Clone(list)
 					slices.Reverse(list)
 				}
 			})
@@ -313,12 +313,12 @@ func TestConfirmations(t *testing.T) {
 		}
 
 		good := newKeeper(t, has(infoOf(1, data)))
-		n.order(t, "dn1", trimOrder(1, data, 1, good)) // promised a moment ago
+		n.command(t, "dn1", trimCommand(1, data, 1, good)) // promised a moment ago
 		came(t, d, "trim", "failed", 1)
 		checkHolds(t, d, 1, data)
 
 		responseNow, asked := make(chan struct{}), make(chan struct{})
-		n.order(t, "dn1", trimOrder(4, data, 1, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
+		n.command(t, "dn1", trimCommand(4, data, 1, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
 			close(asked)
 			<-responseNow
 			protocol.WriteError(w, dfs.Errorf(dfs.Unavailable, "not now"))
@@ -332,7 +332,7 @@ func TestConfirmations(t *testing.T) {
 		if got := confirmed(t, d, 4); !slices.Equal(got, []protocol.ChunkInfo{infoOf(4, data)}) {
 			t.Errorf("after all chunk 4 stays: confirmed %v", got)
 		}
-		n.order(t, "dn1", deleteOrder(4, 1)) // garbage is garbage, promised or not
+		n.command(t, "dn1", deleteCommand(4, 1)) // garbage is garbage, promised or not
 		n.reported(t, "dn1", 4, false)
 		n.reported(t, "dn1", 1, false)
 	})
@@ -345,14 +345,14 @@ func TestTermEndsDuringATrim(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		responseNow, asked := make(chan struct{}), make(chan struct{})
-		n.order(t, "dn1", trimOrder(1, data, 1, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
+		n.command(t, "dn1", trimCommand(1, data, 1, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
 			close(asked)
 			<-responseNow
 			has(infoOf(1, data))(w, r)
 		})))
 		<-asked
 		n.set(func(n *nameNode) { n.term++ })
-		n.order(t, "dn1")
+		n.command(t, "dn1")
 		close(responseNow)
 		came(t, d, "trim", "refused", 1)
 		checkHolds(t, d, 1, data)
@@ -366,7 +366,7 @@ func TestCloseDuringTrim(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		asked := make(chan struct{})
-		n.order(t, "dn1", trimOrder(1, data, 1, newKeeper(t, func(_ http.ResponseWriter, r *http.Request) {
+		n.command(t, "dn1", trimCommand(1, data, 1, newKeeper(t, func(_ http.ResponseWriter, r *http.Request) {
 			close(asked)
 			<-r.Context().Done()
 		})))

@@ -17,14 +17,14 @@ import (
 // was.
 func (f *fleet) obey() (copies, trims int) {
 	f.n.t.Helper()
-	for id, orders := range f.beat() {
+	for id, commands := range f.beat() {
 		var added, removed []dfs.ChunkID
-		for _, o := range orders {
+		for _, o := range commands {
 			switch o.Kind {
-			case protocol.OrderCopy:
+			case protocol.CommandCopy:
 				f.nodes[id].hold(o.Chunk, "some data")
 				added = append(added, o.Chunk)
-			case protocol.OrderTrim:
+			case protocol.CommandTrim:
 				f.trim(id, o)
 				removed = append(removed, o.Chunk)
 			default:
@@ -59,7 +59,7 @@ func (f *fleet) waitRepaired(lost dfs.NodeID) {
 }
 
 // trim takes a replica away from a node, after a look at its keepers.
-func (f *fleet) trim(victim dfs.NodeID, o protocol.Order) {
+func (f *fleet) trim(victim dfs.NodeID, o protocol.Command) {
 	f.n.t.Helper()
 	confirmed := 0
 	for _, keeper := range o.Keepers {
@@ -233,23 +233,23 @@ func TestReturnIsTrimmed(t *testing.T) {
 		d.heartbeat.ChunkCount++ // it speaks of a chunk that the state does not know
 		f.mute[lost] = false
 		virtual.Eventually(t, "fsck says what it is waiting for", func() bool {
-			for id, orders := range f.beat() {
-				t.Fatalf("an order to %s: %+v", id, orders)
+			for id, commands := range f.beat() {
+				t.Fatalf("an order to %s: %+v", id, commands)
 			}
 			report := f.n.fsck()
 			return len(report.Problems) == 1 && report.Problems[0].Action == "waiting for the inventory of "+string(lost)
 		})
 		for range 10 {
-			if orders := f.beat(); len(orders) != 0 {
-				t.Fatalf("trimmed without the inventory: %+v", orders)
+			if commands := f.beat(); len(commands) != 0 {
+				t.Fatalf("trimmed without the inventory: %+v", commands)
 			}
 			time.Sleep(4 * time.Second) // longer in all than the delay of trims
 		}
 		d.heartbeat.ChunkCount--
-		for id, orders := range f.waitOrders() {
-			o := orders[0]
-			if len(orders) != 1 || o.Kind != protocol.OrderTrim || o.Chunk != chunk || o.Keep != 3 || len(o.Keepers) != 3 {
-				t.Fatalf("%+v", orders)
+		for id, commands := range f.waitCommands() {
+			o := commands[0]
+			if len(commands) != 1 || o.Kind != protocol.CommandTrim || o.Chunk != chunk || o.Keep != 3 || len(o.Keepers) != 3 {
+				t.Fatalf("%+v", commands)
 			}
 			if report := f.n.fsck(); report.OverReplicated != 1 || report.Problems[0].Action != "a replica on "+string(id)+" is being removed" {
 				t.Fatalf("%+v", report)

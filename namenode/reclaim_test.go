@@ -25,15 +25,15 @@ type deletes = map[dfs.NodeID][]dfs.ChunkID
 // to what they were told before.
 func (f *fleet) deletes(told deletes) {
 	f.n.t.Helper()
-	for id, orders := range f.beat() {
-		if len(orders) > 1 {
-			f.n.t.Errorf("%s got %d orders at once", id, len(orders))
+	for id, commands := range f.beat() {
+		if len(commands) > 1 {
+			f.n.t.Errorf("%s got %d orders at once", id, len(commands))
 		}
-		for _, order := range orders {
-			if order.Kind == protocol.OrderDelete && len(order.Chunks) > 0 {
-				told[id] = append(told[id], order.Chunks...)
-			} else if order.Kind != protocol.OrderCopy {
-				f.n.t.Errorf("%s got %+v", id, order)
+		for _, command := range commands {
+			if command.Kind == protocol.CommandDelete && len(command.Chunks) > 0 {
+				told[id] = append(told[id], command.Chunks...)
+			} else if command.Kind != protocol.CommandCopy {
+				f.n.t.Errorf("%s got %+v", id, command)
 			}
 		}
 	}
@@ -194,7 +194,7 @@ func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 		})
 		began := time.Now()
 		heir := leader.handOver(nodes)
-		if reply, failure := f.nodes["dn1"].beat(leader); failure.Code == "" || len(reply.Orders) != 0 {
+		if reply, failure := f.nodes["dn1"].beat(leader); failure.Code == "" || len(reply.Commands) != 0 {
 			t.Errorf("a NameNode that leads no more answers %+v", reply)
 		}
 		f.n = heir
@@ -215,7 +215,7 @@ func TestLonelyLeaderOrdersNothing(t *testing.T) {
 		for _, n := range others(nodes, leader) {
 			n.stop()
 		}
-		if reply, failure := f.nodes["dn1"].beat(leader); failure.Code == "" || len(reply.Orders) != 0 {
+		if reply, failure := f.nodes["dn1"].beat(leader); failure.Code == "" || len(reply.Commands) != 0 {
 			t.Errorf("%+v", reply)
 		}
 	})

@@ -36,28 +36,28 @@ func newFleet(n *nameNode, ids ...dfs.NodeID) *fleet {
 
 // beat has every node that is not mute send a heartbeat, all at once, and
 // returns the orders that were given.
-func (f *fleet) beat() map[dfs.NodeID][]protocol.Order {
+func (f *fleet) beat() map[dfs.NodeID][]protocol.Command {
 	f.n.t.Helper()
 	time.Sleep(500 * time.Millisecond) // as a DataNode that has work
 	speaking := slices.DeleteFunc(slices.Collect(maps.Keys(f.nodes)), func(id dfs.NodeID) bool { return f.mute[id] })
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	orders := make(map[dfs.NodeID][]protocol.Order)
+	commands := make(map[dfs.NodeID][]protocol.Command)
 	for _, id := range speaking {
 		wg.Go(func() {
 			reply, failure := f.nodes[id].beat(f.n)
 			if failure.Code != "" || reply.Term == 0 {
 				f.n.t.Errorf("heartbeat of %s: %+v %+v", id, failure, reply)
 			}
-			if len(reply.Orders) > 0 {
+			if len(reply.Commands) > 0 {
 				mu.Lock()
 				defer mu.Unlock()
-				orders[id] = reply.Orders
+				commands[id] = reply.Commands
 			}
 		})
 	}
 	wg.Wait()
-	return orders
+	return commands
 }
 
 // report has a node tell that it gained or lost chunks.
@@ -92,14 +92,14 @@ func (f *fleet) upload(path string) (chunk dfs.ChunkID, on []dfs.NodeID) {
 	return chunk, on
 }
 
-// waitOrders beats until somebody is ordered something.
-func (f *fleet) waitOrders() (orders map[dfs.NodeID][]protocol.Order) {
+// waitCommands beats until somebody is ordered something.
+func (f *fleet) waitCommands() (commands map[dfs.NodeID][]protocol.Command) {
 	f.n.t.Helper()
 	virtual.Eventually(f.n.t, "an order arrives", func() bool {
-		orders = f.beat()
-		return len(orders) > 0
+		commands = f.beat()
+		return len(commands) > 0
 	})
-	return orders
+	return commands
 }
 
 // TestLostDataNodeIsRepaired is the way of an order: to the right node, once,
@@ -113,21 +113,21 @@ func TestLostDataNodeIsRepaired(t *testing.T) {
 		}
 		lost := on[0]
 		f.mute[lost] = true
-		orders := f.waitOrders()
+		commands := f.waitCommands()
 		var free dfs.NodeID
 		for id := range f.nodes {
 			if !slices.Contains(on, id) {
 				free = id
 			}
 		}
-		if len(orders) != 1 || len(orders[free]) != 1 {
-			t.Fatalf("the chunk is on %v, %s fell silent, and the orders are %+v", on, lost, orders)
+		if len(commands) != 1 || len(commands[free]) != 1 {
+			t.Fatalf("the chunk is on %v, %s fell silent, and the orders are %+v", on, lost, commands)
 		}
-		order := orders[free][0]
-		if order.Kind != protocol.OrderCopy || order.Chunk != chunk || order.Size != 9 || order.CRC32C != dfs.ChecksumOf([]byte("some data")) || len(order.Sources) != 2 {
-			t.Fatalf("%+v", order)
+		command := commands[free][0]
+		if command.Kind != protocol.CommandCopy || command.Chunk != chunk || command.Size != 9 || command.CRC32C != dfs.ChecksumOf([]byte("some data")) || len(command.Sources) != 2 {
+			t.Fatalf("%+v", command)
 		}
-		for _, source := range order.Sources {
+		for _, source := range command.Sources {
 			if source.ID == lost || source.URL != f.nodes[source.ID].server.URL {
 				t.Errorf("source %+v", source)
 			}
@@ -173,9 +173,9 @@ func TestDamagedReplicaIsRepaired(t *testing.T) {
 		if report.Healthy || report.Corrupt != 1 || report.UnderReplicated != 1 || !strings.HasPrefix(report.Problems[0].Action, "a replica on "+string(on[0])+" was damaged; ") {
 			t.Fatalf("%+v", report)
 		}
-		for id, orders := range f.waitOrders() {
-			if id != on[0] && slices.Contains(on, id) || len(orders) != 1 {
-				t.Fatalf("an order to %s: %+v", id, orders)
+		for id, commands := range f.waitCommands() {
+			if id != on[0] && slices.Contains(on, id) || len(commands) != 1 {
+				t.Fatalf("an order to %s: %+v", id, commands)
 			}
 			f.hold(id, chunk)
 		}
@@ -246,8 +246,8 @@ func TestMassLossHoldsRepair(t *testing.T) {
 		f.mute["dn1"], f.mute["dn2"], f.mute["dn3"] = true, true, true
 		ordered := make(map[dfs.ChunkID]bool)
 		beat := func() {
-			for _, orders := range f.beat() {
-				for _, o := range orders {
+			for _, commands := range f.beat() {
+				for _, o := range commands {
 					ordered[o.Chunk] = true
 				}
 			}

@@ -47,16 +47,16 @@ type HeartbeatRequest struct {
 	// Stamp is that of the EnrollReply by which the node works.
 	Stamp string `json:"stamp,omitempty"`
 	// Batching says that the node copies and trims small chunks in batches, and queues
-	// MaxQueuedOrders of each kind. Only a leader of level 12 looks at it.
+	// MaxQueuedCommands of each kind. Only a leader of level 12 looks at it.
 	Batching bool `json:"batching,omitempty"`
 	// MaxLevel is the highest feature level that the node supports.
 	MaxLevel uint64 `json:"max_level,omitempty"`
-	// Reserve is how many bytes beyond Free an order with Order.Reserve may take.
+	// Reserve is how many bytes beyond Free a command with Command.Reserve may take.
 	Reserve int64 `json:"reserve,omitempty"`
 	// Commands is nil from a DataNode of level 12.
 	Commands *CommandReport `json:"commands,omitempty"`
 	// Stripes is the results of commands about stripes, between a leader and a DataNode of which one is of level 12.
-	Stripes []OrderResult `json:"stripes,omitempty" dfs:"max=1024"`
+	Stripes []CommandResult `json:"stripes,omitempty" dfs:"max=1024"`
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
 
@@ -92,7 +92,7 @@ type HeartbeatReply struct {
 	WantInventory bool          `json:"want_inventory,omitempty"`
 	Interval      int64         `json:"interval_ms"` // until the next heartbeat
 	Nodes         []Target      `json:"nodes"`       // DataNodes that can be forwarded to
-	Orders        []Order       `json:"orders,omitempty"`
+	Commands      []Command     `json:"orders,omitempty"`
 	Stamp         string        `json:"stamp,omitempty"` // a node that has another one enrols again
 	Coded         bool          `json:"coded,omitempty"` // there are stripes, so a chunk that the node lacks may be one to reconstruct
 	Level         uint64        `json:"level,omitempty"` // the feature level; 0 from a release before dfs.Level012
@@ -108,39 +108,39 @@ type HeartbeatReply struct {
 	UsedIncarnation uint64 `json:"used_incarnation,omitempty"`
 }
 
-// Kinds of orders.
+// Kinds of commands.
 const (
-	OrderCopy   = "copy"   // fetch Chunk from one of the sources and keep it
-	OrderVerify = "verify" // read Chunk again; quarantine it when it is damaged
-	OrderDelete = "delete" // give up Chunks: no file and no upload will ever use them
-	OrderTrim   = "trim"   // give up the replica of Chunk, if enough keepers confirm theirs
+	CommandCopy   = "copy"   // fetch Chunk from one of the sources and keep it
+	CommandVerify = "verify" // read Chunk again; quarantine it when it is damaged
+	CommandDelete = "delete" // give up Chunks: no file and no upload will ever use them
+	CommandTrim   = "trim"   // give up the replica of Chunk, if enough keepers confirm theirs
 
-	// OrderSalvage rebuilds Chunk, which has no good replica, from the good blocks on its Sources and in
+	// CommandSalvage rebuilds Chunk, which has no good replica, from the good blocks on its Sources and in
 	// its Stripe, or from Twin.
-	OrderSalvage = "salvage"
+	CommandSalvage = "salvage"
 )
 
-// MaxOrderChunks bounds the chunks of one order to delete.
-const MaxOrderChunks = 4096
+// MaxCommandChunks bounds the chunks of one command to delete.
+const MaxCommandChunks = 4096
 
-// MaxQueuedOrders is how many orders to copy, and how many to trim, a DataNode keeps at a time.
-const MaxQueuedOrders = 16384
+// MaxQueuedCommands is how many commands to copy, and how many to trim, a DataNode keeps at a time.
+const MaxQueuedCommands = 16384
 
-// OrderLifetime bounds how long a DataNode may wait before it carries an order
+// CommandLifetime bounds how long a DataNode may wait before it carries a command
 // to delete or to trim out. After that it is void: what the leader knew when it
 // decided may have changed.
-const OrderLifetime = 10 * time.Second
+const CommandLifetime = 10 * time.Second
 
-// Order is something that the leader wants a DataNode to do. Orders travel only
+// Command is something that the leader wants a DataNode to do. Commands travel only
 // in responses to heartbeats, under the response's term, and a DataNode obeys none
 // of a lower term than the highest it has seen. Each can be carried out twice
-// without harm. A later heartbeat has its OrderResult.
+// without harm. A later heartbeat has its CommandResult.
 //
 // A trim is the only order that can take a replica from a file, so the leader's
 // word is not enough for it: just before it obeys, the DataNode asks the keepers
 // itself (POST /chunks/stat with verify), and needs Keep of them to have read
-// their replica again and found it as the order says.
-type Order struct {
+// their replica again and found it as the command says.
+type Command struct {
 	ID      uint64        `json:"id,omitempty"` // new with each delivery; 0 from a leader of level 12
 	Kind    string        `json:"kind"`
 	Chunk   dfs.ChunkID   `json:"chunk,omitempty"`
@@ -149,40 +149,40 @@ type Order struct {
 	Sources []Target      `json:"sources,omitempty"` // of a copy, best first
 	Keepers []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk; of an audit: those with a pair
 	Keep    int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
-	Chunks  []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxOrderChunks
+	Chunks  []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxCommandChunks
 	Stripe  *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go
 
 	// Twin, of a salvage, is another chunk with the same content. Sources hold that one.
 	Twin *ChunkInfo `json:"twin,omitempty"`
-	// Reserve lets an order to encode or to reconstruct use the reserve of a full disk. With it, a
+	// Reserve lets a command to encode or to reconstruct use the reserve of a full disk. With it, a
 	// node encodes only the parity that it is to hold itself.
 	Reserve bool `json:"reserve,omitempty"`
-	// Urgent, of an order to copy or to reconstruct, says that the chunk would not survive the loss of
+	// Urgent, of a command to copy or to reconstruct, says that the chunk would not survive the loss of
 	// another DataNode. It is not paced.
 	Urgent bool `json:"urgent,omitempty"`
 }
 
-// Additive tells whether the order only adds a replica, and fails if the DataNode holds other content
+// Additive tells whether the command only adds a replica, and fails if the DataNode holds other content
 // under its ID. A leader whose history may have been rolled back is trusted with no others.
-func (o *Order) Additive() bool { return o.Kind == OrderCopy || o.Kind == OrderReconstruct }
+func (o *Command) Additive() bool { return o.Kind == CommandCopy || o.Kind == CommandReconstruct }
 
 // CommandReport is what a heartbeat says about the leader's commands.
 type CommandReport struct {
 	// Received is the ID of the last command of the last response that had any. It shows a lost response.
 	Received uint64 `json:"received,omitempty"`
 	// Results are repeated until a heartbeat with them is acknowledged.
-	Results []OrderResult `json:"results,omitempty" dfs:"max=16384"`
+	Results []CommandResult `json:"results,omitempty" dfs:"max=16384"`
 }
 
-// The statuses of an OrderResult.
+// The statuses of a CommandResult.
 const (
 	ResultDone   = "done"
 	ResultFailed = "failed"
 	ResultBusy   = "busy" // the DataNode cannot take the command now, or has not got to it in time
 )
 
-// OrderResult is how a command has ended on its DataNode.
-type OrderResult struct {
+// CommandResult is how a command has ended on its DataNode.
+type CommandResult struct {
 	ID     uint64         `json:"id,omitempty"`
 	Status string         `json:"status,omitempty"`
 	Error  string         `json:"error,omitempty"`              // why it is not done

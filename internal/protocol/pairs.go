@@ -52,7 +52,7 @@ type Siblings struct {
 	Needed bool `json:"needed,omitempty"`
 	// Partner, if not 0, is the one of Others that makes a pair with the chunk on this DataNode. It implies Needed.
 	Partner dfs.ChunkID `json:"partner,omitempty"`
-	// Undecided says that the chunk may get a partner without an order to this DataNode, when another
+	// Undecided says that the chunk may get a partner without a command to this DataNode, when another
 	// DataNode reports or receives a shard.
 	Undecided bool `json:"undecided,omitempty"`
 }

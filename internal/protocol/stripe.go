@@ -2,16 +2,16 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Kinds of orders that are about a stripe. Each has Order.Stripe.
+// Kinds of orders that are about a stripe. Each has Command.Stripe.
 const (
-	OrderEncode      = "encode"      // compute the parity chunks, and store each on its holder
-	OrderAudit       = "audit"       // read all shards, and prove the parity by decoding
-	OrderReconstruct = "reconstruct" // get the shard Chunk, from a holder or by decoding, and keep it
-	OrderTrimShards  = "trim_shards" // give up the replicas of Chunks, if the holder of every shard confirms its own
+	CommandEncode      = "encode"      // compute the parity chunks, and store each on its holder
+	CommandAudit       = "audit"       // read all shards, and prove the parity by decoding
+	CommandReconstruct = "reconstruct" // get the shard Chunk, from a holder or by decoding, and keep it
+	CommandTrimShards  = "trim_shards" // give up the replicas of Chunks, if the holder of every shard confirms its own
 )
 
-// MaxStripeOrders is how many orders to encode or to audit a DataNode keeps at a time.
-const MaxStripeOrders = 256
+// MaxStripeCommands is how many orders to encode or to audit a DataNode keeps at a time.
+const MaxStripeCommands = 256
 
 // HeaderStored, "1" with GET of a chunk, asks for a stored replica: nothing is reconstructed.
 const HeaderStored = "X-Dfs-Stored"

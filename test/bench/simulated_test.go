@@ -121,7 +121,7 @@ func (n *simulatedNode) beat(ctx context.Context, nameNodes *leader.Caller, url 
 		if err == nil {
 			n.accepted.Store(true)
 		}
-		if reply.WantInventory && held == n.held.Load() || len(reply.Orders) > 0 {
+		if reply.WantInventory && held == n.held.Load() || len(reply.Commands) > 0 {
 			n.asked.Add(1)
 		}
 	}

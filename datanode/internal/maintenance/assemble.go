@@ -45,7 +45,7 @@ func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 	fetches, ctx := errgroup.WithContext(ctx)
 	fetches.SetLimit(rangesAtATime)
 	for _, s := range spansOf(r.Ranges) {
-		fetches.Go(func() error { return u.orders.fetcher.fetchSpan(ctx, s, data) })
+		fetches.Go(func() error { return u.commands.fetcher.fetchSpan(ctx, s, data) })
 	}
 	if err := fetches.Wait(); err != nil {
 		return chunkstore.Info{}, err

@@ -37,7 +37,7 @@ func openPacked(t *testing.T) (*chunkstore.Store, *atomic.Int64) {
 }
 
 // work carries out orders until none is left. It runs in a bubble.
-func work(t *testing.T, o *orders) {
+func work(t *testing.T, o *commands) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); o.run(ctx) }()
@@ -98,7 +98,7 @@ func TestSmallChunksAreCopiedTogether(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				st, syncs := openPacked(t)
 				var requests atomic.Int64
-				o := testOrders(st, func(r *http.Request) (*http.Response, error) {
+				o := testCommands(st, func(r *http.Request) (*http.Response, error) {
 					if requests.Add(1); r.Header.Get(protocol.HeaderBackground) == "" {
 						t.Error("the source would take the request for a client's")
 					}
@@ -107,19 +107,19 @@ func TestSmallChunksAreCopiedTogether(t *testing.T) {
 					}
 					return serveChunks(r, good)
 				})
-				var list []protocol.Order
+				var list []protocol.Command
 				for id := dfs.ChunkID(1); id <= count; id++ {
-					list = append(list, protocol.Order{
-						Kind: protocol.OrderCopy, Chunk: id, Size: int64(len(good(id))), CRC32C: dfs.ChecksumOf(good(id)),
+					list = append(list, protocol.Command{
+						Kind: protocol.CommandCopy, Chunk: id, Size: int64(len(good(id))), CRC32C: dfs.ChecksumOf(good(id)),
 						Sources: []protocol.Target{{ID: "dn2", URL: "http://dn2:9000"}, {ID: "dn3", URL: "http://dn3:9000"}},
 					})
 				}
 				syncs.Store(0)
 				o.take(chunkstore.Era{}, list)
 				work(t, o)
-				for _, order := range list {
-					if held, _ := st.Stat(order.Chunk); held != infoOf(order) {
-						t.Fatalf("chunk %s is held as %+v", order.Chunk, held)
+				for _, command := range list {
+					if held, _ := st.Stat(command.Chunk); held != infoOf(command) {
+						t.Fatalf("chunk %s is held as %+v", command.Chunk, held)
 					}
 				}
 				if requests.Load() > c.requests || syncs.Load() > c.syncs {
@@ -138,7 +138,7 @@ func TestEachTrimOfABatchIsConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st, _ := openPacked(t)
 		var requests atomic.Int64
-		o := testOrders(st, func(r *http.Request) (*http.Response, error) {
+		o := testCommands(st, func(r *http.Request) (*http.Response, error) {
 			if r.URL.Host == "dn3:9000" {
 				<-r.Context().Done()
 				return nil, r.Context().Err()
@@ -153,11 +153,11 @@ func TestEachTrimOfABatchIsConfirmed(t *testing.T) {
 		var trims []*trim
 		for id := dfs.ChunkID(1); id <= trimsInBatch; id++ {
 			store(t, st, id)
-			trims = append(trims, &trim{Order: trimOf(id), fence: func() error { return nil }})
+			trims = append(trims, &trim{Command: trimOf(id), fence: func() error { return nil }})
 		}
 		both := trims[needsHanging-1]
 		both.Keepers, both.Keep = append(both.Keepers, protocol.Target{ID: "dn3", URL: "http://dn3:9000"}), 2
-		trims[fenced-1].fence = func() error { return &voidError{orderRefused, "another leads"} }
+		trims[fenced-1].fence = func() error { return &voidError{commandRefused, "another leads"} }
 		for i, err := range o.trimmer.trim(t.Context(), trims...) {
 			id := trims[i].Chunk
 			stays := id == unconfirmed || id == needsHanging || id == fenced

@@ -20,7 +20,7 @@ const deletedTogether = 256
 //
 // Nobody is asked, and what is promised to keepers does not count: what is
 // garbage once is garbage for ever. The fence is there for the leader that errs.
-func (o *orders) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() error) error {
+func (o *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() error) error {
 	var failure error
 	failed, deleted := 0, 0
 	defer func() {
@@ -71,10 +71,10 @@ func (o *orders) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() 
 	return nil
 }
 
-func checkDelete(o protocol.Order) error {
+func checkDelete(o protocol.Command) error {
 	switch {
-	case len(o.Chunks) == 0 || len(o.Chunks) > protocol.MaxOrderChunks:
-		return dfs.Errorf(dfs.Invalid, "a delete command names %d chunks; 1 to %d are allowed", len(o.Chunks), protocol.MaxOrderChunks)
+	case len(o.Chunks) == 0 || len(o.Chunks) > protocol.MaxCommandChunks:
+		return dfs.Errorf(dfs.Invalid, "a delete command names %d chunks; 1 to %d are allowed", len(o.Chunks), protocol.MaxCommandChunks)
 	case slices.Contains(o.Chunks, 0):
 		return dfs.Errorf(dfs.Invalid, "the command names a chunk without an ID")
 	}

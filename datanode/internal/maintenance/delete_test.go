@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// An order to delete small chunks deletes many under one fence, with few operations on
+// A command to delete small chunks deletes many under one fence, with few operations on
 // the disk and no fsync; what is left when it becomes void stays.
 func TestSmallChunksAreDeletedTogether(t *testing.T) {
 	var opens, syncs atomic.Int64
@@ -32,8 +32,8 @@ func TestSmallChunksAreDeletedTogether(t *testing.T) {
 		all = append(all, id+1)
 	}
 	storeData(t, st, 5000, make([]byte, dfs.BlockSize+1))
-	o := testOrders(st, nil)
-	fence := voidAfter(2, &voidError{orderExpired, "over"})
+	o := testCommands(st, nil)
+	fence := voidAfter(2, &voidError{commandExpired, "over"})
 	opens.Store(0)
 	syncs.Store(0)
 	var void *voidError

@@ -2,28 +2,28 @@
 // carries out what the leader orders, searches for damage, and sees to the data
 // directories.
 //
-// Start reading at Worker, then order.go, with fetch.go, delete.go, trim.go and keep.go,
+// Start reading at Worker, then command.go, with fetch.go, delete.go, trim.go and keep.go,
 // and scrub.go and suspicion.go (the search for damage).
 //
-// # Orders
+// # Commands
 //
-// Answers to heartbeats carry orders of the leader (order.go): to copy a chunk
+// Answers to heartbeats carry commands of the leader (command.go): to copy a chunk
 // from another node (fetch.go), to read one again, to delete chunks that nothing
 // uses (delete.go), or to trim: to give up a replica too many (trim.go). They
 // have the term of the response, and a response of a lower term than any seen
 // before is not believed, orders and all; the highest term is kept in the data
-// directory. Each order is answered in a later heartbeat with done, failed or busy
+// directory. Each command is answered in a later heartbeat with done, failed or busy
 // (results.go). None is repeated here: that is up to the leader's queue.
 //
 // Each kind waits in a lane of its own (lane.go), and leaves it in batches of about
 // 4 MiB that share requests and fsyncs (fetchbatch.go). While clients keep the node
-// busy, a lane works a sixth of the time (pace.go). Orders that take something
+// busy, a lane works a sixth of the time (pace.go). Commands that take something
 // away are void after a while, and ask for their term again right before they
 // do. For a trim the leader's word is not enough: the node asks those that are
 // to keep their replicas, and they read them again first. Why two nodes never
 // give up theirs trusting each other is told in keep.go.
 //
-// Of the orders about stripes (stripes.go), encoding and auditing have a lane of
+// Of the commands about stripes (stripes.go), encoding and auditing have a lane of
 // their own, so that no repair waits for them. Where a node keeps two shards of a stripe, no audit or
 // trim succeeds until that node has confirmed them on two disks (pairs.go).
 //

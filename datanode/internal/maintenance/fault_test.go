@@ -24,15 +24,15 @@ func TestReplicaStaysWhenItsRemovalFails(t *testing.T) {
 		return nil
 	})
 	store(t, st, 1)
-	o := testOrders(st, func(*http.Request) (*http.Response, error) { return confirms(1), nil })
-	void := &voidError{orderRefused, "another leads"}
+	o := testCommands(st, func(*http.Request) (*http.Response, error) { return confirms(1), nil })
+	void := &voidError{commandRefused, "another leads"}
 	trimWith := func(fence func() error) error {
-		return o.trimmer.trim(t.Context(), &trim{Order: trimOf(1), fence: fence})[0]
+		return o.trimmer.trim(t.Context(), &trim{Command: trimOf(1), fence: fence})[0]
 	}
 	if err := trimWith(voidAfter(1, void)); !errors.Is(err, void) { // while it waits for a batch
 		t.Errorf("a trim that becomes void: %v", err)
 	}
-	if err := o.verify(protocol.Order{Chunk: 1, Size: 5}, voidAfter(0, void)); !errors.Is(err, void) {
+	if err := o.verify(protocol.Command{Chunk: 1, Size: 5}, voidAfter(0, void)); !errors.Is(err, void) {
 		t.Errorf("a verdict that becomes void: %v", err)
 	}
 	refuses.Store(true)

@@ -42,7 +42,7 @@ func newFetcher(config Config, store *chunkstore.Store, peers *peer.Client, metr
 // reported at once. A chunk that is held already is a success. It fails with
 // Conflict when other content is held under the ID, and otherwise like the last
 // source.
-func (f *fetcher) copy(ctx context.Context, wanted protocol.Order) error {
+func (f *fetcher) copy(ctx context.Context, wanted protocol.Command) error {
 	want := chunkstore.Info{ID: wanted.Chunk, Size: wanted.Size, CRC32C: wanted.CRC32C}
 	if held, ok := f.store.Stat(wanted.Chunk); ok {
 		if held != want {

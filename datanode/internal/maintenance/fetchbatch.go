@@ -29,7 +29,7 @@ const (
 
 // copyAll is copy for a batch. Small chunks are read with few requests and stored with one
 // fsync; whatever fails that way is tried again by itself.
-func (f *fetcher) copyAll(ctx context.Context, wanted []protocol.Order) []error {
+func (f *fetcher) copyAll(ctx context.Context, wanted []protocol.Command) []error {
 	small := f.readSmall(ctx, wanted)
 	errs := f.store.PutTogether(small)
 	var singles errgroup.Group
@@ -51,9 +51,9 @@ func (f *fetcher) copyAll(ctx context.Context, wanted []protocol.Order) []error 
 	return errs
 }
 
-// readSmall returns, for each order, its chunk if a batch request has brought it, or else the
-// zero value. The checksum is that of the order: the store compares the data with it.
-func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Order) []chunkstore.Small {
+// readSmall returns, for each command, its chunk if a batch request has brought it, or else the
+// zero value. The checksum is that of the command: the store compares the data with it.
+func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Command) []chunkstore.Small {
 	type read struct {
 		at     int // in wanted
 		source protocol.Target
@@ -121,8 +121,8 @@ func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items [
 	return results, nil
 }
 
-// sources returns the other nodes that an order names, those that have failed lately last.
-func (f *fetcher) sources(o protocol.Order) []protocol.Target {
+// sources returns the other nodes that a command names, those that have failed lately last.
+func (f *fetcher) sources(o protocol.Command) []protocol.Target {
 	var good, avoided []protocol.Target
 	for _, source := range o.Sources {
 		switch {

@@ -19,7 +19,7 @@ var seededChunks = []dfs.ChunkID{1, 2, 3} // which hold "data"
 
 // FuzzOrders feeds what a NameNode may order, and carries out what comes of it, while no
 // other DataNode can be reached. What is put into a queue makes sense; and no chunk is
-// lost but by an order to delete it, or to verify it as another one.
+// lost but by a command to delete it, or to verify it as another one.
 func FuzzOrders(f *testing.F) {
 	sum := dfs.ChecksumOf([]byte("data")).String()
 	head := `{"orders":[`
@@ -41,9 +41,9 @@ func FuzzOrders(f *testing.F) {
 		if protocol.DecodeJSON(bytes.NewReader(data), 1<<16, false, &reply) != nil {
 			return
 		}
-		o := testOrders(st, func(*http.Request) (*http.Response, error) { return nil, errors.New("offline") })
+		o := testCommands(st, func(*http.Request) (*http.Response, error) { return nil, errors.New("offline") })
 		identity := st.Identity()
-		o.take(identity.Era(), reply.Orders)
+		o.take(identity.Era(), reply.Commands)
 		taken := append(append(waitingIn(o.copies), waitingIn(o.deletes)...), waitingIn(o.trims)...)
 		for _, next := range taken {
 			checkTaken(t, next)
@@ -55,15 +55,15 @@ func FuzzOrders(f *testing.F) {
 	})
 }
 
-func waitingIn(l *lane[task, order]) (list []order) {
+func waitingIn(l *lane[task, command]) (list []command) {
 	for len(l.queue) > 0 {
 		list = append(list, l.work(<-l.queue))
 	}
 	return list
 }
 
-// checkTaken says again, in other words, what an order must be like.
-func checkTaken(t *testing.T, o order) {
+// checkTaken says again, in other words, what a command must be like.
+func checkTaken(t *testing.T, o command) {
 	t.Helper()
 	distinct := func(targets []protocol.Target) bool {
 		seen := map[dfs.NodeID]bool{"dn1": true}
@@ -79,29 +79,29 @@ func checkTaken(t *testing.T, o order) {
 	possible := o.Chunk != 0 && o.Size > 0 && o.Size <= dfs.MaxChunkSize
 	good := false
 	switch o.Kind {
-	case protocol.OrderDelete:
-		good = len(o.Chunks) > 0 && len(o.Chunks) <= protocol.MaxOrderChunks && !slices.Contains(o.Chunks, 0)
-	case protocol.OrderVerify:
+	case protocol.CommandDelete:
+		good = len(o.Chunks) > 0 && len(o.Chunks) <= protocol.MaxCommandChunks && !slices.Contains(o.Chunks, 0)
+	case protocol.CommandVerify:
 		good = possible || o.Chunk != 0 && o.Size == 0
-	case protocol.OrderCopy:
+	case protocol.CommandCopy:
 		good = possible && len(o.Sources) > 0 && len(o.Sources) <= dfs.MaxReplication
-	case protocol.OrderTrim:
+	case protocol.CommandTrim:
 		good = possible && o.Keep > 0 && o.Keep <= len(o.Keepers) && len(o.Keepers) <= dfs.MaxReplication && distinct(o.Keepers)
 	}
 	if !good {
-		t.Fatalf("%+v is to be obeyed", o.Order)
+		t.Fatalf("%+v is to be obeyed", o.Command)
 	}
 }
 
 // checkSeeded makes sure that a chunk which is gone was meant, and puts it back.
-func checkSeeded(t *testing.T, st *chunkstore.Store, obeyed []order) {
+func checkSeeded(t *testing.T, st *chunkstore.Store, obeyed []command) {
 	t.Helper()
 	for _, id := range seededChunks {
 		if _, held := st.Stat(id); held {
 			continue
 		}
-		if !slices.ContainsFunc(obeyed, func(o order) bool {
-			return o.Kind == protocol.OrderDelete && slices.Contains(o.Chunks, id) || o.Kind == protocol.OrderVerify && o.Chunk == id && o.Size > 0
+		if !slices.ContainsFunc(obeyed, func(o command) bool {
+			return o.Kind == protocol.CommandDelete && slices.Contains(o.Chunks, id) || o.Kind == protocol.CommandVerify && o.Chunk == id && o.Size > 0
 		}) {
 			t.Fatalf("chunk %s is gone after %+v", id, obeyed)
 		}
@@ -127,7 +127,7 @@ func FuzzPeerAnswer(f *testing.F) {
 	f.Add(true, 200, "dn2", sum, want.Size, content[:5])
 	st := openAt(f, f.TempDir(), nil)
 	f.Fuzz(func(t *testing.T, copies bool, status int, node, checksum string, length int64, body []byte) {
-		o := testOrders(st, func(r *http.Request) (*http.Response, error) {
+		o := testCommands(st, func(r *http.Request) (*http.Response, error) {
 			if r.Body != nil {
 				r.Body.Close() // by contract
 			}
@@ -137,25 +137,25 @@ func FuzzPeerAnswer(f *testing.F) {
 			return &http.Response{StatusCode: status, Status: "status", Header: header, ContentLength: length, Body: io.NopCloser(bytes.NewReader(body)), Request: r}, nil
 		})
 		other := protocol.Target{ID: "dn2", URL: "http://dn2:9000"}
-		order := protocol.Order{Chunk: want.ID, Size: want.Size, CRC32C: want.CRC32C, Sources: []protocol.Target{other}, Keepers: []protocol.Target{other}, Keep: 1}
+		command := protocol.Command{Chunk: want.ID, Size: want.Size, CRC32C: want.CRC32C, Sources: []protocol.Target{other}, Keepers: []protocol.Target{other}, Keep: 1}
 		if copies {
-			checkCopy(t, st, o, order, content)
+			checkCopy(t, st, o, command, content)
 			return
 		}
 		var said protocol.StatChunksReply
 		right := json.Unmarshal(body, &said) == nil && len(said.Chunks) == 1 && said.Chunks[0] == protocol.ChunkInfo(want)
 		confirmed := false
-		o.trimmer.confirm(t.Context(), []*trim{{Order: order}}, func(trims []*trim) { confirmed = len(trims) > 0 })
+		o.trimmer.confirm(t.Context(), []*trim{{Command: command}}, func(trims []*trim) { confirmed = len(trims) > 0 })
 		if confirmed && (status != http.StatusOK || node != "dn2" || !right) {
 			t.Fatalf("%d from %q, %s, is taken for a promise", status, node, body)
 		}
 	})
 }
 
-func checkCopy(t *testing.T, st *chunkstore.Store, o *orders, order protocol.Order, content []byte) {
+func checkCopy(t *testing.T, st *chunkstore.Store, o *commands, command protocol.Command, content []byte) {
 	t.Helper()
-	err := o.fetcher.copyAll(t.Context(), []protocol.Order{order})[0]
-	chunk, openErr := st.OpenChunk(order.Chunk)
+	err := o.fetcher.copyAll(t.Context(), []protocol.Command{command})[0]
+	chunk, openErr := st.OpenChunk(command.Chunk)
 	if err != nil {
 		if dfs.CodeOf(openErr) != dfs.NotFound {
 			t.Fatalf("%v, and yet there is a chunk: %v", err, openErr)
@@ -170,7 +170,7 @@ func checkCopy(t *testing.T, st *chunkstore.Store, o *orders, order protocol.Ord
 	if err != nil || !bytes.Equal(got, content) {
 		t.Fatalf("%q was kept, %v", got, err)
 	}
-	if err := st.Remove(order.Chunk); err != nil {
+	if err := st.Remove(command.Chunk); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -21,9 +21,9 @@ func peersOver(transport http.RoundTripper) *peer.Client {
 	return peer.New(peer.Config{Wrap: func(http.RoundTripper) http.RoundTripper { return transport }})
 }
 
-func verifyOrders(ids ...dfs.ChunkID) (list []protocol.Order) {
+func verifyCommands(ids ...dfs.ChunkID) (list []protocol.Command) {
 	for _, id := range ids {
-		list = append(list, protocol.Order{Kind: protocol.OrderVerify, Chunk: id})
+		list = append(list, protocol.Command{Kind: protocol.CommandVerify, Chunk: id})
 	}
 	return list
 }

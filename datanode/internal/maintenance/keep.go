@@ -32,7 +32,7 @@ const (
 // marked before; so when it was asked it was still marked, and refused, or had
 // given its replica up, and found nothing to confirm (what a disk has not yet
 // finished to remove is not held any more, either). So none of them is a
-// trimmer: as many replicas as the order wants are read, found good, and stay.
+// trimmer: as many replicas as the command wants are read, found good, and stay.
 //
 // The promise is a second wall: whoever has confirmed does not even begin to
 // give up its own replica while the asker may be counting on it. That one rests

@@ -112,32 +112,32 @@ func confirms(ids ...dfs.ChunkID) *http.Response {
 	}
 }
 
-func testOrders(st *chunkstore.Store, network asks) *orders {
+func testCommands(st *chunkstore.Store, network asks) *commands {
 	config := Config{Self: "dn1", Copies: 1, Patience: time.Minute, Allowed: func(int64) time.Duration { return time.Minute }}
-	return New(config, st, peersOver(network), hclog.NewNullLogger()).orders
+	return New(config, st, peersOver(network), hclog.NewNullLogger()).commands
 }
 
-func trimOf(id dfs.ChunkID) protocol.Order {
-	return protocol.Order{
-		Kind: protocol.OrderTrim, Chunk: id, Size: 4, CRC32C: dfs.ChecksumOf([]byte("data")),
+func trimOf(id dfs.ChunkID) protocol.Command {
+	return protocol.Command{
+		Kind: protocol.CommandTrim, Chunk: id, Size: 4, CRC32C: dfs.ChecksumOf([]byte("data")),
 		Keep: 1, Keepers: []protocol.Target{{ID: "dn2", URL: "http://dn2:9000"}},
 	}
 }
 
-// An order that waited too long is void, and so is what is left of a long one.
+// A command that waited too long is void, and so is what is left of a long one.
 func TestOrdersExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st := openAt(t, t.TempDir(), nil)
 		store(t, st, 1, 2, 3, 4)
-		o := testOrders(st, func(*http.Request) (*http.Response, error) { return confirms(3), nil })
+		o := testCommands(st, func(*http.Request) (*http.Response, error) { return confirms(3), nil })
 		received := time.Now()
-		given := func(p protocol.Order) order { return order{Order: p, received: received} }
-		time.Sleep(protocol.OrderLifetime - time.Nanosecond)
-		o.carryOut(t.Context(), given(protocol.Order{Kind: protocol.OrderDelete, Chunks: chunks(1)}))
+		given := func(p protocol.Command) command { return command{Command: p, received: received} }
+		time.Sleep(protocol.CommandLifetime - time.Nanosecond)
+		o.carryOut(t.Context(), given(protocol.Command{Kind: protocol.CommandDelete, Chunks: chunks(1)}))
 		time.Sleep(time.Nanosecond)
-		o.carryOut(t.Context(), given(protocol.Order{Kind: protocol.OrderDelete, Chunks: chunks(2)}))
+		o.carryOut(t.Context(), given(protocol.Command{Kind: protocol.CommandDelete, Chunks: chunks(2)}))
 		o.carryOut(t.Context(), given(trimOf(3)))
-		o.carryOut(t.Context(), given(protocol.Order{Kind: protocol.OrderVerify, Chunk: 4})) // takes nothing away
+		o.carryOut(t.Context(), given(protocol.Command{Kind: protocol.CommandVerify, Chunk: 4})) // takes nothing away
 		for _, line := range []string{
 			`dfs_datanode_orders_total{kind="delete",result="done"} 1`, `dfs_datanode_orders_total{kind="delete",result="expired"} 1`,
 			`dfs_datanode_orders_total{kind="trim",result="expired"} 1`, `dfs_datanode_orders_total{kind="verify",result="done"} 1`,
@@ -154,8 +154,8 @@ func TestLongDeleteExpiresInTheMiddle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st := openAt(t, t.TempDir(), nil)
 		store(t, st, 1, 2, 3, 4)
-		o := testOrders(st, nil)
-		fence := voidAfter(3, &voidError{orderExpired, "over"}) // once before what is removed together, which is nothing here
+		o := testCommands(st, nil)
+		fence := voidAfter(3, &voidError{commandExpired, "over"}) // once before what is removed together, which is nothing here
 		err := o.delete(t.Context(), chunks(1, 2, 3, 4), fence)
 		var void *voidError
 		if !errors.As(err, &void) || st.Totals().Count != 2 {
@@ -170,11 +170,11 @@ func TestLongDeleteExpiresInTheMiddle(t *testing.T) {
 	})
 }
 
-// What keepers say counts for a while only, and the order must hold still when
+// What keepers say counts for a while only, and the command must hold still when
 // they have spoken.
 func TestAnswersOfKeepersGetOld(t *testing.T) {
 	for name, c := range map[string]struct {
-		age      time.Duration // of the order, when its turn comes
+		age      time.Duration // of the command, when its turn comes
 		response time.Duration // the keeper takes
 		fence    time.Duration // until the term has been looked up
 		metric   string
@@ -184,14 +184,14 @@ func TestAnswersOfKeepersGetOld(t *testing.T) {
 		"too late":          {0, trimBound, 0, `result="failed"`, false},
 		"never":             {0, time.Hour, 0, `result="failed"`, false},
 		"stopped after it":  {0, 0, trimBound, `result="failed"`, false},
-		"expired meanwhile": {protocol.OrderLifetime - time.Second, time.Second, 0, `result="expired"`, false},
-		"just in time":      {protocol.OrderLifetime - time.Second, time.Second - 1, 0, `result="done"`, true},
+		"expired meanwhile": {protocol.CommandLifetime - time.Second, time.Second, 0, `result="expired"`, false},
+		"just in time":      {protocol.CommandLifetime - time.Second, time.Second - 1, 0, `result="done"`, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				st := openAt(t, t.TempDir(), nil)
 				store(t, st, 1)
-				o := testOrders(st, func(r *http.Request) (*http.Response, error) {
+				o := testCommands(st, func(r *http.Request) (*http.Response, error) {
 					select {
 					case <-time.After(c.response):
 						return confirms(1), nil
@@ -199,10 +199,10 @@ func TestAnswersOfKeepersGetOld(t *testing.T) {
 						return nil, r.Context().Err()
 					}
 				})
-				given := order{Order: trimOf(1), received: time.Now()}
+				given := command{Command: trimOf(1), received: time.Now()}
 				time.Sleep(c.age)
 				if c.fence > 0 {
-					err := o.trimmer.trim(t.Context(), &trim{Order: given.Order, fence: func() error {
+					err := o.trimmer.trim(t.Context(), &trim{Command: given.Command, fence: func() error {
 						time.Sleep(c.fence)
 						return nil
 					}})[0]
@@ -243,9 +243,9 @@ func TestMarkOutlivesTheReplica(t *testing.T) {
 		return nil
 	})
 	store(t, st, 7)
-	o := testOrders(st, func(*http.Request) (*http.Response, error) { return confirms(7), nil })
+	o := testCommands(st, func(*http.Request) (*http.Response, error) { return confirms(7), nil })
 	o.trimmer.keeps = k
-	if err := o.trimmer.trim(t.Context(), &trim{Order: trimOf(7), fence: func() error { return nil }})[0]; err != nil || !looked {
+	if err := o.trimmer.trim(t.Context(), &trim{Command: trimOf(7), fence: func() error { return nil }})[0]; err != nil || !looked {
 		t.Errorf("%v; going while it was removed: %t", err, looked)
 	}
 	if _, held := st.Stat(7); held || len(k.going) > 0 {
@@ -254,31 +254,31 @@ func TestMarkOutlivesTheReplica(t *testing.T) {
 }
 
 func TestHostileOrders(t *testing.T) {
-	for name, o := range map[string]protocol.Order{
-		"delete without an ID": {Kind: protocol.OrderDelete, Chunks: chunks(1, 0)},
-		"delete nothing":       {Kind: protocol.OrderDelete},
-		"verify nothing":       {Kind: protocol.OrderVerify},
+	for name, o := range map[string]protocol.Command{
+		"delete without an ID": {Kind: protocol.CommandDelete, Chunks: chunks(1, 0)},
+		"delete nothing":       {Kind: protocol.CommandDelete},
+		"verify nothing":       {Kind: protocol.CommandVerify},
 		"unknown":              {Kind: "shred", Chunk: 1},
 	} {
-		if err := checkOrder(o, "dn1"); dfs.CodeOf(err) != dfs.Invalid {
+		if err := checkCommand(o, "dn1"); dfs.CodeOf(err) != dfs.Invalid {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := checkOrder(trimOf(1), "dn1"); err != nil {
+	if err := checkCommand(trimOf(1), "dn1"); err != nil {
 		t.Error(err)
 	}
-	if err := checkOrder(trimOf(1), "dn2"); dfs.CodeOf(err) != dfs.Invalid {
+	if err := checkCommand(trimOf(1), "dn2"); dfs.CodeOf(err) != dfs.Invalid {
 		t.Errorf("its own keeper: %v", err)
 	}
 }
 
 // Deletes are never the same; trims of a chunk are. Each kind has its own room.
 func TestLanesAreBounded(t *testing.T) {
-	o := testOrders(openAt(t, t.TempDir(), nil), nil)
+	o := testCommands(openAt(t, t.TempDir(), nil), nil)
 	for range deleteQueue + 5 {
-		o.take(chunkstore.Era{Term: 3}, []protocol.Order{{Kind: protocol.OrderDelete, Chunks: chunks(1)}, trimOf(1)})
+		o.take(chunkstore.Era{Term: 3}, []protocol.Command{{Kind: protocol.CommandDelete, Chunks: chunks(1)}, trimOf(1)})
 	}
-	o.take(chunkstore.Era{Term: 3}, verifyOrders(1))
+	o.take(chunkstore.Era{Term: 3}, verifyCommands(1))
 	if d, tr, c := len(o.deletes.queue), len(o.trims.queue), len(o.copies.queue); d != deleteQueue || tr != 1 || c != 1 {
 		t.Errorf("%d deletes, %d trims, %d others wait", d, tr, c)
 	}

@@ -4,7 +4,7 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // metrics are about what is ordered, suspected and scrubbed.
 type metrics struct {
-	orders          *prometheus.CounterVec
+	commands        *prometheus.CounterVec
 	deleted         prometheus.Counter
 	trimmed         prometheus.Counter
 	suspicions      *prometheus.CounterVec
@@ -19,7 +19,7 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
-		orders:          prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_orders_total", Help: "Commands from the leader, by kind and result: done, failed, refused (not understood, or from an old term), dropped (too many) or expired."}, []string{"kind", "result"}),
+		commands:        prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_orders_total", Help: "Commands from the leader, by kind and result: done, failed, refused (not understood, or from an old term), dropped (too many) or expired."}, []string{"kind", "result"}),
 		deleted:         prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_deleted_chunks_total", Help: "Unused chunks deleted on the leader's command."}),
 		trimmed:         prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_trimmed_chunks_total", Help: "Excess replicas removed after enough remaining replicas were confirmed."}),
 		suspicions:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_suspicions_total", Help: "Chunks that readers found bad, by result: damaged, unfounded, unreadable or dropped (verified a moment ago, or too many)."}, []string{"result"}),
@@ -35,7 +35,7 @@ func newMetrics() *metrics {
 
 func (m *metrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.orders, m.deleted, m.trimmed, m.suspicions, m.copied, m.stripeRead,
+		m.commands, m.deleted, m.trimmed, m.suspicions, m.copied, m.stripeRead,
 		m.scrubbedBytes, m.scrubbedChunks, m.scrubDamaged, m.scrubUnreadable, m.scrubPasses,
 	}
 }

@@ -66,15 +66,15 @@ func TestPaceOfRepair(t *testing.T) {
 				if test.busy {
 					u.ServedClient(time.Hour)
 				}
-				var list []protocol.Order
+				var list []protocol.Command
 				for id := range dfs.ChunkID(200) {
 					sources := []protocol.Target{{ID: "dn2", URL: "http://dn2:9000"}}
-					list = append(list, protocol.Order{Kind: protocol.OrderCopy, Chunk: id + 1, Size: test.size, Sources: sources, Urgent: test.urgent})
+					list = append(list, protocol.Command{Kind: protocol.CommandCopy, Chunk: id + 1, Size: test.size, Sources: sources, Urgent: test.urgent})
 				}
 				u.Take(chunkstore.Era{}, list)
 				ctx, cancel := context.WithTimeout(t.Context(), 1150*time.Millisecond)
 				defer cancel()
-				u.orders.run(ctx)
+				u.commands.run(ctx)
 				if got := source.asked.Load(); got != test.copies {
 					t.Errorf("%d copies were begun, want %d", got, test.copies)
 				}

@@ -40,7 +40,7 @@ func checkHolders(s *protocol.Stripe) error {
 }
 
 // separatePairs has the holder of each pair of an audit put it on two disks. It fails unless all confirm that.
-func (c *coder) separatePairs(ctx context.Context, o protocol.Order) error {
+func (c *coder) separatePairs(ctx context.Context, o protocol.Command) error {
 	var asking errgroup.Group
 	for _, shard := range o.Stripe.Shards {
 		if partner := partnerOf(o.Stripe, shard); partner > shard.ID {
@@ -50,7 +50,7 @@ func (c *coder) separatePairs(ctx context.Context, o protocol.Order) error {
 	return asking.Wait()
 }
 
-func (c *coder) separate(ctx context.Context, o protocol.Order, shard protocol.Shard, partner dfs.ChunkID) error {
+func (c *coder) separate(ctx context.Context, o protocol.Command, shard protocol.Shard, partner dfs.ChunkID) error {
 	holder := shard.Holders[0].ID
 	if holder == c.node.Self {
 		return c.node.Store.Separate(ctx, shard.ID, partner)

@@ -11,32 +11,32 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// pairedOrder is about a stripe of 2+2 whose shards 1 to 4 have these holders.
-func pairedOrder(kind string, data []byte, holders ...dfs.NodeID) protocol.Order {
+// pairedCommand is about a stripe of 2+2 whose shards 1 to 4 have these holders.
+func pairedCommand(kind string, data []byte, holders ...dfs.NodeID) protocol.Command {
 	size := int64(len(data))
-	order := protocol.Order{Kind: kind, Stripe: &protocol.Stripe{Data: 2}, Chunk: 1}
+	command := protocol.Command{Kind: kind, Stripe: &protocol.Stripe{Data: 2}, Chunk: 1}
 	for i, holder := range holders {
 		info := protocol.ChunkInfo{ID: dfs.ChunkID(i + 1), Size: size, CRC32C: dfs.ChecksumOf(data)}
 		if i >= 2 {
 			info.Size = dfs.ParitySize([]int64{size, size})
 		}
 		target := protocol.Target{ID: holder, URL: "http://" + string(holder)}
-		order.Stripe.Shards = append(order.Stripe.Shards, protocol.Shard{ChunkInfo: info, Holders: []protocol.Target{target}})
-		if kind == protocol.OrderAudit {
-			order.Keepers = append(order.Keepers, target)
+		command.Stripe.Shards = append(command.Stripe.Shards, protocol.Shard{ChunkInfo: info, Holders: []protocol.Target{target}})
+		if kind == protocol.CommandAudit {
+			command.Keepers = append(command.Keepers, target)
 		}
 	}
-	return order
+	return command
 }
 
 // holdersOf confirm every shard, and say apart of each pair that they are asked about.
-func holdersOf(order protocol.Order, apart bool) asks {
+func holdersOf(command protocol.Command, apart bool) asks {
 	return func(r *http.Request) (*http.Response, error) {
 		var request protocol.StatChunksRequest
 		if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
 			return nil, err
 		}
-		info := order.Stripe.Shards[request.IDs[0]-1].ChunkInfo
+		info := command.Stripe.Shards[request.IDs[0]-1].ChunkInfo
 		body, err := json.Marshal(protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{info}, Apart: apart && request.Partner != 0})
 		header := http.Header{http.CanonicalHeaderKey(protocol.HeaderNodeID): {r.URL.Hostname()}}
 		return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(body))}, err
@@ -56,17 +56,17 @@ func TestNoReplicaGoesBeforeEachPairIsOnTwoDisks(t *testing.T) {
 		"no pair needs no confirmation": {[]dfs.NodeID{"dn2", "dn3", "dn4", "dn5"}, false, false},
 		"its own pair is on one disk":   {[]dfs.NodeID{"dn2", "dn1", "dn1", "dn3"}, true, true},
 	} {
-		st, order := openAt(t, t.TempDir(), nil), pairedOrder(protocol.OrderTrimShards, data, c.holders...)
-		order.Chunks = chunks(1)
-		parity := make([]byte, order.Stripe.Shards[2].Size)
-		order.Stripe.Shards[2].CRC32C = dfs.ChecksumOf(parity)
+		st, command := openAt(t, t.TempDir(), nil), pairedCommand(protocol.CommandTrimShards, data, c.holders...)
+		command.Chunks = chunks(1)
+		parity := make([]byte, command.Stripe.Shards[2].Size)
+		command.Stripe.Shards[2].CRC32C = dfs.ChecksumOf(parity)
 		storeData(t, st, 1, data)
 		storeData(t, st, 2, data)
 		storeData(t, st, 3, parity)
-		if err := checkOrder(order, "dn1"); err != nil {
+		if err := checkCommand(command, "dn1"); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		err := testOrders(st, holdersOf(order, c.apart)).coder.obey(t.Context(), order, func() error { return nil }, new(protocol.OrderResult))
+		err := testCommands(st, holdersOf(command, c.apart)).coder.obey(t.Context(), command, func() error { return nil }, new(protocol.CommandResult))
 		if _, held := st.Stat(1); held != c.held || (err != nil) != c.held {
 			t.Errorf("%s: the replica is held: %t (%v)", name, held, err)
 		}
@@ -74,23 +74,23 @@ func TestNoReplicaGoesBeforeEachPairIsOnTwoDisks(t *testing.T) {
 }
 
 func TestAnAuditNeedsEachPairOnTwoDisks(t *testing.T) {
-	order := pairedOrder(protocol.OrderAudit, make([]byte, 80<<10), "dn2", "dn3", "dn2", "dn3")
+	command := pairedCommand(protocol.CommandAudit, make([]byte, 80<<10), "dn2", "dn3", "dn2", "dn3")
 	st := openAt(t, t.TempDir(), nil)
 	for _, apart := range []bool{true, false} {
-		if err := testOrders(st, holdersOf(order, apart)).coder.separatePairs(t.Context(), order); (err == nil) != apart {
+		if err := testCommands(st, holdersOf(command, apart)).coder.separatePairs(t.Context(), command); (err == nil) != apart {
 			t.Errorf("the holders say %t: %v", apart, err)
 		}
 	}
-	order.Keepers = order.Keepers[:1]
-	if err := testOrders(st, holdersOf(order, true)).coder.separatePairs(t.Context(), order); dfs.CodeOf(err) != dfs.Invalid {
+	command.Keepers = command.Keepers[:1]
+	if err := testCommands(st, holdersOf(command, true)).coder.separatePairs(t.Context(), command); dfs.CodeOf(err) != dfs.Invalid {
 		t.Errorf("a holder is not named: %v", err)
 	}
 }
 
 func TestThreeShardsOnOneNodeAreRefused(t *testing.T) {
-	for _, kind := range []string{protocol.OrderTrimShards, protocol.OrderAudit} {
-		order := pairedOrder(kind, make([]byte, 80<<10), "dn2", "dn2", "dn2", "dn3")
-		if err := checkOrder(order, "dn1"); dfs.CodeOf(err) != dfs.Invalid {
+	for _, kind := range []string{protocol.CommandTrimShards, protocol.CommandAudit} {
+		command := pairedCommand(kind, make([]byte, 80<<10), "dn2", "dn2", "dn2", "dn3")
+		if err := checkCommand(command, "dn1"); dfs.CodeOf(err) != dfs.Invalid {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}

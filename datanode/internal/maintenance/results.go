@@ -8,22 +8,22 @@ import (
 )
 
 const (
-	maxResults       = protocol.MaxQueuedOrders // in one heartbeat
-	maxKeptResults   = 4 * maxResults           // the leader gives up on a command whose result is dropped
-	maxStripeResults = 1024                     // for a leader of level 12
-	maxExplained     = 1024                     // results that keep their error's text
-	maxFailure       = 400                      // characters of that text
+	maxResults       = protocol.MaxQueuedCommands // in one heartbeat
+	maxKeptResults   = 4 * maxResults             // the leader gives up on a command whose result is dropped
+	maxStripeResults = 1024                       // for a leader of level 12
+	maxExplained     = 1024                       // results that keep their error's text
+	maxFailure       = 400                        // characters of that text
 )
 
 // results keeps the results of commands until the leader has acknowledged them.
 type results struct {
 	mu      sync.Mutex
-	list    []protocol.OrderResult
-	stripes []protocol.OrderResult // of commands without an ID
+	list    []protocol.CommandResult
+	stripes []protocol.CommandResult // of commands without an ID
 }
 
 // add keeps the result of a command, whose status is set. Failure is nil if the command is done.
-func (r *results) add(o *protocol.Order, result protocol.OrderResult, failure error) {
+func (r *results) add(o *protocol.Command, result protocol.CommandResult, failure error) {
 	if failure != nil {
 		text := []rune(failure.Error())
 		result.Error = string(text[:min(len(text), maxFailure)])
@@ -45,8 +45,8 @@ func (r *results) add(o *protocol.Order, result protocol.OrderResult, failure er
 
 // Results returns those for the next heartbeat; stripes is for protocol.HeartbeatRequest.Stripes. They are
 // returned again until acknowledge is called. It is for one goroutine.
-func (u *Worker) Results() (list, stripes []protocol.OrderResult, acknowledge func()) {
-	r := &u.orders.results
+func (u *Worker) Results() (list, stripes []protocol.CommandResult, acknowledge func()) {
+	r := &u.commands.results
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list = slices.Clone(r.list[:min(len(r.list), maxResults)])
@@ -60,11 +60,13 @@ func (u *Worker) Results() (list, stripes []protocol.OrderResult, acknowledge fu
 }
 
 // Decline answers a command with busy.
-func (u *Worker) Decline(o *protocol.Order, why error) { u.orders.reject(o, protocol.ResultBusy, why) }
+func (u *Worker) Decline(o *protocol.Command, why error) {
+	u.commands.reject(o, protocol.ResultBusy, why)
+}
 
 // reject answers a command that is not taken. A leader of level 12 expects no response then.
-func (o *orders) reject(item *protocol.Order, status string, why error) {
+func (o *commands) reject(item *protocol.Command, status string, why error) {
 	if item.ID != 0 {
-		o.results.add(item, protocol.OrderResult{Status: status}, why)
+		o.results.add(item, protocol.CommandResult{Status: status}, why)
 	}
 }

@@ -14,19 +14,19 @@ func TestEveryCommandIsAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st := openAt(t, t.TempDir(), nil)
 		store(t, st, 1, 2)
-		o := testOrders(st, nil)
+		o := testCommands(st, nil)
 		late := trimOf(2)
 		late.ID = 5
-		o.take(chunkstore.Era{}, []protocol.Order{
-			{ID: 1, Kind: protocol.OrderVerify, Chunk: 1},
-			{ID: 2, Kind: protocol.OrderVerify, Chunk: 1}, // the same again
-			{ID: 3, Kind: protocol.OrderVerify, Chunk: 9}, // not held
+		o.take(chunkstore.Era{}, []protocol.Command{
+			{ID: 1, Kind: protocol.CommandVerify, Chunk: 1},
+			{ID: 2, Kind: protocol.CommandVerify, Chunk: 1}, // the same again
+			{ID: 3, Kind: protocol.CommandVerify, Chunk: 9}, // not held
 			{ID: 4, Kind: "unknown"},
 			late,
 		})
-		time.Sleep(protocol.OrderLifetime)
+		time.Sleep(protocol.CommandLifetime)
 		work(t, o)
-		u := &Worker{orders: o}
+		u := &Worker{commands: o}
 		list, stripes, acknowledge := u.Results()
 		got := make(map[uint64]string)
 		for _, result := range list {
@@ -49,12 +49,12 @@ func TestEveryCommandIsAnswered(t *testing.T) {
 // A leader of level 12 gives no IDs, and expects results only of commands about stripes.
 func TestResultsForALeaderOfLevel12(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := testOrders(openAt(t, t.TempDir(), nil), nil)
+		o := testCommands(openAt(t, t.TempDir(), nil), nil)
 		trim := shardTrim(make([]byte, 80<<10))
-		o.take(chunkstore.Era{}, append(verifyOrders(1, 1), trim, trim))
-		time.Sleep(protocol.OrderLifetime)
+		o.take(chunkstore.Era{}, append(verifyCommands(1, 1), trim, trim))
+		time.Sleep(protocol.CommandLifetime)
 		work(t, o)
-		list, stripes, _ := (&Worker{orders: o}).Results()
+		list, stripes, _ := (&Worker{commands: o}).Results()
 		if len(list) != 0 || len(stripes) != 1 {
 			t.Fatalf("the results are %+v and %+v", list, stripes)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
-// checkSalvage is checkOrder for what only an order to salvage has.
-func checkSalvage(o protocol.Order) error {
+// checkSalvage is checkCommand for what only a command to salvage has.
+func checkSalvage(o protocol.Command) error {
 	switch {
 	case len(o.Sources) > dfs.MaxReplication:
 		return checkSources(o)
@@ -32,8 +32,8 @@ func checkSalvage(o protocol.Order) error {
 
 // salvage rebuilds a chunk that has no good replica. It is kept only with the size and the checksum
 // that the namespace knows.
-func (o *orders) salvage(ctx context.Context, order protocol.Order) error {
-	want := infoOf(order)
+func (o *commands) salvage(ctx context.Context, command protocol.Command) error {
+	want := infoOf(command)
 	if held, ok := o.store.Stat(want.ID); ok && held == want {
 		return nil
 	}
@@ -42,10 +42,10 @@ func (o *orders) salvage(ctx context.Context, order protocol.Order) error {
 		return err
 	}
 	defer writer.Abort()
-	if order.Twin != nil {
-		err = o.fetcher.copyTwin(ctx, order, writer)
+	if command.Twin != nil {
+		err = o.fetcher.copyTwin(ctx, command, writer)
 	} else {
-		err = o.coder.node.Salvage(ctx, protocol.Shard{ChunkInfo: protocol.ChunkInfo(want), Holders: order.Sources}, order.Stripe, writer)
+		err = o.coder.node.Salvage(ctx, protocol.Shard{ChunkInfo: protocol.ChunkInfo(want), Holders: command.Sources}, command.Stripe, writer)
 	}
 	if err != nil {
 		return err
@@ -59,15 +59,15 @@ func (o *orders) salvage(ctx context.Context, order protocol.Order) error {
 	return nil
 }
 
-// copyTwin writes the content of the order's twin, compressed if the lost chunk was.
-func (f *fetcher) copyTwin(ctx context.Context, order protocol.Order, to io.Writer) error {
-	twin := protocol.LocatedChunk{ID: order.Twin.ID, Size: order.Twin.Size, CRC32C: order.Twin.CRC32C, Locations: order.Sources}
+// copyTwin writes the content of the command's twin, compressed if the lost chunk was.
+func (f *fetcher) copyTwin(ctx context.Context, command protocol.Command, to io.Writer) error {
+	twin := protocol.LocatedChunk{ID: command.Twin.ID, Size: command.Twin.Size, CRC32C: command.Twin.CRC32C, Locations: command.Sources}
 	data := make([]byte, twin.Size)
 	whole := piece.New(twin, 0, twin.Size)
 	if err := f.fetchSpan(ctx, piece.Span{Piece: whole, Parts: []piece.Piece{whole}}, data); err != nil {
 		return err
 	}
-	if order.Size < twin.Size {
+	if command.Size < twin.Size {
 		data = compressed.Compress(data)
 	}
 	_, err := to.Write(data)

@@ -17,22 +17,22 @@ const conversionsAtATime = 2
 
 // isAboutStripe tells whether orders of a kind are carried out by a coder.
 func isAboutStripe(kind string) bool {
-	return kind == protocol.OrderEncode || kind == protocol.OrderAudit || kind == protocol.OrderReconstruct || kind == protocol.OrderTrimShards
+	return kind == protocol.CommandEncode || kind == protocol.CommandAudit || kind == protocol.CommandReconstruct || kind == protocol.CommandTrimShards
 }
 
-func hasPairsToAudit(o protocol.Order) bool {
-	return o.Kind == protocol.OrderAudit && len(o.Keepers) > 0
+func hasPairsToAudit(o protocol.Command) bool {
+	return o.Kind == protocol.CommandAudit && len(o.Keepers) > 0
 }
 
-// coder carries out the orders about stripes.
+// coder carries out the commands about stripes.
 type coder struct {
 	node    *stripe.Node
 	trimmer *trimmer
 	confirm func(id dfs.ChunkID, lately bool) (protocol.ChunkInfo, bool) // a replica on this node
 }
 
-// obey carries an order out unless its fence forbids it. An audit puts what it has found into result.
-func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error, result *protocol.OrderResult) error {
+// obey carries a command out unless its fence forbids it. An audit puts what it has found into result.
+func (c *coder) obey(ctx context.Context, o protocol.Command, fence func() error, result *protocol.CommandResult) error {
 	err := fence()
 	if err == nil {
 		result.Parity, err = c.carryOut(ctx, o, fence)
@@ -44,8 +44,8 @@ func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error, 
 	return err
 }
 
-func (c *coder) carryOut(ctx context.Context, o protocol.Order, fence func() error) (proved []dfs.Checksum, err error) {
-	if o.Kind == protocol.OrderTrimShards {
+func (c *coder) carryOut(ctx context.Context, o protocol.Command, fence func() error) (proved []dfs.Checksum, err error) {
+	if o.Kind == protocol.CommandTrimShards {
 		return nil, c.trim(ctx, o, fence)
 	}
 	session, err := c.node.Open(o.Stripe)
@@ -55,9 +55,9 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Order, fence func() err
 	defer session.Close()
 	session.Reserve = o.Reserve
 	switch o.Kind {
-	case protocol.OrderEncode:
+	case protocol.CommandEncode:
 		return nil, session.Encode(ctx)
-	case protocol.OrderAudit:
+	case protocol.CommandAudit:
 		return session.Audit(ctx)
 	}
 	return nil, session.Reconstruct(ctx, stripe.Index(o.Stripe, o.Chunk))
@@ -66,7 +66,7 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Order, fence func() err
 // trim gives up replicas of shards when the holder of every shard of the stripe has confirmed its
 // own. The argument in keep.go holds for a stripe as for a chunk: of all who trim in it, the one that
 // marked last was confirmed a full set of shards, on distinct disks, none of which is given up.
-func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) error {
+func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error) error {
 	var trims []*trim
 	defer func() {
 		for _, one := range trims {
@@ -120,15 +120,15 @@ func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner 
 	return nil
 }
 
-// checkStripeOrder is checkOrder for an order about a stripe.
-func checkStripeOrder(o protocol.Order, self dfs.NodeID) error {
+// checkStripeCommand is checkCommand for a command about a stripe.
+func checkStripeCommand(o protocol.Command, self dfs.NodeID) error {
 	if err := stripe.Check(o.Stripe); err != nil {
 		return err
 	}
 	if stripe.Index(o.Stripe, o.Chunk) < 0 {
 		return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the command's stripe", o.Chunk)
 	}
-	if o.Kind != protocol.OrderTrimShards && !hasPairsToAudit(o) {
+	if o.Kind != protocol.CommandTrimShards && !hasPairsToAudit(o) {
 		return nil
 	}
 	if err := checkHolders(o.Stripe); err != nil {

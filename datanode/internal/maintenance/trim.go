@@ -42,9 +42,9 @@ func newTrimmer(config Config, store *chunkstore.Store, keeps *keeps, peers *pee
 	}
 }
 
-// trim is an order to trim, and how far it has come.
+// trim is a command to trim, and how far it has come.
 type trim struct {
-	protocol.Order
+	protocol.Command
 	fence func() error
 
 	confirmed  int
@@ -58,13 +58,13 @@ func (t *trim) decided() bool {
 }
 
 // trim gives up the replicas of different chunks, and returns the result for each. One that
-// is not held is done. A trim fails with Conflict when the replica is not what the order says,
+// is not held is done. A trim fails with Conflict when the replica is not what the command says,
 // is promised to another node, or when too few keepers confirm, Timeout when they took too
 // long, and like its fence, which is asked last; the replica stays then.
 func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	var marked []*trim
 	for _, one := range trims {
-		want := infoOf(one.Order)
+		want := infoOf(one.Command)
 		switch held, ok := t.store.Stat(want.ID); {
 		case !ok:
 		case held != want:
@@ -185,7 +185,7 @@ func (t *trim) note(v *verdict) {
 	switch {
 	case v.err != nil:
 		t.rejections = append(t.rejections, string(v.keeper)+": "+v.err.Error())
-	case !slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Order))):
+	case !slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Command))):
 		t.rejections = append(t.rejections, string(v.keeper)+": it does not confirm its replica, which is missing, damaged, different or about to go")
 	default:
 		t.confirmed++
@@ -205,9 +205,9 @@ func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.Chu
 	return reply.Chunks, nil
 }
 
-// checkKeepers finds out whether an order to trim can be confirmed at all: by
+// checkKeepers finds out whether a command to trim can be confirmed at all: by
 // different nodes, none of them the one that is to give its replica up.
-func checkKeepers(o protocol.Order, self dfs.NodeID) error {
+func checkKeepers(o protocol.Command, self dfs.NodeID) error {
 	if len(o.Keepers) == 0 || len(o.Keepers) > dfs.MaxReplication {
 		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(o.Keepers), dfs.MaxReplication)
 	}

@@ -19,7 +19,7 @@ import (
 // Config says whose chunks are looked after, and at what pace.
 type Config struct {
 	Self     dfs.NodeID
-	Copies   int                             // batches of orders to copy or to verify that are carried out at a time, for each disk
+	Copies   int                             // batches of commands to copy or to verify that are carried out at a time, for each disk
 	Patience time.Duration                   // with the source of a copy, for its next 128 KiB
 	Allowed  func(bytes int64) time.Duration // how long a source may take for so many, all in all
 
@@ -39,7 +39,7 @@ type Worker struct {
 	keeps      *keeps
 	suspicions *suspicions
 	scrubs     *Scrubs
-	orders     *orders
+	commands   *commands
 	scrubber   *scrubber
 	metrics    *metrics
 	log        hclog.Logger
@@ -54,10 +54,10 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 	trimmer := newTrimmer(config, store, keeps, peers, metrics, log)
 	u := &Worker{
 		store: store, keeps: keeps, suspicions: suspicions, scrubs: newScrubs(store, metrics, log), metrics: metrics, log: log,
-		orders:   newOrders(config, store, fetcher, trimmer, metrics, log),
+		commands: newCommands(config, store, fetcher, trimmer, metrics, log),
 		scrubber: newScrubber(config, store, metrics, log),
 	}
-	u.orders.coder = &coder{trimmer: trimmer, confirm: u.Confirm, node: &stripe.Node{
+	u.commands.coder = &coder{trimmer: trimmer, confirm: u.Confirm, node: &stripe.Node{
 		Self: config.Self, Store: store, Peers: peers, Patience: config.Patience, Allowed: config.Allowed,
 		Count: func(bytes int) { metrics.stripeRead.Add(float64(bytes)) },
 	}}
@@ -73,7 +73,7 @@ func (u *Worker) Run(ctx context.Context, steps *watchdog.Steps) {
 	work.Go(func() { compactStore(ctx, u.store) })
 	work.Go(func() { eachTime(ctx, func() { u.store.ReattachDirs(ctx) }) })
 	work.Go(func() { eachTime(ctx, func() { u.store.CheckSizes(ctx, u.paceOfRepair(ctx)) }) })
-	work.Go(func() { u.orders.run(ctx) })
+	work.Go(func() { u.commands.run(ctx) })
 	work.Go(func() { u.store.DrainDirs(ctx, u.paceOfRepair(ctx)) })
 	work.Go(func() { u.store.KeepPairsApart(ctx, u.paceOfRepair(ctx)) })
 	work.Go(func() { u.suspicions.run(ctx) })
@@ -83,8 +83,8 @@ func (u *Worker) Run(ctx context.Context, steps *watchdog.Steps) {
 
 // paceOfRepair returns a function that holds the steps of one job to Config.RepairShare.
 func (u *Worker) paceOfRepair(ctx context.Context) func(step func()) {
-	pace := &pacer{clients: &u.orders.clients}
-	return func(step func()) { pace.do(ctx, u.orders.largeRest, step) }
+	pace := &pacer{clients: &u.commands.clients}
+	return func(step func()) { pace.do(ctx, u.commands.largeRest, step) }
 }
 
 // Scrub reads all chunks again, pass after pass, until ctx ends. The store has to be
@@ -100,13 +100,13 @@ func (u *Worker) ProgressIn(dir string) chunkstore.ScrubState { return u.scrubbe
 // ScrubOverdue tells by how much a running pass has exceeded the interval; 0 if none has.
 func (u *Worker) ScrubOverdue() time.Duration { return u.scrubber.overdue() }
 
-// Take puts the orders of a response, given by a leader of an era, into their queues. It
+// Take puts the commands of a response, given by a leader of an era, into their queues. It
 // does not wait, and is not for concurrent use.
-func (u *Worker) Take(era chunkstore.Era, list []protocol.Order) { u.orders.take(era, list) }
+func (u *Worker) Take(era chunkstore.Era, list []protocol.Command) { u.commands.take(era, list) }
 
-// ServedClient takes note of a client's request that has just ended. Orders are carried out more
+// ServedClient takes note of a client's request that has just ended. Commands are carried out more
 // slowly while clients keep the node busy.
-func (u *Worker) ServedClient(took time.Duration) { u.orders.clients.add(took) }
+func (u *Worker) ServedClient(took time.Duration) { u.commands.clients.add(took) }
 
 // Suspect has a chunk read again soon, because a reader found it bad.
 func (u *Worker) Suspect(id dfs.ChunkID) { u.suspicions.raise(id) }
@@ -129,10 +129,10 @@ func (u *Worker) Discard(ctx context.Context, chunks []chunkstore.Info, peers []
 	}
 	trims := make([]*trim, len(chunks))
 	for i, chunk := range chunks {
-		order := protocol.Order{Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Keepers: peers, Keep: 1}
-		trims[i] = &trim{Order: order, fence: ctx.Err}
+		command := protocol.Command{Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Keepers: peers, Keep: 1}
+		trims[i] = &trim{Command: command, fence: ctx.Err}
 	}
-	for i, err := range u.orders.coder.trimmer.trim(ctx, trims...) {
+	for i, err := range u.commands.coder.trimmer.trim(ctx, trims...) {
 		if err != nil {
 			u.log.Debug("a replica on a disk that is being removed stays", "chunk", chunks[i].ID, "error", err)
 		}

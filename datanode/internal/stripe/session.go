@@ -20,7 +20,7 @@ var windows = sync.Pool{New: func() any { return new([window]byte) }}
 
 // Session is work on one stripe. It remembers which holders have failed.
 type Session struct {
-	Reserve bool // see protocol.Order.Reserve
+	Reserve bool // see protocol.Command.Reserve
 
 	node    *Node
 	stripe  *protocol.Stripe

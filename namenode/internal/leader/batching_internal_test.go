@@ -42,17 +42,17 @@ func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
 	})
 }
 
-// A DataNode rejects a response above the limit of the route, with all its orders.
+// A DataNode rejects a response above the limit of the route, with all its commands.
 func TestOrdersFitTheResponse(t *testing.T) {
 	mint := accesstoken.NewMint([][32]byte{{1}}, 1<<63, nil, true)
-	order := protocol.Order{ID: 1 << 53, Kind: protocol.OrderTrim, Chunk: 1, Size: dfs.MaxChunkSize, CRC32C: 1, Keep: dfs.MaxReplication}
+	command := protocol.Command{ID: 1 << 53, Kind: protocol.CommandTrim, Chunk: 1, Size: dfs.MaxChunkSize, CRC32C: 1, Keep: dfs.MaxReplication}
 	var nodes []fsm.Node
 	for range dfs.MaxReplication {
 		n := fsm.Node{ID: dfs.NodeID(strings.Repeat("n", dfs.MaxNodeIDLength)), URL: strings.Repeat("u", dfs.MaxURLLength)}
 		nodes = append(nodes, n)
-		order.Keepers = append(order.Keepers, protocol.Target{ID: n.ID, URL: n.URL, AccessToken: mint.AccessToken(n.ID, accesstoken.Scope{Operation: accesstoken.Stat})})
-		if text, err := json.Marshal(order); err != nil || len(text) >= largestOrder(nodes) {
-			t.Errorf("an order of %d bytes, where %d are expected at most; %v", len(text), largestOrder(nodes), err)
+		command.Keepers = append(command.Keepers, protocol.Target{ID: n.ID, URL: n.URL, AccessToken: mint.AccessToken(n.ID, accesstoken.Scope{Operation: accesstoken.Stat})})
+		if text, err := json.Marshal(command); err != nil || len(text) >= largestCommand(nodes) {
+			t.Errorf("an order of %d bytes, where %d are expected at most; %v", len(text), largestCommand(nodes), err)
 		}
 	}
 }
@@ -73,12 +73,12 @@ func TestRaisedReplicationStopsTrims(t *testing.T) {
 		l.until("the surplus is found", 2*time.Minute, func() bool { r := l.Repair.Surveyed(); return r != nil && r.Over == 2 })
 		set("/raised", 3)
 		time.Sleep(3 * time.Minute)
-		var orders []protocol.Order
+		var commands []protocol.Command
 		for _, n := range nodes {
-			orders = append(orders, n.told()...)
+			commands = append(commands, n.told()...)
 		}
-		if len(orders) != 1 || orders[0].Kind != protocol.OrderTrim || orders[0].Chunk != lowered {
-			t.Errorf("want only a trim of chunk %s, got %+v", lowered, orders)
+		if len(commands) != 1 || commands[0].Kind != protocol.CommandTrim || commands[0].Chunk != lowered {
+			t.Errorf("want only a trim of chunk %s, got %+v", lowered, commands)
 		}
 	})
 }

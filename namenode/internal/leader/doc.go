@@ -25,7 +25,7 @@
 //
 // Chunks:
 //
-//   - orders.go: the commands in a heartbeat's response, from the queue of package commands
+//   - commands.go: the commands in a heartbeat's response, from the queue of package commands
 //   - repair.go, stripes.go, reclaim.go, compact.go: the tasks that run the planners
 //   - reusedids.go: replicas with the content of a history that was rolled back
 //   - stock.go: chunk IDs for small files; uploads.go: when uploads end; flights.go: writes in flight

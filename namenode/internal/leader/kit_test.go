@@ -211,16 +211,16 @@ type dataNode struct {
 	id   dfs.NodeID
 	stop context.CancelFunc
 
-	mu     sync.Mutex
-	held   []dfs.ChunkID  // in order
-	says   fsm.NodeReport // but for what it holds
-	idle   bool           // it does not do as it is told
-	orders []protocol.Order
-	toldAt []time.Time // of each order
+	mu       sync.Mutex
+	held     []dfs.ChunkID  // in order
+	says     fsm.NodeReport // but for what it holds
+	idle     bool           // it does not do as it is told
+	commands []protocol.Command
+	toldAt   []time.Time // of each order
 
 	refuses  string // the status with which it answers in place of obeying; "" for none
 	received uint64
-	results  []protocol.OrderResult
+	results  []protocol.CommandResult
 }
 
 // change changes what a DataNode says of itself.
@@ -241,10 +241,10 @@ func (n *dataNode) rest() {
 }
 
 // told returns what a DataNode was told to do.
-func (n *dataNode) told() []protocol.Order {
+func (n *dataNode) told() []protocol.Command {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Clone(n.orders)
+	return slices.Clone(n.commands)
 }
 
 // until waits for something, and fails when it is not so in time.
@@ -314,29 +314,29 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	if l.refills {
 		l.Repair.Refill()
 	}
-	n.obey(l.Orders(ctx, report.Node, report.Incarnation))
+	n.obey(l.Commands(ctx, report.Node, report.Incarnation))
 }
 
-func (n *dataNode) obey(orders []protocol.Order) {
+func (n *dataNode) obey(commands []protocol.Command) {
 	n.mu.Lock()
-	n.orders = append(n.orders, orders...)
+	n.commands = append(n.commands, commands...)
 	idle := n.idle || n.refuses != ""
-	for _, order := range orders {
-		n.received, n.toldAt = order.ID, append(n.toldAt, time.Now())
+	for _, command := range commands {
+		n.received, n.toldAt = command.ID, append(n.toldAt, time.Now())
 		if !n.idle {
-			n.results = append(n.results, protocol.OrderResult{ID: order.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
+			n.results = append(n.results, protocol.CommandResult{ID: command.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
 		}
 	}
 	n.mu.Unlock()
-	for _, order := range orders {
+	for _, command := range commands {
 		switch {
 		case idle:
-		case order.Kind == protocol.OrderCopy:
-			n.hold(order.Chunk)
-		case order.Kind == protocol.OrderTrim:
-			n.drop(order.Chunk)
-		case order.Kind == protocol.OrderDelete:
-			n.drop(order.Chunks...)
+		case command.Kind == protocol.CommandCopy:
+			n.hold(command.Chunk)
+		case command.Kind == protocol.CommandTrim:
+			n.drop(command.Chunk)
+		case command.Kind == protocol.CommandDelete:
+			n.drop(command.Chunks...)
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 const (
 	reclaimInterval = time.Second
-	reclaimShare    = 10                                               // a round takes at most one part in so many of the time
-	reclaimLook     = 50_000                                           // pieces of garbage, and orphans, looked at in a round
-	reclaimOrders   = dfs.MaxChunksPerReport / protocol.MaxOrderChunks // for small chunks, under way on a node: one heartbeat reports them
+	reclaimShare    = 10                                                 // a round takes at most one part in so many of the time
+	reclaimLook     = 50_000                                             // pieces of garbage, and orphans, looked at in a round
+	reclaimCommands = dfs.MaxChunksPerReport / protocol.MaxCommandChunks // for small chunks, under way on a node: one heartbeat reports them
 )
 
 // reclaimer finds what no file and no upload uses, and orders it to be deleted.
@@ -37,13 +37,13 @@ func newReclaimer(g *group, held *HeldBack) *reclaimer {
 		group: g, held: held,
 		period: period,
 		grace:  gc.NewGrace(period),
-		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
+		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxCommandChunks, Small: reclaimCommands},
 	}
 }
 
 // round is one of the task.
 func (d *reclaimer) round() {
-	if d.queue.Pending().Count(protocol.OrderDelete) > 0 {
+	if d.queue.Pending().Count(protocol.CommandDelete) > 0 {
 		state := d.Freeze()
 		settle(d.group, state.Nodes(), gc.CheckIn(state))
 	}
@@ -72,7 +72,7 @@ func (d *reclaimer) round() {
 	if d.ReadIndex(d.ctx) != nil {
 		return
 	}
-	d.order(cutoff, d.Freeze())
+	d.issue(cutoff, d.Freeze())
 	d.next = now.Add(reclaimShare * time.Since(now))
 }
 
@@ -106,8 +106,8 @@ func (d *Leader) NoteBackups() {
 	}
 }
 
-// order plans more deletions.
-func (d *reclaimer) order(cutoff uint64, state *fsm.State) {
+// issue plans more deletions.
+func (d *reclaimer) issue(cutoff uint64, state *fsm.State) {
 	d.limits.Census = d.held.counted().census
 	d.limits.Hold = d.held.hold(state, d.held.lastReleased())
 	plan := gc.Plan(state, cutoff, d.queue.Pending(), d.limits, &d.cursor)

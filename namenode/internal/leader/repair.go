@@ -50,7 +50,7 @@ type Repair struct {
 	mu       sync.Mutex     // guards all that follows
 	report   *repair.Report // of the last survey, without what has been solved since
 	refills  refillBudget
-	ordered  struct{ copies, moves, trims int } // since the last survey
+	issued   struct{ copies, moves, trims int } // since the last survey
 	dice     *rand.Rand
 	backlog  repair.Backlog
 	balancer *repair.Balancer
@@ -233,19 +233,19 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().Duration(clusterconfig.DownAfter) {
 		copies := d.backlog.PlanCopies(view, d.config.Copies, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(copies)...)
-		d.ordered.copies += len(copies)
+		d.issued.copies += len(copies)
 		view = d.view()
 	}
 	if trims {
 		planned := d.backlog.PlanTrims(d.trimView(view, now))
 		d.queue.Add(d.running.Now(), repair.TrimCommands(planned)...)
-		d.ordered.trims += len(planned)
+		d.issued.trims += len(planned)
 		view.Pending = d.queue.Pending()
 	}
 	if d.settings().Bool(clusterconfig.Balance) {
 		moves := d.balancer.PlanMoves(d.trimView(view, now), d.config.Moves, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(moves)...)
-		d.ordered.moves += len(moves)
+		d.issued.moves += len(moves)
 		if d.seeking && len(moves) == 0 && d.balancer.Moving() == 0 && d.report.Under+d.report.Draining+d.report.Over == 0 {
 			d.report.Movable, d.futile = nil, now // racks may forbid what fullness asks for
 		}
@@ -276,10 +276,10 @@ func (d *Repair) log(report *repair.Report) {
 	if report.Under == 0 && before.Under > 0 {
 		logger.Info("all chunks have their replicas again")
 	}
-	if o := d.ordered; o.copies+o.moves+o.trims > 0 {
+	if o := d.issued; o.copies+o.moves+o.trims > 0 {
 		logger.Info("replicas are being made, moved or removed", "copies", o.copies, "moves", o.moves, "trims", o.trims,
 			"under_replicated", report.Under, "draining", report.Draining, "misplaced", report.Misplaced, "over_replicated", report.Over)
-		d.ordered.copies, d.ordered.moves, d.ordered.trims = 0, 0, 0
+		d.issued.copies, d.issued.moves, d.issued.trims = 0, 0, 0
 	}
 }
 

@@ -82,9 +82,9 @@ func TestFullTargetIsGivenUp(t *testing.T) {
 				}
 				first.change(change)
 				l.until("another is told to make the copy", 5*time.Second, func() bool { return len(second.told()) > 0 })
-				for _, order := range append(first.told(), second.told()...) {
-					if order.Kind != protocol.OrderCopy || order.Chunk != chunk {
-						t.Errorf("%+v", order)
+				for _, command := range append(first.told(), second.told()...) {
+					if command.Kind != protocol.CommandCopy || command.Chunk != chunk {
+						t.Errorf("%+v", command)
 					}
 				}
 			})
@@ -112,8 +112,8 @@ func TestRefillsAtOnce(t *testing.T) {
 			l.heartbeat(t.Context(), n)
 			l.Repair.Refill()
 			l.heartbeat(t.Context(), n)
-			if orders := n.told(); len(orders) != 2 {
-				t.Errorf("%s has reported its copy and is told %+v", n.id, orders)
+			if commands := n.told(); len(commands) != 2 {
+				t.Errorf("%s has reported its copy and is told %+v", n.id, commands)
 			}
 		}
 	})
@@ -173,8 +173,8 @@ func TestBalanceMovesChunks(t *testing.T) {
 			empty.rest()
 			time.Sleep(30 * time.Second)
 			copies := 0
-			for _, order := range empty.told() {
-				if order.Kind == protocol.OrderCopy {
+			for _, command := range empty.told() {
+				if command.Kind == protocol.CommandCopy {
 					copies++
 				}
 			}
@@ -182,9 +182,9 @@ func TestBalanceMovesChunks(t *testing.T) {
 				t.Errorf("balancing is off: %t; %d copies were ordered, and shown are %+v", off, copies, plans.Copies)
 			}
 			for _, n := range nodes {
-				for _, order := range n.told() {
-					if order.Kind != protocol.OrderTrim {
-						t.Errorf("a full one is told: %+v", order)
+				for _, command := range n.told() {
+					if command.Kind != protocol.CommandTrim {
+						t.Errorf("a full one is told: %+v", command)
 					}
 				}
 			}

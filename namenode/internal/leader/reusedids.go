@@ -14,9 +14,9 @@ import (
 const (
 	compareInterval = 2 * time.Second
 	// comparePeriod is for how long after a restore or recovery each new leader compares the replicas.
-	comparePeriod = 30 * 24 * time.Hour
-	compareBatch  = 1024 // chunks in one request; each may cost the DataNode a disk access
-	compareOrders = 256  // for one DataNode in a round
+	comparePeriod   = 30 * 24 * time.Hour
+	compareBatch    = 1024 // chunks in one request; each may cost the DataNode a disk access
+	compareCommands = 256  // for one DataNode in a round
 )
 
 // comparer finds replicas that hold another chunk than the namespace knows under their ID.
@@ -35,9 +35,9 @@ type verification struct {
 
 func (d *comparer) round() {
 	waiting := make(map[fsm.NodeNum]bool)
-	if d.queue.Pending().Count(protocol.OrderVerify) > 0 {
+	if d.queue.Pending().Count(protocol.CommandVerify) > 0 {
 		state := d.Freeze()
-		settle(d.group, state.Nodes(), func(v *verification, result *protocol.OrderResult) (bool, string) {
+		settle(d.group, state.Nodes(), func(v *verification, result *protocol.CommandResult) (bool, string) {
 			waiting[v.node] = true
 			return result == nil && state.Reported(v.node, v.chunk.ID), ""
 		})
@@ -51,22 +51,22 @@ func (d *comparer) round() {
 		if d.clean[node.Num] || waiting[node.Num] || node.Liveness != fsm.Up || !node.Inventoried {
 			continue
 		}
-		orders, err := d.compare(node)
+		commands, err := d.compare(node)
 		if err != nil {
 			d.logger.Debug("the replicas of a DataNode are compared later", "datanode", node.ID, "error", err)
 			continue
 		}
-		if len(orders) == 0 {
+		if len(commands) == 0 {
 			d.clean[node.Num] = true
 			continue
 		}
-		d.logger.Warn("a DataNode has other content under some chunk IDs, as after a rollback; those replicas are quarantined", "datanode", node.ID, "count", len(orders))
-		d.queue.Add(d.running.Now(), orders...)
+		d.logger.Warn("a DataNode has other content under some chunk IDs, as after a rollback; those replicas are quarantined", "datanode", node.ID, "count", len(commands))
+		d.queue.Add(d.running.Now(), commands...)
 	}
 }
 
 // compare returns orders for the first replicas of a DataNode that differ from the namespace.
-func (d *comparer) compare(node fsm.Node) (orders []commands.Command, _ error) {
+func (d *comparer) compare(node fsm.Node) (cmds []commands.Command, _ error) {
 	state := d.Freeze()
 	var ids []dfs.ChunkID
 	state.ReportedBetween(node.Num, 0, math.MaxInt64, func(id dfs.ChunkID) { ids = append(ids, id) })
@@ -82,11 +82,11 @@ func (d *comparer) compare(node fsm.Node) (orders []commands.Command, _ error) {
 			if !known || !inUse || info.Size == chunk.Size && info.CRC32C == chunk.Checksum {
 				continue
 			}
-			orders = append(orders, commands.Command{Node: node.Num, Kind: protocol.OrderVerify, Work: &verification{node.Num, chunk}})
-			if len(orders) == compareOrders {
-				return orders, nil
+			cmds = append(cmds, commands.Command{Node: node.Num, Kind: protocol.CommandVerify, Work: &verification{node.Num, chunk}})
+			if len(cmds) == compareCommands {
+				return cmds, nil
 			}
 		}
 	}
-	return orders, nil
+	return cmds, nil
 }

@@ -34,9 +34,9 @@ func TestReusedChunkIDs(t *testing.T) {
 			}
 			idle.queue.Add(time.Now(), found...)
 			var got []dfs.ChunkID
-			for _, order := range idle.Orders(t.Context(), node.Num, 1) {
-				if order.Kind == protocol.OrderVerify {
-					got = append(got, order.Chunk)
+			for _, command := range idle.Commands(t.Context(), node.Num, 1) {
+				if command.Kind == protocol.CommandVerify {
+					got = append(got, command.Chunk)
 				}
 			}
 			if slices.Sort(got); !slices.Equal(got, want) {

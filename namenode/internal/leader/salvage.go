@@ -33,17 +33,17 @@ type salvager struct {
 
 // salvage is the work of a command to salvage a chunk.
 type salvage struct {
-	node  fsm.NodeNum
-	order protocol.Order
+	node    fsm.NodeNum
+	command protocol.Command
 }
 
-// build returns an order whose chunk access tokens can be filled in.
-func (s *salvage) build() protocol.Order {
-	order := s.order
-	if order.Stripe != nil {
-		order.Stripe = &protocol.Stripe{Data: order.Stripe.Data, Shards: slices.Clone(order.Stripe.Shards)}
+// build returns a command whose chunk access tokens can be filled in.
+func (s *salvage) build() protocol.Command {
+	command := s.command
+	if command.Stripe != nil {
+		command.Stripe = &protocol.Stripe{Data: command.Stripe.Data, Shards: slices.Clone(command.Stripe.Shards)}
 	}
-	return order
+	return command
 }
 
 type salvageAttempt struct {
@@ -54,10 +54,10 @@ type salvageAttempt struct {
 
 func (d *salvager) round() {
 	now := time.Now()
-	if d.queue.Pending().Count(protocol.OrderSalvage) > 0 {
+	if d.queue.Pending().Count(protocol.CommandSalvage) > 0 {
 		state := d.Freeze()
-		settle(d.group, state.Nodes(), func(s *salvage, result *protocol.OrderResult) (bool, string) {
-			return result == nil && !state.Reported(s.node, s.order.Chunk), ""
+		settle(d.group, state.Nodes(), func(s *salvage, result *protocol.CommandResult) (bool, string) {
+			return result == nil && !state.Reported(s.node, s.command.Chunk), ""
 		})
 	}
 	if report := d.repair.Surveyed(); report == nil || report.Missing == 0 {
@@ -76,19 +76,19 @@ func (d *salvager) round() {
 
 	open := make(map[dfs.ChunkID]bool)
 	for s := range commands.WorkOf[*salvage](d.queue.Pending().Open) {
-		open[s.order.Chunk] = true
+		open[s.command.Chunk] = true
 	}
 	attempts := make(map[dfs.ChunkID]salvageAttempt, len(all))
 	for _, s := range all {
-		id := s.Orders[0].Chunk
+		id := s.Commands[0].Chunk
 		attempt := d.attempts[id]
-		if sources := sourcesOf(s.Orders); sources != attempt.sources {
+		if sources := sourcesOf(s.Commands); sources != attempt.sources {
 			attempt = salvageAttempt{sources: sources}
 		}
-		target := s.Targets[attempt.count/len(s.Orders)%len(s.Targets)]
+		target := s.Targets[attempt.count/len(s.Commands)%len(s.Targets)]
 		if !now.Before(attempt.again) && !open[id] && len(open) < salvageBatch {
-			work := &salvage{target, s.Orders[attempt.count%len(s.Orders)]}
-			d.queue.Add(d.running.Now(), commands.Command{Node: target, Kind: protocol.OrderSalvage, Work: work})
+			work := &salvage{target, s.Commands[attempt.count%len(s.Commands)]}
+			d.queue.Add(d.running.Now(), commands.Command{Node: target, Kind: protocol.CommandSalvage, Work: work})
 			attempt.again = now.Add(min(salvageRetry<<min(attempt.count, 16), maxSalvageRetry))
 			attempt.count++
 			open[id] = true
@@ -99,12 +99,12 @@ func (d *salvager) round() {
 }
 
 // sourcesOf names what orders read, so that a new source is tried at once.
-func sourcesOf(orders []protocol.Order) string {
+func sourcesOf(commands []protocol.Command) string {
 	var holders []dfs.NodeID
-	for _, order := range orders {
-		targets := slices.Clone(order.Sources)
-		if order.Stripe != nil {
-			for _, shard := range order.Stripe.Shards {
+	for _, command := range commands {
+		targets := slices.Clone(command.Sources)
+		if command.Stripe != nil {
+			for _, shard := range command.Stripe.Shards {
 				targets = append(targets, shard.Holders...)
 			}
 		}
@@ -113,5 +113,5 @@ func sourcesOf(orders []protocol.Order) string {
 		}
 	}
 	slices.Sort(holders)
-	return fmt.Sprint(orders[0].Twin, holders)
+	return fmt.Sprint(commands[0].Twin, holders)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// noteKeptOut follows which servers say that they are kept out. An order to readmit one ends when it
+// noteKeptOut follows which servers say that they are kept out. A command to readmit one ends when it
 // has become a spare.
 func (k *Votes) noteKeptOut(servers []health.ServerStatus) {
 	before := k.keptOut

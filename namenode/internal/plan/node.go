@@ -26,7 +26,7 @@ type Node struct {
 	Failing      bool  // it runs, and none of them works
 	Disks        int   // that work; 0 if that is not known
 	EmptiestDisk int64 // free bytes of the one that has the most; 0 for a single disk, or if that is not known
-	Reserve      int64 // bytes beyond Free that a command with protocol.Order.Reserve may take
+	Reserve      int64 // bytes beyond Free that a command with protocol.Command.Reserve may take
 
 	// Its space, in bytes:
 	Usable        int64 // Free, less what was committed since its last report

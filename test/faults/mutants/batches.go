@@ -15,7 +15,7 @@ func ofBatches() []Mutant {
 			cut{"batch-replaces-a-chunk", "held || c.claims", "held && c.claims"},
 		),
 		in("datanode/internal/maintenance/trim.go", "datanode/internal/maintenance", "TestEachTrimOfABatchIsConfirmed", "held: false",
-			cut{"one-confirmation-for-a-batch", "!slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Order)))", "len(v.held) == 0"},
+			cut{"one-confirmation-for-a-batch", "!slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Command)))", "len(v.held) == 0"},
 			cut{"batch-of-trims-without-fence", "one.err = one.fence()", "one.err = nil"},
 		),
 		in("datanode/internal/maintenance/fetchbatch.go", "datanode/internal/maintenance", "TestSmallChunksAreCopiedTogether", "is held as",

@@ -220,7 +220,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "orders-of-any-term",
 			Edits: []Edit{
-				{File: "datanode/internal/maintenance/order.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
+				{File: "datanode/internal/maintenance/command.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
 				{File: "datanode/heartbeat.go", Old: "era.Before(h.era)", New: "era.Before(h.era) && h.era.Term == 0"},
 				{File: "datanode/chunkstore/identity.go", Old: "case next.Before(raised.Era()):", New: "case next.Before(raised.Era()) && raised.Term == 0:"},
 			},

@@ -2,18 +2,18 @@ package mutants
 
 // ofPairs are bugs that leave two shards of a stripe on one disk.
 func ofPairs() []Mutant {
-	const store, orders, planner = "datanode/chunkstore", "datanode/internal/maintenance", "namenode/internal/plan/striping"
+	const store, commands, planner = "datanode/chunkstore", "datanode/internal/maintenance", "namenode/internal/plan/striping"
 	return []Mutant{
 		{
 			Name:    "trim-without-separation",
-			Edits:   []Edit{{File: orders + "/stripes.go", Old: "if partner != 0 && !reply.Apart {", New: "if false {"}},
-			Package: orders, Scenario: "TestNoReplicaGoesBeforeEachPairIsOnTwoDisks", Symptom: `--- FAIL: TestNoReplicaGoesBeforeEachPairIsOnTwoDisks`,
+			Edits:   []Edit{{File: commands + "/stripes.go", Old: "if partner != 0 && !reply.Apart {", New: "if false {"}},
+			Package: commands, Scenario: "TestNoReplicaGoesBeforeEachPairIsOnTwoDisks", Symptom: `--- FAIL: TestNoReplicaGoesBeforeEachPairIsOnTwoDisks`,
 		},
 		{
 			Name: "replacement-without-separation",
 			Edits: []Edit{
 				{File: store + "/pairs.go", Old: "if partner == 0 || s.gathers(size) {", New: "if partner == 0 || size > 0 {"}, // new parity goes to any disk
-				{File: orders + "/stripes.go", Old: "err = c.separatePairs(ctx, o)", New: "err = nil"},
+				{File: commands + "/stripes.go", Old: "err = c.separatePairs(ctx, o)", New: "err = nil"},
 			},
 			Package: "cmd/internal/simulation", Scenario: "TestSimulation", Flags: []string{"-pairs", "-only=share stripes", "-servers=3", "-rounds=1", "-seed=2"},
 			Symptom: `the status is HEALTHY with a margin of`,

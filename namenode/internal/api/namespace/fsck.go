@@ -238,7 +238,7 @@ func (d *describer) trimming(p *repair.Problem) string {
 		return "waiting until the copy to " + names + " is done"
 	case repair.Silent:
 		return "waiting for " + names + ", which is unresponsive"
-	case repair.NoOrders:
+	case repair.NoCommands:
 		return "waiting for " + names + ", which accepts no commands: it sends only short-form heartbeats"
 	case repair.NoInventory:
 		return "waiting for the inventory of " + names

@@ -96,17 +96,17 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 		// A drain that lacks room has the others confirm their replicas, as a trim does.
 		response.Nodes = c.AccessTokens.Targets(response.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
 	}
-	response.Orders = l.Orders(c.Context(), num, request.Incarnation)
-	for i := range response.Orders {
-		order := &response.Orders[i]
-		read := order.Chunk
-		if order.Twin != nil {
-			read = order.Twin.ID
+	response.Commands = l.Commands(c.Context(), num, request.Incarnation)
+	for i := range response.Commands {
+		command := &response.Commands[i]
+		read := command.Chunk
+		if command.Twin != nil {
+			read = command.Twin.ID
 		}
-		order.Sources = c.AccessTokens.Targets(order.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
-		order.Keepers = c.AccessTokens.Targets(order.Keepers, accesstoken.Scope{Operation: accesstoken.Stat})
-		if order.Stripe != nil {
-			signStripe(c.AccessTokens, order.Kind, order.Stripe)
+		command.Sources = c.AccessTokens.Targets(command.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
+		command.Keepers = c.AccessTokens.Targets(command.Keepers, accesstoken.Scope{Operation: accesstoken.Stat})
+		if command.Stripe != nil {
+			signStripe(c.AccessTokens, command.Kind, command.Stripe)
 		}
 	}
 	return api.OK(response), nil

@@ -18,9 +18,9 @@ func signStripe(accessTokens *accesstoken.Mint, kind string, stripe *protocol.St
 		shard := &stripe.Shards[i]
 		scope := accesstoken.Scope{Operation: accesstoken.Read, Chunk: shard.ID}
 		switch {
-		case kind == protocol.OrderTrimShards:
+		case kind == protocol.CommandTrimShards:
 			scope = accesstoken.Scope{Operation: accesstoken.Stat}
-		case kind == protocol.OrderEncode && i >= stripe.Data:
+		case kind == protocol.CommandEncode && i >= stripe.Data:
 			scope = accesstoken.Scope{Operation: accesstoken.Write, Chunk: shard.ID, MaxSize: shard.Size}
 		}
 		shard.Holders = accessTokens.Targets(shard.Holders, scope)
@@ -56,7 +56,7 @@ func (t *Table) findStripe(c *api.Request) (api.Reply, error) {
 	if layout == nil {
 		return api.Reply{}, dfs.Errorf(dfs.NotFound, "chunk %s is not on this DataNode", request.Chunk)
 	}
-	signStripe(c.AccessTokens, protocol.OrderReconstruct, layout)
+	signStripe(c.AccessTokens, protocol.CommandReconstruct, layout)
 	return api.OK(layout), nil
 }
 

@@ -51,15 +51,15 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 }
 
 // resultsIn returns a function that finds the result of a command, or nil.
-func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.OrderResult {
+func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.CommandResult {
 	if heartbeat.Commands != nil {
-		byID := make(map[uint64]*protocol.OrderResult, len(heartbeat.Commands.Results))
+		byID := make(map[uint64]*protocol.CommandResult, len(heartbeat.Commands.Results))
 		for i := range heartbeat.Commands.Results {
 			byID[heartbeat.Commands.Results[i].ID] = &heartbeat.Commands.Results[i]
 		}
-		return func(e *entry) *protocol.OrderResult { return byID[e.id] }
+		return func(e *entry) *protocol.CommandResult { return byID[e.id] }
 	}
-	byName := make(map[name]*protocol.OrderResult, len(heartbeat.Stripes))
+	byName := make(map[name]*protocol.CommandResult, len(heartbeat.Stripes))
 	for _, result := range heartbeat.Stripes {
 		result.Status = protocol.ResultDone
 		if result.Error != "" {
@@ -67,10 +67,10 @@ func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.Orde
 		}
 		byName[name{result.Kind, result.Stripe, result.Chunk}] = &result
 	}
-	return func(e *entry) *protocol.OrderResult { return byName[e.name] }
+	return func(e *entry) *protocol.CommandResult { return byName[e.name] }
 }
 
-func (e *entry) respond(now time.Time, result *protocol.OrderResult) {
+func (e *entry) respond(now time.Time, result *protocol.CommandResult) {
 	switch result.Status {
 	case protocol.ResultDone:
 		e.state, e.result, e.deadline = done, result, now.Add(Timeout)
@@ -94,7 +94,7 @@ func (q *Queue) due(e *entry, now time.Time, num fsm.NodeNum) bool {
 
 // Take returns the commands for the response to a heartbeat, oldest first. The caller has made sure
 // that it still leads. A command for which build returns false goes on waiting.
-func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build func(*Command) (protocol.Order, bool)) (orders []protocol.Order) {
+func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build func(*Command) (protocol.Command, bool)) (commands []protocol.Command) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	var taken []*entry
@@ -102,31 +102,31 @@ func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build f
 		if !q.due(e, now, num) {
 			continue
 		}
-		order, ok := build(&e.Command)
+		command, ok := build(&e.Command)
 		if !ok {
 			continue
 		}
 		q.lastID++
-		order.ID = q.lastID
-		e.send(now, &order, incarnation)
-		orders, taken = append(orders, order), append(taken, e)
+		command.ID = q.lastID
+		e.send(now, &command, incarnation)
+		commands, taken = append(commands, command), append(taken, e)
 	}
 	for _, e := range taken {
 		e.receipt = q.lastID
 	}
-	return orders
+	return commands
 }
 
-func (e *entry) send(now time.Time, order *protocol.Order, incarnation uint64) {
+func (e *entry) send(now time.Time, command *protocol.Command, incarnation uint64) {
 	if e.id == 0 {
 		e.deadline = now.Add(Timeout)
 	}
-	e.state, e.id, e.incarnation = sent, order.ID, incarnation
-	e.name = name{kind: order.Kind, chunk: order.Chunk}
-	if order.Stripe != nil {
-		e.name.stripe = order.Stripe.ID()
+	e.state, e.id, e.incarnation = sent, command.ID, incarnation
+	e.name = name{kind: command.Kind, chunk: command.Chunk}
+	if command.Stripe != nil {
+		e.name.stripe = command.Stripe.ID()
 	}
-	if e.trims() || e.Kind == protocol.OrderDelete {
+	if e.trims() || e.Kind == protocol.CommandDelete {
 		e.earlier, e.expires = e.expires, now.Add(trimVoid)
 	}
 }

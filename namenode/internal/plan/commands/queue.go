@@ -18,13 +18,13 @@ const (
 	// Timeout is how long a command may go without progress.
 	Timeout = time.Minute
 	// trimVoid is how long after its delivery a DataNode may carry out a trim or a delete.
-	trimVoid = protocol.OrderLifetime + 5*time.Second
+	trimVoid = protocol.CommandLifetime + 5*time.Second
 )
 
 // Command is something for a DataNode to do. It never changes.
 type Command struct {
 	Node  fsm.NodeNum
-	Kind  string        // as in protocol.Order
+	Kind  string        // as in protocol.Command
 	Adds  int64         // bytes that it takes of the DataNode's free space, unless its planner has reserved them
 	Trims []dfs.ChunkID // chunks in use whose replicas it removes
 	Work  any           // what its planner knows of it; the type tells the planner
@@ -48,9 +48,9 @@ type entry struct {
 	state    state
 	next     time.Time
 	deadline time.Time
-	retried  bool                  // after a failure
-	reason   string                // of the last failure
-	result   *protocol.OrderResult // nil unless it is done
+	retried  bool                    // after a failure
+	reason   string                  // of the last failure
+	result   *protocol.CommandResult // nil unless it is done
 
 	// Of the last delivery:
 	id          uint64    // 0 before the first
@@ -106,7 +106,7 @@ func (q *Queue) Add(now time.Time, list ...Command) {
 
 // Check tells whether work is still needed, and if so, why it cannot succeed; "" if it can. The
 // result is nil unless the DataNode has said that the command is done.
-type Check[W any] func(work W, result *protocol.OrderResult) (needed bool, obstacle string)
+type Check[W any] func(work W, result *protocol.CommandResult) (needed bool, obstacle string)
 
 // Failure is work that has failed for good.
 type Failure[W any] struct {
@@ -145,7 +145,7 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 		case e.state == failed && !now.Before(e.next):
 			failures = append(failures, Failure[W]{work, e.Node, e.Kind, e.reason})
 			e.state = closed
-			if e.Kind == protocol.OrderCopy {
+			if e.Kind == protocol.CommandCopy {
 				e.next = now.Add(Timeout)
 			}
 		}

@@ -23,14 +23,14 @@ type bed struct {
 	received uint64
 	needless map[dfs.ChunkID]bool
 	failures []Failure[dfs.ChunkID]
-	results  map[dfs.ChunkID]*protocol.OrderResult // that the planner was shown
+	results  map[dfs.ChunkID]*protocol.CommandResult // that the planner was shown
 }
 
 func newLeader() *bed {
 	now := time.Unix(1000, 0)
 	return &bed{
 		Queue: New(now), now: now, node: fsm.Node{Num: 1, Incarnation: 1, Inventoried: true},
-		needless: make(map[dfs.ChunkID]bool), results: make(map[dfs.ChunkID]*protocol.OrderResult),
+		needless: make(map[dfs.ChunkID]bool), results: make(map[dfs.ChunkID]*protocol.CommandResult),
 	}
 }
 
@@ -46,7 +46,7 @@ func newBed() *bed {
 func (b *bed) add(kind string, ids ...dfs.ChunkID) {
 	for _, id := range ids {
 		c := Command{Node: 1, Kind: kind, Adds: 10, Work: id}
-		if kind == protocol.OrderTrim {
+		if kind == protocol.CommandTrim {
 			c.Adds, c.Trims = 0, []dfs.ChunkID{id}
 		}
 		b.Add(b.now, c)
@@ -56,14 +56,14 @@ func (b *bed) add(kind string, ids ...dfs.ChunkID) {
 // wait lets time pass without a heartbeat, and has the planner look.
 func (b *bed) wait(d time.Duration) {
 	b.now = b.now.Add(d)
-	b.failures = append(b.failures, Settle(b.Queue, b.now, []fsm.Node{b.node}, func(id dfs.ChunkID, result *protocol.OrderResult) (bool, string) {
+	b.failures = append(b.failures, Settle(b.Queue, b.now, []fsm.Node{b.node}, func(id dfs.ChunkID, result *protocol.CommandResult) (bool, string) {
 		b.results[id] = result
 		return !b.needless[id], ""
 	})...)
 }
 
 // lostBeat is a heartbeat whose response does not arrive.
-func (b *bed) lostBeat() []protocol.Order {
+func (b *bed) lostBeat() []protocol.Command {
 	b.now = b.now.Add(beat)
 	heartbeat := protocol.HeartbeatRequest{Incarnation: b.node.Incarnation, Stripes: b.said.Stripes}
 	if !b.level12 {
@@ -73,23 +73,23 @@ func (b *bed) lostBeat() []protocol.Order {
 	b.said = protocol.HeartbeatRequest{}
 	b.Report(b.now, 1, &heartbeat, true)
 	b.wait(0)
-	return b.Take(b.now, 1, b.node.Incarnation, func(c *Command) (protocol.Order, bool) {
-		return protocol.Order{Kind: c.Kind, Chunk: c.Work.(dfs.ChunkID)}, true
+	return b.Take(b.now, 1, b.node.Incarnation, func(c *Command) (protocol.Command, bool) {
+		return protocol.Command{Kind: c.Kind, Chunk: c.Work.(dfs.ChunkID)}, true
 	})
 }
 
-func (b *bed) beat() []protocol.Order {
-	orders := b.lostBeat()
-	if len(orders) > 0 {
-		b.received = orders[len(orders)-1].ID
+func (b *bed) beat() []protocol.Command {
+	commands := b.lostBeat()
+	if len(commands) > 0 {
+		b.received = commands[len(commands)-1].ID
 	}
-	return orders
+	return commands
 }
 
-func (b *bed) respond(status string, orders ...protocol.Order) {
+func (b *bed) respond(status string, commands ...protocol.Command) {
 	b.said.Commands = new(protocol.CommandReport)
-	for _, o := range orders {
-		b.said.Commands.Results = append(b.said.Commands.Results, protocol.OrderResult{ID: o.ID, Status: status, Error: "why"})
+	for _, o := range commands {
+		b.said.Commands.Results = append(b.said.Commands.Results, protocol.CommandResult{ID: o.ID, Status: status, Error: "why"})
 	}
 }
 
@@ -102,12 +102,12 @@ func (b *bed) run(t *testing.T, status string) (deliveries []time.Duration, end 
 		if b.now.Sub(began) > 2*Timeout {
 			t.Fatalf("no end; deliveries after %v", deliveries)
 		}
-		orders := b.beat()
-		if len(orders) > 0 {
+		commands := b.beat()
+		if len(commands) > 0 {
 			deliveries = append(deliveries, b.now.Sub(began))
 		}
 		if status != "" {
-			b.respond(status, orders...)
+			b.respond(status, commands...)
 		}
 	}
 	return deliveries, b.now.Sub(began)
@@ -121,13 +121,13 @@ func TestRetries(t *testing.T) {
 		deliveries   int
 		gap, end     time.Duration
 	}{
-		"it fails":                  {protocol.OrderCopy, protocol.ResultFailed, false, 2, again, 2 * again},
-		"a trim fails":              {protocol.OrderTrim, protocol.ResultFailed, false, 2, again, 2 * again},
-		"it is busy":                {protocol.OrderCopy, protocol.ResultBusy, false, int(Timeout / again), again, Timeout + beat},
-		"it is done without effect": {protocol.OrderCopy, protocol.ResultDone, false, 1, 0, beat + Timeout + Pause},
-		"it hangs":                  {protocol.OrderCopy, "", false, 1, 0, Timeout + Pause},
-		"level 12 is silent":        {protocol.OrderCopy, "", true, 1, 0, Timeout + Pause},
-		"a delete expires there":    {protocol.OrderDelete, "", true, 2, trimVoid + Pause, 2 * (trimVoid + Pause)},
+		"it fails":                  {protocol.CommandCopy, protocol.ResultFailed, false, 2, again, 2 * again},
+		"a trim fails":              {protocol.CommandTrim, protocol.ResultFailed, false, 2, again, 2 * again},
+		"it is busy":                {protocol.CommandCopy, protocol.ResultBusy, false, int(Timeout / again), again, Timeout + beat},
+		"it is done without effect": {protocol.CommandCopy, protocol.ResultDone, false, 1, 0, beat + Timeout + Pause},
+		"it hangs":                  {protocol.CommandCopy, "", false, 1, 0, Timeout + Pause},
+		"level 12 is silent":        {protocol.CommandCopy, "", true, 1, 0, Timeout + Pause},
+		"a delete expires there":    {protocol.CommandDelete, "", true, 2, trimVoid + Pause, 2 * (trimVoid + Pause)},
 	} {
 		b := newBed()
 		b.level12 = c.level12
@@ -146,11 +146,11 @@ func TestRetries(t *testing.T) {
 
 func TestLostResponse(t *testing.T) {
 	b := newBed()
-	b.add(protocol.OrderEncode, 1)
+	b.add(protocol.CommandEncode, 1)
 	b.beat()
-	b.add(protocol.OrderEncode, 2, 3)
+	b.add(protocol.CommandEncode, 2, 3)
 	lost := b.lostBeat()
-	var again []protocol.Order
+	var again []protocol.Command
 	for range 5 * time.Second / beat {
 		again = append(again, b.beat()...)
 	}
@@ -166,12 +166,12 @@ func TestLostResponse(t *testing.T) {
 func TestResultsOfLevel12(t *testing.T) {
 	b := newBed()
 	b.level12 = true
-	b.add(protocol.OrderAudit, 1, 2, 3)
+	b.add(protocol.CommandAudit, 1, 2, 3)
 	b.beat()
-	b.said.Stripes = []protocol.OrderResult{
-		{Kind: protocol.OrderAudit, Chunk: 1, Apart: true}, {Kind: protocol.OrderAudit, Chunk: 2, Error: "why"}, {Kind: protocol.OrderEncode, Chunk: 3},
+	b.said.Stripes = []protocol.CommandResult{
+		{Kind: protocol.CommandAudit, Chunk: 1, Apart: true}, {Kind: protocol.CommandAudit, Chunk: 2, Error: "why"}, {Kind: protocol.CommandEncode, Chunk: 3},
 	}
-	var again []protocol.Order
+	var again []protocol.Command
 	for range 5 * time.Second / beat {
 		again = append(again, b.beat()...)
 	}
@@ -185,11 +185,11 @@ func TestDeadlineFollowsProgress(t *testing.T) {
 	for _, level12 := range []bool{false, true} {
 		b := newBed()
 		b.level12 = level12
-		b.add(protocol.OrderCopy, 1, 2, 3, 4)
-		for _, order := range b.beat()[1:] {
+		b.add(protocol.CommandCopy, 1, 2, 3, 4)
+		for _, command := range b.beat()[1:] {
 			b.wait(Timeout * 5 / 6)
-			b.respond(protocol.ResultDone, order)
-			b.needless[order.Chunk] = true
+			b.respond(protocol.ResultDone, command)
+			b.needless[command.Chunk] = true
 			b.beat()
 		}
 		if p := b.Pending(); len(b.failures) != 1 || b.failures[0].Work != 1 || len(p.Open) > 0 || len(p.Abandoned) != 1 {
@@ -203,11 +203,11 @@ func TestDeadlineFollowsProgress(t *testing.T) {
 
 func TestWhatIsInFlight(t *testing.T) {
 	b := newBed()
-	b.add(protocol.OrderCopy, 1, 2)
+	b.add(protocol.CommandCopy, 1, 2)
 	before := b.Pending()
 	b.needless[1] = true
-	if orders := b.beat(); len(orders) != 1 || b.Pending().Incoming[1] != 10 || b.Pending().Count(protocol.OrderCopy) != 1 {
-		t.Errorf("%+v are sent, and pending is %+v", orders, b.Pending())
+	if commands := b.beat(); len(commands) != 1 || b.Pending().Incoming[1] != 10 || b.Pending().Count(protocol.CommandCopy) != 1 {
+		t.Errorf("%+v are sent, and pending is %+v", commands, b.Pending())
 	}
 	if before.Incoming[1] != 20 || len(before.Open) != 2 {
 		t.Errorf("an earlier Pending has changed: %+v", before)
@@ -259,7 +259,7 @@ func TestTrimStaysPending(t *testing.T) {
 		},
 	} {
 		b := newBed()
-		b.add(protocol.OrderTrim, 7)
+		b.add(protocol.CommandTrim, 7)
 		c.happens(b)
 		b.needless[7] = true
 		if c.still(b); !slices.Equal(b.Pending().Trimmed(7), []fsm.NodeNum{1}) || len(b.Pending().Open) > 0 {
@@ -275,7 +275,7 @@ func TestNewLeaderWaitsForEarlierTrims(t *testing.T) {
 	for fenced, want := range map[bool]time.Duration{true: Pause + 2*beat, false: trimVoid + beat} {
 		b := newLeader()
 		began := b.now
-		b.add(protocol.OrderTrim, 1)
+		b.add(protocol.CommandTrim, 1)
 		for !b.Waiting(b.now, 1) && b.now.Sub(began) < Timeout {
 			b.now = b.now.Add(beat)
 			b.Report(b.now, 1, &protocol.HeartbeatRequest{Incarnation: 1}, fenced)

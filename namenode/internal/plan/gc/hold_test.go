@@ -31,66 +31,66 @@ func TestGarbageIsHeldBack(t *testing.T) {
 		w.disks[node].used = int64(timesFree * (1 << 39))
 		w.report(node, nil, nil)
 	}
-	for name, then := range map[string]func(*world, []dfs.ChunkID) orders{
-		"for the newest backup, however old": func(w *world, _ []dfs.ChunkID) orders {
+	for name, then := range map[string]func(*world, []dfs.ChunkID) cmds{
+		"for the newest backup, however old": func(w *world, _ []dfs.ChunkID) cmds {
 			w.pass(30 * overADay)
 			return nil
 		},
-		"for an old backup while the next is only begun": func(w *world, _ []dfs.ChunkID) orders {
+		"for an old backup while the next is only begun": func(w *world, _ []dfs.ChunkID) cmds {
 			w.pass(overADay)
 			w.Apply(&fsm.NoteBackups{Begun: w.Index})
 			return nil
 		},
-		"for a backup of the last day": func(w *world, _ []dfs.ChunkID) orders {
+		"for a backup of the last day": func(w *world, _ []dfs.ChunkID) cmds {
 			w.backUp()
 			w.pass(storage.GarbageHold - time.Minute)
 			return nil
 		},
-		"not for an older one": func(w *world, ids []dfs.ChunkID) orders {
+		"not for an older one": func(w *world, ids []dfs.ChunkID) cmds {
 			w.backUp()
 			w.pass(overADay)
-			return orders{1: ids, 2: ids}
+			return cmds{1: ids, 2: ids}
 		},
-		"not what is newer than the backup": func(w *world, _ []dfs.ChunkID) orders {
+		"not what is newer than the backup": func(w *world, _ []dfs.ChunkID) cmds {
 			ids := w.write("/new", 3)
 			w.remove("/new")
-			return orders{1: ids, 2: ids}
+			return cmds{1: ids, 2: ids}
 		},
-		"anew when the clock is set": func(w *world, _ []dfs.ChunkID) orders {
+		"anew when the clock is set": func(w *world, _ []dfs.ChunkID) cmds {
 			w.backUp()
 			w.Time = w.Time.AddDate(1, 0, 0)
 			w.Apply(&fsm.SetClock{})
 			return nil
 		},
-		"not on a node that drains": func(w *world, ids []dfs.ChunkID) orders {
+		"not on a node that drains": func(w *world, ids []dfs.ChunkID) cmds {
 			w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
-			return orders{1: ids}
+			return cmds{1: ids}
 		},
-		"for the newest backup down to a fifth of the space": func(w *world, ids []dfs.ChunkID) orders {
+		"for the newest backup down to a fifth of the space": func(w *world, ids []dfs.ChunkID) cmds {
 			fill(w, 1, 3.5)
 			fill(w, 2, 4.5)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"for an older backup likewise": func(w *world, ids []dfs.ChunkID) orders {
+		"for an older backup likewise": func(w *world, ids []dfs.ChunkID) cmds {
 			w.backUp()
 			fill(w, 1, 3.5)
 			fill(w, 2, 4.5)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"for the newest backup, although older ones have filled the node": func(w *world, older []dfs.ChunkID) orders {
+		"for the newest backup, although older ones have filled the node": func(w *world, older []dfs.ChunkID) cmds {
 			w.write("/next", 5)
 			w.backUp()
 			w.remove("/next")
 			w.disks[1].used = 4<<39 + 1 // a fifth is free without the older garbage
 			w.report(1, nil, nil)
-			return orders{1: older}
+			return cmds{1: older}
 		},
-		"although scratch files have filled the node": func(w *world, _ []dfs.ChunkID) orders {
+		"although scratch files have filled the node": func(w *world, _ []dfs.ChunkID) cmds {
 			scratch := w.write("/scratch", 3)
 			w.remove("/scratch")
 			w.disks[1].used = 4<<39 + 1 // a fifth is free once they are gone
 			w.report(1, nil, nil)
-			return orders{1: scratch, 2: scratch}
+			return cmds{1: scratch, 2: scratch}
 		},
 	} {
 		for _, level := range []uint64{dfs.HoldLevel, fsm.MaxLevel} {
@@ -124,7 +124,7 @@ func TestScratchFilesSinceTheCensusCostABackupNothing(t *testing.T) {
 	w.remove("/scratch")
 	w.disks[1].used = 4<<39 + 1 // a fifth is free once they are gone
 	w.report(1, nil, nil)
-	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), orders{1: scratch, 2: scratch})
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), cmds{1: scratch, 2: scratch})
 }
 
 func TestANodeThatHasRecoveredSinceTheCensusKeepsItsGarbage(t *testing.T) {
@@ -260,7 +260,7 @@ func TestADownloadGivesWayToTheNewestBackup(t *testing.T) {
 	limits.Hold = w.forBackups()
 	limits.Hold.ForDownloads = downloaded(read)
 	limits.Census = limits.Hold.Count(w.Freeze())
-	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), orders{1: read})
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), cmds{1: read})
 }
 
 // Files come and go between backups. The model keeps what each

@@ -124,9 +124,9 @@ func (w *world) plan() map[fsm.NodeNum][]dfs.ChunkID {
 
 func wide() Limits { return Limits{Look: 1 << 30, PerNode: 1 << 30} }
 
-func byNode(orders []Order) map[fsm.NodeNum][]dfs.ChunkID {
+func byNode(commands []Command) map[fsm.NodeNum][]dfs.ChunkID {
 	found := make(map[fsm.NodeNum][]dfs.ChunkID)
-	for _, o := range orders {
+	for _, o := range commands {
 		found[o.Node] = o.Chunks
 	}
 	return found
@@ -135,8 +135,8 @@ func byNode(orders []Order) map[fsm.NodeNum][]dfs.ChunkID {
 // take returns what a node is told to delete.
 func (w *world) take(queue *commands.Queue, now time.Time, num fsm.NodeNum) (ids []dfs.ChunkID) {
 	state := w.Freeze()
-	for _, order := range queue.Take(now, num, 1, func(c *commands.Command) (protocol.Order, bool) { return c.Work.(*Order).Build(state) }) {
-		ids = append(ids, order.Chunks...)
+	for _, command := range queue.Take(now, num, 1, func(c *commands.Command) (protocol.Command, bool) { return c.Work.(*Command).Build(state) }) {
+		ids = append(ids, command.Chunks...)
 	}
 	return ids
 }

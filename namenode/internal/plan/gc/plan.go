@@ -34,19 +34,19 @@ type Cursor struct {
 // of garbage, and orphans, that are such since the log index cutoff or longer.
 // A node is told only what it has itself reported to hold, and only while its
 // reports and the state agree. The state must not change meanwhile.
-func Plan(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits, cursor *Cursor) []Order {
+func Plan(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits, cursor *Cursor) []Command {
 	p := newPlanner(s, cutoff, pending, limits)
 	p.look = limits.Look
 	p.lookAtGarbage(cursor)
 	p.look = limits.Look // neither keeps the other waiting
 	p.lookAtOrphans(cursor)
-	var orders []Order
+	var commands []Command
 	for _, num := range p.nodes {
 		if len(p.planned[num]) > 0 {
-			orders = append(orders, Order{num, p.planned[num]})
+			commands = append(commands, Command{num, p.planned[num]})
 		}
 	}
-	return orders
+	return commands
 }
 
 type replica struct {
@@ -57,7 +57,7 @@ type replica struct {
 type planner struct {
 	state   *fsm.State
 	cutoff  uint64
-	ordered map[replica]bool // to be deleted already
+	issued  map[replica]bool // to be deleted already
 	look    int
 	whole   int                 // the cost of a deletion; that of a small chunk is 1
 	nodes   []fsm.NodeNum       // that can be told anything, in order
@@ -71,7 +71,7 @@ type planner struct {
 
 func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits) *planner {
 	p := &planner{
-		state: s, cutoff: cutoff, ordered: make(map[replica]bool), hold: limits.Hold, whole: max(1, limits.Small),
+		state: s, cutoff: cutoff, issued: make(map[replica]bool), hold: limits.Hold, whole: max(1, limits.Small),
 		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), affords: make(map[fsm.NodeNum]priority),
 	}
 	census := limits.Census
@@ -79,9 +79,9 @@ func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits L
 		census = &Census{hold: limits.Hold}
 	}
 	underWay := make(map[fsm.NodeNum]int) // their cost
-	for o := range commands.WorkOf[*Order](pending.Open) {
+	for o := range commands.WorkOf[*Command](pending.Open) {
 		for _, id := range o.left(s) {
-			p.ordered[replica{o.Node, id}] = true
+			p.issued[replica{o.Node, id}] = true
 			underWay[o.Node] += p.cost(id)
 		}
 	}
@@ -168,7 +168,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 
 // delete plans one deletion, if the node may be told to and has room for it.
 func (p *planner) delete(num fsm.NodeNum, id dfs.ChunkID) {
-	if p.room[num] == 0 || p.ordered[replica{num, id}] || !p.state.Reported(num, id) {
+	if p.room[num] == 0 || p.issued[replica{num, id}] || !p.state.Reported(num, id) {
 		return
 	}
 	p.planned[num] = append(p.planned[num], id)

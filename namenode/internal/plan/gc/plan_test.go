@@ -12,9 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
 )
 
-type orders = map[fsm.NodeNum][]dfs.ChunkID
+type cmds = map[fsm.NodeNum][]dfs.ChunkID
 
-func wantPlan(t *testing.T, got, want orders) {
+func wantPlan(t *testing.T, got, want cmds) {
 	t.Helper()
 	if !maps.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("planned %v; want %v", got, want)
@@ -24,92 +24,92 @@ func wantPlan(t *testing.T, got, want orders) {
 // TestPlan has a case for each trap: what must not be deleted, and why it
 // could be taken for garbage.
 func TestPlan(t *testing.T) {
-	tests := map[string]func(*world) orders{
-		"a deleted file": func(w *world) orders {
+	tests := map[string]func(*world) cmds{
+		"a deleted file": func(w *world) cmds {
 			ids := w.write("/f", 3)
 			w.write("/kept", 3)
 			w.remove("/f")
-			return orders{1: ids, 2: ids}
+			return cmds{1: ids, 2: ids}
 		},
-		"a file in use": func(w *world) orders {
+		"a file in use": func(w *world) cmds {
 			w.write("/f", 3)
 			return nil
 		},
-		"a renamed file": func(w *world) orders {
+		"a renamed file": func(w *world) cmds {
 			w.write("/f", 1)
 			w.Apply(&fsm.Rename{From: w.path("/f"), To: w.path("/g")})
 			return nil
 		},
-		"an upload in flight, its chunks reported": func(w *world) orders {
+		"an upload in flight, its chunks reported": func(w *world) cmds {
 			_, ids := w.begin("/f", 3)
 			w.report(1, ids, nil)
 			return nil
 		},
-		"an upload half committed": func(w *world) orders {
+		"an upload half committed": func(w *world) cmds {
 			upload, ids := w.begin("/f", 3)
 			w.report(1, ids, nil)
 			w.Apply(&fsm.Commit{Upload: upload, Chunks: []fsm.StoredChunk{{ID: ids[0], Size: 1, Nodes: []fsm.NodeNum{1, 2}}}})
 			return nil
 		},
-		"an upload given up": func(w *world) orders {
+		"an upload given up": func(w *world) cmds {
 			upload, ids := w.begin("/f", 3)
 			w.report(1, ids[:2], nil)
 			w.Apply(&fsm.AbortUpload{Upload: upload})
-			return orders{1: ids[:2]}
+			return cmds{1: ids[:2]}
 		},
-		"a chunk that arrives after its upload was given up": func(w *world) orders {
+		"a chunk that arrives after its upload was given up": func(w *world) cmds {
 			upload, ids := w.begin("/f", 3)
 			w.Apply(&fsm.AbortUpload{Upload: upload})
 			w.report(2, ids[1:], nil)
-			return orders{2: ids[1:]}
+			return cmds{2: ids[1:]}
 		},
-		"an unconfirmed replica, which may still be on its way": func(w *world) orders {
+		"an unconfirmed replica, which may still be on its way": func(w *world) cmds {
 			upload, ids := w.begin("/f", 2)
 			w.report(1, ids, nil)
 			w.commit(upload, ids)
 			w.remove("/f")
-			return orders{1: ids}
+			return cmds{1: ids}
 		},
-		"a replica that is there no more": func(w *world) orders {
+		"a replica that is there no more": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.report(1, nil, ids)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"a returning node before its inventory": func(w *world) orders {
+		"a returning node before its inventory": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.report(1, []dfs.ChunkID{50}, nil)
 			w.remove("/f")
 			w.restart(1)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"a returning node after its inventory": func(w *world) orders {
+		"a returning node after its inventory": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.restart(1)
 			w.report(1, nil, nil) // its digest proves it
-			return orders{1: ids, 2: ids}
+			return cmds{1: ids, 2: ids}
 		},
-		"a node whose reports do not add up": func(w *world) orders {
+		"a node whose reports do not add up": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.disks[1].chunks[77] = true // which it has not reported
 			w.report(1, nil, nil)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"a suspect node": func(w *world) orders {
+		"a suspect node": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.liveness(1, fsm.Suspect)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"a node that is down": func(w *world) orders {
+		"a node that is down": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.liveness(1, fsm.Down)
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"a node that knows the short heartbeat only": func(w *world) orders {
+		"a node that knows the short heartbeat only": func(w *world) cmds {
 			upload, ids := w.begin("/f", 1)
 			w.Apply(&fsm.AbortUpload{Upload: upload})
 			num := w.Apply(&fsm.RegisterNode{ID: "short", Instance: "x"}).Node
@@ -117,23 +117,23 @@ func TestPlan(t *testing.T) {
 			w.report(num, ids, nil)
 			return nil
 		},
-		"a draining node": func(w *world) orders {
+		"a draining node": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
-			return orders{1: ids, 2: ids}
+			return cmds{1: ids, 2: ids}
 		},
-		"an ID never handed out": func(w *world) orders {
+		"an ID never handed out": func(w *world) cmds {
 			w.write("/f", 1)
 			w.report(1, []dfs.ChunkID{2, 1000}, nil)
 			return nil
 		},
-		"an ID never handed out, which the counter has passed": func(w *world) orders {
+		"an ID never handed out, which the counter has passed": func(w *world) cmds {
 			w.report(1, []dfs.ChunkID{2}, nil)
 			w.write("/f", 5)
 			return nil
 		},
-		"chunks of a history that was given up": func(w *world) orders {
+		"chunks of a history that was given up": func(w *world) cmds {
 			_, open := w.begin("/open", 2)
 			w.report(1, open, nil)
 			after := w.Freeze().AppliedIndex()
@@ -148,24 +148,24 @@ func TestPlan(t *testing.T) {
 			if w.Freeze().AppliedIndex() <= after || len(w.Freeze().Lost()) != 1 {
 				w.t.Fatalf("lost are %v", w.Freeze().Lost())
 			}
-			return orders{1: ids, 2: ids}
+			return cmds{1: ids, 2: ids}
 		},
-		"a forgotten node": func(w *world) orders {
+		"a forgotten node": func(w *world) cmds {
 			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 			ids := w.write("/f", 1)
 			w.report(1, []dfs.ChunkID{ids[0], 1000}, nil)
 			w.remove("/f")
 			w.liveness(1, fsm.Down)
 			w.Apply(&fsm.ForgetNode{Node: 1})
-			return orders{2: ids}
+			return cmds{2: ids}
 		},
-		"a chunk forgotten, which comes back": func(w *world) orders {
+		"a chunk forgotten, which comes back": func(w *world) cmds {
 			ids := w.write("/f", 1)
 			w.remove("/f")
 			w.report(1, nil, ids)
 			w.report(2, nil, ids)
 			w.report(1, ids, nil)
-			return orders{1: ids}
+			return cmds{1: ids}
 		},
 	}
 	for name, build := range tests {
@@ -195,7 +195,7 @@ func TestCutoffIsExact(t *testing.T) {
 	arrived := w.Index
 	w.Time = w.Time.AddDate(0, -2, 0)
 	w.report(2, nil, nil)
-	for cutoff, want := range map[uint64]orders{
+	for cutoff, want := range map[uint64]cmds{
 		deleted - 1: nil,
 		deleted:     {1: first, 2: first},
 		deleted + 1: {1: slices.Concat(first, second), 2: slices.Concat(first, second)},
@@ -214,23 +214,23 @@ func TestPlanBesidesTheQueue(t *testing.T) {
 	now := time.Now()
 	queue := commands.New(time.Now())
 	limits := Limits{Look: 100, PerNode: 3}
-	plan := func() orders { return byNode(Plan(w.Freeze(), w.Index, queue.Pending(), limits, new(Cursor))) }
-	round := func() orders {
-		orders := Plan(w.Freeze(), w.Index, queue.Pending(), limits, new(Cursor))
-		queue.Add(now, Commands(orders)...)
-		return byNode(orders)
+	plan := func() cmds { return byNode(Plan(w.Freeze(), w.Index, queue.Pending(), limits, new(Cursor))) }
+	round := func() cmds {
+		commands := Plan(w.Freeze(), w.Index, queue.Pending(), limits, new(Cursor))
+		queue.Add(now, Commands(commands)...)
+		return byNode(commands)
 	}
-	wantPlan(t, round(), orders{1: ids[:3], 2: ids[:3]})
+	wantPlan(t, round(), cmds{1: ids[:3], 2: ids[:3]})
 	wantPlan(t, plan(), nil)
 	if got := w.take(queue, now, 1); !slices.Equal(got, ids[:3]) {
 		t.Errorf("took %v", got)
 	}
 	w.report(1, nil, ids[:2])
 	w.settle(queue, now.Add(commands.Timeout-1))
-	wantPlan(t, plan(), orders{1: ids[3:]})
+	wantPlan(t, plan(), cmds{1: ids[3:]})
 	w.settle(queue, now.Add(commands.Timeout))
 	w.settle(queue, now.Add(commands.Timeout+commands.Pause))
-	wantPlan(t, plan(), orders{1: ids[2:], 2: ids[:3]})
+	wantPlan(t, plan(), cmds{1: ids[2:], 2: ids[:3]})
 }
 
 // A round looks at so much and no more; the next one goes on from there, and
@@ -245,7 +245,7 @@ func TestRoundsGoOnWhereTheLastOneStopped(t *testing.T) {
 	w.remove("/f")
 	var cursor Cursor
 	queue := commands.New(time.Now())
-	want := []orders{
+	want := []cmds{
 		{1: {ids[0], ids[1], late[0], late[1]}, 2: ids[:2]},
 		{1: ids[2:4], 2: ids[2:4], 3: late[2:4]},
 		{1: ids[4:], 2: ids[4:], 3: late[4:]},
@@ -308,7 +308,7 @@ func TestRandomReclaim(t *testing.T) {
 		ids []dfs.ChunkID
 	}
 	var uploads []open
-	var late []Order // what a node was told and has not carried out
+	var late []Command // what a node was told and has not carried out
 	unreported := make(map[fsm.NodeNum][]dfs.ChunkID)
 	names := []string{"/a", "/b", "/c", "/d"}
 	deleted := 0
@@ -353,7 +353,7 @@ func TestRandomReclaim(t *testing.T) {
 			w.settle(queue, now)
 			queue.Add(now, Commands(Plan(w.Freeze(), max(w.Index, 20)-uint64(random.IntN(20)), queue.Pending(), Limits{Look: 10, PerNode: 4}, cursor))...)
 			if ids := w.take(queue, now, num); len(ids) > 0 {
-				late = append(late, Order{num, ids})
+				late = append(late, Command{num, ids})
 			}
 		case 8:
 			if len(late) == 0 {

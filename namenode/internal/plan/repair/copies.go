@@ -22,7 +22,7 @@ type Copy struct {
 // CopyCommands returns those that carry out a plan.
 func CopyCommands(plan []Copy) (list []commands.Command) {
 	for _, c := range plan {
-		list = append(list, commands.Command{Node: c.Target, Kind: protocol.OrderCopy, Adds: c.Chunk.Size, Work: &c})
+		list = append(list, commands.Command{Node: c.Target, Kind: protocol.CommandCopy, Adds: c.Chunk.Size, Work: &c})
 	}
 	return list
 }
@@ -31,7 +31,7 @@ func CopyCommands(plan []Copy) (list []commands.Command) {
 // was, and the target answers, is in service and does not hold it.
 func CheckCopies(view View) commands.Check[*Copy] {
 	f := newFleet(&view)
-	return func(c *Copy, _ *protocol.OrderResult) (needed bool, obstacle string) {
+	return func(c *Copy, _ *protocol.CommandResult) (needed bool, obstacle string) {
 		if target := f.node(c.Target); !target.Writable || target.Free < c.Chunk.Size {
 			obstacle = "the target has no free space"
 		}
@@ -61,7 +61,7 @@ func (f *fleet) needsCopy(c *Copy) bool {
 type targets struct{ ongoing, failed []fsm.NodeNum }
 
 func targetsOf(pending *commands.Pending) map[dfs.ChunkID]targets {
-	found := make(map[dfs.ChunkID]targets, pending.Count(protocol.OrderCopy))
+	found := make(map[dfs.ChunkID]targets, pending.Count(protocol.CommandCopy))
 	for c := range commands.WorkOf[*Copy](pending.Open) {
 		t := found[c.Chunk.ID]
 		t.ongoing = append(t.ongoing, c.Target)

@@ -165,7 +165,7 @@ func underWay(queue *commands.Queue) (copies []Copy) {
 // abandon has all copies fail for good.
 func (w *world) abandon(queue *commands.Queue, now time.Time) {
 	for _, at := range []time.Time{now.Add(-commands.Pause), now} {
-		commands.Settle(queue, at, w.nodes, func(*Copy, *protocol.OrderResult) (bool, string) { return true, "it cannot be done" })
+		commands.Settle(queue, at, w.nodes, func(*Copy, *protocol.CommandResult) (bool, string) { return true, "it cannot be done" })
 	}
 }
 

@@ -168,7 +168,7 @@ func sharesRack(nodes []plan.Node, target fsm.NodeNum, holders []fsm.NodeNum) bo
 // rank puts the nodes to read from in order: those that are about to give the
 // chunk up last, before them suspect ones, before them those at their limit. Among
 // equals the first of the pipeline leads: it may have the chunk in its page cache.
-// An order may name only so many.
+// A command may name only so many.
 func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 	ranked := plan.ByLot(problem.Live, uint64(problem.Chunk.ID))
 	penalty := func(num fsm.NodeNum) int {

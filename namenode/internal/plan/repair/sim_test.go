@@ -56,7 +56,7 @@ func newSim(t *testing.T, w *world, seed uint64) *sim {
 
 func (s *sim) addTrims(trims []Trim) { s.queue.Add(s.clock, TrimCommands(trims)...) }
 
-func (s *sim) trims() int { return s.queue.Pending().Count(protocol.OrderTrim) }
+func (s *sim) trims() int { return s.queue.Pending().Count(protocol.CommandTrim) }
 
 func (s *sim) view() View {
 	view := s.w.view()
@@ -108,13 +108,13 @@ func (s *sim) plan() *Report {
 
 // told is a command as its DataNode gets it.
 type told struct {
-	protocol.Order
+	protocol.Command
 	keepers []fsm.NodeNum
 }
 
 func (s *sim) take(num fsm.NodeNum) (all []told) {
 	keepersOf := KeepersIn(s.view())
-	orders := s.queue.Take(s.clock, num, s.w.node(num).Incarnation, func(c *commands.Command) (protocol.Order, bool) {
+	cmds := s.queue.Take(s.clock, num, s.w.node(num).Incarnation, func(c *commands.Command) (protocol.Command, bool) {
 		next := told{Kind: c.Kind}
 		switch work := c.Work.(type) {
 		case *Copy:
@@ -122,14 +122,14 @@ func (s *sim) take(num fsm.NodeNum) (all []told) {
 		case *Trim:
 			next.Chunk, next.Keep, next.keepers = work.Chunk.ID, work.Wanted, keepersOf(work)
 			if next.keepers == nil {
-				return next.Order, false
+				return next.Command, false
 			}
 		}
 		all = append(all, next)
-		return next.Order, true
+		return next.Command, true
 	})
-	for i := range orders {
-		all[i].ID = orders[i].ID
+	for i := range cmds {
+		all[i].ID = cmds[i].ID
 	}
 	return all
 }
@@ -144,11 +144,11 @@ func (s *sim) carryOut() {
 		}
 		heartbeat := protocol.HeartbeatRequest{Incarnation: node.Incarnation, Commands: new(protocol.CommandReport)}
 		for _, order := range s.take(node.Num) {
-			result := protocol.OrderResult{ID: order.ID, Status: protocol.ResultDone}
+			result := protocol.CommandResult{ID: order.ID, Status: protocol.ResultDone}
 			switch {
 			case s.lossy && s.random.IntN(2) == 0, slices.Contains(order.keepers, s.refuses):
 				result.Status = protocol.ResultFailed
-			case order.Kind == protocol.OrderCopy:
+			case order.Kind == protocol.CommandCopy:
 				s.w.put(order.Chunk, node.Num)
 			default:
 				s.trim(node.Num, &order)

@@ -33,7 +33,7 @@ const (
 	Partition             // so many nodes are down that the rest is left alone
 	Copying               // a copy of the chunk is under way
 	Silent                // a holder is suspect
-	NoOrders              // a holder only knows the short heartbeat
+	NoCommands            // a holder only knows the short heartbeat
 	NoInventory           // a holder's reports and the state do not agree
 	Unreported            // a holder has not reported its replica yet
 	Unsteady              // a holder has just come, or was just started anew
@@ -89,7 +89,7 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 		unless   func(*plan.Node) bool
 	}{
 		{Silent, (*plan.Node).Up},
-		{NoOrders, (*plan.Node).TakesCommands},
+		{NoCommands, (*plan.Node).TakesCommands},
 		{NoInventory, (*plan.Node).Reliable},
 		{Unreported, func(n *plan.Node) bool { return p.Reported(n.Num, problem.Chunk.ID) }},
 		{Unsteady, func(n *plan.Node) bool { return n.Steady }},

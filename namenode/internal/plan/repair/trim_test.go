@@ -42,7 +42,7 @@ func TestTrimConditions(t *testing.T) {
 		{"one cannot be read", func(s *sim) { s.w.node(2).URL = "" }, 0, NoObstacle},
 		{"a holder is suspect", func(s *sim) { s.w.set(fsm.Suspect, 2) }, 0, Silent},
 		{"a holder's reports do not add up", func(s *sim) { s.w.node(2).Inventoried = false }, 0, NoInventory},
-		{"a holder takes no orders", func(s *sim) { s.w.node(2).Incarnation = 0 }, 0, NoOrders},
+		{"a holder takes no orders", func(s *sim) { s.w.node(2).Incarnation = 0 }, 0, NoCommands},
 		{"a holder has not reported it", func(s *sim) { s.w.unreported[replica{2, 1}] = true }, 0, Unreported},
 		{"a node that does not hold it is suspect", func(s *sim) { s.w.set(fsm.Suspect, 5) }, 1, NoObstacle},
 		{"so many are down that it may be a partition", func(s *sim) { s.w.set(fsm.Down, 5, 6, 7) }, 0, Partition},
@@ -134,7 +134,7 @@ func TestVictim(t *testing.T) {
 			continue
 		}
 		s.addTrims(got)
-		taken := slices.DeleteFunc(s.take(test.want), func(o told) bool { return o.Kind == protocol.OrderCopy })
+		taken := slices.DeleteFunc(s.take(test.want), func(o told) bool { return o.Kind == protocol.CommandCopy })
 		others := slices.DeleteFunc(nums(1, 4), func(num fsm.NodeNum) bool { return num == test.want })
 		if len(taken) != 1 || !slices.Equal(taken[0].keepers, others) {
 			t.Errorf("%s: %+v", test.name, taken)
@@ -282,7 +282,7 @@ func TestTrimsAreKept(t *testing.T) {
 	}
 }
 
-// An order is given only as long as it would be given anew.
+// A command is given only as long as it would be given anew.
 func TestTrimsAreGiven(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -343,7 +343,7 @@ func TestRefresh(t *testing.T) {
 	}
 }
 
-// TestManyHolders: an order names no more nodes than a DataNode accepts, however
+// TestManyHolders: a command names no more nodes than a DataNode accepts, however
 // many hold the chunk.
 func TestManyHolders(t *testing.T) {
 	w := newWorld(dfs.MaxReplication + 4)

@@ -20,7 +20,7 @@ type Trim struct {
 // TrimCommands returns those that carry out a plan.
 func TrimCommands(plan []Trim) (list []commands.Command) {
 	for _, t := range plan {
-		list = append(list, commands.Command{Node: t.Victim, Kind: protocol.OrderTrim, Trims: []dfs.ChunkID{t.Chunk.ID}, Work: &t})
+		list = append(list, commands.Command{Node: t.Victim, Kind: protocol.CommandTrim, Trims: []dfs.ChunkID{t.Chunk.ID}, Work: &t})
 	}
 	return list
 }
@@ -30,7 +30,7 @@ func TrimCommands(plan []Trim) (list []commands.Command) {
 // to wait for another copy could be in vain, for the victim cannot take it.
 func CheckTrims(view View, report *Report) commands.Check[*Trim] {
 	f := newFleet(&view)
-	return func(t *Trim, _ *protocol.OrderResult) (bool, string) {
+	return func(t *Trim, _ *protocol.CommandResult) (bool, string) {
 		p, ok := f.victim(t)
 		missed := f.node(t.Victim).InService() && len(p.Serving) < t.Wanted
 		return ok && len(p.Live) > t.Wanted && !missed && report.WantedOf[t.Chunk.ID] <= t.Wanted, ""
@@ -39,7 +39,7 @@ func CheckTrims(view View, report *Report) commands.Check[*Trim] {
 
 // KeepersIn returns, for a trim, the nodes that are to keep their replicas: all
 // others that are in service, up, and known to have it for certain. There are
-// none when nothing is to be trimmed at all, and no more than an order may name.
+// none when nothing is to be trimmed at all, and no more than a command may name.
 func KeepersIn(view View) func(*Trim) []fsm.NodeNum {
 	f := newFleet(&view)
 	return func(t *Trim) (keepers []fsm.NodeNum) {

@@ -142,12 +142,12 @@ func (s *step) tryMove(from *node, m move) bool {
 	among := func(nodes []*node) *node {
 		return s.moveTarget(nodes, from, shards, m.shard, stripe.Parity, s.slack)
 	}
-	to := among(slices.DeleteFunc(s.byFill(), func(n *node) bool { return s.busy(n.Num, protocol.OrderReconstruct) }))
+	to := among(slices.DeleteFunc(s.byFill(), func(n *node) bool { return s.busy(n.Num, protocol.CommandReconstruct) }))
 	if to == nil {
 		return among(s.byFill()) == nil
 	}
 	w := &work{stripe: m.stripe, leaves: from.Num, leaving: shards[m.shard].Size}
-	t := &Task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
+	t := &Task{kind: protocol.CommandReconstruct, node: to.Num, shard: m.shard}
 	if held := heldOn(to, shards); len(held) > 0 {
 		t.partner = held[0]
 	}

@@ -61,7 +61,7 @@ func (s *step) dissolve() {
 func (s *step) setAside(stripe *fsm.Stripe) {
 	shards := s.State.ShardsOf(stripe)
 	for _, t := range s.active[stripe.ID].tasks {
-		if t.kind == protocol.OrderReconstruct {
+		if t.kind == protocol.CommandReconstruct {
 			shards[t.shard].Replicas = append(shards[t.shard].Replicas, t.node)
 		}
 	}
@@ -169,14 +169,14 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 		switch {
 		case len(serving[i]) < count && obtainable(live, i, stripe):
 			for _, num := range targets[i] {
-				tasks = append(tasks, &Task{kind: protocol.OrderReconstruct, node: num, shard: i})
+				tasks = append(tasks, &Task{kind: protocol.CommandReconstruct, node: num, shard: i})
 				if len(live[i]) == 0 {
 					break // it is decoded once, and copied then
 				}
 			}
 		case stuck && count > 0 && len(sure) >= count && !s.Partition:
 			for _, num := range s.those(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
-				tasks = append(tasks, &Task{kind: protocol.OrderTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
+				tasks = append(tasks, &Task{kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
 			}
 		}
 	}

@@ -163,7 +163,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	case w.encoder != 0:
 		w.starts = s.startsOf(pairKeepers(w.keepers))
 		if others := s.auditors(w, data); len(others) > 0 {
-			s.assign(w, shards, &Task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
+			s.assign(w, shards, &Task{kind: protocol.CommandAudit, node: s.idlest(others, protocol.CommandAudit), shard: data, keepers: w.keepers})
 		}
 	case len(lacking) > 0 && lacking[0] < data:
 		s.assign(w, shards, reconstructions(w.keepers, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
@@ -171,15 +171,15 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 		var tasks []*Task
 		for i, keeper := range w.keepers[data:] {
 			if !slices.Contains(w.keepers[data:data+i], keeper) { // one order stores both shards of a pair
-				tasks = append(tasks, &Task{kind: protocol.OrderEncode, node: keeper, shard: data, keepers: w.keepers})
+				tasks = append(tasks, &Task{kind: protocol.CommandEncode, node: keeper, shard: data, keepers: w.keepers})
 			}
 		}
 		if s.assign(w, shards, tasks...) {
 			w.encoder = w.keepers[data]
 		}
 	default:
-		encoder := s.idlest(w.keepers, protocol.OrderEncode)
-		if s.assign(w, shards, &Task{kind: protocol.OrderEncode, node: encoder, shard: data, keepers: w.keepers}) {
+		encoder := s.idlest(w.keepers, protocol.CommandEncode)
+		if s.assign(w, shards, &Task{kind: protocol.CommandEncode, node: encoder, shard: data, keepers: w.keepers}) {
 			w.encoder = encoder
 		}
 	}
@@ -207,7 +207,7 @@ func (s *step) idlest(nums []fsm.NodeNum, kind string) fsm.NodeNum {
 // reconstructions are the tasks that bring some shards to their keepers.
 func reconstructions(keepers []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*Task) {
 	for _, shard := range some {
-		t := &Task{kind: protocol.OrderReconstruct, node: keepers[shard], shard: shard}
+		t := &Task{kind: protocol.CommandReconstruct, node: keepers[shard], shard: shard}
 		if partner := partnerOf(keepers, shard); partner >= 0 {
 			t.partner = shards[partner].ID
 		}

@@ -56,7 +56,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 		}
 		takers := s.pairTakersFirst(s.takers(shards[shard].Size, s.random), stripe.Parity, shards[shard].Size)
 		inPlace := slices.DeleteFunc(slices.Clone(takers), func(num fsm.NodeNum) bool { return !slices.Contains(shards[shard].Damaged, num) })
-		return slices.Concat(inPlace, s.those(takers, func(n *node) bool { return !s.busy(n.Num, protocol.OrderReconstruct) }), takers)
+		return slices.Concat(inPlace, s.those(takers, func(n *node) bool { return !s.busy(n.Num, protocol.CommandReconstruct) }), takers)
 	}
 	if !m.extend(targets) { // any DataNode is better than none, on whatever rack
 		m = s.match(s.holders(shards, (*node).Serving), stripe.Parity, noLimit)
@@ -95,7 +95,7 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []f
 			}
 			at := slices.IndexFunc(tasks, func(t *Task) bool { return t.node == num })
 			if at < 0 {
-				at, tasks = len(tasks), append(tasks, &Task{kind: protocol.OrderTrimShards, node: num, shard: len(stripe.Data), keepers: keepers})
+				at, tasks = len(tasks), append(tasks, &Task{kind: protocol.CommandTrimShards, node: num, shard: len(stripe.Data), keepers: keepers})
 			}
 			tasks[at].victims = append(tasks[at].victims, i)
 		}

@@ -184,7 +184,7 @@ func TestCodesFitTheCluster(t *testing.T) {
 func TestLostNodes(t *testing.T) {
 	w := codedWorld(t, make([]string, 6)...)
 	w.stop(w.disks[0])
-	if w.settle(); w.done[protocol.OrderReconstruct]+w.done["*fsm.DissolveStripe"] > 0 || w.lowestMargin() != 1 {
+	if w.settle(); w.done[protocol.CommandReconstruct]+w.done["*fsm.DissolveStripe"] > 0 || w.lowestMargin() != 1 {
 		t.Fatalf("a reboot is not free: %v", w.done)
 	}
 	w.wantWaiting("/d", "datanodes_down")
@@ -207,7 +207,7 @@ func TestAStripeThatLosesAReplicaWaitsForNoTimeout(t *testing.T) {
 	w := plainWorld(t, 6)
 	w.write("/d/f", 4*chunkSize)
 	w.setPolicy("/d", "encode-after=0s redundancy=4+2")
-	for w.done[protocol.OrderEncode] == 0 {
+	for w.done[protocol.CommandEncode] == 0 {
 		w.tick()
 	}
 	for id, work := range w.planner.active {

@@ -140,21 +140,21 @@ func TestAuditThatIgnoresPairsSealsNothing(t *testing.T) {
 	for range 20 {
 		w.tick()
 	}
-	if w.done[protocol.OrderAudit] == 0 || w.done["*fsm.SealStripe"] > 0 {
-		t.Fatalf("%d audits have led to %d seals", w.done[protocol.OrderAudit], w.done["*fsm.SealStripe"])
+	if w.done[protocol.CommandAudit] == 0 || w.done["*fsm.SealStripe"] > 0 {
+		t.Fatalf("%d audits have led to %d seals", w.done[protocol.CommandAudit], w.done["*fsm.SealStripe"])
 	}
 }
 
 func TestAuditFromBeforeARestartOfAKeeperSealsNothing(t *testing.T) {
 	w := pairedWorld(t, "3", 4, 4, 4)
 	w.setPolicy("/d", "encode-after=0s redundancy=4+2")
-	for w.done[protocol.OrderAudit] == 0 {
+	for w.done[protocol.CommandAudit] == 0 {
 		w.tick()
 	}
 	// An audit that dn1 itself has made is void anyway.
 	var stale []dfs.ChunkID
 	for id, work := range w.planner.active {
-		if len(work.tasks) == 1 && work.tasks[0].kind == protocol.OrderAudit && work.tasks[0].node != w.disks[0].num {
+		if len(work.tasks) == 1 && work.tasks[0].kind == protocol.CommandAudit && work.tasks[0].node != w.disks[0].num {
 			stale = append(stale, id)
 		}
 	}
@@ -314,7 +314,7 @@ func TestOneScanSplitsAllPairs(t *testing.T) {
 		t.Fatalf("%d stripes have pairs, and %d are said to; want %d", w.pairedStripes(), left, stripes)
 	}
 	w.noScans = true
-	for range stripes/maxTasks + 3 { // as many orders in each round as a rebuild gets, and then the trims
+	for range stripes/maxTasks + 3 { // as many commands in each round as a rebuild gets, and then the trims
 		w.tick()
 	}
 	if w.pairedStripes() > 0 || w.planner.ToSplit() > 0 {

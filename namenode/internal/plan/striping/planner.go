@@ -47,7 +47,7 @@ type work struct {
 	tasks   []*Task     // that are open, as of this step
 	failure string      // of one of the last tasks
 	failed  fsm.NodeNum // whose task has failed last
-	reserve bool        // its orders may use the reserves of full disks
+	reserve bool        // its commands may use the reserves of full disks
 
 	parity int64 // bytes that a new stripe takes until its excess replicas are gone
 
@@ -132,7 +132,7 @@ type step struct {
 	visits               int
 }
 
-// Step takes note of what has come of orders, plans more, and returns what is to be proposed. The view
+// Step takes note of what has come of commands, plans more, and returns what is to be proposed. The view
 // must not be stale.
 func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s := &step{Planner: p, site: newSite(v), now: now, loads: make(map[fsm.NodeNum]*load)}
@@ -232,6 +232,6 @@ func (s *step) advance(id dfs.ChunkID) {
 	case stripe.Phase == fsm.Dissolving:
 		s.dissolving++
 	default:
-		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.OrderReconstruct })
+		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct })
 	}
 }

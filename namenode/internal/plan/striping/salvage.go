@@ -15,8 +15,8 @@ const maxLost = 1 << 16
 // Salvage is the ways to rebuild one lost chunk, and the DataNodes that could. Neither is empty, and
 // the best comes first.
 type Salvage struct {
-	Orders  []protocol.Order
-	Targets []fsm.NodeNum
+	Commands []protocol.Command
+	Targets  []fsm.NodeNum
 }
 
 // Salvages looks at all files for chunks that can be neither copied nor decoded, but of which damaged
@@ -27,8 +27,8 @@ func Salvages(state *fsm.State, able func(n *fsm.Node, size int64) bool) (all []
 	lost, twins := s.lostChunks()
 	for _, id := range slices.Sorted(maps.Keys(lost)) {
 		c, _ := state.Chunk(id)
-		salvage := Salvage{Orders: s.salvageOrders(&c, twins[digestOf(&c)]), Targets: s.homesFor(&c, able)}
-		if len(salvage.Orders) > 0 && len(salvage.Targets) > 0 {
+		salvage := Salvage{Commands: s.salvageCommands(&c, twins[digestOf(&c)]), Targets: s.homesFor(&c, able)}
+		if len(salvage.Commands) > 0 && len(salvage.Targets) > 0 {
 			all = append(all, salvage)
 		}
 	}
@@ -89,28 +89,28 @@ func (s *site) protection(c *fsm.Chunk) (*fsm.Stripe, []fsm.Chunk) {
 	return nil, []fsm.Chunk{*c}
 }
 
-func (s *site) salvageOrders(c *fsm.Chunk, twinID dfs.ChunkID) (orders []protocol.Order) {
-	order := protocol.Order{Kind: protocol.OrderSalvage, Chunk: c.ID, Size: c.Size, CRC32C: c.Checksum}
+func (s *site) salvageCommands(c *fsm.Chunk, twinID dfs.ChunkID) (commands []protocol.Command) {
+	command := protocol.Command{Kind: protocol.CommandSalvage, Chunk: c.ID, Size: c.Size, CRC32C: c.Checksum}
 	if twin, known := s.State.Chunk(twinID); known {
 		read := protocol.ChunkInfo{ID: twin.ID, Size: twin.Size, CRC32C: twin.Checksum}
 		if twin.Size != c.Size || twin.Checksum != c.Checksum { // one of them is compressed
 			read.ID, read.Size, read.CRC32C = twin.ToRead()
 		}
-		fromTwin := order
+		fromTwin := command
 		fromTwin.Twin = &read
 		fromTwin.Sources = targets(s.State, twin.Replicas, fsm.Suspect, dfs.MaxReplication)
-		orders = append(orders, fromTwin)
+		commands = append(commands, fromTwin)
 	}
 	stripe, shards := s.protection(c)
 	if !slices.ContainsFunc(shards, damaged) {
-		return orders
+		return commands
 	}
-	order.Sources = targets(s.State, c.Damaged, fsm.Suspect, dfs.MaxReplication)
+	command.Sources = targets(s.State, c.Damaged, fsm.Suspect, dfs.MaxReplication)
 	if stripe != nil {
-		order.Stripe = Layout(s.State, stripe, fsm.Suspect)
+		command.Stripe = Layout(s.State, stripe, fsm.Suspect)
 		for i, shard := range shards {
-			order.Stripe.Shards[i].Holders = targets(s.State, slices.Concat(shard.Replicas, shard.Damaged), fsm.Suspect, protocol.MaxShardHolders)
+			command.Stripe.Shards[i].Holders = targets(s.State, slices.Concat(shard.Replicas, shard.Damaged), fsm.Suspect, protocol.MaxShardHolders)
 		}
 	}
-	return append(orders, order)
+	return append(commands, command)
 }

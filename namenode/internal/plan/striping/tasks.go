@@ -23,12 +23,12 @@ type Task struct {
 	shard   int           // that is reconstructed; the first parity for the others
 	victims []int         // shards that are trimmed
 	keepers []fsm.NodeNum // of each shard; nil when any holder will do
-	keep    int           // of a protocol.OrderTrim: how many holders in service must confirm
-	urgent  bool          // see protocol.Order.Urgent
+	keep    int           // of a protocol.CommandTrim: how many holders in service must confirm
+	urgent  bool          // see protocol.Command.Urgent
 	partner dfs.ChunkID   // of the shard that is reconstructed; 0 for none
 
 	incarnation uint64 // of the node
-	reserve     bool   // see protocol.Order.Reserve
+	reserve     bool   // see protocol.Command.Reserve
 }
 
 func (t *Task) trims() bool { return len(t.victims) > 0 }
@@ -54,7 +54,7 @@ func (s *step) charge(t *Task, shards []fsm.Chunk) {
 	l := s.loadOf(t.node)
 	l.count[t.kind]++
 	l.bytes[t.kind] += shards[t.shard].Size
-	if t.kind == protocol.OrderReconstruct {
+	if t.kind == protocol.CommandReconstruct {
 		s.add(t.node, shards[t.shard].Size)
 	}
 	for _, shard := range t.victims {
@@ -107,7 +107,7 @@ func (s *step) settle() {
 }
 
 // check is the commands.Check of tasks.
-func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstacle string) {
+func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obstacle string) {
 	w, stripe := t.work, s.stripe(t.work.stripe)
 	switch {
 	case s.active[w.stripe] != w, !t.suits(stripe):
@@ -119,12 +119,12 @@ func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstac
 	}
 	shards := s.State.ShardsOf(stripe)
 	switch t.kind {
-	case protocol.OrderReconstruct:
+	case protocol.CommandReconstruct:
 		needed = !s.State.Reported(t.node, shards[t.shard].ID)
-	case protocol.OrderEncode:
+	case protocol.CommandEncode:
 		data := len(stripe.Data) // no encoder brings back a replica of those that was trimmed meanwhile
 		needed = s.lacking(t.keepers[data:], shards[data:]) != nil
-	case protocol.OrderAudit:
+	case protocol.CommandAudit:
 		obstacle = t.prove(result, len(shards)-t.shard)
 		needed = w.proved == nil
 	default:
@@ -138,11 +138,11 @@ func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstac
 
 // suits tells whether the task makes sense for its stripe, which is nil if it is gone.
 func (t *Task) suits(stripe *fsm.Stripe) bool {
-	return stripe != nil && !(t.kind == protocol.OrderTrimShards && stripe.Phase != fsm.Sealed)
+	return stripe != nil && !(t.kind == protocol.CommandTrimShards && stripe.Phase != fsm.Sealed)
 }
 
 // prove takes in the result of an audit, if there is one, or tells what it lacks.
-func (t *Task) prove(result *protocol.OrderResult, parity int) (lack string) {
+func (t *Task) prove(result *protocol.CommandResult, parity int) (lack string) {
 	switch {
 	case result == nil:
 	case len(result.Parity) != parity:
@@ -169,7 +169,7 @@ func (s *step) chargeWork(w *work) {
 		s.add(w.leaves, -w.leaving) // until its trim is charged
 	}
 	for i, keeper := range w.keepers {
-		charged := slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.OrderReconstruct && t.shard == i })
+		charged := slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct && t.shard == i })
 		if !charged && !slices.Contains(shards[i].Replicas, keeper) {
 			s.add(keeper, shards[i].Size)
 		}
@@ -187,46 +187,46 @@ func (s *site) lacking(keepers []fsm.NodeNum, shards []fsm.Chunk) (indexes []int
 }
 
 // Build returns the command for the task's DataNode. The state must not be stale.
-func (t *Task) Build(state *fsm.State) (protocol.Order, bool) {
+func (t *Task) Build(state *fsm.State) (protocol.Command, bool) {
 	stripe := state.StripeOf(t.work.stripe)
 	if !t.suits(stripe) {
-		return protocol.Order{}, false
+		return protocol.Command{}, false
 	}
-	return t.order(state, stripe), true
+	return t.command(state, stripe), true
 }
 
-func (t *Task) order(state *fsm.State, stripe *fsm.Stripe) protocol.Order {
+func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 	shards := state.ShardsOf(stripe)
 	own := &shards[t.shard]
-	order := protocol.Order{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent, Reserve: t.reserve}
-	if t.kind == protocol.OrderTrim {
-		order.Size, order.CRC32C, order.Keep = own.Size, own.Checksum, t.keep
-		order.Keepers = targets(state, t.keepers, fsm.Up, dfs.MaxReplication)
-		return order
+	command := protocol.Command{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent, Reserve: t.reserve}
+	if t.kind == protocol.CommandTrim {
+		command.Size, command.CRC32C, command.Keep = own.Size, own.Checksum, t.keep
+		command.Keepers = targets(state, t.keepers, fsm.Up, dfs.MaxReplication)
+		return command
 	}
 	for _, shard := range t.victims {
-		order.Chunks = append(order.Chunks, shards[shard].ID)
+		command.Chunks = append(command.Chunks, shards[shard].ID)
 	}
-	if stripe.Replaces != 0 && t.kind == protocol.OrderReconstruct {
+	if stripe.Replaces != 0 && t.kind == protocol.CommandReconstruct {
 		stripe = state.StripeOf(stripe.Replaces) // only that has parity yet
 	}
-	order.Stripe = Layout(state, stripe, fsm.Suspect)
+	command.Stripe = Layout(state, stripe, fsm.Suspect)
 	for i, keeper := range t.keepers {
-		if t.kind != protocol.OrderEncode || i >= len(stripe.Data) {
-			order.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{keeper}, fsm.Down, 1)
+		if t.kind != protocol.CommandEncode || i >= len(stripe.Data) {
+			command.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{keeper}, fsm.Down, 1)
 		}
 		if partner := partnerOf(t.keepers, i); partner >= 0 {
-			order.Stripe.Shards[i].Partner = shards[partner].ID
+			command.Stripe.Shards[i].Partner = shards[partner].ID
 		}
 	}
 	if t.partner != 0 {
-		at := slices.IndexFunc(order.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == own.ID })
-		order.Stripe.Shards[at].Partner = t.partner
+		at := slices.IndexFunc(command.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == own.ID })
+		command.Stripe.Shards[at].Partner = t.partner
 	}
-	if t.kind == protocol.OrderAudit {
-		order.Keepers = targets(state, pairKeepers(t.keepers), fsm.Down, len(t.keepers))
+	if t.kind == protocol.CommandAudit {
+		command.Keepers = targets(state, pairKeepers(t.keepers), fsm.Down, len(t.keepers))
 	}
-	return order
+	return command
 }
 
 // Layout describes a stripe to a DataNode, with the holders whose liveness is no worse than one.

@@ -35,7 +35,7 @@ type disk struct {
 	seq          uint64
 	restarts     uint64
 	chunks, told map[dfs.ChunkID]int64 // sizes
-	orders       []pending
+	commands     []pending
 	level12      bool // it reports results as that level does
 	said         protocol.CommandReport
 	fenced       bool // it has had a response from this leader
@@ -43,7 +43,7 @@ type disk struct {
 }
 
 type pending struct {
-	protocol.Order
+	protocol.Command
 	since time.Time
 }
 
@@ -151,7 +151,7 @@ func (w *world) diskOf(target protocol.Target) *disk {
 }
 
 func (w *world) stop(d *disk) {
-	d.down, d.orders = true, nil
+	d.down, d.commands = true, nil
 	w.must(&fsm.SetLiveness{Nodes: []fsm.NodeLiveness{{Node: d.num, Liveness: fsm.Down}}})
 }
 
@@ -334,21 +334,21 @@ func (w *world) tick() {
 	for _, proposal := range w.planner.Step(w.view(), w.now) {
 		w.propose(proposal)
 	}
-	build := func(c *commands.Command) (protocol.Order, bool) { return c.Work.(*Task).Build(w.state()) }
+	build := func(c *commands.Command) (protocol.Command, bool) { return c.Work.(*Task).Build(w.state()) }
 	for _, d := range w.disks {
 		if !d.down {
 			if !d.fenced {
-				d.orders, d.fenced = nil, true
+				d.commands, d.fenced = nil, true
 			}
-			for _, order := range w.queue.Take(w.now, d.num, 1+d.restarts, build) {
-				d.said.Received = order.ID
-				if order.Kind == protocol.OrderReconstruct && w.planner.Incoming()[d.num] <= 0 {
-					w.t.Fatalf("placement is not told that chunk %s is on its way to node %d", order.Chunk, d.num)
+			for _, command := range w.queue.Take(w.now, d.num, 1+d.restarts, build) {
+				d.said.Received = command.ID
+				if command.Kind == protocol.CommandReconstruct && w.planner.Incoming()[d.num] <= 0 {
+					w.t.Fatalf("placement is not told that chunk %s is on its way to node %d", command.Chunk, d.num)
 				}
-				if order.Kind == protocol.OrderEncode && w.planner.active[order.Stripe.ID()].replaces == 0 && !w.planner.Coding() {
-					w.t.Fatalf("placement is not told that stripe %s is being encoded", order.Chunk)
+				if command.Kind == protocol.CommandEncode && w.planner.active[command.Stripe.ID()].replaces == 0 && !w.planner.Coding() {
+					w.t.Fatalf("placement is not told that stripe %s is being encoded", command.Chunk)
 				}
-				d.orders = append(d.orders, pending{order, w.now})
+				d.commands = append(d.commands, pending{command, w.now})
 			}
 		}
 	}
@@ -383,16 +383,16 @@ func (w *world) propose(proposal Proposal) {
 
 func (w *world) obeyAll(dawdle bool) {
 	for _, d := range w.disks {
-		d.orders = slices.DeleteFunc(d.orders, func(o pending) bool {
+		d.commands = slices.DeleteFunc(d.commands, func(o pending) bool {
 			if dawdle && w.random.IntN(3) == 0 && w.now.Sub(o.since) < 3*time.Second {
 				return false
 			}
-			result := protocol.OrderResult{ID: o.ID, Status: protocol.ResultFailed, Error: "it failed"}
-			if (!dawdle || w.random.IntN(20) > 0) && w.obey(d, o.Order) {
+			result := protocol.CommandResult{ID: o.ID, Status: protocol.ResultFailed, Error: "it failed"}
+			if (!dawdle || w.random.IntN(20) > 0) && w.obey(d, o.Command) {
 				result.Status, result.Error = protocol.ResultDone, ""
 				w.done[o.Kind]++
 			}
-			if o.Kind == protocol.OrderAudit && result.Error == "" && !w.ignoresPairs {
+			if o.Kind == protocol.CommandAudit && result.Error == "" && !w.ignoresPairs {
 				_, result.Apart = w.separatePairs(o.Stripe)
 			}
 			if o.Stripe != nil {
@@ -440,8 +440,8 @@ func (d *disk) store(c protocol.ChunkInfo, inReserve bool) bool {
 	return true
 }
 
-func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
-	if o.Kind == protocol.OrderTrim {
+func (w *world) obey(d *disk, o protocol.Command) (ok bool) {
+	if o.Kind == protocol.CommandTrim {
 		if ok = len(slices.DeleteFunc(o.Keepers, func(t protocol.Target) bool { return w.diskOf(t).down || w.diskOf(t).chunks[o.Chunk] == 0 })) >= o.Keep; ok {
 			w.safely("a trim in a broken stripe", o.Chunk, func() { delete(d.chunks, o.Chunk) })
 		}
@@ -450,7 +450,7 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 	s := o.Stripe
 	data, parity := s.Shards[:s.Data], s.Shards[s.Data:]
 	switch o.Kind {
-	case protocol.OrderEncode:
+	case protocol.CommandEncode:
 		ok, w.done[fmt.Sprint("encoder of ", s.ID())] = w.readable(data...) == s.Data, int(d.num)
 		for _, shard := range parity {
 			if o.Reserve && w.diskOf(shard.Holders[0]) != d {
@@ -459,16 +459,16 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 			ok = ok && w.diskOf(shard.Holders[0]).store(shard.ChunkInfo, o.Reserve)
 			w.wrong[shard.ID] = w.flaky && w.random.IntN(20) == 0
 		}
-	case protocol.OrderAudit:
+	case protocol.CommandAudit:
 		ok = w.readable(s.Shards...) == len(s.Shards) && !slices.ContainsFunc(parity, func(shard protocol.Shard) bool { return w.wrong[shard.ID] })
 		w.audited[s.ID()] = ok && w.done[fmt.Sprint("encoder of ", s.ID())] != int(d.num)
-	case protocol.OrderReconstruct:
+	case protocol.CommandReconstruct:
 		shard := s.Shards[slices.IndexFunc(s.Shards, func(shard protocol.Shard) bool { return shard.ID == o.Chunk })]
 		ok = (w.readable(shard) == 1 || w.readable(s.Shards...) >= s.Data) && d.store(shard.ChunkInfo, o.Reserve)
 		if ok {
 			d.putApart(shard.ID, shard.Partner)
 		}
-	case protocol.OrderTrimShards:
+	case protocol.CommandTrimShards:
 		if ok = w.readable(s.Shards...) == len(s.Shards); ok {
 			ok, _ = w.separatePairs(s)
 		}

@@ -61,8 +61,8 @@ func sends(claimed, data []byte) http.HandlerFunc {
 	}
 }
 
-func copyOrder(id dfs.ChunkID, data []byte, sources ...protocol.Target) protocol.Order {
-	return protocol.Order{Kind: protocol.OrderCopy, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Sources: sources}
+func copyCommand(id dfs.ChunkID, data []byte, sources ...protocol.Target) protocol.Command {
+	return protocol.Command{Kind: protocol.CommandCopy, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Sources: sources}
 }
 
 func target(d *datanode.DataNode) protocol.Target { return protocol.Target{ID: d.ID(), URL: d.URL()} }
@@ -79,13 +79,13 @@ func TestCopyOrder(t *testing.T) {
 		for id, size := range map[dfs.ChunkID]int{1: 1, 2: 65536, 3: 300_000, 4: dfs.DefaultChunkSize} {
 			data := content(byte(id), size)
 			put(t, nodes[0], id, data, "")
-			order := copyOrder(id, data, target(nodes[0]))
-			n.order(t, "dn2", order, order)
+			command := copyCommand(id, data, target(nodes[0]))
+			n.command(t, "dn2", command, command)
 			n.reported(t, "dn2", id, true)
 			checkHolds(t, nodes[1], id, data)
 			done++
 			came(t, nodes[1], "copy", "done", done) // as long as it is not, the next one is the same
-			n.order(t, "dn2", order)                // held already
+			n.command(t, "dn2", command)            // held already
 			done++
 		}
 		came(t, nodes[1], "copy", "done", done)
@@ -105,7 +105,7 @@ func TestNewsAreReportedAtOnce(t *testing.T) {
 		put(t, d, 2, data, "")
 		n.reported(t, "dn1", 2, true)
 		origin := newSource(t, sends(data, data))
-		checkPrompt := n.orderAndSlowDown(t, "dn1", copyOrder(1, data, origin.target()))
+		checkPrompt := n.commandAndSlowDown(t, "dn1", copyCommand(1, data, origin.target()))
 		n.reported(t, "dn1", 1, true)
 		checkHolds(t, d, 1, data)
 
@@ -166,13 +166,13 @@ func TestCopyTriesTheNextSource(t *testing.T) {
 			t.Log(name)
 			id++
 			before := resultsOf(t, d, "copy", "failed")
-			n.order(t, "dn1", copyOrder(id, data, first))
+			n.command(t, "dn1", copyCommand(id, data, first))
 			virtual.Eventually(t, "the failure", func() bool { return resultsOf(t, d, "copy", "failed") > before })
 			checkHoldsNot(t, d, id)
 			if tempFiles(t, c.DataDirs[0]) != 0 {
 				t.Error("something is left of the copy")
 			}
-			n.order(t, "dn1", copyOrder(id, data, first, good.target())) // nothing stands in the way of another try
+			n.command(t, "dn1", copyCommand(id, data, first, good.target())) // nothing stands in the way of another try
 			n.reported(t, "dn1", id, true)
 			checkHolds(t, d, id, data)
 		}
@@ -185,21 +185,21 @@ func TestCopyIsRefusedWhereItWouldHarm(t *testing.T) {
 		data, other := content(1, 1000), content(2, 1000)
 		put(t, d, 1, data, "")
 		origin := newSource(t, sends(other, other))
-		good := copyOrder(2, other, origin.target())
-		with := func(change func(*protocol.Order)) protocol.Order {
+		good := copyCommand(2, other, origin.target())
+		with := func(change func(*protocol.Command)) protocol.Command {
 			o := good
 			change(&o)
 			return o
 		}
-		n.order(t, "dn1",
-			copyOrder(1, other, origin.target()), // other content than what is held
-			with(func(o *protocol.Order) { o.Kind = "shred" }),
-			with(func(o *protocol.Order) { o.Kind = "" }),
-			with(func(o *protocol.Order) { o.Size = 0 }),
-			with(func(o *protocol.Order) { o.Size = -1 }),
-			with(func(o *protocol.Order) { o.Size = dfs.MaxChunkSize + 1 }),
-			with(func(o *protocol.Order) { o.Sources = nil }),
-			with(func(o *protocol.Order) { o.Sources = make([]protocol.Target, dfs.MaxReplication+1) }),
+		n.command(t, "dn1",
+			copyCommand(1, other, origin.target()), // other content than what is held
+			with(func(o *protocol.Command) { o.Kind = "shred" }),
+			with(func(o *protocol.Command) { o.Kind = "" }),
+			with(func(o *protocol.Command) { o.Size = 0 }),
+			with(func(o *protocol.Command) { o.Size = -1 }),
+			with(func(o *protocol.Command) { o.Size = dfs.MaxChunkSize + 1 }),
+			with(func(o *protocol.Command) { o.Sources = nil }),
+			with(func(o *protocol.Command) { o.Sources = make([]protocol.Target, dfs.MaxReplication+1) }),
 		)
 		virtual.Eventually(t, "the verdicts", func() bool {
 			return metric(t, d, `dfs_datanode_orders_total{kind="copy",result="failed"} 1`) &&
@@ -222,8 +222,10 @@ func TestVerifyOrder(t *testing.T) {
 		putChunks(t, d, 2, data)
 		n.reported(t, "dn1", 2, true)
 		inproc.Flip(t, chunkFile(c, 1), 200_000)
-		verify := func(id dfs.ChunkID) protocol.Order { return protocol.Order{Kind: protocol.OrderVerify, Chunk: id} }
-		n.order(t, "dn1", verify(1), verify(2), verify(99))
+		verify := func(id dfs.ChunkID) protocol.Command {
+			return protocol.Command{Kind: protocol.CommandVerify, Chunk: id}
+		}
+		n.command(t, "dn1", verify(1), verify(2), verify(99))
 		n.reported(t, "dn1", 1, false)
 		virtual.Eventually(t, "all verdicts", func() bool {
 			return metric(t, d, `dfs_datanode_orders_total{kind="verify",result="done"} 2`) &&
@@ -232,14 +234,14 @@ func TestVerifyOrder(t *testing.T) {
 		checkHoldsNot(t, d, 1)
 		checkHolds(t, d, 2, data)
 		n.checkCorrupt(t, "dn1", 1)
-		n.order(t, "dn1", copyOrder(1, data, newSource(t, sends(data, data)).target()))
+		n.command(t, "dn1", copyCommand(1, data, newSource(t, sends(data, data)).target()))
 		n.reported(t, "dn1", 1, true)
 		checkHolds(t, d, 1, data)
 		checkQuarantine(t, c, 1)
 	})
 }
 
-// An old leader that comes back gives no orders, not even to a node that has
+// An old leader that comes back gives no commands, not even to a node that has
 // been restarted meanwhile.
 func TestOrdersOfAnEarlierTerm(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -259,9 +261,9 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 			t.Helper()
 			next += 2
 			n.set(func(n *nameNode) { n.term = 4 })
-			n.order(t, "dn1", copyOrder(next-1, data, origin.target()), deleteOrder(1), trimOrder(2, data, 1, target(keeper)))
+			n.command(t, "dn1", copyCommand(next-1, data, origin.target()), deleteCommand(1), trimCommand(2, data, 1, target(keeper)))
 			n.set(func(n *nameNode) { n.term = 5 })
-			n.order(t, "dn1", copyOrder(next, data, origin.target()), deleteOrder(deleted)) // would be carried out later
+			n.command(t, "dn1", copyCommand(next, data, origin.target()), deleteCommand(deleted)) // would be carried out later
 			n.reported(t, "dn1", next, true)
 			n.reported(t, "dn1", deleted, false)
 			checkHolds(t, d, 1, data)
@@ -276,7 +278,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		n.set(func(n *nameNode) { n.term = 4 }) // the old leader is the first to answer
 		d = start(t, c)
 		n.heard(t, "dn1", "the restarted node", func(h heartbeat) bool { return h.Incarnation == 2 })
-		n.order(t, "dn1") // so it has read a response of the old leader
+		n.command(t, "dn1") // so it has read a response of the old leader
 		replay("after a restart", 4)
 		if metric(t, keeper, `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
 			t.Error("the keeper was asked")
@@ -290,7 +292,7 @@ func TestCloseDuringCopy(t *testing.T) {
 		n, d, c := one(t, func(c *datanode.Config) { c.Limits.Copies = 1 })
 		data := content(1, dfs.DefaultChunkSize) // a batch each
 		hangs := newSource(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		n.order(t, "dn1", copyOrder(1, data, hangs.target()), copyOrder(2, data, hangs.target()), copyOrder(3, data, hangs.target()))
+		n.command(t, "dn1", copyCommand(1, data, hangs.target()), copyCommand(2, data, hangs.target()), copyCommand(3, data, hangs.target()))
 		virtual.Eventually(t, "the copy to begin", func() bool { return len(hangs.queries()) > 0 })
 		stop(t, d)
 		if asked := hangs.queries(); !slices.Equal(asked, []dfs.ChunkID{1}) || tempFiles(t, c.DataDirs[0]) != 0 {
@@ -322,13 +324,13 @@ func TestCopiesAtATime(t *testing.T) {
 			mu.Unlock()
 			sends(data, data)(w, r)
 		})
-		var orders []protocol.Order
+		var commands []protocol.Command
 		for id := range dfs.ChunkID(8) {
-			orders = append(orders, copyOrder(id+1, data, origin.target()))
+			commands = append(commands, copyCommand(id+1, data, origin.target()))
 		}
-		n.order(t, "dn1", orders...)
+		n.command(t, "dn1", commands...)
 		virtual.Eventually(t, "two copies at a time", func() bool { return len(origin.queries()) == 2 })
-		n.order(t, "dn1", orders...) // all are in work or waiting
+		n.command(t, "dn1", commands...) // all are in work or waiting
 		close(release)
 		came(t, d, "copy", "done", 8)
 		mu.Lock()

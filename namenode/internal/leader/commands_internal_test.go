@@ -39,15 +39,15 @@ func TestReportedCopiesTakeNoMoreRoom(t *testing.T) {
 // never at once. No survey is needed for that.
 func TestCommandsAreGivenAgain(t *testing.T) {
 	for kind, cause := range map[string]func(*leader, []*dataNode){
-		protocol.OrderCopy: func(l *leader, nodes []*dataNode) {
+		protocol.CommandCopy: func(l *leader, nodes []*dataNode) {
 			l.put("/f", nodes[0])
 			l.apply(&fsm.SetReplication{Path: pathOf("/f"), Replication: 2})
 		},
-		protocol.OrderTrim: func(l *leader, nodes []*dataNode) {
+		protocol.CommandTrim: func(l *leader, nodes []*dataNode) {
 			l.put("/f", nodes...)
 			l.apply(&fsm.SetReplication{Path: pathOf("/f"), Replication: 1})
 		},
-		protocol.OrderDelete: func(l *leader, nodes []*dataNode) {
+		protocol.CommandDelete: func(l *leader, nodes []*dataNode) {
 			l.put("/f", nodes[0])
 			l.apply(&fsm.Delete{Path: pathOf("/f")})
 		},

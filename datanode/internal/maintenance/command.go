@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// orderQueue is how many orders may wait in a lane. What does not fit is answered with busy.
-	orderQueue  = protocol.MaxQueuedOrders
-	deleteQueue = 256 // each names up to protocol.MaxOrderChunks
+	// commandQueue is how many commands may wait in a lane. What does not fit is answered with busy.
+	commandQueue = protocol.MaxQueuedCommands
+	deleteQueue  = 256 // each names up to protocol.MaxCommandChunks
 
 	maxCopiesAtATime = 32 // however many disks there are
 	deletesAtATime   = 1  // the disk does one after the other anyway
@@ -30,10 +30,10 @@ const (
 	trimsInBatch = 64
 )
 
-// orders carries out what leaders order: heartbeats take them in, and the
+// commands carries out what leaders order: heartbeats take them in, and the
 // goroutine of run sees to them. Copies (and verifying), deletes and trims have
 // a lane each: a copy that is slow does not hold up what makes room for it.
-type orders struct {
+type commands struct {
 	store   *chunkstore.Store
 	fetcher *fetcher
 	trimmer *trimmer
@@ -42,17 +42,17 @@ type orders struct {
 	metrics *metrics
 	log     hclog.Logger
 
-	copies, deletes, trims, conversions *lane[task, order]
-	urgent                              *lane[task, order] // copies and reconstructions of chunks without redundancy, which are never paced
+	copies, deletes, trims, conversions *lane[task, command]
+	urgent                              *lane[task, command] // copies and reconstructions of chunks without redundancy, which are never paced
 	clients                             clientLoad
 	largeRest                           float64 // the restFactor of copies and reconstructions of large chunks
 
 	taken uint64 // orders so far; take alone uses it, and heartbeats come one at a time
 }
 
-// order is an order with what is known of where it came from.
-type order struct {
-	protocol.Order
+// command is a command with what is known of where it came from.
+type command struct {
+	protocol.Command
 	era      chunkstore.Era // of the leader that gave it
 	received time.Time      // with a monotonic reading: no clock that is set changes its age
 	number   uint64
@@ -65,49 +65,49 @@ type task struct {
 	number uint64 // of a delete: its chunks are too many to compare, and to delete them twice does no harm
 }
 
-func (o order) task() task {
-	if o.Kind == protocol.OrderDelete {
+func (o command) task() task {
+	if o.Kind == protocol.CommandDelete {
 		return task{kind: o.Kind, number: o.number}
 	}
 	return task{kind: o.Kind, chunk: o.Chunk}
 }
 
-// cost is the order's part of a batch. Only copies and trims share one.
-func (o order) cost() int {
+// cost is the command's part of a batch. Only copies and trims share one.
+func (o command) cost() int {
 	switch o.Kind {
-	case protocol.OrderCopy:
+	case protocol.CommandCopy:
 		return dfs.CostOf(o.Size)
-	case protocol.OrderTrim:
+	case protocol.CommandTrim:
 		return max(dfs.CostOf(o.Size), dfs.BatchCost/trimsInBatch)
 	}
 	return dfs.BatchCost
 }
 
-func (o order) repairsLargeChunk() bool {
+func (o command) repairsLargeChunk() bool {
 	switch o.Kind {
-	case protocol.OrderCopy:
+	case protocol.CommandCopy:
 		return o.Size >= disk.SmallChunk
-	case protocol.OrderReconstruct:
+	case protocol.CommandReconstruct:
 		return o.Stripe.Shards[stripe.Index(o.Stripe, o.Chunk)].Size >= disk.SmallChunk
 	}
 	return false
 }
 
-// perishable tells whether the order is void after protocol.OrderLifetime.
-func (o order) perishable() bool {
-	return o.Kind == protocol.OrderDelete || o.Kind == protocol.OrderTrim || o.Kind == protocol.OrderTrimShards
+// perishable tells whether the command is void after protocol.CommandLifetime.
+func (o command) perishable() bool {
+	return o.Kind == protocol.CommandDelete || o.Kind == protocol.CommandTrim || o.Kind == protocol.CommandTrimShards
 }
 
-// Results of orders, as /metrics shows them.
+// Results of commands, as /metrics shows them.
 const (
-	orderDone    = "done"
-	orderFailed  = "failed"
-	orderRefused = "refused" // not understood, or of a term that is over
-	orderDropped = "dropped" // no room
-	orderExpired = "expired" // waited for longer than it holds
+	commandDone    = "done"
+	commandFailed  = "failed"
+	commandRefused = "refused" // not understood, or of a term that is over
+	commandDropped = "dropped" // no room
+	commandExpired = "expired" // waited for longer than it holds
 )
 
-// voidError says why an order must not be carried out any more.
+// voidError says why a command must not be carried out any more.
 type voidError struct {
 	result string
 	reason string
@@ -115,16 +115,16 @@ type voidError struct {
 
 func (e *voidError) Error() string { return e.reason }
 
-func newOrders(config Config, store *chunkstore.Store, fetcher *fetcher, trimmer *trimmer, metrics *metrics, log hclog.Logger) *orders {
+func newCommands(config Config, store *chunkstore.Store, fetcher *fetcher, trimmer *trimmer, metrics *metrics, log hclog.Logger) *commands {
 	copiesAtATime := func() int { return max(1, config.Copies, min(config.Copies*writableDisks(store), maxCopiesAtATime)) }
-	return &orders{
+	return &commands{
 		store: store, fetcher: fetcher, trimmer: trimmer, metrics: metrics, log: log.Named("orders"),
 		largeRest:   restFactorOf(config.RepairShare),
-		copies:      newGrowingLane[task, order](orderQueue, copiesAtATime),
-		urgent:      newGrowingLane[task, order](orderQueue, copiesAtATime),
-		deletes:     newLane[task, order](deleteQueue, deletesAtATime),
-		trims:       newLane[task, order](orderQueue, trimsAtATime),
-		conversions: newLane[task, order](protocol.MaxStripeOrders, conversionsAtATime),
+		copies:      newGrowingLane[task, command](commandQueue, copiesAtATime),
+		urgent:      newGrowingLane[task, command](commandQueue, copiesAtATime),
+		deletes:     newLane[task, command](deleteQueue, deletesAtATime),
+		trims:       newLane[task, command](commandQueue, trimsAtATime),
+		conversions: newLane[task, command](protocol.MaxStripeCommands, conversionsAtATime),
 	}
 }
 
@@ -139,13 +139,13 @@ func writableDisks(store *chunkstore.Store) int {
 	return count
 }
 
-func (o *orders) lane(item protocol.Order) *lane[task, order] {
+func (o *commands) lane(item protocol.Command) *lane[task, command] {
 	switch item.Kind {
-	case protocol.OrderDelete:
+	case protocol.CommandDelete:
 		return o.deletes
-	case protocol.OrderTrim, protocol.OrderTrimShards:
+	case protocol.CommandTrim, protocol.CommandTrimShards:
 		return o.trims
-	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderSalvage:
+	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandSalvage:
 		return o.conversions
 	}
 	if item.Urgent {
@@ -154,26 +154,26 @@ func (o *orders) lane(item protocol.Order) *lane[task, order] {
 	return o.copies
 }
 
-// take puts the orders of a response into their lanes. It does not wait.
-func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
+// take puts the commands of a response into their lanes. It does not wait.
+func (o *commands) take(era chunkstore.Era, list []protocol.Command) {
 	received := time.Now()
 	dropped := 0
 	for _, item := range list {
-		if err := checkOrder(item, o.trimmer.self); err != nil {
-			o.count(item.Kind, orderRefused)
+		if err := checkCommand(item, o.trimmer.self); err != nil {
+			o.count(item.Kind, commandRefused)
 			o.reject(&item, protocol.ResultFailed, err)
 			o.log.Warn("a command from the leader is refused", "kind", item.Kind, "chunk", item.Chunk, "error", err)
 			continue
 		}
 		o.taken++
-		next := order{Order: item, era: era, received: received, number: o.taken}
+		next := command{Command: item, era: era, received: received, number: o.taken}
 		err := o.lane(item).enter(next.task(), next)
 		if err != nil {
 			o.reject(&item, protocol.ResultBusy, err)
 		}
 		if errors.Is(err, errLaneFull) {
 			dropped++
-			o.count(item.Kind, orderDropped)
+			o.count(item.Kind, commandDropped)
 		}
 	}
 	if dropped > 0 {
@@ -182,12 +182,12 @@ func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 }
 
 // run carries out orders until ctx ends, and waits for what is under way.
-func (o *orders) run(ctx context.Context) {
+func (o *commands) run(ctx context.Context) {
 	var lanes sync.WaitGroup
-	for _, l := range []*lane[task, order]{o.urgent, o.copies, o.deletes, o.trims, o.conversions} {
+	for _, l := range []*lane[task, command]{o.urgent, o.copies, o.deletes, o.trims, o.conversions} {
 		pace := &pacer{clients: &o.clients}
 		lanes.Go(func() {
-			l.runBatches(ctx, order.cost, func(batch []order) {
+			l.runBatches(ctx, command.cost, func(batch []command) {
 				pace.do(ctx, o.restFactor(l, batch), func() { o.carryOut(ctx, batch...) })
 			})
 		})
@@ -196,29 +196,29 @@ func (o *orders) run(ctx context.Context) {
 }
 
 // restFactor returns how many times as long as a batch has taken a busy node pauses after it.
-func (o *orders) restFactor(from *lane[task, order], batch []order) float64 {
+func (o *commands) restFactor(from *lane[task, command], batch []command) float64 {
 	switch {
 	case from == o.urgent:
 		return 0
-	case from == o.copies && slices.ContainsFunc(batch, order.repairsLargeChunk):
+	case from == o.copies && slices.ContainsFunc(batch, command.repairsLargeChunk):
 		return o.largeRest
 	}
 	return restFactor
 }
 
-// carryOut carries out a batch, and counts and keeps the result of each order.
-func (o *orders) carryOut(ctx context.Context, batch ...order) {
+// carryOut carries out a batch, and counts and keeps the result of each command.
+func (o *commands) carryOut(ctx context.Context, batch ...command) {
 	if ctx.Err() != nil {
 		return // the node is being closed
 	}
 	failed := 0
-	results := make([]protocol.OrderResult, len(batch))
+	results := make([]protocol.CommandResult, len(batch))
 	for i, err := range o.obey(ctx, batch, results) {
 		next, result := &batch[i], &results[i]
 		void, isVoid := errors.AsType[*voidError](err)
 		switch {
 		case err == nil:
-			o.count(next.Kind, orderDone)
+			o.count(next.Kind, commandDone)
 			result.Status = protocol.ResultDone
 		case isVoid:
 			result.Status = protocol.ResultBusy
@@ -228,12 +228,12 @@ func (o *orders) carryOut(ctx context.Context, batch ...order) {
 			continue
 		default:
 			result.Status = protocol.ResultFailed
-			o.count(next.Kind, orderFailed)
+			o.count(next.Kind, commandFailed)
 			if failed++; failed == 1 {
 				o.log.Warn("a command from the leader failed", "kind", next.Kind, "chunk", next.Chunk, "error", err)
 			}
 		}
-		o.results.add(&next.Order, *result, err)
+		o.results.add(&next.Command, *result, err)
 		if isAboutStripe(next.Kind) { // the stripe's next step waits for it
 			o.store.Hurry()
 		}
@@ -243,45 +243,45 @@ func (o *orders) carryOut(ctx context.Context, batch ...order) {
 	}
 }
 
-// fence fails with a voidError when an order must not be carried out any more.
+// fence fails with a voidError when a command must not be carried out any more.
 // What cannot be undone asks right before it does it, and not only when the
 // order's turn comes.
-func (o *orders) fence(next order) error {
+func (o *commands) fence(next command) error {
 	identity := o.store.Identity()
 	if now := identity.Era(); next.era.Before(now) {
-		return &voidError{orderRefused, fmt.Sprintf("it is from %s, which %s has replaced", next.era, now)}
+		return &voidError{commandRefused, fmt.Sprintf("it is from %s, which %s has replaced", next.era, now)}
 	}
-	if age := time.Since(next.received); next.perishable() && age >= protocol.OrderLifetime {
-		return &voidError{orderExpired, fmt.Sprintf("it arrived %s ago and is valid for %s", age, protocol.OrderLifetime)}
+	if age := time.Since(next.received); next.perishable() && age >= protocol.CommandLifetime {
+		return &voidError{commandExpired, fmt.Sprintf("it arrived %s ago and is valid for %s", age, protocol.CommandLifetime)}
 	}
 	return nil
 }
 
-// obey returns the error of each order, and puts what audits find into results.
-func (o *orders) obey(ctx context.Context, batch []order, results []protocol.OrderResult) []error {
+// obey returns the error of each command, and puts what audits find into results.
+func (o *commands) obey(ctx context.Context, batch []command, results []protocol.CommandResult) []error {
 	errs := make([]error, len(batch))
-	var copies []protocol.Order
+	var copies []protocol.Command
 	var trims []*trim
 	var copiesAt, trimsAt []int // in batch
 	for i, next := range batch {
 		fence := func() error { return o.fence(next) }
 		if isAboutStripe(next.Kind) {
-			errs[i] = o.coder.obey(ctx, next.Order, fence, &results[i])
+			errs[i] = o.coder.obey(ctx, next.Command, fence, &results[i])
 			continue
 		}
 		if errs[i] = fence(); errs[i] != nil {
 			continue
 		}
 		switch next.Kind {
-		case protocol.OrderCopy:
-			copies, copiesAt = append(copies, next.Order), append(copiesAt, i)
-		case protocol.OrderTrim:
-			trims, trimsAt = append(trims, &trim{Order: next.Order, fence: fence}), append(trimsAt, i)
-		case protocol.OrderVerify:
-			errs[i] = o.verify(next.Order, fence)
-		case protocol.OrderSalvage:
-			errs[i] = o.salvage(ctx, next.Order)
-		case protocol.OrderDelete:
+		case protocol.CommandCopy:
+			copies, copiesAt = append(copies, next.Command), append(copiesAt, i)
+		case protocol.CommandTrim:
+			trims, trimsAt = append(trims, &trim{Command: next.Command, fence: fence}), append(trimsAt, i)
+		case protocol.CommandVerify:
+			errs[i] = o.verify(next.Command, fence)
+		case protocol.CommandSalvage:
+			errs[i] = o.salvage(ctx, next.Command)
+		case protocol.CommandDelete:
 			errs[i] = o.delete(ctx, next.Chunks, fence)
 		default:
 			errs[i] = dfs.Errorf(dfs.Internal, "a command of the unknown kind %.40q was accepted", next.Kind)
@@ -305,7 +305,7 @@ func (o *orders) obey(ctx context.Context, batch []order, results []protocol.Ord
 // once written and yet not be what the namespace knows; the leader's word on
 // that is enough to take it out of service, for nothing is lost: the file is
 // kept in quarantine.
-func (o *orders) verify(wanted protocol.Order, fence func() error) error {
+func (o *commands) verify(wanted protocol.Command, fence func() error) error {
 	err := o.store.Verify(wanted.Chunk)
 	switch {
 	case dfs.CodeOf(err) == dfs.Corrupt:
@@ -329,49 +329,49 @@ func (o *orders) verify(wanted protocol.Order, fence func() error) error {
 	return err
 }
 
-// infoOf is the chunk of an order as the namespace knows it.
-func infoOf(o protocol.Order) chunkstore.Info {
+// infoOf is the chunk of a command as the namespace knows it.
+func infoOf(o protocol.Command) chunkstore.Info {
 	return chunkstore.Info{ID: o.Chunk, Size: o.Size, CRC32C: o.CRC32C}
 }
 
-func (o *orders) count(kind, result string) {
+func (o *commands) count(kind, result string) {
 	switch kind {
-	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderDelete, protocol.OrderTrim, protocol.OrderSalvage:
-	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
+	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandDelete, protocol.CommandTrim, protocol.CommandSalvage:
+	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
 	default:
 		kind = "unknown" // no label is made up by others
 	}
-	o.metrics.orders.WithLabelValues(kind, result).Inc()
+	o.metrics.commands.WithLabelValues(kind, result).Inc()
 }
 
-// checkOrder finds out whether an order to the node self makes sense.
-func checkOrder(o protocol.Order, self dfs.NodeID) error {
+// checkCommand finds out whether a command to the node self makes sense.
+func checkCommand(o protocol.Command, self dfs.NodeID) error {
 	switch o.Kind {
-	case protocol.OrderDelete:
+	case protocol.CommandDelete:
 		return checkDelete(o)
-	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
-		return checkStripeOrder(o, self)
-	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderTrim, protocol.OrderSalvage:
+	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
+		return checkStripeCommand(o, self)
+	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandTrim, protocol.CommandSalvage:
 	default:
 		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
 	}
-	unsized := o.Kind == protocol.OrderVerify && o.Size == 0
+	unsized := o.Kind == protocol.CommandVerify && o.Size == 0
 	switch {
 	case o.Chunk == 0:
 		return dfs.Errorf(dfs.Invalid, "the command names no chunk")
 	case !unsized && (o.Size < 1 || o.Size > dfs.MaxChunkSize):
 		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes is not possible", o.Size)
-	case o.Kind == protocol.OrderCopy:
+	case o.Kind == protocol.CommandCopy:
 		return checkSources(o)
-	case o.Kind == protocol.OrderSalvage:
+	case o.Kind == protocol.CommandSalvage:
 		return checkSalvage(o)
-	case o.Kind == protocol.OrderTrim:
+	case o.Kind == protocol.CommandTrim:
 		return checkKeepers(o, self)
 	}
 	return nil
 }
 
-func checkSources(o protocol.Order) error {
+func checkSources(o protocol.Command) error {
 	if len(o.Sources) == 0 || len(o.Sources) > dfs.MaxReplication {
 		return dfs.Errorf(dfs.Invalid, "a copy from %d sources is not possible: 1 to %d are", len(o.Sources), dfs.MaxReplication)
 	}

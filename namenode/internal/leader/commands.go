@@ -15,21 +15,21 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// maxOrderBytes bounds the JSON of the copies in the response to one heartbeat, and that of the
+// maxCommandBytes bounds the JSON of the copies in the response to one heartbeat, and that of the
 // trims. With the deletions they stay below the limit of the route.
-const maxOrderBytes = 3 << 20
+const maxCommandBytes = 3 << 20
 
-// maxStripeOrders bounds the commands about stripes in one response.
-const maxStripeOrders = 64
+// maxStripeCommands bounds the commands about stripes in one response.
+const maxStripeCommands = 64
 
 // UnderWay returns how many copies and trims have been ordered and are not
 // reported yet.
 func (d *Repair) UnderWay() (copies, trims int) {
 	pending := d.queue.Pending()
-	return pending.Count(protocol.OrderCopy), pending.Count(protocol.OrderTrim)
+	return pending.Count(protocol.CommandCopy), pending.Count(protocol.CommandTrim)
 }
 
-// Beat returns how long a DataNode may wait before its next heartbeat. Orders
+// Beat returns how long a DataNode may wait before its next heartbeat. Commands
 // travel with the responses, so it is less while there are orders or may be some soon.
 func (d *Leader) Beat() time.Duration {
 	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
@@ -46,18 +46,18 @@ func (d *Leader) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatReque
 	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
 }
 
-// Orders returns what a DataNode is to do. It is told only when this NameNode is known to lead still.
-func (d *Leader) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
+// Commands returns what a DataNode is to do. It is told only when this NameNode is known to lead still.
+func (d *Leader) Commands(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Command {
 	if !d.queue.Waiting(d.running.Now(), target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
 	}
 	view := d.Repair.view()
 	rows := plan.NodeRows(view.Nodes)
-	most := maxOrderBytes / largestOrder(rows)
+	most := maxCommandBytes / largestCommand(rows)
 	r := &response{
 		state: d.Freeze(), at: addresses(rows), keepersOf: repair.KeepersIn(view), deleted: &d.current.DeletedReplicas,
 		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
-		copies: most, trims: most, stripes: maxStripeOrders,
+		copies: most, trims: most, stripes: maxStripeCommands,
 	}
 	return d.queue.Take(d.running.Now(), target, incarnation, r.build)
 }
@@ -75,33 +75,33 @@ type response struct {
 	copies, trims, stripes int  // how many more fit
 }
 
-func (r *response) build(c *commands.Command) (order protocol.Order, ok bool) {
-	if order.Kind = c.Kind; r.onlyAdds && !order.Additive() {
-		return order, false
+func (r *response) build(c *commands.Command) (command protocol.Command, ok bool) {
+	if command.Kind = c.Kind; r.onlyAdds && !command.Additive() {
+		return command, false
 	}
 	switch work := c.Work.(type) {
 	case *repair.Copy:
-		order = orderFor(c.Kind, &work.Chunk)
-		order.Sources = r.at.of(work.Sources)
-		order.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
-		return order, takeOne(&r.copies)
+		command = commandFor(c.Kind, &work.Chunk)
+		command.Sources = r.at.of(work.Sources)
+		command.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
+		return command, takeOne(&r.copies)
 	case *repair.Trim:
-		order = orderFor(c.Kind, &work.Chunk)
-		order.Keepers, order.Keep = r.at.of(r.keepersOf(work)), work.Wanted
-		return order, r.mayTrim && len(order.Keepers) > 0 && takeOne(&r.trims)
+		command = commandFor(c.Kind, &work.Chunk)
+		command.Keepers, command.Keep = r.at.of(r.keepersOf(work)), work.Wanted
+		return command, r.mayTrim && len(command.Keepers) > 0 && takeOne(&r.trims)
 	case *striping.Task:
 		if (r.mayTrimShards || len(c.Trims) == 0) && takeOne(&r.stripes) {
 			return work.Build(r.state)
 		}
-	case *gc.Order:
-		order, ok = work.Build(r.state)
-		r.deleted.Add(int64(len(order.Chunks)))
+	case *gc.Command:
+		command, ok = work.Build(r.state)
+		r.deleted.Add(int64(len(command.Chunks)))
 	case *salvage:
 		return work.build(), true
 	case *verification:
-		return orderFor(c.Kind, &work.chunk), true
+		return commandFor(c.Kind, &work.chunk), true
 	}
-	return order, ok
+	return command, ok
 }
 
 func takeOne(left *int) bool {
@@ -123,8 +123,8 @@ func logFailures[W any](g *group, failures []commands.Failure[W]) {
 	}
 }
 
-// largestOrder bounds the JSON of an order to copy or to trim, in bytes.
-func largestOrder(nodes []fsm.Node) int {
+// largestCommand bounds the JSON of a command to copy or to trim, in bytes.
+func largestCommand(nodes []fsm.Node) int {
 	const head, target = 152, 100 // without the ID and the URL of a target, but with its access token
 	longest := 0
 	for i := range nodes {
@@ -133,8 +133,8 @@ func largestOrder(nodes []fsm.Node) int {
 	return head + min(len(nodes), dfs.MaxReplication)*(target+longest)
 }
 
-func orderFor(kind string, chunk *fsm.Chunk) protocol.Order {
-	return protocol.Order{Kind: kind, Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.Checksum}
+func commandFor(kind string, chunk *fsm.Chunk) protocol.Command {
+	return protocol.Command{Kind: kind, Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.Checksum}
 }
 
 // addressBook is where the DataNodes are.

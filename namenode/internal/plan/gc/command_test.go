@@ -18,17 +18,17 @@ func TestNothingIsTaken(t *testing.T) {
 		w := newWorld(t, 2)
 		ids := w.write("/f", 1)
 		w.remove("/f")
-		order := Order{Node: 1, Chunks: ids}
-		if _, ok := order.Build(w.Freeze()); !ok {
+		command := Command{Node: 1, Chunks: ids}
+		if _, ok := command.Build(w.Freeze()); !ok {
 			t.Fatal("it is not told before anything has happened")
 		}
 		happens(w)
-		if got, ok := order.Build(w.Freeze()); ok {
+		if got, ok := command.Build(w.Freeze()); ok {
 			t.Errorf("%s: told %v", name, got)
 		}
 	}
-	order := Order{Node: 9, Chunks: []dfs.ChunkID{1}}
-	if got, ok := order.Build(newWorld(t, 1).Freeze()); ok {
+	command := Command{Node: 9, Chunks: []dfs.ChunkID{1}}
+	if got, ok := command.Build(newWorld(t, 1).Freeze()); ok {
 		t.Errorf("a node that is not known is told %v", got)
 	}
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-func ordered(term uint64, list ...protocol.Order) responder {
-	return replies(protocol.HeartbeatReply{ClusterID: clusterA, Term: term, Orders: list})
+func ordered(term uint64, list ...protocol.Command) responder {
+	return replies(protocol.HeartbeatReply{ClusterID: clusterA, Term: term, Commands: list})
 }
 
-func verifyOrders(ids ...dfs.ChunkID) (list []protocol.Order) {
+func verifyCommands(ids ...dfs.ChunkID) (list []protocol.Command) {
 	for _, id := range ids {
-		list = append(list, protocol.Order{Kind: protocol.OrderVerify, Chunk: id})
+		list = append(list, protocol.Command{Kind: protocol.CommandVerify, Chunk: id})
 	}
 	return list
 }
@@ -42,7 +42,7 @@ func TestTermIsNotedBeforeItsOrders(t *testing.T) {
 	beat := func(term uint64, wantWrites, wantQueued int, ids ...dfs.ChunkID) {
 		t.Helper()
 		writes = 0
-		s.response = ordered(term, verifyOrders(ids...)...)
+		s.response = ordered(term, verifyCommands(ids...)...)
 		h.beat(t.Context())
 		if writes != wantWrites || len(s.taken) != wantQueued {
 			t.Errorf("term %d: %d writes, %d orders in the queue; want %d, %d", term, writes, len(s.taken), wantWrites, wantQueued)
@@ -53,7 +53,7 @@ func TestTermIsNotedBeforeItsOrders(t *testing.T) {
 	beat(3, 0, 2, 2)
 	beat(2, 0, 2, 3)
 	fault = syscall.ENOSPC
-	beat(4, 1, 2, 3) // a term that could not be noted gives no orders
+	beat(4, 1, 2, 3) // a term that could not be noted gives no commands
 	beat(4, 1, 2, 3)
 	if h.failures > 0 || h.standing.check() != nil {
 		t.Error("the heartbeats count as failed")
@@ -80,8 +80,8 @@ func TestADoubtedLeaderOnlyAddsReplicas(t *testing.T) {
 	h, s, _ := newTestHeartbeater(t)
 	for doubted, want := range map[bool]int{true: 1, false: 5} {
 		s.taken, h.doubts = nil, func() bool { return doubted }
-		s.response = ordered(1, protocol.Order{Kind: protocol.OrderVerify}, protocol.Order{Kind: protocol.OrderCopy},
-			protocol.Order{Kind: protocol.OrderTrim}, protocol.Order{Kind: protocol.OrderDelete}, protocol.Order{Kind: protocol.OrderTrimShards})
+		s.response = ordered(1, protocol.Command{Kind: protocol.CommandVerify}, protocol.Command{Kind: protocol.CommandCopy},
+			protocol.Command{Kind: protocol.CommandTrim}, protocol.Command{Kind: protocol.CommandDelete}, protocol.Command{Kind: protocol.CommandTrimShards})
 		if h.beat(t.Context()); len(s.taken) != want {
 			t.Errorf("doubted %t: %v are taken, want %d", doubted, s.taken, want)
 		}
@@ -101,7 +101,7 @@ func TestHeartbeatsReportOnCommands(t *testing.T) {
 			t.Errorf("the heartbeat says %+v; want %d received and %d results", said, received, results)
 		}
 	}
-	beat(ordered(1, protocol.Order{ID: 7, Kind: protocol.OrderCopy}, protocol.Order{ID: 8, Kind: protocol.OrderTrim}), 0, 0)
+	beat(ordered(1, protocol.Command{ID: 7, Kind: protocol.CommandCopy}, protocol.Command{ID: 8, Kind: protocol.CommandTrim}), 0, 0)
 	beat(lost, 8, 1)
 	beat(ordered(1), 8, 1)
 	beat(ordered(1), 8, 0)
@@ -116,7 +116,7 @@ func TestGenerationsCountBeforeTerms(t *testing.T) {
 	h, s := heartbeaterOn(t, st)
 	beat := func(generation, term uint64, believed bool, queued int, ids ...dfs.ChunkID) {
 		t.Helper()
-		s.response = replies(protocol.HeartbeatReply{ClusterID: clusterA, Generation: generation, Term: term, Orders: verifyOrders(ids...)})
+		s.response = replies(protocol.HeartbeatReply{ClusterID: clusterA, Generation: generation, Term: term, Commands: verifyCommands(ids...)})
 		h.beat(t.Context())
 		if (h.failures == 0) != believed || len(s.taken) != queued {
 			t.Errorf("generation %d, term %d: %d failures, %d orders in the queue", generation, term, h.failures, len(s.taken))

@@ -10,39 +10,39 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
 )
 
-// Order is chunks that a node is to give up.
-type Order struct {
+// Command is chunks that a node is to give up.
+type Command struct {
 	Node   fsm.NodeNum
 	Chunks []dfs.ChunkID
 }
 
 // Commands returns those that carry out a plan.
-func Commands(plan []Order) (list []commands.Command) {
+func Commands(plan []Command) (list []commands.Command) {
 	for _, o := range plan {
-		for chunks := range slices.Chunk(o.Chunks, protocol.MaxOrderChunks) {
-			list = append(list, commands.Command{Node: o.Node, Kind: protocol.OrderDelete, Work: &Order{o.Node, chunks}})
+		for chunks := range slices.Chunk(o.Chunks, protocol.MaxCommandChunks) {
+			list = append(list, commands.Command{Node: o.Node, Kind: protocol.CommandDelete, Work: &Command{o.Node, chunks}})
 		}
 	}
 	return list
 }
 
 // left returns the chunks that the node still holds.
-func (o *Order) left(s *fsm.State) []dfs.ChunkID {
+func (o *Command) left(s *fsm.State) []dfs.ChunkID {
 	return slices.DeleteFunc(slices.Clone(o.Chunks), func(id dfs.ChunkID) bool { return !s.Reported(o.Node, id) })
 }
 
 // CheckIn finds a deletion needed while the node holds one of its chunks.
-func CheckIn(s *fsm.State) commands.Check[*Order] {
-	return func(o *Order, _ *protocol.OrderResult) (bool, string) { return len(o.left(s)) > 0, "" }
+func CheckIn(s *fsm.State) commands.Check[*Command] {
+	return func(o *Command, _ *protocol.CommandResult) (bool, string) { return len(o.left(s)) > 0, "" }
 }
 
 // Build returns the command for the node, if s is a state in which it may be told.
-func (o *Order) Build(s *fsm.State) (protocol.Order, bool) {
+func (o *Command) Build(s *fsm.State) (protocol.Command, bool) {
 	row, known := s.NodeByNum(o.Node)
 	if node := (plan.Node{Node: row}); !known || !node.Reliable() {
-		return protocol.Order{}, false
+		return protocol.Command{}, false
 	}
 	chunks := o.left(s)
 	slices.Sort(chunks)
-	return protocol.Order{Kind: protocol.OrderDelete, Chunks: chunks}, len(chunks) > 0
+	return protocol.Command{Kind: protocol.CommandDelete, Chunks: chunks}, len(chunks) > 0
 }

@@ -85,7 +85,7 @@ func respondAs(cluster dfs.ClusterID, term uint64, chunks []dfs.ChunkID, asked *
 		w.Header().Set(protocol.HeaderAppliedIndex, "1")
 		protocol.WriteJSON(w, http.StatusOK, protocol.HeartbeatReply{
 			ClusterID: cluster, Term: term, Interval: 500, Nodes: []protocol.Target{},
-			Orders: []protocol.Order{{Kind: protocol.OrderDelete, Chunks: chunks}},
+			Commands: []protocol.Command{{Kind: protocol.CommandDelete, Chunks: chunks}},
 		})
 		return true
 	}
