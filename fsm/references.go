@@ -17,7 +17,7 @@ import (
 
 // references is what the tree may do to the chunk table.
 type references struct {
-	store *storage.Ledger
+	store *storage.ChunkMap
 	at    *position
 }
 

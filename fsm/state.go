@@ -27,7 +27,7 @@ type State struct {
 type tables struct {
 	position
 	tree     tree.Tree
-	store    storage.Ledger
+	store    storage.ChunkMap
 	leases   lease.Table
 	open     openfiles.Table
 	events   event.Feed
@@ -61,7 +61,7 @@ func newState() *State {
 	s := &State{
 		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: fleet.NewRoster(),
 		keys: access.NewKeys(), policy: new(access.Policy), buckets: access.NewBuckets(),
-		store: storage.NewLedger(), open: openfiles.NewTable()}
+		store: storage.NewChunkMap(), open: openfiles.NewTable()}
 	s.backups = backups.NewTable()
 	s.departures = event.NewDepartures()
 	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
@@ -82,7 +82,7 @@ func (s *State) copy() *State {
 	return &c
 }
 
-// now tells the ledger where the state stands.
+// now tells the chunk map where the state stands.
 func (p *position) now() storage.Moment {
 	return storage.Moment{Index: p.applied, Clock: p.clock, Bounded: p.bounded(), DatesGarbage: p.level >= dfs.HoldLevel, AllowsPairs: p.level >= dfs.Level011}
 }

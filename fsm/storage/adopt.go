@@ -9,7 +9,7 @@ import (
 
 // AdoptStripe makes a sealed stripe of parity chunks that are kept aside. Data chunks that the state
 // does not know become unused shards. They stay in Lost, and are kept aside again when the stripe ends.
-func (l *Ledger) AdoptStripe(now Moment, data, parity []Stored) error {
+func (l *ChunkMap) AdoptStripe(now Moment, data, parity []Stored) error {
 	if err := l.Reader().CheckAdoption(data, parity); err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (l *Ledger) AdoptStripe(now Moment, data, parity []Stored) error {
 }
 
 // adoptChunk makes a chunk known, with the DataNodes that hold it as an orphan, and no garbage.
-func (l *Ledger) adoptChunk(shard Stored) chunk.Chunk {
+func (l *ChunkMap) adoptChunk(shard Stored) chunk.Chunk {
 	l.Garbage.Delete(shard.ID)
 	c, known := l.Chunks.Get(shard.ID)
 	if known {
@@ -60,10 +60,10 @@ func (l *Ledger) adoptChunk(shard Stored) chunk.Chunk {
 
 // Holders returns the DataNodes that are said to hold a chunk, known or not.
 func (r Reader) Holders(id dfs.ChunkID) (nums []chunk.NodeNum) {
-	if c, known := r.ledger.Chunks.Get(id); known {
+	if c, known := r.chunkMap.Chunks.Get(id); known {
 		return c.Replicas()
 	}
-	for num := range r.ledger.Nodes.Rows.Scan {
+	for num := range r.chunkMap.Nodes.Rows.Scan {
 		if r.Reported(num, id) {
 			nums = append(nums, num)
 		}
@@ -74,7 +74,7 @@ func (r Reader) Holders(id dfs.ChunkID) (nums []chunk.NodeNum) {
 // CheckAdoption refuses what AdoptStripe would. Errors: dfs.Invalid for what will never be adopted,
 // and dfs.Conflict.
 func (r Reader) CheckAdoption(data, parity []Stored) error {
-	l := r.ledger
+	l := r.chunkMap
 	if code := (dfs.Redundancy{Data: uint8(len(data)), Parity: uint8(len(parity))}); !code.Coded() {
 		return dfs.Errorf(dfs.Invalid, "%d+%d is not an erasure code", len(data), len(parity))
 	}
@@ -108,7 +108,7 @@ func (r Reader) CheckAdoption(data, parity []Stored) error {
 
 // superseded tells whether a stripe protects nothing: it is not sealed, or the history that was given
 // up has deleted its parity.
-func (l *Ledger) superseded(s *Stripe) bool {
+func (l *ChunkMap) superseded(s *Stripe) bool {
 	for _, id := range s.Shards()[len(s.Data):] {
 		if slices.ContainsFunc(l.Reader().Holders(id), func(num chunk.NodeNum) bool { return l.holds(num, id) }) {
 			return s.Phase == Encoding

@@ -12,7 +12,7 @@ import (
 )
 
 // A namespace backup can refer only to chunks that existed at its log index: their IDs were issued
-// before it, and they became garbage after it. From level 10 on, the ledger keeps a mark of each
+// before it, and they became garbage after it. From level 10 on, the chunk map keeps a mark of each
 // backup. Time removes no mark, so a wrong clock does not either: readers say which are recent.
 
 // maxBackupMarks is enough for the hourly backups of seven NameNodes. Beyond it marks are merged.
@@ -47,7 +47,7 @@ func (t *backupTable) lacksMark(index uint64) bool {
 	return t.marked && !has && index > t.incomplete
 }
 
-func (l *Ledger) markBackup(now Moment, index uint64) {
+func (l *ChunkMap) markBackup(now Moment, index uint64) {
 	t := &l.backups
 	if !t.lacksMark(index) {
 		return
@@ -103,8 +103,8 @@ func (t *backupTable) newestMayHave(id dfs.ChunkID, since uint64) bool {
 	return t.Complete > 0 && since > t.Complete && id < t.marks[at].next
 }
 
-// MarkBackups has the ledger keep a mark of each backup from now on. One mark stands for all so far.
-func (l *Ledger) MarkBackups(now Moment) {
+// MarkBackups has the chunk map keep a mark of each backup from now on. One mark stands for all so far.
+func (l *ChunkMap) MarkBackups(now Moment) {
 	t := &l.backups
 	t.marked = true
 	if t.Begun == 0 {
@@ -127,22 +127,22 @@ func (t *backupTable) restartMarks(now Moment) {
 
 // KnowsBackups tells whether NoteBackups would add nothing.
 func (r Reader) KnowsBackups(begun, complete uint64) bool {
-	t := &r.ledger.backups
+	t := &r.chunkMap.backups
 	return begun <= t.Begun && complete <= t.Complete && !t.lacksMark(begun) && !t.lacksMark(complete)
 }
 
 // NewestBackupMayHave tells whether the newest complete namespace backup may refer to some garbage.
 func (r Reader) NewestBackupMayHave(g *Garbage) bool {
-	return r.ledger.backups.newestMayHave(g.ID, g.Since)
+	return r.chunkMap.backups.newestMayHave(g.ID, g.Since)
 }
 
 // RecentBackupMayHave tells whether a namespace backup that was begun after a time may refer to some
 // garbage. Below level 10 it knows only that the garbage is younger, and older than the newest backup.
 // An orphan has no date there, so it counts as younger.
 func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
-	t := &r.ledger.backups
+	t := &r.chunkMap.backups
 	if !t.marked {
-		_, dated := r.ledger.Garbage.Get(g.ID)
+		_, dated := r.chunkMap.Garbage.Get(g.ID)
 		return g.ID < t.NextChunk && (!dated || g.Since >= r.YoungGarbage(after.Add(GarbageHold)))
 	}
 	mark, named := t.markNaming(g.ID, g.Since)
@@ -152,7 +152,7 @@ func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
 // IncompleteBackups returns the time up to which namespace backups may refer to chunks that are
 // deleted, or the zero time. Backups.Lost tells whether the newest is among them.
 func (r Reader) IncompleteBackups() time.Time {
-	t := &r.ledger.backups
+	t := &r.chunkMap.backups
 	after := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first > t.incomplete })
 	if after == 0 || t.incomplete == 0 {
 		return time.Time{}
@@ -161,7 +161,7 @@ func (r Reader) IncompleteBackups() time.Time {
 }
 
 // CodeBackupMarks is the section that files.json has from level 10 on.
-func (l *Ledger) CodeBackupMarks(x *document.Coder) {
+func (l *ChunkMap) CodeBackupMarks(x *document.Coder) {
 	t := &l.backups
 	if x.Reads() {
 		t.marked = true

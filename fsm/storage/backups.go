@@ -56,20 +56,20 @@ func (t *backupTable) forget(id dfs.ChunkID) {
 
 // NoteReplaced is told of a chunk that compaction is about to take out of a file. It may become
 // garbage only later, when a snapshot or a copy goes.
-func (l *Ledger) NoteReplaced(now Moment, id dfs.ChunkID) {
+func (l *ChunkMap) NoteReplaced(now Moment, id dfs.ChunkID) {
 	if c, _ := l.Chunks.Get(id); c.Refs > 0 {
 		l.backups.replaced.Set(id, now.Index)
 	}
 }
 
 // ForgetReplaced drops what NoteReplaced was told.
-func (l *Ledger) ForgetReplaced() {
+func (l *ChunkMap) ForgetReplaced() {
 	l.backups.replaced = ordered.NewMap[dfs.ChunkID, uint64]()
 	l.backups.Lost = 0
 }
 
 // NoteBackups takes in the log indexes of backups. Neither ever falls.
-func (l *Ledger) NoteBackups(now Moment, begun, complete uint64) {
+func (l *ChunkMap) NoteBackups(now Moment, begun, complete uint64) {
 	l.markBackup(now, complete)
 	l.markBackup(now, begun)
 	b := &l.backups
@@ -89,7 +89,7 @@ func (l *Ledger) NoteBackups(now Moment, begun, complete uint64) {
 }
 
 // CodeBackups is the fields that the header of files.json has from level 8 on.
-func (l *Ledger) CodeBackups(x *document.Coder) {
+func (l *ChunkMap) CodeBackups(x *document.Coder) {
 	document.SomeNumber(x, "backup_begun", &l.backups.Begun, math.MaxUint64)
 	document.SomeNumber(x, "backup_complete", &l.backups.Complete, math.MaxUint64)
 	document.SomeInt(x, "backup_noted_ms", &l.backups.Noted)
@@ -99,4 +99,4 @@ func (l *Ledger) CodeBackups(x *document.Coder) {
 }
 
 // NamespaceBackups returns what is known of them.
-func (r Reader) NamespaceBackups() Backups { return r.ledger.backups.Backups }
+func (r Reader) NamespaceBackups() Backups { return r.chunkMap.backups.Backups }

@@ -6,7 +6,7 @@ import (
 )
 
 // Bounds reports how full the table is.
-func (l *Ledger) Bounds(report func(name string, used, limit int)) {
+func (l *ChunkMap) Bounds(report func(name string, used, limit int)) {
 	most := 0
 	for _, n := range l.Nodes.Rows.Scan {
 		most = max(most, int(n.Orphans))

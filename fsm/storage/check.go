@@ -9,7 +9,7 @@ import (
 )
 
 // CheckTargets judges the DataNodes of new chunks, for an upload that has so many already.
-func (l *Ledger) CheckTargets(targets [][]chunk.NodeNum, already int) error {
+func (l *ChunkMap) CheckTargets(targets [][]chunk.NodeNum, already int) error {
 	if len(targets) > dfs.MaxChunksPerAllocation {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks were asked for at once; at most %d are allowed", len(targets), dfs.MaxChunksPerAllocation)
 	}
@@ -45,7 +45,7 @@ func repeats(nodes []chunk.NodeNum) bool {
 }
 
 // CheckCommit makes sure that every chunk can be part of u, before anything changes.
-func (l *Ledger) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, chunks []Stored) error {
+func (l *ChunkMap) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, chunks []Stored) error {
 	if err := u.CheckPosition(id, position, len(chunks)); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (l *Ledger) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, ch
 	return nil
 }
 
-func (l *Ledger) checkChunk(id dfs.UploadID, u *upload.Upload, position int, stored *Stored) error {
+func (l *ChunkMap) checkChunk(id dfs.UploadID, u *upload.Upload, position int, stored *Stored) error {
 	known, ok := l.Chunks.Get(stored.ID)
 	switch {
 	case !ok || known.Upload != id:
@@ -80,7 +80,7 @@ func (l *Ledger) checkChunk(id dfs.UploadID, u *upload.Upload, position int, sto
 }
 
 // CheckStored makes sure that the chunk is stored as one of a file must be.
-func (l *Ledger) CheckStored(stored *Stored, replication int, chunkSize int64) error {
+func (l *ChunkMap) CheckStored(stored *Stored, replication int, chunkSize int64) error {
 	needed := dfs.MinReplicas(replication)
 	if l.Nodes.Servers {
 		needed = 1 // the leader knows whether the write began with one DataNode

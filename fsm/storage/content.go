@@ -34,7 +34,7 @@ func (e *Examined) Code(x *codec.Coder) {
 
 // SetContent records what a chunk holds. It does nothing once that is settled: by an earlier
 // call, or because the chunk was sealed.
-func (l *Ledger) SetContent(e *Examined) {
+func (l *ChunkMap) SetContent(e *Examined) {
 	c, ok := l.Chunks.Get(e.ID)
 	u, _ := l.Open.Uploads.Get(e.Upload)
 	if !ok || c.Upload != e.Upload || u == nil && !l.Open.PoolOpen(e.Upload) || c.Size != 0 || e.Size < 1 || e.Size > int64(e.Content.Length) {
@@ -51,7 +51,7 @@ func (l *Ledger) SetContent(e *Examined) {
 }
 
 // Length returns how many bytes a chunk that is being committed adds to its file.
-func (l *Ledger) Length(stored *Stored) int64 {
+func (l *ChunkMap) Length(stored *Stored) int64 {
 	if c, _ := l.Chunks.Get(stored.ID); c.Content().Length > 0 || len(stored.Nodes) == 0 {
 		return int64(c.Length())
 	}
@@ -59,7 +59,7 @@ func (l *Ledger) Length(stored *Stored) int64 {
 }
 
 // Claim has an open upload hold a chunk that a file uses, until the upload ends.
-func (l *Ledger) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed dfs.ChunkID) {
+func (l *ChunkMap) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed dfs.ChunkID) {
 	changed := touched(now, u)
 	changed.Claimed, changed.Dedup = append(changed.Claimed, claimed), true
 	l.Chunks.Retain([]dfs.ChunkID{claimed})
@@ -68,7 +68,7 @@ func (l *Ledger) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed df
 }
 
 // releaseClaims is part of the end of an upload.
-func (l *Ledger) releaseClaims(now Moment, u *upload.Upload) {
+func (l *ChunkMap) releaseClaims(now Moment, u *upload.Upload) {
 	l.Release(now, u.Claimed)
 	l.Open.Sealed -= len(u.Claimed)
 }
@@ -86,7 +86,7 @@ func newSharing(id dfs.UploadID, u *upload.Upload, position int) sharing {
 }
 
 // allows is told whether the same command has named the chunk before.
-func (s sharing) allows(l *Ledger, stored *Stored, again bool) bool {
+func (s sharing) allows(l *ChunkMap, stored *Stored, again bool) bool {
 	if len(stored.Nodes) > 0 {
 		return false
 	}
@@ -99,6 +99,6 @@ func (s sharing) allows(l *Ledger, stored *Stored, again bool) bool {
 
 // ContentOf returns what readers get of a chunk that is compressed or has a digest, and zero for any other.
 func (r Reader) ContentOf(id dfs.ChunkID) dfs.Content {
-	c, _ := r.ledger.Chunks.Get(id)
+	c, _ := r.chunkMap.Chunks.Get(id)
 	return c.Content()
 }

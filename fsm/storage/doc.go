@@ -3,7 +3,7 @@
 // (package upload) and DataNodes (package fleet) together. It knows no paths and no files: a file
 // is a reference to it.
 //
-//   - ledger.go: what there is, and when a chunk becomes garbage
+//   - chunkmap.go: what there is, and when a chunk becomes garbage
 //   - upload.go, pool.go: how chunks are allocated and sealed; check.go: what is refused before
 //   - report.go: what DataNodes say they hold; sweep.go: how a forgotten one is removed
 //   - stripe.go: chunks that parity protects; striperecord.go: their records

@@ -10,7 +10,7 @@ import (
 )
 
 // Garbage is dated by log index, which costs nothing extra for each chunk. To tell its age, the
-// ledger also remembers at what time the log stood where, for the last GarbageHold.
+// chunk map also remembers at what time the log stood where, for the last GarbageHold.
 
 const (
 	// GarbageHold is for how long garbage is held back for a namespace backup that is not the newest.
@@ -30,7 +30,7 @@ func (m ageMark) young(clock int64) bool {
 }
 
 // noteGarbage is told that something has just become garbage.
-func (l *Ledger) noteGarbage(now Moment) {
+func (l *ChunkMap) noteGarbage(now Moment) {
 	last := len(l.ages) - 1
 	if !now.DatesGarbage || last >= 0 && now.Clock-l.ages[last].clock < ageStep.Milliseconds() {
 		return
@@ -40,7 +40,7 @@ func (l *Ledger) noteGarbage(now Moment) {
 }
 
 // RestartGarbageAges has all garbage and backups count as new. It is for when the dates so far are unknown or wrong.
-func (l *Ledger) RestartGarbageAges(now Moment) {
+func (l *ChunkMap) RestartGarbageAges(now Moment) {
 	l.backups.restartMarks(now)
 	l.ages = nil
 	if l.Garbage.Len() > 0 {
@@ -51,7 +51,7 @@ func (l *Ledger) RestartGarbageAges(now Moment) {
 // YoungGarbage returns the log index from which on garbage is younger than GarbageHold at a time,
 // and math.MaxUint64 if none is.
 func (r Reader) YoungGarbage(now time.Time) uint64 {
-	for _, m := range r.ledger.ages {
+	for _, m := range r.chunkMap.ages {
 		if m.young(now.UnixMilli()) {
 			return m.index
 		}
@@ -60,7 +60,7 @@ func (r Reader) YoungGarbage(now time.Time) uint64 {
 }
 
 // CodeGarbageAges is the section that files.json has from level 9 on.
-func (l *Ledger) CodeGarbageAges(x *document.Coder) {
+func (l *ChunkMap) CodeGarbageAges(x *document.Coder) {
 	document.Records(x, "garbage_ages", func(yield func(*ageMark) bool) {
 		for _, m := range l.ages {
 			if !yield(&m) {

@@ -9,7 +9,7 @@ import (
 
 // Renew begins a new history. jump says where a counter goes on; the chunk IDs that are passed
 // over are lost from then on, and so are those of the uploads and pools that were open.
-func (l *Ledger) Renew(now Moment, jump func(counter uint64) uint64) {
+func (l *ChunkMap) Renew(now Moment, jump func(counter uint64) uint64) {
 	lost := l.closeUploads(now)
 	next := dfs.ChunkID(jump(uint64(l.NextChunk)))
 	lost = append(lost, chunk.Range{First: l.NextChunk, Count: uint64(next - l.NextChunk)})
@@ -22,7 +22,7 @@ func (l *Ledger) Renew(now Moment, jump func(counter uint64) uint64) {
 // closeUploads takes all open uploads and pools, and their chunks, out of the
 // state, and returns the IDs of the chunks. What nodes hold of them are orphans
 // of a lost history from then on.
-func (l *Ledger) closeUploads(now Moment) (lost []chunk.Range) {
+func (l *ChunkMap) closeUploads(now Moment) (lost []chunk.Range) {
 	for _, u := range l.Open.Uploads.Scan {
 		l.unseal(now, new(*u)) // it may have adopted chunks of others
 		l.releaseClaims(now, u)
@@ -52,7 +52,7 @@ func (l *Ledger) closeUploads(now Moment) (lost []chunk.Range) {
 
 // makeOrphan takes a chunk out of the table. The nodes that have reported it go
 // on holding it, as an orphan.
-func (l *Ledger) makeOrphan(now Moment, id dfs.ChunkID) {
+func (l *ChunkMap) makeOrphan(now Moment, id dfs.ChunkID) {
 	c, _ := l.Chunks.Get(id)
 	l.Chunks.Delete(id)
 	l.Garbage.Delete(id)
@@ -72,7 +72,7 @@ func (l *Ledger) makeOrphan(now Moment, id dfs.ChunkID) {
 
 // IsLost tells whether the chunk may have been given out, to another file than
 // this state can know, by a history that was given up.
-func (l *Ledger) IsLost(id dfs.ChunkID) bool {
+func (l *ChunkMap) IsLost(id dfs.ChunkID) bool {
 	return chunk.InRanges(l.Lost, id)
 }
 
@@ -81,7 +81,7 @@ func (l *Ledger) IsLost(id dfs.ChunkID) bool {
 // which a DataNode that was away brings later, are kept, because nobody has
 // agreed to lose those. It takes at most limit of those above after and up to through,
 // and returns the last of them.
-func (l *Ledger) DropLost(after, through dfs.ChunkID, limit int) (last dfs.ChunkID, more bool, err error) {
+func (l *ChunkMap) DropLost(after, through dfs.ChunkID, limit int) (last dfs.ChunkID, more bool, err error) {
 	if limit < 1 || limit > MaxSweep {
 		return 0, false, dfs.Errorf(dfs.Invalid, "%d chunks cannot be let go in one step: choose 1 to %d", limit, MaxSweep)
 	}

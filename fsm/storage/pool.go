@@ -7,7 +7,7 @@ import (
 )
 
 // Reserve opens a pool of count chunks, and returns its ID and the first of them.
-func (l *Ledger) Reserve(now Moment, count int) (dfs.UploadID, dfs.ChunkID) {
+func (l *ChunkMap) Reserve(now Moment, count int) (dfs.UploadID, dfs.ChunkID) {
 	id := l.Open.Next
 	l.Open.Next++
 	first := l.unclaimed(count)
@@ -21,7 +21,7 @@ func (l *Ledger) Reserve(now Moment, count int) (dfs.UploadID, dfs.ChunkID) {
 }
 
 // Put seals a chunk of a pool, which was checked, as all the content of a small file.
-func (l *Ledger) Put(now Moment, id dfs.UploadID, stored *Stored) (sealed []dfs.ChunkID) {
+func (l *ChunkMap) Put(now Moment, id dfs.UploadID, stored *Stored) (sealed []dfs.ChunkID) {
 	var u upload.Upload
 	l.takeOut(id, stored.ID)
 	l.seal(now, &u, stored)
@@ -30,7 +30,7 @@ func (l *Ledger) Put(now Moment, id dfs.UploadID, stored *Stored) (sealed []dfs.
 
 // takeOut takes a chunk out of its pool for good: once its file is deleted,
 // nothing refers to it any more.
-func (l *Ledger) takeOut(id dfs.UploadID, chunkID dfs.ChunkID) {
+func (l *ChunkMap) takeOut(id dfs.UploadID, chunkID dfs.ChunkID) {
 	taken, _ := l.Chunks.Get(chunkID) // it was checked
 	taken.Upload = 0
 	l.Chunks.Set(chunkID, taken)
@@ -46,7 +46,7 @@ func (l *Ledger) takeOut(id dfs.UploadID, chunkID dfs.ChunkID) {
 }
 
 // giveUpPool ends a pool. What is left of it is garbage where it was stored.
-func (l *Ledger) giveUpPool(now Moment, id dfs.UploadID, p *upload.Pool) {
+func (l *ChunkMap) giveUpPool(now Moment, id dfs.UploadID, p *upload.Pool) {
 	l.Open.Pools.Delete(id)
 	l.Open.Pooled -= p.Left
 	for i := range p.Reserved {

@@ -7,32 +7,32 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Reader is what anybody may ask of a Ledger. It can change nothing, so the state shows it to all.
-type Reader struct{ ledger *Ledger }
+// Reader is what anybody may ask of a ChunkMap. It can change nothing, so the state shows it to all.
+type Reader struct{ chunkMap *ChunkMap }
 
 // Reader returns the queries of l, which see its later changes.
-func (l *Ledger) Reader() Reader { return Reader{l} }
+func (l *ChunkMap) Reader() Reader { return Reader{l} }
 
 // Nodes returns the node table in order of numbers.
-func (r Reader) Nodes() []fleet.Node { return r.ledger.Nodes.All() }
+func (r Reader) Nodes() []fleet.Node { return r.chunkMap.Nodes.All() }
 
 // Node returns the row of a DataNode.
-func (r Reader) Node(id dfs.NodeID) (fleet.Node, bool) { return r.ledger.Nodes.Find(id) }
+func (r Reader) Node(id dfs.NodeID) (fleet.Node, bool) { return r.chunkMap.Nodes.Find(id) }
 
 // NodeByNum returns the row with a number.
-func (r Reader) NodeByNum(num chunk.NodeNum) (fleet.Node, bool) { return r.ledger.Nodes.Get(num) }
+func (r Reader) NodeByNum(num chunk.NodeNum) (fleet.Node, bool) { return r.chunkMap.Nodes.Get(num) }
 
 // Forgotten returns the numbers of forgotten DataNodes that are to be swept.
-func (r Reader) Forgotten() []chunk.NodeNum { return r.ledger.Nodes.Forgotten() }
+func (r Reader) Forgotten() []chunk.NodeNum { return r.chunkMap.Nodes.Forgotten() }
 
 // OpenUploads calls fn with each open upload, and then with each open pool.
-func (r Reader) OpenUploads(fn func(upload.Summary)) { r.ledger.Open.Summaries(fn) }
+func (r Reader) OpenUploads(fn func(upload.Summary)) { r.chunkMap.Open.Summaries(fn) }
 
 // UploadsCrowded tells whether open uploads have come to half of one of their bounds.
-func (r Reader) UploadsCrowded() bool { return r.ledger.Open.Crowded() }
+func (r Reader) UploadsCrowded() bool { return r.chunkMap.Open.Crowded() }
 
 // PoolOpen tells whether files may be made of chunks of the pool.
-func (r Reader) PoolOpen(id dfs.UploadID) bool { return r.ledger.Open.PoolOpen(id) }
+func (r Reader) PoolOpen(id dfs.UploadID) bool { return r.chunkMap.Open.PoolOpen(id) }
 
 // Chunk is one chunk of a file, with the nodes that are said to hold it.
 type Chunk struct {
@@ -69,7 +69,7 @@ func ChunkOf(id dfs.ChunkID, c *chunk.Chunk, replicas []chunk.NodeNum) Chunk {
 
 // Chunk returns what is known of a chunk.
 func (r Reader) Chunk(id dfs.ChunkID) (Chunk, bool) {
-	c, ok := r.ledger.Chunks.Get(id)
+	c, ok := r.chunkMap.Chunks.Get(id)
 	if !ok {
 		return Chunk{}, false
 	}
@@ -77,15 +77,15 @@ func (r Reader) Chunk(id dfs.ChunkID) (Chunk, bool) {
 }
 
 // NextChunk returns the lowest chunk ID that was not issued yet.
-func (r Reader) NextChunk() dfs.ChunkID { return r.ledger.NextChunk }
+func (r Reader) NextChunk() dfs.ChunkID { return r.chunkMap.NextChunk }
 
 // Reported tells whether the node itself reported that it holds the chunk.
 func (r Reader) Reported(num chunk.NodeNum, id dfs.ChunkID) bool {
-	if c, ok := r.ledger.Chunks.Get(id); ok {
-		_, waiting := r.ledger.Unconfirmed.Get(Replica{Node: num, Chunk: id})
+	if c, ok := r.chunkMap.Chunks.Get(id); ok {
+		_, waiting := r.chunkMap.Unconfirmed.Get(Replica{Node: num, Chunk: id})
 		return !waiting && c.HeldBy(num)
 	}
-	_, known := r.ledger.Orphans.Get(OrphanReplica{Node: num, Chunk: id})
+	_, known := r.chunkMap.Orphans.Get(OrphanReplica{Node: num, Chunk: id})
 	return known
 }
 
@@ -96,18 +96,18 @@ func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, f
 	if after == ^dfs.ChunkID(0) {
 		return
 	}
-	r.ledger.Chunks.Ascend(after+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
+	r.chunkMap.Chunks.Ascend(after+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if id > through {
 			return false
 		}
 		if c.HeldBy(num) {
-			if _, waiting := r.ledger.Unconfirmed.Get(Replica{Node: num, Chunk: id}); !waiting {
+			if _, waiting := r.chunkMap.Unconfirmed.Get(Replica{Node: num, Chunk: id}); !waiting {
 				fn(id)
 			}
 		}
 		return true
 	})
-	r.ledger.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
+	r.chunkMap.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
 		if o.Node != num || o.Chunk > through {
 			return false
 		}
@@ -119,12 +119,12 @@ func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, f
 // UnreportedBytes returns the size of a node's replicas that are known only from a commit. The free space
 // that the node has last reported may still include them. It looks at no more than so many replicas.
 func (r Reader) UnreportedBytes(num chunk.NodeNum, most int) (bytes int64) {
-	r.ledger.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
+	r.chunkMap.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
 		if waiting.Node != num || most == 0 {
 			return false
 		}
 		most--
-		if c, ok := r.ledger.Chunks.Get(waiting.Chunk); ok {
+		if c, ok := r.chunkMap.Chunks.Get(waiting.Chunk); ok {
 			bytes += int64(c.Size)
 		}
 		return true
@@ -135,12 +135,12 @@ func (r Reader) UnreportedBytes(num chunk.NodeNum, most int) (bytes int64) {
 // Empty tells whether nothing lies on the node: nothing that it reported itself,
 // and nothing that a commit named.
 func (r Reader) Empty(num chunk.NodeNum) bool {
-	n, ok := r.ledger.Nodes.Rows.Get(num)
+	n, ok := r.chunkMap.Nodes.Rows.Get(num)
 	if !ok || n.Held != 0 || n.Count != 0 {
 		return false
 	}
 	empty := true
-	r.ledger.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
+	r.chunkMap.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
 		empty = waiting.Node != num
 		return false
 	})
@@ -150,7 +150,7 @@ func (r Reader) Empty(num chunk.NodeNum) bool {
 // InPool tells whether the chunk is one of an open pool that no file has got,
 // and which nodes are said to hold it.
 func (r Reader) InPool(id dfs.ChunkID) (held func(chunk.NodeNum) bool, ok bool) {
-	c, known := r.ledger.Chunks.Get(id)
+	c, known := r.chunkMap.Chunks.Get(id)
 	if !known || !r.PoolOpen(c.Upload) {
 		return nil, false
 	}
@@ -161,7 +161,7 @@ func (r Reader) InPool(id dfs.ChunkID) (held func(chunk.NodeNum) bool, ok bool) 
 // and no node is said to hold. One that was not handed out and is not so, a node
 // holds from a future that this namespace has lost, or its caller made its ID up.
 func (r Reader) Untouched(id dfs.ChunkID) bool {
-	c, known := r.ledger.Chunks.Get(id)
+	c, known := r.chunkMap.Chunks.Get(id)
 	return known && r.PoolOpen(c.Upload) && c.ReplicaCount() == 0
 }
 
@@ -169,14 +169,14 @@ func (r Reader) Untouched(id dfs.ChunkID) bool {
 // and that target: what may be on its way. Of each upload, window says how many chunks
 // may be before the last one that a DataNode holds, and how many behind it.
 func (r Reader) InFlight(window func(upload.Summary) int, fn func(target chunk.NodeNum, chunkSize int64)) {
-	r.ledger.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
+	r.chunkMap.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
 		few := window(upload.Summary{ID: id, Touched: u.Touched, Chunks: len(u.Allocated), Stored: len(u.Allocated) - u.Promised})
 		if few == 0 {
 			return true
 		}
 		next := r.afterStored(u)
 		for _, a := range u.Allocated[max(0, next-few):min(next+few, len(u.Allocated))] {
-			c, ok := r.ledger.Chunks.Get(a.ID)
+			c, ok := r.chunkMap.Chunks.Get(a.ID)
 			if !ok {
 				continue
 			}
@@ -198,7 +198,7 @@ func (r Reader) afterStored(u *upload.Upload) int {
 	}
 	next := len(u.Allocated)
 	for ; next > 0; next-- {
-		if c, ok := r.ledger.Chunks.Get(u.Allocated[next-1].ID); ok && c.ReplicaCount() > 0 {
+		if c, ok := r.chunkMap.Chunks.Get(u.Allocated[next-1].ID); ok && c.ReplicaCount() > 0 {
 			break
 		}
 	}

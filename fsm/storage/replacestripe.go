@@ -9,7 +9,7 @@ import (
 // ReplaceStripe allocates new parity for those chunks of a stripe that are in use, which data must
 // list, and returns the ID of the new stripe. That one is dropped if another of its chunks is deleted
 // before it is sealed.
-func (l *Ledger) ReplaceStripe(old dfs.ChunkID, data []dfs.ChunkID) (dfs.ChunkID, error) {
+func (l *ChunkMap) ReplaceStripe(old dfs.ChunkID, data []dfs.ChunkID) (dfs.ChunkID, error) {
 	s := &Stripe{Data: data, Phase: Encoding, Replaces: old}
 	if err := l.checkReplacement(s); err != nil {
 		return 0, err
@@ -26,7 +26,7 @@ func (l *Ledger) ReplaceStripe(old dfs.ChunkID, data []dfs.ChunkID) (dfs.ChunkID
 	return l.addStripe(s, sizes), nil
 }
 
-func (l *Ledger) checkReplacement(s *Stripe) error {
+func (l *ChunkMap) checkReplacement(s *Stripe) error {
 	old, ok := l.stripes.byID.Get(s.Replaces)
 	if !ok || old.Phase == Encoding || s.Phase != Encoding || l.Reader().BeingReplaced(old.ID) {
 		return dfs.Errorf(dfs.Conflict, "stripe %s was given up, is not sealed, or is being replaced already", s.Replaces)
@@ -41,7 +41,7 @@ func (l *Ledger) checkReplacement(s *Stripe) error {
 	return nil
 }
 
-func (l *Ledger) dropReplacement(now Moment, old *Stripe) {
+func (l *ChunkMap) dropReplacement(now Moment, old *Stripe) {
 	if id, ok := l.stripes.replacement.Get(old.ID); ok {
 		l.dropStripe(now, l.stripes.of(id))
 	}
@@ -49,14 +49,14 @@ func (l *Ledger) dropReplacement(now Moment, old *Stripe) {
 
 // ReplacementOf returns the stripe that is being encoded to take the place of another, nil for none.
 func (r Reader) ReplacementOf(stripe dfs.ChunkID) *Stripe {
-	if id, ok := r.ledger.stripes.replacement.Get(stripe); ok {
-		return r.ledger.stripes.of(id)
+	if id, ok := r.chunkMap.stripes.replacement.Get(stripe); ok {
+		return r.chunkMap.stripes.of(id)
 	}
 	return nil
 }
 
 // BeingReplaced tells whether another stripe is being encoded to take the place of this one.
 func (r Reader) BeingReplaced(stripe dfs.ChunkID) bool {
-	_, ok := r.ledger.stripes.replacement.Get(stripe)
+	_, ok := r.chunkMap.stripes.replacement.Get(stripe)
 	return ok
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Bounds of what DataNodes can make the ledger keep. They hold from level 2 on.
+// Bounds of what DataNodes can make the chunk map keep. They hold from level 2 on.
 // Decision 0024 says why these numbers.
 const (
 	// MaxReplicas bounds the DataNodes that are said to hold one chunk: twice as many
@@ -71,7 +71,7 @@ func (r *Report) EncodedSize() int {
 // TakeReport takes in one node's report and tells whether a full inventory of the
 // node is needed. A report of an earlier start is ignored; one that was taken
 // in before is only a sign of life.
-func (l *Ledger) TakeReport(now Moment, r *Report) (needInventory bool) {
+func (l *ChunkMap) TakeReport(now Moment, r *Report) (needInventory bool) {
 	old, ok := l.Nodes.Present(r.Node)
 	if !ok || r.Incarnation != old.Incarnation {
 		return false
@@ -91,7 +91,7 @@ func (l *Ledger) TakeReport(now Moment, r *Report) (needInventory bool) {
 	return !n.Inventoried
 }
 
-func (l *Ledger) changeReplicas(now Moment, n *fleet.Row, r *Report) {
+func (l *ChunkMap) changeReplicas(now Moment, n *fleet.Row, r *Report) {
 	for _, id := range r.Removed {
 		l.dropReplica(now, n, id)
 	}
@@ -107,7 +107,7 @@ func (l *Ledger) changeReplicas(now Moment, n *fleet.Row, r *Report) {
 }
 
 // addReplica takes note that the node itself says it holds the chunk.
-func (l *Ledger) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
+func (l *ChunkMap) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	c, known := l.Chunks.Get(id)
 	if !known {
 		l.addOrphan(now, n, id)
@@ -131,7 +131,7 @@ func (l *Ledger) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	}
 }
 
-func (l *Ledger) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
+func (l *ChunkMap) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	if _, known := l.Orphans.Get(OrphanReplica{Node: n.Num, Chunk: id}); known {
 		return
 	}
@@ -146,13 +146,13 @@ func (l *Ledger) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
 
 // countUnissued takes note of another node with the chunk when its ID was not
 // handed out: it comes from a future that this namespace has lost.
-func (l *Ledger) countUnissued(id dfs.ChunkID) {
+func (l *ChunkMap) countUnissued(id dfs.ChunkID) {
 	if nodes, unissued := l.Unissued.Get(id); unissued || id >= l.NextChunk || l.IsLost(id) {
 		l.Unissued.Set(id, nodes+1)
 	}
 }
 
-func (l *Ledger) dropOrphan(n *fleet.Row, id dfs.ChunkID) {
+func (l *ChunkMap) dropOrphan(n *fleet.Row, id dfs.ChunkID) {
 	if _, known := l.Orphans.Delete(OrphanReplica{Node: n.Num, Chunk: id}); !known {
 		return
 	}
@@ -167,7 +167,7 @@ func (l *Ledger) dropOrphan(n *fleet.Row, id dfs.ChunkID) {
 
 // dropDamaged takes note that the node's replica was damaged. The chunk
 // remembers it until it has a new replica instead.
-func (l *Ledger) dropDamaged(now Moment, n *fleet.Row, id dfs.ChunkID) {
+func (l *ChunkMap) dropDamaged(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	if !l.dropReplica(now, n, id) {
 		return
 	}
@@ -184,7 +184,7 @@ func (l *Ledger) dropDamaged(now Moment, n *fleet.Row, id dfs.ChunkID) {
 
 // dropReplica takes note that the node does not hold the chunk any more, and
 // tells whether it was known to.
-func (l *Ledger) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
+func (l *ChunkMap) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
 	l.dropOrphan(n, id)
 	c, known := l.Chunks.Get(id)
 	if !known {
@@ -206,7 +206,7 @@ func (l *Ledger) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
 
 // dropUnconfirmed drops the replicas that a full inventory of the node did not
 // confirm in time.
-func (l *Ledger) dropUnconfirmed(now Moment, n *fleet.Row) {
+func (l *ChunkMap) dropUnconfirmed(now Moment, n *fleet.Row) {
 	var stale []dfs.ChunkID
 	l.Unconfirmed.Ascend(Replica{Node: n.Num}, func(r Replica) bool {
 		if r.Node == n.Num && r.olderThan(UnconfirmedGrace, now) {
@@ -226,7 +226,7 @@ func (r Replica) olderThan(milliseconds int64, now Moment) bool {
 
 // Overdue tells whether a replica of the node, known from a commit, has
 // waited for the node's own report for longer than age.
-func (l *Ledger) Overdue(now Moment, num chunk.NodeNum, age time.Duration) bool {
+func (l *ChunkMap) Overdue(now Moment, num chunk.NodeNum, age time.Duration) bool {
 	stale := false
 	l.Unconfirmed.Ascend(Replica{Node: num}, func(r Replica) bool {
 		stale = r.Node == num && r.olderThan(age.Milliseconds(), now)

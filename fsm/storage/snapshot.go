@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// CodeChunks writes the chunks into a snapshot, or reads them into an empty Ledger.
-func (l *Ledger) CodeChunks(x *document.Coder) {
+// CodeChunks writes the chunks into a snapshot, or reads them into an empty ChunkMap.
+func (l *ChunkMap) CodeChunks(x *document.Coder) {
 	r := new(chunkRecord) // for one after the other
 	document.Pipelined(x, "chunks", func() {
 		l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
@@ -25,7 +25,7 @@ func (l *Ledger) CodeChunks(x *document.Coder) {
 }
 
 // CodeLost is CodeChunks for the IDs of histories that were given up.
-func (l *Ledger) CodeLost(x *document.Coder) {
+func (l *ChunkMap) CodeLost(x *document.Coder) {
 	x.Section("lost", func() {
 		for _, r := range l.Lost {
 			(*lostRecord)(&r).code(x)
@@ -34,7 +34,7 @@ func (l *Ledger) CodeLost(x *document.Coder) {
 }
 
 // CodeReplicas is CodeChunks for the replicas that are unconfirmed or orphans.
-func (l *Ledger) CodeReplicas(x *document.Coder, now Moment) {
+func (l *ChunkMap) CodeReplicas(x *document.Coder, now Moment) {
 	waiting, o := new(Replica), new(orphanRecord) // for one after the other: there may be millions
 	x.Section("unconfirmed", func() {
 		l.Unconfirmed.Scan(func(r Replica) bool {
@@ -58,10 +58,10 @@ func (l *Ledger) CodeReplicas(x *document.Coder, now Moment) {
 	})
 }
 
-// read reads a record and puts it into the ledger.
-func read(x *document.Coder, l *Ledger, record interface {
+// read reads a record and puts it into the chunk map.
+func read(x *document.Coder, l *ChunkMap, record interface {
 	code(*document.Coder)
-	take(*Ledger) error
+	take(*ChunkMap) error
 }) error {
 	if record.code(x); !x.Good() {
 		return nil // x has the fault
@@ -70,7 +70,7 @@ func read(x *document.Coder, l *Ledger, record interface {
 }
 
 // The records of a snapshot. Each has a method code, which names its fields and goes both
-// ways, and one called take, which puts what was read into the ledger.
+// ways, and one called take, which puts what was read into the chunk map.
 
 // checksumDigits is how long the text of a checksum is.
 const checksumDigits = 8
@@ -79,7 +79,7 @@ func nodeNums(x *document.Coder, name string, v *[]chunk.NodeNum) {
 	document.SomeNumbers(x, name, v, chunk.MaxNodes-1)
 }
 
-// chunkRecord is a chunk with what stands elsewhere in the ledger.
+// chunkRecord is a chunk with what stands elsewhere in the chunk map.
 type chunkRecord struct {
 	id       dfs.ChunkID
 	chunk    chunk.Chunk
@@ -90,7 +90,7 @@ type chunkRecord struct {
 	replaced uint64
 }
 
-func (r *chunkRecord) of(l *Ledger, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
+func (r *chunkRecord) of(l *ChunkMap, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
 	r.id, r.chunk, r.replicas, r.damaged, r.since = id, *c, c.AppendReplicas(r.replicas[:0]), c.Damaged(), 0
 	if r.content = c.Content(); c.Refs == 0 {
 		r.since, _ = l.Garbage.Get(id)
@@ -119,7 +119,7 @@ func (r *chunkRecord) code(x *document.Coder) {
 	}
 }
 
-func (r *chunkRecord) take(l *Ledger) error {
+func (r *chunkRecord) take(l *ChunkMap) error {
 	if r.id == 0 {
 		return document.ErrNoID
 	}
@@ -152,7 +152,7 @@ func (r *lostRecord) code(x *document.Coder) {
 	}
 }
 
-func (r *lostRecord) take(l *Ledger) error {
+func (r *lostRecord) take(l *ChunkMap) error {
 	if r.First == 0 || r.Count == 0 || r.Count > math.MaxUint64-uint64(r.First) {
 		return errors.New("it is no range")
 	}
@@ -171,7 +171,7 @@ func (r *Replica) code(x *document.Coder) {
 	}
 }
 
-func (r *Replica) take(l *Ledger) error {
+func (r *Replica) take(l *ChunkMap) error {
 	if _, twice := l.Unconfirmed.Load(*r); twice {
 		return document.ErrTwice
 	}
@@ -198,7 +198,7 @@ func (r *orphanRecord) code(x *document.Coder) {
 	}
 }
 
-func (r *orphanRecord) take(l *Ledger) error {
+func (r *orphanRecord) take(l *ChunkMap) error {
 	if r.Since == 0 {
 		r.Since = r.applied // an older snapshot does not say
 	}

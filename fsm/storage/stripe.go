@@ -22,7 +22,7 @@ const (
 // Stripe is data chunks and the parity chunks over them, together its shards. None of them is
 // garbage while the stripe exists, because an unused chunk still protects the others; Refs does
 // not count that. Which replica of a shard stays is not recorded: any choice on distinct disks
-// is as good. A Stripe in a ledger is replaced, never changed.
+// is as good. A Stripe in a chunk map is replaced, never changed.
 type Stripe struct {
 	ID     dfs.ChunkID // that of its first parity chunk; the others follow it
 	Data   []dfs.ChunkID
@@ -71,7 +71,7 @@ const (
 )
 
 // ChunkBytes estimates the memory that the chunks and their stripes take.
-func (l *Ledger) ChunkBytes() int64 {
+func (l *ChunkMap) ChunkBytes() int64 {
 	return l.Chunks.Bytes() + int64(l.stripes.byID.Len())*stripeBytes + int64(l.stripes.byData.Len())*dataShardBytes
 }
 
@@ -128,7 +128,7 @@ func (t *stripeTable) unsealed() (all []*Stripe) {
 }
 
 // BeginStripe allocates parity chunks for data chunks, and returns the ID of their stripe.
-func (l *Ledger) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, error) {
+func (l *ChunkMap) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, error) {
 	s := &Stripe{Data: data, Parity: parity, Phase: Encoding}
 	if len(data) > dfs.MaxDataShards || !s.Code().Coded() {
 		return 0, dfs.Errorf(dfs.Invalid, "%d+%d is not an erasure code", len(data), parity)
@@ -149,7 +149,7 @@ func (l *Ledger) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, err
 }
 
 // addStripe allocates the parity of a new stripe whose data chunks have these sizes.
-func (l *Ledger) addStripe(s *Stripe, sizes []int64) dfs.ChunkID {
+func (l *ChunkMap) addStripe(s *Stripe, sizes []int64) dfs.ChunkID {
 	s.ID = l.unclaimed(int(s.Parity))
 	l.NextChunk = s.ID + dfs.ChunkID(s.Parity)
 	for id := s.ID; id < l.NextChunk; id++ {
@@ -159,7 +159,7 @@ func (l *Ledger) addStripe(s *Stripe, sizes []int64) dfs.ChunkID {
 	return s.ID
 }
 
-func (l *Ledger) stripeIn(id dfs.ChunkID, phase Phase) (Stripe, error) {
+func (l *ChunkMap) stripeIn(id dfs.ChunkID, phase Phase) (Stripe, error) {
 	s, ok := l.stripes.byID.Get(id)
 	if !ok || s.Phase != phase {
 		return Stripe{}, dfs.Errorf(dfs.Conflict, "stripe %s was given up, or is in another phase", id)
@@ -168,14 +168,14 @@ func (l *Ledger) stripeIn(id dfs.ChunkID, phase Phase) (Stripe, error) {
 }
 
 // holds tells whether a DataNode that is not down has itself reported the chunk.
-func (l *Ledger) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
+func (l *ChunkMap) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
 	n, ok := l.Nodes.Present(num)
 	return ok && n.Liveness != fleet.Down && l.Reader().Reported(num, id)
 }
 
 // SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. Keepers hold
 // its shards, and the checksums are those that the audit found for the parity.
-func (l *Ledger) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
+func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
 	s, err := l.stripeIn(id, Encoding)
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func mostOnOneNode(keepers []chunk.NodeNum) (most int) {
 }
 
 // DissolveStripe ends the trimming of a stripe's replicas, for good.
-func (l *Ledger) DissolveStripe(id dfs.ChunkID) error {
+func (l *ChunkMap) DissolveStripe(id dfs.ChunkID) error {
 	s, err := l.stripeIn(id, Sealed)
 	if err == nil {
 		s.Phase = Dissolving
@@ -229,7 +229,7 @@ func (l *Ledger) DissolveStripe(id dfs.ChunkID) error {
 
 // DropStripe frees the parity of a stripe. Without wanted it must not be sealed yet. Otherwise it
 // must be dissolving, and each data chunk that is in use must have the replicas that wanted says.
-func (l *Ledger) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error {
+func (l *ChunkMap) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error {
 	phase := Dissolving
 	if len(wanted) == 0 {
 		phase = Encoding
@@ -252,7 +252,7 @@ func (l *Ledger) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error {
 	return nil
 }
 
-func (l *Ledger) dropStripe(now Moment, s *Stripe) {
+func (l *ChunkMap) dropStripe(now Moment, s *Stripe) {
 	l.dropReplacement(now, s)
 	l.stripes.delete(s)
 	for _, id := range s.Shards() {
@@ -264,7 +264,7 @@ func (l *Ledger) dropStripe(now Moment, s *Stripe) {
 
 // AbandonWeaker gives up the stripes that are not sealed and would not keep the promise of a
 // replication. The state does not lead from a chunk to its files, so it is all of them.
-func (l *Ledger) AbandonWeaker(now Moment, replication int) {
+func (l *ChunkMap) AbandonWeaker(now Moment, replication int) {
 	for _, s := range l.stripes.unsealed() {
 		if s.Code().Replication() < replication {
 			l.dropStripe(now, s)
@@ -273,7 +273,7 @@ func (l *Ledger) AbandonWeaker(now Moment, replication int) {
 }
 
 // noteUnused is told of a chunk that has lost its last reference.
-func (l *Ledger) noteUnused(now Moment, id dfs.ChunkID) {
+func (l *ChunkMap) noteUnused(now Moment, id dfs.ChunkID) {
 	s := l.stripes.of(id)
 	if s != nil {
 		l.dropReplacement(now, s)
@@ -295,7 +295,7 @@ func (l *Ledger) noteUnused(now Moment, id dfs.ChunkID) {
 
 // closeStripes is for Renew. It takes the stripes that are not sealed out of the state, and returns
 // their parity chunks: the history that is given up may have sealed them.
-func (l *Ledger) closeStripes() (parity []dfs.ChunkID) {
+func (l *ChunkMap) closeStripes() (parity []dfs.ChunkID) {
 	for _, s := range l.stripes.unsealed() {
 		l.stripes.delete(s)
 		parity = append(parity, s.Shards()[len(s.Data):]...)
@@ -304,14 +304,14 @@ func (l *Ledger) closeStripes() (parity []dfs.ChunkID) {
 }
 
 // StripeOf returns the stripe that has the chunk as a shard, nil for none. It must not be changed.
-func (r Reader) StripeOf(id dfs.ChunkID) *Stripe { return r.ledger.stripes.of(id) }
+func (r Reader) StripeOf(id dfs.ChunkID) *Stripe { return r.chunkMap.stripes.of(id) }
 
 // StripeCount returns how many stripes there are.
-func (r Reader) StripeCount() int { return r.ledger.stripes.byID.Len() }
+func (r Reader) StripeCount() int { return r.chunkMap.stripes.byID.Len() }
 
 // Stripes calls fn with each stripe, which must not be changed, until it returns false.
 func (r Reader) Stripes(fn func(*Stripe) bool) {
-	r.ledger.stripes.byID.Scan(func(_ dfs.ChunkID, s *Stripe) bool { return fn(s) })
+	r.chunkMap.stripes.byID.Scan(func(_ dfs.ChunkID, s *Stripe) bool { return fn(s) })
 }
 
 // ShardsOf returns the data chunks of a stripe and then its parity chunks.
@@ -326,12 +326,12 @@ func (r Reader) ShardsOf(s *Stripe) []Chunk {
 
 // ParityHolders returns the DataNodes that can reconstruct a data chunk for a reader.
 func (r Reader) ParityHolders(id dfs.ChunkID) (holders []chunk.NodeNum) {
-	s := r.ledger.stripes.of(id)
+	s := r.chunkMap.stripes.of(id)
 	if s == nil || s.Phase == Encoding {
 		return nil
 	}
 	for i := range dfs.ChunkID(s.Parity) {
-		c, _ := r.ledger.Chunks.Get(s.ID + i)
+		c, _ := r.chunkMap.Chunks.Get(s.ID + i)
 		holders = c.AppendReplicas(holders)
 	}
 	return holders

@@ -9,7 +9,7 @@ import (
 )
 
 // CodeStripes is CodeChunks for the stripes. It comes after the chunks.
-func (l *Ledger) CodeStripes(x *document.Coder) {
+func (l *ChunkMap) CodeStripes(x *document.Coder) {
 	document.Pipelined(x, "stripes", func() {
 		l.Reader().Stripes(func(s *Stripe) bool {
 			s.code(x)
@@ -46,7 +46,7 @@ func (t *stripeTable) hasShard(id dfs.ChunkID, refs uint32) bool {
 	return isData
 }
 
-func (l *Ledger) takeStripe(s *Stripe) error {
+func (l *ChunkMap) takeStripe(s *Stripe) error {
 	if len(s.Data) > dfs.MaxDataShards || !s.Code().Coded() || s.Phase == 0 {
 		return fmt.Errorf("stripe %s has no phase, or the impossible code %d+%d", s.ID, len(s.Data), s.Parity)
 	}

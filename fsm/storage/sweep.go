@@ -13,7 +13,7 @@ const MaxSweep = 1 << 16
 
 // Sweep removes what refers to a forgotten DataNode among the next limit chunks, and its row
 // when nothing is left.
-func (l *Ledger) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, err error) {
+func (l *ChunkMap) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, err error) {
 	if limit < 1 || limit > MaxSweep {
 		return false, dfs.Errorf(dfs.Invalid, "%d chunks cannot be looked at in one step: choose 1 to %d", limit, MaxSweep)
 	}
@@ -41,7 +41,7 @@ func (l *Ledger) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, err
 
 // sweptNext moves the sweep of n on by limit chunks, and returns those of them
 // that the node holds or held a damaged replica of.
-func (l *Ledger) sweptNext(n *fleet.Row, limit int) (held []dfs.ChunkID, more bool) {
+func (l *ChunkMap) sweptNext(n *fleet.Row, limit int) (held []dfs.ChunkID, more bool) {
 	count := 0
 	l.Chunks.Ascend(n.Swept+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if count == limit {
@@ -59,7 +59,7 @@ func (l *Ledger) sweptNext(n *fleet.Row, limit int) (held []dfs.ChunkID, more bo
 }
 
 // dropTrace takes the node off those with a damaged replica of the chunk.
-func (l *Ledger) dropTrace(num chunk.NodeNum, id dfs.ChunkID) {
+func (l *ChunkMap) dropTrace(num chunk.NodeNum, id dfs.ChunkID) {
 	c, known := l.Chunks.Get(id)
 	if !known || !slices.Contains(c.Damaged(), num) {
 		return
@@ -69,7 +69,7 @@ func (l *Ledger) dropTrace(num chunk.NodeNum, id dfs.ChunkID) {
 }
 
 // orphansOf returns the first limit orphans on a node.
-func (l *Ledger) orphansOf(num chunk.NodeNum, limit int) (ids []dfs.ChunkID) {
+func (l *ChunkMap) orphansOf(num chunk.NodeNum, limit int) (ids []dfs.ChunkID) {
 	l.Orphans.Ascend(OrphanReplica{Node: num}, func(o OrphanReplica) bool {
 		if o.Node != num || len(ids) == limit {
 			return false

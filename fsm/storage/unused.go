@@ -24,22 +24,22 @@ func (r Reader) OrphansAfter(num chunk.NodeNum, after dfs.ChunkID, fn func(Orpha
 	if after == ^dfs.ChunkID(0) {
 		return
 	}
-	r.ledger.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
+	r.chunkMap.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
 		if o.Node != num {
 			return false
 		}
-		if _, known := r.ledger.Chunks.Get(o.Chunk); known {
+		if _, known := r.chunkMap.Chunks.Get(o.Chunk); known {
 			return true
 		}
-		_, unissued := r.ledger.Unissued.Get(o.Chunk)
-		return fn(Orphan{o.Chunk, o.Since, !unissued && o.Chunk < r.ledger.NextChunk})
+		_, unissued := r.chunkMap.Unissued.Get(o.Chunk)
+		return fn(Orphan{o.Chunk, o.Since, !unissued && o.Chunk < r.chunkMap.NextChunk})
 	})
 }
 
 // Reclaimable returns how many chunks are garbage and how many replicas are
 // orphans.
 func (r Reader) Reclaimable() (garbage, orphans int) {
-	return r.ledger.Garbage.Len(), r.ledger.Orphans.Len()
+	return r.chunkMap.Garbage.Len(), r.chunkMap.Orphans.Len()
 }
 
 // Garbage is a chunk that no file and no open upload uses, nor ever will, and
@@ -53,7 +53,7 @@ type Garbage struct {
 // Orphaned returns how many replicas on DataNodes belong to no file and no
 // open upload. The time it takes grows with the garbage.
 func (r Reader) Orphaned() int64 {
-	count := int64(r.ledger.Orphans.Len())
+	count := int64(r.chunkMap.Orphans.Len())
 	r.GarbageAfter(0, func(g Garbage) bool {
 		count += int64(len(g.Replicas))
 		return true
@@ -73,12 +73,12 @@ func (r Reader) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbag
 	if after == ^dfs.ChunkID(0) {
 		return
 	}
-	r.ledger.Garbage.Ascend(after+1, func(id dfs.ChunkID, since uint64) bool {
+	r.chunkMap.Garbage.Ascend(after+1, func(id dfs.ChunkID, since uint64) bool {
 		if since > cutoff {
 			return fn(Garbage{ID: id, Since: since})
 		}
 		// What is deleted for it had better be looked at twice.
-		if c, ok := r.ledger.Chunks.Get(id); ok && r.ledger.Open.Unused(&c) {
+		if c, ok := r.chunkMap.Chunks.Get(id); ok && r.chunkMap.Open.Unused(&c) {
 			return fn(Garbage{id, since, c.Replicas()})
 		}
 		return true
@@ -98,10 +98,10 @@ func (r Reader) KeptAfter(after dfs.ChunkID, fn func(KeptChunk) bool) {
 	if after == ^dfs.ChunkID(0) {
 		return
 	}
-	r.ledger.Unissued.Ascend(after+1, func(id dfs.ChunkID, _ int) bool {
+	r.chunkMap.Unissued.Ascend(after+1, func(id dfs.ChunkID, _ int) bool {
 		k := KeptChunk{ID: id}
-		r.ledger.Nodes.Rows.Scan(func(num chunk.NodeNum, _ *fleet.Row) bool {
-			if _, holds := r.ledger.Orphans.Get(OrphanReplica{Node: num, Chunk: id}); holds {
+		r.chunkMap.Nodes.Rows.Scan(func(num chunk.NodeNum, _ *fleet.Row) bool {
+			if _, holds := r.chunkMap.Orphans.Get(OrphanReplica{Node: num, Chunk: id}); holds {
 				k.Nodes = append(k.Nodes, num)
 			}
 			return true
@@ -115,9 +115,9 @@ func (r Reader) KeptAfter(after dfs.ChunkID, fn func(KeptChunk) bool) {
 // ID that the counter has not come to stays kept: the upload that gets it would
 // find a chunk there.
 func (r Reader) KeptAside() (all, droppable int64) {
-	all = int64(r.ledger.Unissued.Len())
+	all = int64(r.chunkMap.Unissued.Len())
 	droppable = all
-	r.ledger.Unissued.Ascend(r.ledger.NextChunk, func(dfs.ChunkID, int) bool {
+	r.chunkMap.Unissued.Ascend(r.chunkMap.NextChunk, func(dfs.ChunkID, int) bool {
 		droppable--
 		return true
 	})
@@ -126,10 +126,10 @@ func (r Reader) KeptAside() (all, droppable int64) {
 
 // LastKept returns the highest ID of what is kept aside, 0 for none.
 func (r Reader) LastKept() dfs.ChunkID {
-	id, _, _ := r.ledger.Unissued.Max()
+	id, _, _ := r.chunkMap.Unissued.Max()
 	return id
 }
 
 // Lost returns the chunk IDs of histories that were given up, in order. What
 // DataNodes hold of them is kept.
-func (r Reader) Lost() []chunk.Range { return slices.Clone(r.ledger.Lost) }
+func (r Reader) Lost() []chunk.Range { return slices.Clone(r.chunkMap.Lost) }

@@ -25,7 +25,7 @@ func (c *Stored) Code(x *codec.Coder) {
 }
 
 // Begin opens u with a chunk for each list of targets, and returns its ID and the first of them.
-func (l *Ledger) Begin(u *upload.Upload, targets [][]chunk.NodeNum) (dfs.UploadID, dfs.ChunkID) {
+func (l *ChunkMap) Begin(u *upload.Upload, targets [][]chunk.NodeNum) (dfs.UploadID, dfs.ChunkID) {
 	id := l.Open.Next
 	l.Open.Next++
 	first := l.Allocate(u, id, targets)
@@ -34,7 +34,7 @@ func (l *Ledger) Begin(u *upload.Upload, targets [][]chunk.NodeNum) (dfs.UploadI
 }
 
 // Extend gives an open upload a chunk more for each list of targets, and returns the first.
-func (l *Ledger) Extend(now Moment, id dfs.UploadID, u *upload.Upload, targets [][]chunk.NodeNum) dfs.ChunkID {
+func (l *ChunkMap) Extend(now Moment, id dfs.UploadID, u *upload.Upload, targets [][]chunk.NodeNum) dfs.ChunkID {
 	changed := touched(now, u)
 	first := l.Allocate(changed, id, targets)
 	l.Open.Uploads.Set(id, changed)
@@ -50,7 +50,7 @@ func touched(now Moment, u *upload.Upload) *upload.Upload {
 
 // Allocate gives u a new chunk for each list of targets and returns the first.
 // Their IDs follow each other.
-func (l *Ledger) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk.NodeNum) dfs.ChunkID {
+func (l *ChunkMap) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk.NodeNum) dfs.ChunkID {
 	first := l.unclaimed(len(targets))
 	for i, nodes := range targets {
 		chunkID := first + dfs.ChunkID(i)
@@ -66,7 +66,7 @@ func (l *Ledger) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk.N
 // unclaimed returns the first of count new IDs in a row. Those under which a
 // node holds something already are passed over: two contents under one ID could
 // not be told apart.
-func (l *Ledger) unclaimed(count int) dfs.ChunkID {
+func (l *ChunkMap) unclaimed(count int) dfs.ChunkID {
 	first := l.NextChunk
 	l.Unissued.Ascend(first, func(claimed dfs.ChunkID, _ int) bool {
 		if claimed-first >= dfs.ChunkID(count) {
@@ -80,7 +80,7 @@ func (l *Ledger) unclaimed(count int) dfs.ChunkID {
 
 // Commit seals chunks that CheckCommit has passed, and returns the upload as it is then. After the
 // final one the caller makes the file, and calls Finish.
-func (l *Ledger) Commit(now Moment, id dfs.UploadID, u *upload.Upload, position int, chunks []Stored, final bool) *upload.Upload {
+func (l *ChunkMap) Commit(now Moment, id dfs.UploadID, u *upload.Upload, position int, chunks []Stored, final bool) *upload.Upload {
 	changed := touched(now, u)
 	if position == 0 {
 		l.unseal(now, changed)
@@ -95,7 +95,7 @@ func (l *Ledger) Commit(now Moment, id dfs.UploadID, u *upload.Upload, position 
 }
 
 // Adopt seals chunks of a file as those of an open upload, from a position on.
-func (l *Ledger) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position int, ids []dfs.ChunkID) {
+func (l *ChunkMap) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position int, ids []dfs.ChunkID) {
 	changed := touched(now, u)
 	if position == 0 {
 		l.unseal(now, changed)
@@ -110,7 +110,7 @@ func (l *Ledger) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position i
 }
 
 // seal makes a stored chunk the next of the file.
-func (l *Ledger) seal(now Moment, u *upload.Upload, stored *Stored) {
+func (l *ChunkMap) seal(now Moment, u *upload.Upload, stored *Stored) {
 	sealed, _ := l.Chunks.Get(stored.ID) // it was checked
 	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 && len(stored.Nodes) > 0 {
 		u.Promised--
@@ -133,17 +133,17 @@ func (l *Ledger) seal(now Moment, u *upload.Upload, stored *Stored) {
 }
 
 // unseal forgets what an earlier, unfinished commit had named.
-func (l *Ledger) unseal(now Moment, u *upload.Upload) {
+func (l *ChunkMap) unseal(now Moment, u *upload.Upload) {
 	l.Release(now, u.Sealed)
 	l.Open.Sealed -= len(u.Sealed)
 	u.Sealed, u.Size = nil, 0
 }
 
 // HandOver takes note that a file has taken over the references of sealed chunks.
-func (l *Ledger) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed) }
+func (l *ChunkMap) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed) }
 
 // Finish ends an upload that has become a file.
-func (l *Ledger) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
+func (l *ChunkMap) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 	l.Open.End(id, u)
 	if l.releaseClaims(now, u); len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() || u.Dedup {
 		l.settleAllocated(now, u)
@@ -151,7 +151,7 @@ func (l *Ledger) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 }
 
 // Expire gives up an upload or a pool, unless it has given a sign of life after the clock touched.
-func (l *Ledger) Expire(now Moment, id dfs.UploadID, touched int64) {
+func (l *ChunkMap) Expire(now Moment, id dfs.UploadID, touched int64) {
 	if u, ok := l.Open.Uploads.Get(id); ok && u.Touched <= touched {
 		l.GiveUp(now, id, u)
 	}
@@ -161,7 +161,7 @@ func (l *Ledger) Expire(now Moment, id dfs.UploadID, touched int64) {
 }
 
 // GiveUp ends an upload without a file.
-func (l *Ledger) GiveUp(now Moment, id dfs.UploadID, u *upload.Upload) {
+func (l *ChunkMap) GiveUp(now Moment, id dfs.UploadID, u *upload.Upload) {
 	ended := *u
 	l.unseal(now, &ended)
 	l.releaseClaims(now, u)
@@ -170,7 +170,7 @@ func (l *Ledger) GiveUp(now Moment, id dfs.UploadID, u *upload.Upload) {
 }
 
 // settleAllocated settles the chunks of an upload that is over.
-func (l *Ledger) settleAllocated(now Moment, u *upload.Upload) {
+func (l *ChunkMap) settleAllocated(now Moment, u *upload.Upload) {
 	for _, a := range u.Allocated {
 		if known, ok := l.Chunks.Get(a.ID); ok {
 			l.settle(now, a.ID, &known)

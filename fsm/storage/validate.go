@@ -12,7 +12,7 @@ import (
 )
 
 // FindGarbage takes up the garbage that an older snapshot does not mark as such.
-func (l *Ledger) FindGarbage(now Moment) {
+func (l *ChunkMap) FindGarbage(now Moment) {
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if c.Refs == 0 && c.ReplicaCount() > 0 {
 			l.settle(now, id, c)
@@ -21,8 +21,8 @@ func (l *Ledger) FindGarbage(now Moment) {
 	})
 }
 
-// Recount adds to a ledger from a snapshot what follows from the rest of it.
-func (l *Ledger) Recount() {
+// Recount adds to a chunk map from a snapshot what follows from the rest of it.
+func (l *ChunkMap) Recount() {
 	l.Open.Promised, l.Open.Pooled, l.Open.Sealed = 0, 0, 0
 	l.Open.Uploads.Scan(func(_ dfs.UploadID, u *upload.Upload) bool {
 		u.Promised = 0 // nobody else has the record yet
@@ -51,9 +51,9 @@ func (l *Ledger) Recount() {
 	})
 }
 
-// Validate makes sure that whatever refers to something in the ledger finds it, that lists
+// Validate makes sure that whatever refers to something in the chunk map finds it, that lists
 // which are searched are sorted, and that nothing is of a later moment than now.
-func (l *Ledger) Validate(now Moment) error {
+func (l *ChunkMap) Validate(now Moment) error {
 	for _, check := range []func() error{
 		l.validateChunks, l.validateUploads, l.validatePools,
 		func() error { return l.Nodes.Validate(now.Bounded) },
@@ -68,7 +68,7 @@ func (l *Ledger) Validate(now Moment) error {
 	return nil
 }
 
-func (l *Ledger) validateChunks() error {
+func (l *ChunkMap) validateChunks() error {
 	var fault error
 	var replicas []chunk.NodeNum
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
@@ -99,7 +99,7 @@ func ascending(nodes []chunk.NodeNum) bool {
 	return true
 }
 
-func (l *Ledger) validateUploads() error {
+func (l *ChunkMap) validateUploads() error {
 	var fault error
 	l.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
 		fault = l.validateUpload(id, u)
@@ -108,7 +108,7 @@ func (l *Ledger) validateUploads() error {
 	return fault
 }
 
-func (l *Ledger) validateUpload(id dfs.UploadID, u *upload.Upload) error {
+func (l *ChunkMap) validateUpload(id dfs.UploadID, u *upload.Upload) error {
 	if id >= l.Open.Next {
 		return fmt.Errorf("upload %s is beyond the counter", id)
 	}
@@ -129,7 +129,7 @@ func (l *Ledger) validateUpload(id dfs.UploadID, u *upload.Upload) error {
 	return nil
 }
 
-func (l *Ledger) validatePools() error {
+func (l *ChunkMap) validatePools() error {
 	var fault error
 	l.Open.Pools.Scan(func(id dfs.UploadID, p *upload.Pool) bool {
 		_, taken := l.Open.Uploads.Get(id)
@@ -162,7 +162,7 @@ func (l *Ledger) validatePools() error {
 }
 
 // validateReplicas judges the lists beside the chunks' own.
-func (l *Ledger) validateReplicas() error {
+func (l *ChunkMap) validateReplicas() error {
 	var fault error
 	l.Unconfirmed.Scan(func(r Replica) bool {
 		if c, ok := l.Chunks.Get(r.Chunk); !ok || !c.HeldBy(r.Node) {
@@ -173,7 +173,7 @@ func (l *Ledger) validateReplicas() error {
 	return fault
 }
 
-func (l *Ledger) validateOrphans(now Moment) error {
+func (l *ChunkMap) validateOrphans(now Moment) error {
 	var fault error
 	l.Orphans.Scan(func(o OrphanReplica) bool {
 		fault = l.Nodes.Knows([]chunk.NodeNum{o.Node})
@@ -195,7 +195,7 @@ func (l *Ledger) validateOrphans(now Moment) error {
 }
 
 // validateGarbage makes sure that nothing which is in use is down to be deleted.
-func (l *Ledger) validateGarbage(now Moment) error {
+func (l *ChunkMap) validateGarbage(now Moment) error {
 	var fault error
 	l.Garbage.Scan(func(id dfs.ChunkID, since uint64) bool {
 		switch c, known := l.Chunks.Get(id); {

@@ -213,7 +213,7 @@ func stripeMemory(t *turn) float64 {
 		runtime.ReadMemStats(&stats)
 		return float64(stats.HeapAlloc)
 	}
-	ledger := storage.NewLedger()
+	ledger := storage.NewChunkMap()
 	for ; ledger.NextChunk <= chunks; ledger.NextChunk++ {
 		ledger.Chunks.Set(ledger.NextChunk, chunk.Chunk{Size: dfs.DefaultChunkSize, Refs: 1})
 	}

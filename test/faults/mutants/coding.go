@@ -48,7 +48,7 @@ func ofStripePlans(planner string) []Mutant {
 		},
 		{
 			Name:    "deleted-neighbour-reclaimed",
-			Edits:   []Edit{{File: "fsm/storage/ledger.go", Old: "case l.stripes.of(id) != nil:", New: "case l.stripes.of(id) != nil && l.stripes.of(id).ID <= id:"}},
+			Edits:   []Edit{{File: "fsm/storage/chunkmap.go", Old: "case l.stripes.of(id) != nil:", New: "case l.stripes.of(id) != nil && l.stripes.of(id).ID <= id:"}},
 			Package: planner, Scenario: "TestStripesAcrossFiles", Symptom: `deleting garbage lowered the margin`,
 		},
 		{

@@ -4,7 +4,7 @@
 //
 // # The steps from a deleted file to free space
 //
-//  1. The state machine counts the references to each chunk (fsm/storage/ledger.go). When no file, upload
+//  1. The state machine counts the references to each chunk (fsm/storage/chunkmap.go). When no file, upload
 //     or stripe uses a chunk any more, the chunk becomes garbage, and is marked with that log index.
 //     A file in the trash or in a snapshot still uses its chunks.
 //  2. Each second the leader notes its applied index in a Grace. Garbage is old enough once its index

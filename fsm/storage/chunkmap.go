@@ -10,9 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Ledger is the chunks, whether a file uses them or not, with the DataNodes that hold them and
+// ChunkMap is the chunks, whether a file uses them or not, with the DataNodes that hold them and
 // the uploads that bring them. Its methods keep the fields in step; package fsm reads the fields.
-type Ledger struct {
+type ChunkMap struct {
 	Nodes fleet.Table
 	Open  upload.Table
 
@@ -29,7 +29,7 @@ type Ledger struct {
 	ages    []ageMark // oldest first; replaced, never changed
 }
 
-// Moment is where the state stands when the ledger is changed.
+// Moment is where the state stands when the chunk map is changed.
 type Moment struct {
 	Index   uint64 // of the log entry
 	Clock   int64  // Unix milliseconds
@@ -39,9 +39,9 @@ type Moment struct {
 	AllowsPairs  bool // a DataNode may keep two shards of a stripe, as it may from level 12 on
 }
 
-// NewLedger returns an empty Ledger.
-func NewLedger() Ledger {
-	return Ledger{
+// NewChunkMap returns an empty ChunkMap.
+func NewChunkMap() ChunkMap {
+	return ChunkMap{
 		Nodes: fleet.NewTable(), Open: upload.NewTable(),
 		NextChunk: 1, Chunks: chunk.NewTable(), Unconfirmed: newReplicaTree(), Orphans: newOrphanTree(),
 		Unissued: ordered.NewMap[dfs.ChunkID, int](), Garbage: ordered.NewMap[dfs.ChunkID, uint64](),
@@ -49,8 +49,8 @@ func NewLedger() Ledger {
 	}
 }
 
-// Copy returns a Ledger that later changes of l do not reach, in O(1).
-func (l Ledger) Copy() Ledger {
+// Copy returns a ChunkMap that later changes of l do not reach, in O(1).
+func (l ChunkMap) Copy() ChunkMap {
 	l.Nodes, l.Open = l.Nodes.Copy(), l.Open.Copy()
 	l.Chunks, l.Unconfirmed, l.Garbage = l.Chunks.Copy(), l.Unconfirmed.Copy(), l.Garbage.Copy()
 	l.Orphans, l.Unissued, l.stripes = l.Orphans.Copy(), l.Unissued.Copy(), l.stripes.copy()
@@ -94,14 +94,14 @@ func newOrphanTree() ordered.Set[OrphanReplica] {
 
 // Committed tells whether a chunk is in use and its upload has ended. Until then nothing else may
 // refer to it: the upload can seal it again with another size, and Renew drops it.
-func (l *Ledger) Committed(id dfs.ChunkID) bool {
+func (l *ChunkMap) Committed(id dfs.ChunkID) bool {
 	c, _ := l.Chunks.Get(id)
 	_, uploading := l.Open.Uploads.Get(c.Upload)
 	return c.Refs > 0 && !uploading
 }
 
 // Release takes one reference from each chunk of a file that is gone.
-func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
+func (l *ChunkMap) Release(now Moment, ids []dfs.ChunkID) {
 	for _, id := range ids {
 		known, ok := l.Chunks.Get(id)
 		if !ok || known.Refs == 0 || known.Refs == chunk.StuckRefs {
@@ -118,7 +118,7 @@ func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
 // settle decides what becomes of a chunk. It has to be called whenever one loses
 // a reference, its upload or a replica: what nothing uses is garbage from then
 // on, and forgotten when no node holds it any more.
-func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
+func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	switch since, garbage := l.Garbage.Get(id); {
 	case !l.Open.Unused(c):
 	case l.stripes.of(id) != nil: // it protects the other shards
@@ -137,12 +137,12 @@ func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	}
 }
 
-// Miscounted returns of how many chunks the ledger says another number of references than they
+// Miscounted returns of how many chunks the chunk map says another number of references than they
 // have in held, which it reorders, and in the open uploads.
-func (l *Ledger) Miscounted(held []dfs.ChunkID) (wrong int64) { return l.MiscountedWith(held, nil) }
+func (l *ChunkMap) Miscounted(held []dfs.ChunkID) (wrong int64) { return l.MiscountedWith(held, nil) }
 
 // MiscountedWith is Miscounted with further references, by chunk. It empties them.
-func (l *Ledger) MiscountedWith(held []dfs.ChunkID, counted map[dfs.ChunkID]uint32) (wrong int64) {
+func (l *ChunkMap) MiscountedWith(held []dfs.ChunkID, counted map[dfs.ChunkID]uint32) (wrong int64) {
 	for _, u := range l.Open.Uploads.Scan {
 		held = append(append(held, u.Sealed...), u.Claimed...)
 	}
