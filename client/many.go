@@ -72,7 +72,7 @@ func (c *Client) uploadItem(ctx context.Context, item UploadItem, large *upload.
 
 // DownloadMany is to Download what UploadMany is to Upload.
 func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem]) iter.Seq2[Entry, error] {
-	large := make(waiting.Turns, manyLarge)
+	large := make(waiting.Semaphore, manyLarge)
 	return many(ctx, items, func(ctx context.Context, item DownloadItem) (Entry, error) {
 		entry, err := c.downloadItem(ctx, item, large)
 		entry.Path = item.Path
@@ -80,7 +80,7 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 	})
 }
 
-func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Turns) (Entry, error) {
+func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Semaphore) (Entry, error) {
 	v, err := c.downloads.Open(ctx, item.Path)
 	if err == nil && v.File.Size > upload.MaxSmall {
 		v.Close() // by its turn the file may be another, and the access tokens old

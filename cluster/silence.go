@@ -70,12 +70,12 @@ type patientTransport struct {
 	*raftport.Transport
 	ctx context.Context
 
-	turn    chan struct{} // one token, held during a grace period
+	lock    chan struct{} // one token, held during a grace period
 	givenUp time.Time     // the last contact with a leader whose grace period is over
 }
 
 func newPatientTransport(ctx context.Context, t *raftport.Transport) *patientTransport {
-	return &patientTransport{Transport: t, ctx: ctx, turn: make(chan struct{}, 1)}
+	return &patientTransport{Transport: t, ctx: ctx, lock: make(chan struct{}, 1)}
 }
 
 // RequestPreVote is part of raft.WithPreVote.
@@ -91,8 +91,8 @@ func (t *patientTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 // by then. A leader whose connection has ended gets no grace.
 func (t *patientTransport) leaderIsGone() bool {
 	last := t.LeaderContact()
-	t.turn <- struct{}{}
-	defer func() { <-t.turn }()
+	t.lock <- struct{}{}
+	defer func() { <-t.lock }()
 	if last.IsZero() || last.Equal(t.givenUp) || staysSilent(t.ctx, followerGrace, last, t.LeaderContact) {
 		t.givenUp = last
 		return true

@@ -35,7 +35,7 @@ const (
 	maxClients        = 64  // keys that keep their connections
 	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
 
-	placePatience  = 5 * time.Second  // that a request waits for its turn
+	slotPatience   = 5 * time.Second  // that a request waits for its turn
 	retryTimeout   = 15 * time.Second // of one call to the leader: longer than an election
 	requestTimeout = time.Minute      // of a request that is no stream and no transfer
 )
@@ -75,15 +75,15 @@ type Dashboard struct {
 	clients        lru.Cache[[sha256.Size]byte, *client.Client]
 	downloadTokens lru.Cache[string, *downloadToken]
 
-	requests, signIns, streams, transfers *admission.Places
+	requests, signIns, streams, transfers *admission.Slots
 
 	serving iolock.Mutex // held for reading by each request
 }
 
 // route answers with what it returns, as JSON, unless it has begun a response itself.
 type route struct {
-	places *admission.Places
-	serve  func(*request) (any, error)
+	slots *admission.Slots
+	serve func(*request) (any, error)
 }
 
 // New returns a Dashboard whose streams and transfers end with ctx. After that the caller
@@ -91,10 +91,10 @@ type route struct {
 func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	d := &Dashboard{
 		host: host, logger: logger, ctx: ctx,
-		requests:  admission.NewPlaces("dashboard requests", maxRequests),
-		signIns:   admission.NewPlaces("sign-ins", maxSignIns),
-		streams:   admission.NewPlaces("open dashboards", maxStreams),
-		transfers: admission.NewPlaces("dashboard transfers", maxTransfers),
+		requests:  admission.NewSlots("dashboard requests", maxRequests),
+		signIns:   admission.NewSlots("sign-ins", maxSignIns),
+		streams:   admission.NewSlots("open dashboards", maxStreams),
+		transfers: admission.NewSlots("dashboard transfers", maxTransfers),
 	}
 	d.clients = lru.New(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
 	d.downloadTokens = lru.New[string, *downloadToken](maxDownloadTokens, nil)
@@ -339,7 +339,7 @@ func (d *Dashboard) serve(c *request) (any, error) {
 			return nil, preflight(c)
 		case name == "GET session" && d.lacksKey(c.r):
 			return session{Login: true, SignInURL: d.signInURL()}, nil // no rejection: browsers report each as an error
-		case d.routes[name].places == d.signIns:
+		case d.routes[name].slots == d.signIns:
 			err = d.admitStranger(c)
 		default:
 			err = d.admit(c)
@@ -352,25 +352,25 @@ func (d *Dashboard) serve(c *request) (any, error) {
 	if !known {
 		return nil, dfs.Errorf(dfs.NotFound, "the dashboard has no %.200q; programs use the routes in docs/http-api.md", name)
 	}
-	return d.serveInPlace(c, route)
+	return d.serveInSlot(c, route)
 }
 
-func (d *Dashboard) serveInPlace(c *request, route route) (any, error) {
+func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
 	// HTTP/2 ends a request at the server's deadline for writing, even while nothing is written.
 	c.allowWriting(time.Time{})
 	who := admission.Address(c.r.RemoteAddr)
 	if key, err := credential.ParseKey(c.key); err == nil {
 		who = "key " + string(key.ID) // from however many addresses
 	}
-	if err := route.places.Wait(c.ctx, who, placePatience); err != nil {
+	if err := route.slots.Wait(c.ctx, who, slotPatience); err != nil {
 		return nil, err
 	}
-	defer route.places.Give(who)
+	defer route.slots.Give(who)
 	admission.ConnectionOf(c.ctx).Busy()
 	if err := d.connect(c); err != nil {
 		return nil, err
 	}
-	if route.places == d.requests || route.places == d.signIns {
+	if route.slots == d.requests || route.slots == d.signIns {
 		ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
 		defer cancel()
 		c.ctx = ctx

@@ -81,7 +81,7 @@ func (d *Dashboard) download(c *request) error {
 		return dfs.Errorf(dfs.Forbidden, "this link works once, for %s, and for the browser that asked for it; download the file again from the dashboard", tokenLife)
 	}
 	c.key = t.key
-	_, err := d.serveInPlace(c, route{d.transfers, func(c *request) (any, error) { return nil, send(c) }})
+	_, err := d.serveInSlot(c, route{d.transfers, func(c *request) (any, error) { return nil, send(c) }})
 
 	result := downloadResult{Done: true}
 	var failed objectError

@@ -24,7 +24,7 @@ func (s *server) inspection() []endpoint {
 		{protocol.BeginScrub, jsonHandler(s, protocol.BeginScrub, scrubs.Begin)},
 		{protocol.GetScrub, told(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
 		{protocol.StopScrubs, told(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
-		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.places)},
+		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.slots)},
 	}
 }
 
@@ -96,9 +96,9 @@ func writeBytes(w http.ResponseWriter, contentType string, content []byte) {
 	_, _ = admission.Calls.Response(w).Write(content) // fails when the caller is gone
 }
 
-// places says where chunks lie, with paths that hold in any working directory.
-func (s *server) places(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
-	reply := protocol.PlacesReply{Places: []protocol.Place{}}
+// slots says where chunks lie, with paths that hold in any working directory.
+func (s *server) slots(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
+	reply := protocol.PlacesReply{Locations: []protocol.ReplicaLocation{}}
 	for _, id := range request.Chunks {
 		at, err := s.store.Locate(id)
 		if dfs.CodeOf(err) == dfs.NotFound {
@@ -112,7 +112,7 @@ func (s *server) places(request protocol.PlacesRequest) (protocol.PlacesReply, e
 		if err := errors.Join(badDir, badFile); err != nil {
 			return reply, err
 		}
-		reply.Places = append(reply.Places, protocol.Place{Chunk: id, Disk: dir, File: file, Packed: at.Packed, Offset: at.Offset})
+		reply.Locations = append(reply.Locations, protocol.ReplicaLocation{Chunk: id, Disk: dir, File: file, Packed: at.Packed, Offset: at.Offset})
 	}
 	return reply, nil
 }

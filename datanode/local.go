@@ -149,7 +149,7 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 		return nil, err
 	}
 	if !s.gate.enter() {
-		s.reads.places.Give(localAddress)
+		s.reads.slots.Give(localAddress)
 		return nil, s.shuttingDown()
 	}
 	began := time.Now()
@@ -157,7 +157,7 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 		took := time.Since(began)
 		r.took += took
 		s.maintenance.ServedClient(took)
-		s.reads.places.Give(localAddress)
+		s.reads.slots.Give(localAddress)
 		s.gate.leave()
 	}, nil
 }

@@ -69,7 +69,7 @@ type server struct {
 	reads         *slots
 	decodes       *slots
 	arrivals      arrivals
-	gathering     *admission.Places
+	gathering     *admission.Slots
 	confirmations *slots
 	separations   *slots
 	queries       *slots
@@ -98,7 +98,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker)
 		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers, Now: n.config.Now}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
 		decodes:       newSlots("reconstructed downloads", decodesAtATime, limits.ForwardTimeout/2),
-		gathering:     admission.NewPlaces("buffered downloads", gatheringAtATime),
+		gathering:     admission.NewSlots("buffered downloads", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		separations:   newSlots("moves between disks", separationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},

@@ -27,7 +27,7 @@ const (
 // slots of its node, and waits only for those of uploads with fewer behind
 // them: pipelines that cross never wait for one another in a circle.
 type slots struct {
-	places   *admission.Places
+	slots    *admission.Slots
 	count    int
 	patience time.Duration
 
@@ -46,7 +46,7 @@ type slot struct {
 }
 
 func newSlots(what string, count int, patience time.Duration) *slots {
-	return &slots{places: admission.NewPlaces(what, count), count: count, patience: patience, resting: make(map[string]*list.List)}
+	return &slots{slots: admission.NewSlots(what, count), count: count, patience: patience, resting: make(map[string]*list.List)}
 }
 
 // take waits for a slot for a request. Cut must end whatever waits for the caller at
@@ -65,7 +65,7 @@ func (s *slots) take(w http.ResponseWriter, r *http.Request, cut func()) (*slot,
 }
 
 func (s *slots) wait(ctx context.Context, address string) error {
-	err := s.places.Take(address)
+	err := s.slots.Take(address)
 	for deadline := time.Now().Add(s.patience); err != nil; {
 		left := time.Until(deadline)
 		if dfs.CodeOf(err) != dfs.OverLimit || left <= 0 {
@@ -73,7 +73,7 @@ func (s *slots) wait(ctx context.Context, address string) error {
 		}
 		s.cutResting(address)
 		began := time.Now()
-		err = s.places.Wait(ctx, address, min(left, cutInterval))
+		err = s.slots.Wait(ctx, address, min(left, cutInterval))
 		if pause := min(left, cutInterval) - time.Since(began); err != nil && pause > 0 {
 			select { // too many wait already
 			case <-ctx.Done():
@@ -87,7 +87,7 @@ func (s *slots) wait(ctx context.Context, address string) error {
 // cutResting cuts off one transfer that waits for its caller: of the address that wants
 // a slot, or else, when all are taken, of the address that has most of them.
 func (s *slots) cutResting(address string) {
-	full := s.places.Taken() >= s.count
+	full := s.slots.Taken() >= s.count
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cutOldest(s.resting[address]) || !full {
@@ -152,7 +152,7 @@ func (t *slot) leave() {
 // release gives the slot to others.
 func (t *slot) release() {
 	t.moves()
-	t.of.places.Give(t.address)
+	t.of.slots.Give(t.address)
 }
 
 // pace is how fast a chunk has to move: part of it may be on its way to a disk, so it

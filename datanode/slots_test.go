@@ -51,7 +51,7 @@ func TestSlots(t *testing.T) {
 			return
 		}
 		second.release()
-		if s.places.Taken() != 0 || len(s.resting) != 0 {
+		if s.slots.Taken() != 0 || len(s.resting) != 0 {
 			t.Error("a slot is lost")
 		}
 	})

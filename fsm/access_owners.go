@@ -163,7 +163,7 @@ func (tx *transaction) ownFile(d *destination, a dfs.Attributes) (dfs.Attributes
 
 // ownDirectory is ownNew for a Mkdir. The directory of a multipart upload has the key and the content of its
 // object, so it is private if anything guards that.
-func (tx *transaction) ownDirectory(at tree.Place, path dfs.Path, a dfs.Attributes) (dfs.Attributes, error) {
+func (tx *transaction) ownDirectory(at tree.Location, path dfs.Path, a dfs.Attributes) (dfs.Attributes, error) {
 	guarded := false
 	if key, _ := a.Get(dfs.AttrUploadKey); tx.hasPrivate() && isUploadDir(path) && dfs.CheckKey(key) == nil {
 		bucket := path.Parent().Parent()

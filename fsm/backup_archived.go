@@ -70,7 +70,7 @@ func (c *RestoreVersion) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if staged != nil {
-		tx.tree.Supersede(staged.Place(), nil, tx.supersession(c.Staged, false))
+		tx.tree.Supersede(staged.Location(), nil, tx.supersession(c.Staged, false))
 		tx.emit(event.Event{Type: event.Delete, Path: c.Staged})
 	}
 	return Result{Version: version.ID(), Marker: version.Marker}, nil

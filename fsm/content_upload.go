@@ -63,7 +63,7 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 	if c.Terms != nil {
 		u.Late, u.Object = c.Path, orZero(c.Terms.Object).Key
 	} else {
-		u.Parent, u.Base = tx.makeParents(d.Place, c.Path.Parent(), false), d.Old.Version()
+		u.Parent, u.Base = tx.makeParents(d.Location, c.Path.Parent(), false), d.Old.Version()
 	}
 	id, first := tx.store.Begin(u, c.Targets)
 	return Result{Upload: id, First: first, Count: len(c.Targets)}, nil
@@ -168,9 +168,9 @@ func (c *Commit) apply(tx *transaction) (Result, error) {
 	return result, nil
 }
 
-// checkPlace makes sure that the file can appear where the upload began: the
+// checkLocation makes sure that the file can appear where the upload began: the
 // directory still exists, and what stands there is what stood there.
-func (tx *transaction) checkPlace(u *upload.Upload) error {
+func (tx *transaction) checkLocation(u *upload.Upload) error {
 	dir, ok := tx.tree.PathOf(u.Parent)
 	if !ok {
 		return dfs.Errorf(dfs.NotFound, "the directory in which the upload of %q began was deleted", u.Name)

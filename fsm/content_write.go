@@ -16,7 +16,7 @@ import (
 
 // destination is where content goes.
 type destination struct {
-	tree.Place
+	tree.Location
 	dfs.Terms
 	path       string // below level 2 it can be longer than a dfs.Path
 	inPlace    bool   // Old gets the content, and stays what it is
@@ -53,7 +53,7 @@ func (tx *transaction) destination(path dfs.Path, overwrite bool, terms *dfs.Ter
 		}
 	}
 	edits := d.Append || d.Inode != 0
-	d.Place, err = tx.tree.PlaceOf(path, overwrite || edits)
+	d.Location, err = tx.tree.LocationOf(path, overwrite || edits)
 	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
 		err = d.Old.CheckFile(path)
 	}
@@ -92,8 +92,8 @@ func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destin
 	if !u.Late.IsZero() {
 		return tx.destination(u.Late, u.Overwrite, termsOf(u, terms))
 	}
-	dir, _ := tx.tree.PathOf(u.Parent) // checkPlace looks
-	return destination{Place: tx.tree.PlaceIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkPlace(u)
+	dir, _ := tx.tree.PathOf(u.Parent) // checkLocation looks
+	return destination{Location: tx.tree.LocationIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkLocation(u)
 }
 
 // destination judges a final commit, whose chunks are checked.
@@ -199,7 +199,7 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	if owned != attributes {
 		file.SetAttributes(owned)
 	}
-	return cmp.Or(tx.checkDisplaced(d.Place, file, d.path), tx.tree.CheckRoom(d.Place, file, d.consumed), tx.checkPart(d))
+	return cmp.Or(tx.checkDisplaced(d.Location, file, d.path), tx.tree.CheckRoom(d.Location, file, d.consumed), tx.checkPart(d))
 }
 
 // extends tells whether the content goes behind that of a file, as extents.
@@ -253,15 +253,15 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.replaceContent(d, sealed)
 	} else {
 		if d.Object != nil && len(d.Missing) > 0 && d.Attributes.HasPermissions() && tx.tree.Latest(&d.slot) != nil {
-			d.Place = tx.tree.ParentsOfVersion(d.Place, file)
+			d.Location = tx.tree.ParentsOfVersion(d.Location, file)
 		}
 		tx.clearSlot(&d.slot)
 		tx.emitParents(path.Parent(), len(d.Missing))
 		how := tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock}
 		if d.source != nil {
-			file = tx.tree.Revive(d.Place, file, how)
+			file = tx.tree.Revive(d.Location, file, how)
 		} else {
-			tx.tree.Supersede(d.Place, file, how)
+			tx.tree.Supersede(d.Location, file, how)
 		}
 	}
 	if d.unfinished {

@@ -178,7 +178,7 @@ func (c *MakeNode) apply(tx *transaction) (Result, error) {
 	}
 	var made *tree.Inode
 	if c.At.Name == "" {
-		d := destination{Place: tx.tree.PlaceIn(c.At.Dir, ""), Attributes: c.Attributes}
+		d := destination{Location: tx.tree.LocationIn(c.At.Dir, ""), Attributes: c.Attributes}
 		if err := tx.draft(&d, payload{replication: cmp.Or(c.Replication, dfs.DefaultReplication), chunkSize: dfs.DefaultChunkSize}); err != nil {
 			return Result{}, err
 		}

@@ -76,7 +76,7 @@ func (c *Mkdir) settleACL(tx *transaction) error {
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	terms := orZero(c.Terms)
-	at, err := tx.tree.PlaceBelow(c.Path, c.Parents)
+	at, err := tx.tree.LocationBelow(c.Path, c.Parents)
 	attributes, rejection := dfs.Attributes("").Change(terms.Attributes, nil)
 	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
@@ -264,7 +264,7 @@ func (c *RenameWithTrash) apply(tx *transaction) (Result, error) {
 }
 
 // checkRename finds what is to be moved, nil for nothing, and its place. It changes nothing.
-func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bool) (_ *tree.Inode, at tree.Place, _ error) {
+func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bool) (_ *tree.Inode, at tree.Location, _ error) {
 	if from.IsRoot() || to.IsRoot() {
 		return nil, at, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
 	}
@@ -278,7 +278,7 @@ func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bo
 	if _, err := tx.tree.Directory(to.Parent()); err != nil {
 		return nil, at, err
 	}
-	at, err = tx.placeFor(n, from, to, how, trash)
+	at, err = tx.locationFor(n, from, to, how, trash)
 	switch {
 	case err != nil:
 		return n, at, err
@@ -313,11 +313,11 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	return nil
 }
 
-// placeFor judges the target of a rename or a copy; with trash, what it replaces is kept.
-func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing, trash bool) (tree.Place, error) {
-	find := tx.tree.PlaceFor
+// locationFor judges the target of a rename or a copy; with trash, what it replaces is kept.
+func (tx *transaction) locationFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing, trash bool) (tree.Location, error) {
+	find := tx.tree.LocationFor
 	if trash {
-		find = tx.tree.PlaceKeepingOld
+		find = tx.tree.LocationKeepingOld
 	}
 	at, err := find(n, to, how)
 	if err == nil && from.Within(to) {
@@ -352,7 +352,7 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if tx.level >= ReconcileLevel {
 		changed.SetOwnReplication(tx.overridesPolicy(n, c.Replication))
 	}
-	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Place(), &changed, nil)); err != nil {
+	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Location(), &changed, nil)); err != nil {
 		return Result{}, err
 	}
 	tx.store.AbandonWeaker(tx.now(), c.Replication)

@@ -16,7 +16,7 @@ import (
 // under another, so for a deny both count as having any tags and any ACL.
 
 // checkDisplaced keeps a caller who may only add from replacing an object that is not at the path.
-func (tx *transaction) checkDisplaced(at tree.Place, file *tree.Inode, path string) error {
+func (tx *transaction) checkDisplaced(at tree.Location, file *tree.Inode, path string) error {
 	old, rest := tx.tree.Displaced(at, file)
 	if old == nil {
 		return nil

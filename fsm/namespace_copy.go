@@ -50,7 +50,7 @@ func (c *Copy) permit(v View) error {
 func (c *Copy) grows() bool { return true }
 
 // check finds the source and the place of the copy. It changes nothing.
-func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Place, err error) {
+func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Location, err error) {
 	source, err = tx.tree.Resolve(c.From)
 	switch {
 	case err != nil:
@@ -60,7 +60,7 @@ func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Place, err error
 	case c.To.Within(c.From):
 		return source, at, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
 	}
-	at, err = tx.placeFor(source.Inode, c.From, c.To, &c.Placing, false)
+	at, err = tx.locationFor(source.Inode, c.From, c.To, &c.Placing, false)
 	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
 		err = tx.tree.CheckRoom(at, source.Inode, nil)
 	}
@@ -122,7 +122,7 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		tx.tree.AdvanceAdaptedCopy(job, c.Limit, tx.copyAdapter(c))
 		return Result{ID: job, More: true}, nil
 	}
-	at, err := tx.placeFor(top, c.From, c.To, &c.Placing, false)
+	at, err := tx.locationFor(top, c.From, c.To, &c.Placing, false)
 	buckets, rejection := tx.revivals(c, job)
 	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To), rejection); err != nil {
 		return Result{}, err

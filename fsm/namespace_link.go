@@ -47,7 +47,7 @@ func (c *Link) apply(tx *transaction) (Result, error) {
 		return Result{}, dfs.Errorf(dfs.Exists, "/ exists; choose another name")
 	}
 	dir, err := tx.tree.Directory(c.To.Parent())
-	at, taken := tx.tree.PlaceFor(file, c.To, new(dfs.Placing))
+	at, taken := tx.tree.LocationFor(file, c.To, new(dfs.Placing))
 	if err := cmp.Or(err, taken, tx.checkLinked(file, from, c.To)); err != nil {
 		return Result{}, err
 	}

@@ -53,7 +53,7 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 	if item == nil {
 		return Result{}, notInTrash(c.ID)
 	}
-	at, err := tx.tree.PlaceFor(n, c.To, new(dfs.Placing))
+	at, err := tx.tree.LocationFor(n, c.To, new(dfs.Placing))
 	if err != nil {
 		return Result{}, err
 	}
@@ -94,7 +94,7 @@ func (tx *transaction) directoriesWithSettings(top *tree.Inode, to dfs.Path) (id
 }
 
 // reveal moves n from below a hidden root into the namespace.
-func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Place) error {
+func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Location) error {
 	if err := tx.tree.Move(n, from, to, at, tx.clock); err != nil {
 		return err
 	}

@@ -206,7 +206,7 @@ func (s *State) Base(path dfs.Path, overwrite bool) (version uint64, err error) 
 	if err := checkFile(path, dfs.DefaultReplication, dfs.DefaultChunkSize); err != nil {
 		return 0, err
 	}
-	at, err := s.tree.PlaceOf(path, overwrite)
+	at, err := s.tree.LocationOf(path, overwrite)
 	return at.Old.Version(), err
 }
 

@@ -113,7 +113,7 @@ func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, terms 
 		}
 	}
 	var path dfs.Path
-	if d.Place, path, err = tx.tree.Claim(&d.slot); err != nil {
+	if d.Location, path, err = tx.tree.Claim(&d.slot); err != nil {
 		return d, err
 	}
 	d.path = path.String()
@@ -155,7 +155,7 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 	if d.slot.Blocker != nil {
 		tx.clearSlot(&d.slot)
 	}
-	dir, _ := tx.tree.DirectoryByID(tx.makeParents(d.Place, d.slot.Dir, true))
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(d.Location, d.slot.Dir, true))
 	attributes, err := dir.Attributes().Change(d.file.Attributes(), dir.Attributes().OfObject())
 	if err != nil { // together they are too many
 		attributes = d.file.Attributes()

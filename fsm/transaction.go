@@ -97,7 +97,7 @@ func (tx *transaction) emitParents(dir dfs.Path, count int) {
 }
 
 // makeParents makes the directory dir, in which a place is, and returns its ID.
-func (tx *transaction) makeParents(at tree.Place, dir dfs.Path, implicit bool) uint64 {
+func (tx *transaction) makeParents(at tree.Location, dir dfs.Path, implicit bool) uint64 {
 	tx.emitParents(dir, len(at.Missing))
 	return tx.tree.MakeParents(at, tx.clock, implicit)
 }
@@ -141,7 +141,7 @@ func (tx *transaction) supersession(path dfs.Path, trash bool) tree.Supersession
 
 // remove frees the name of n, which is at path, for good or into the trash.
 func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
-	tx.tree.Supersede(n.Place(), nil, tx.supersession(path, trash))
+	tx.tree.Supersede(n.Location(), nil, tx.supersession(path, trash))
 	tx.emitDelete(n, path)
 	tx.notifyRemoved(path, n)
 	remembered := n.Directory && tx.level >= dfs.OriginsLevel && tx.tree.Remembers(n.ID)

@@ -198,7 +198,7 @@ func (g *Gateway) admitTransfer(ctx context.Context, remote string, later func(u
 // sharedMemory counts the bytes that transfers hold beyond their own.
 type sharedMemory struct {
 	size int64
-	turn chan struct{} // is full while a caller of awaitInTurn is next
+	lock chan struct{} // is full while a caller of awaitInTurn is next
 
 	mu       sync.Mutex // guards what follows
 	used     int64
@@ -207,7 +207,7 @@ type sharedMemory struct {
 }
 
 func newSharedMemory(size int64) *sharedMemory {
-	return &sharedMemory{size: size, turn: make(chan struct{}, 1), released: make(chan struct{})}
+	return &sharedMemory{size: size, lock: make(chan struct{}, 1), released: make(chan struct{})}
 }
 
 // takeSpare takes bytes from the first half.
@@ -255,8 +255,8 @@ func (m *sharedMemory) awaitInTurn(ctx context.Context, bytes int64) (giveBack f
 	ctx, cancel := context.WithTimeout(ctx, allowancePatience)
 	defer cancel()
 	select {
-	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
+	case m.lock <- struct{}{}:
+		defer func() { <-m.lock }()
 	case <-ctx.Done():
 		return nil, errNoMemory
 	}

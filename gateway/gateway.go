@@ -82,8 +82,8 @@ type Gateway struct {
 
 	connections   *admission.Connections
 	budget        *admission.Budget
-	transfers     *admission.Places
-	subscriptions *admission.Places
+	transfers     *admission.Slots
+	subscriptions *admission.Slots
 	reserve       *sharedMemory // see allowance.go
 	shared        *sharedMemory
 	turnedAway    atomic.Int64 // requests; the connections count themselves
@@ -128,8 +128,8 @@ func Open(ctx context.Context, config Config) (*Gateway, error) {
 func (g *Gateway) divide(memory admission.Memory) {
 	g.connections = admission.NewConnections(max(minConnections, connectionsPerTransfer*memory.TransferCount()))
 	g.budget = admission.NewBudget(budgetBytes)
-	g.transfers = admission.NewPlaces("transfers", memory.TransferCount())
-	g.subscriptions = admission.NewPlaces("streams of events", maxSubscriptions)
+	g.transfers = admission.NewSlots("transfers", memory.TransferCount())
+	g.subscriptions = admission.NewSlots("streams of events", maxSubscriptions)
 	g.reserve = newSharedMemory(memory.TransferReserve())
 	g.shared = newSharedMemory(memory.Transfers())
 }

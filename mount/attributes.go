@@ -190,7 +190,7 @@ func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 // restat asks the cluster for a node, and says ESTALE if it does not find it. A root that was deleted
 // gives way to the directory that has its path now.
 func (fs *fileSystem) restat(ctx context.Context, n *node) error {
-	at, requestedAt := fs.nodes.PlaceOf(n), time.Now()
+	at, requestedAt := fs.nodes.LocationOf(n), time.Now()
 	info, err := fs.cluster.Stat(ctx, at)
 	if n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
 		info, err = fs.requests.Stat(ctx, dfs.Ref{Name: at.Path})
@@ -220,7 +220,7 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		if err := fs.checkPath(t, f.Node); err != nil {
 			return err
 		}
-		return f.InTurn(ctx, func() error { return fs.setAttr(ctx, f, t, &request) })
+		return f.WithLock(ctx, func() error { return fs.setAttr(ctx, f, t, &request) })
 	}
 	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE { // only truncate(2) is known to have a path
 		return fs.serveChange(&in.InHeader, fs.nodes.LastName(f.Node), set)
@@ -307,7 +307,7 @@ func keepATime(set map[string]string, info inodes.Inode) {
 // setAttributes changes some at once, whatever else is not committed. The caller has the turn.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	n := f.Node
-	at, info, requestedAt := fs.nodes.PlaceOf(n), fs.nodes.Info(n), time.Now()
+	at, info, requestedAt := fs.nodes.LocationOf(n), fs.nodes.Info(n), time.Now()
 	if at.InSnapshot() {
 		return syscall.EROFS
 	}

@@ -81,7 +81,7 @@ func (fs *fileSystem) every(task func(round int)) {
 func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	var refs []dfs.Ref
 	for _, n := range fs.nodes.OpenNodes() {
-		at := fs.nodes.PlaceOf(n)
+		at := fs.nodes.LocationOf(n)
 		requested, _ := fs.session.state(at.Inode)
 		age, _, _ := fs.nodes.Ages(n)
 		if requested || age < openFor || at.InSnapshot() {

@@ -61,7 +61,7 @@ func (fs *fileSystem) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 		return fuse.EBADF
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		err := h.InTurn(ctx, func() error { return h.Sync(h.Handle) })
+		err := h.WithLock(ctx, func() error { return h.Sync(h.Handle) })
 		if ctx.Err() == nil {
 			err = cmp.Or(err, fs.takeLoss(h.Node))
 		}
@@ -101,7 +101,7 @@ func (fs *fileSystem) settle(ctx context.Context, n *node, how openfile.Naming) 
 	if err := fs.collectMapped(ctx, n); err != nil {
 		return err
 	}
-	if err := f.InTurn(ctx, func() error { return f.Publish(how) }); err != nil {
+	if err := f.WithLock(ctx, func() error { return f.Publish(how) }); err != nil {
 		return err
 	}
 	return fs.takeLoss(n)

@@ -87,7 +87,7 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	buffered := !w.Synchronous
 	var n int
 	var failure error
-	err := h.InTurn(ctx, func() error {
+	err := h.WithLock(ctx, func() error {
 		defer buffers.Put(buffer)
 		defer w.ended.Store(true)
 		n, failure = fs.write(ctx, h, w)
@@ -161,14 +161,14 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	punches, made := mode&holes != 0, h.refills.beginHole(offset, length)
 	defer h.refills.reset()
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		err := h.InTurn(ctx, func() error {
+		err := h.WithLock(ctx, func() error {
 			err := h.Allocate(ctx, h.Handle, offset, length, mode&unix.FALLOC_FL_KEEP_SIZE == 0, punches)
 			made.Store(punches && err == nil)
 			return err
 		})
 		// The kernel makes the hole in its pages only after the response, and writes them back until then.
 		if err == nil && punches && h.collect(ctx, fs, pagesOf(offset, int(length))) == nil && h.backlog.oldest() != nil {
-			_ = h.InTurn(ctx, func() error { // the hole is stored in any case
+			_ = h.WithLock(ctx, func() error { // the hole is stored in any case
 				fs.writeBacklog(h.file)
 				return nil
 			})
@@ -202,7 +202,7 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 		return err
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		err := h.InTurn(ctx, func() error { return h.Read(h.Handle, seek) })
+		err := h.WithLock(ctx, func() error { return h.Read(h.Handle, seek) })
 		if err == nil {
 			out.Offset = uint64(found)
 		}
@@ -240,7 +240,7 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 	}
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		var copied int64
-		err := first.InTurn(ctx, func() (err error) {
+		err := first.WithLock(ctx, func() (err error) {
 			if second != first {
 				if err := second.Take(fs.ctx); err != nil {
 					return err

@@ -13,8 +13,8 @@ import (
 
 // exchange is RENAME_EXCHANGE.
 func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
-	placeA, errA := fs.writablePlace(t, a)
-	placeB, errB := fs.writablePlace(t, b)
+	locationA, errA := fs.writableLocation(t, a)
+	locationB, errB := fs.writableLocation(t, b)
 	if err := cmp.Or(errA, errB); err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 	requestedAt := time.Now()
 	var result inodes.Touched
 	err := fs.cluster.Alone(ctx, func() (err error) {
-		result, err = expecting(fs.requests, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
+		result, err = expecting(fs.requests, locationA, locationB).Exchange(ctx, locationA.Ref, locationB.Ref)
 		return err
 	})
 	if err != nil {

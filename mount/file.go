@@ -14,9 +14,9 @@ import (
 
 // The types of the node table, with this package's open files.
 type (
-	node  = inodes.Node[file]
-	name  = inodes.Name[file]
-	place = inodes.Place
+	node     = inodes.Node[file]
+	name     = inodes.Name[file]
+	location = inodes.Location
 )
 
 // file is an openfile.File with what concerns the kernel's pages.

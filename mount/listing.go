@@ -143,7 +143,7 @@ func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error
 		return nil
 	}
 	l.end()
-	at := fs.nodes.PlaceOf(l.dir)
+	at := fs.nodes.LocationOf(l.dir)
 	if !at.Attached {
 		return syscall.ESTALE
 	}

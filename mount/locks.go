@@ -35,7 +35,7 @@ func lockOf(in *fuse.LkIn) dfs.FileLock {
 // GetLk implements fuse.RawFileSystem. A process on another machine has the ID 0.
 func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		at, wanted := fs.nodes.PlaceOf(fs.nodes.Get(in.NodeId)), lockOf(in)
+		at, wanted := fs.nodes.LocationOf(fs.nodes.Get(in.NodeId)), lockOf(in)
 		if out.Lk = (fuse.FileLock{Typ: syscall.F_UNLCK}); at.InSnapshot() {
 			return nil
 		}
@@ -83,7 +83,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	if h == nil {
 		return fuse.EBADF
 	}
-	if at := fs.nodes.PlaceOf(h.Node); at.InSnapshot() { // nobody writes there
+	if at := fs.nodes.LocationOf(h.Node); at.InSnapshot() { // nobody writes there
 		return fuse.OK
 	}
 	if wanted.Kind == dfs.LockNone {
@@ -107,7 +107,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 		if contended && !wanted.Flock { // databases probe the locks of their other processes all the time
 			wait = 0
 		}
-		if err := fs.session.awaitDoubts(ctx, fs.nodes.Info(fs.nodes.Root()).Path, fs.nodes.PlaceOf(h.Node).Ref, wanted); err != nil {
+		if err := fs.session.awaitDoubts(ctx, fs.nodes.Info(fs.nodes.Root()).Path, fs.nodes.LocationOf(h.Node).Ref, wanted); err != nil {
 			return err
 		}
 		return h.AwaitCloses(ctx, wanted, closeGrace)
@@ -149,19 +149,19 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.File
 			return false, false, err
 		}
 	}
-	return holds, contended, h.InTurn(ctx, func() error { return h.PrepareLock(h.Handle, wanted) })
+	return holds, contended, h.WithLock(ctx, func() error { return h.PrepareLock(h.Handle, wanted) })
 }
 
 // lock asks for a lock once. When it returns, the kernel has nothing that is older than the lock.
 func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, wait time.Duration) error {
-	at, requestedAt := fs.nodes.PlaceOf(h.Node), time.Now()
+	at, requestedAt := fs.nodes.LocationOf(h.Node), time.Now()
 	var result inodes.Touched
 	err := fs.session.with(ctx, func(token uint64) (err error) {
 		if wanted.Session = token; token == 0 {
 			return syscall.ENOLCK
 		}
 		if h.LocksLost() || fs.session.IsRevoked(at.Inode) { // a new lock must not hide the loss of an earlier one
-			err := h.InTurn(ctx, func() error {
+			err := h.WithLock(ctx, func() error {
 				if err := h.Check(h.Handle); err != nil {
 					return err
 				}

@@ -183,5 +183,5 @@ func (fs *fileSystem) commitMapped(ctx context.Context, f *file) error {
 	if err := fs.collectMapped(ctx, f.Node); err != nil {
 		return err
 	}
-	return f.InTurn(ctx, f.CommitMapped)
+	return f.WithLock(ctx, f.CommitMapped)
 }

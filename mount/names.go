@@ -33,9 +33,9 @@ func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error 
 // Forget implements fuse.RawFileSystem.
 func (fs *fileSystem) Forget(id, lookups uint64) { fs.nodes.Forget(id, lookups) }
 
-// writablePlace is placeIn for a name that is to change.
-func (fs *fileSystem) writablePlace(t try, at name) (place, error) {
-	p, err := fs.nodes.PlaceIn(at)
+// writableLocation is placeIn for a name that is to change.
+func (fs *fileSystem) writableLocation(t try, at name) (location, error) {
+	p, err := fs.nodes.LocationIn(at)
 	if err != nil {
 		return p, err
 	}
@@ -61,7 +61,7 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 		return nil, err
 	}
 	options := inodes.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
-	return fs.arrive(ctx, t, at, out, func(p place) (result inodes.Touched, err error) {
+	return fs.arrive(ctx, t, at, out, func(p location) (result inodes.Touched, err error) {
 		if !what.pinned {
 			return fs.cluster.Create(ctx, p, options)
 		}
@@ -82,8 +82,8 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 }
 
 // arrive has do give a name to something, and tells the kernel of its node.
-func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(place) (inodes.Touched, error)) (*node, error) {
-	p, err := fs.writablePlace(t, at)
+func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(location) (inodes.Touched, error)) (*node, error) {
+	p, err := fs.writableLocation(t, at)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if err := fs.settle(ctx, n, openfile.Linked); err != nil {
 			return openfile.NeverStale(err)
 		}
-		source := fs.nodes.PlaceOf(n)
+		source := fs.nodes.LocationOf(n)
 		if source.InSnapshot() {
 			return syscall.EXDEV
 		}
@@ -155,7 +155,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if err := fs.storeLongName(ctx, n, text); err != nil {
 			return err
 		}
-		_, err = fs.arrive(ctx, t, at, out, func(to place) (inodes.Touched, error) {
+		_, err = fs.arrive(ctx, t, at, out, func(to location) (inodes.Touched, error) {
 			result, err := fs.cluster.Link(ctx, source, to)
 			return result, fs.nodes.Failed(n, err)
 		})
@@ -204,7 +204,7 @@ func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fus
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return result, err
 			}
-			p, err := fs.writablePlace(t, at)
+			p, err := fs.writableLocation(t, at)
 			requestedAt := time.Now()
 			if err == nil {
 				result, err = fs.cluster.Remove(ctx, p, directory, keep)
@@ -314,8 +314,8 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 }
 
 func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (result inodes.Touched, err error) {
-	source, err := fs.writablePlace(t, from)
-	target, bad := fs.writablePlace(t, to)
+	source, err := fs.writableLocation(t, from)
+	target, bad := fs.writableLocation(t, to)
 	requestedAt := time.Now()
 	if err = cmp.Or(err, bad); err == nil {
 		err = fs.moveUnder(ctx, fs.nodes.Child(from), func() (err error) {

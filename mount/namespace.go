@@ -16,7 +16,7 @@ import (
 type byInode struct{ requests inodes.Client }
 
 // readRef goes by the path in a snapshot, whose directories have the inodes of their origins.
-func readRef(at place) dfs.Ref {
+func readRef(at location) dfs.Ref {
 	if at.InSnapshot() {
 		return dfs.Ref{Name: at.Path, Inode: at.Inode}
 	}
@@ -27,9 +27,9 @@ func readRef(at place) dfs.Ref {
 }
 
 // expecting returns requests that check the paths by which the kernel has reached some places.
-func expecting(requests inodes.Client, places ...place) inodes.Client {
+func expecting(requests inodes.Client, locations ...location) inodes.Client {
 	var paths []dfs.Ref
-	for _, at := range places {
+	for _, at := range locations {
 		if at.Expected != nil {
 			paths = append(paths, at.Expected.Ref)
 		}
@@ -37,11 +37,11 @@ func expecting(requests inodes.Client, places ...place) inodes.Client {
 	return requests.Expecting(paths...)
 }
 
-func (s byInode) Stat(ctx context.Context, at place) (inodes.Inode, error) {
+func (s byInode) Stat(ctx context.Context, at location) (inodes.Inode, error) {
 	return s.requests.Stat(ctx, readRef(at))
 }
 
-func (s byInode) List(dir place, after string) inodes.Pager {
+func (s byInode) List(dir location, after string) inodes.Pager {
 	return &inodePager{requests: s.requests, dir: readRef(dir), after: after}
 }
 
@@ -59,11 +59,11 @@ func (p *inodePager) Next(ctx context.Context) (inodes.InodePage, error) {
 	return page, err
 }
 
-func (s byInode) Create(ctx context.Context, at place, what inodes.MakeOptions) (inodes.Touched, error) {
+func (s byInode) Create(ctx context.Context, at location, what inodes.MakeOptions) (inodes.Touched, error) {
 	return expecting(s.requests, at).Make(ctx, at.Ref, what)
 }
 
-func (s byInode) Link(ctx context.Context, source, to place) (inodes.Touched, error) {
+func (s byInode) Link(ctx context.Context, source, to location) (inodes.Touched, error) {
 	result, err := expecting(s.requests, source, to).Link(ctx, source.Ref, to.Ref)
 	switch client.CodeOf(err) {
 	case client.ErrTooLarge:
@@ -74,14 +74,14 @@ func (s byInode) Link(ctx context.Context, source, to place) (inodes.Touched, er
 	return result, err
 }
 
-func (s byInode) Remove(ctx context.Context, at place, directory bool, keep protocol.Keeping) (inodes.Touched, error) {
+func (s byInode) Remove(ctx context.Context, at location, directory bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return expecting(s.requests, at).Remove(ctx, at.Ref, directory, keep)
 }
 
-func (s byInode) Move(ctx context.Context, from, to place, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
+func (s byInode) Move(ctx context.Context, from, to location, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return expecting(s.requests, from, to).Move(ctx, from.Ref, to.Ref, replace, keep)
 }
 
-func (s byInode) SetAttributes(ctx context.Context, at place, set client.Attributes, remove []string) (inodes.Touched, error) {
+func (s byInode) SetAttributes(ctx context.Context, at location, set client.Attributes, remove []string) (inodes.Touched, error) {
 	return s.requests.SetAttributes(ctx, at.Ref, set, remove)
 }

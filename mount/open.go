@@ -31,7 +31,7 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned
 	var options client.OpenOptions
 	if inodes.SnapshotOf(path) == "" && fs.session.current() != 0 {
 		options.Range = func(entry client.Entry) client.Range {
-			if at := fs.nodes.PlaceOf(n); at.Inode == entry.Inode && fs.session.hold(ctx, at.Ref) {
+			if at := fs.nodes.LocationOf(n); at.Inode == entry.Inode && fs.session.hold(ctx, at.Ref) {
 				return client.Range{}
 			}
 			return client.Range{Length: entry.Size}
@@ -76,7 +76,7 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *
 			fs.nodes.Forget(n.ID, 1)
 			n = fs.nodes.Learn(at, inodes.Plain(opened.Entry()), time.Now())
 		}
-		if opened != nil && (!pins || fs.session.hold(ctx, fs.nodes.PlaceOf(n).Ref) || tries > 0) {
+		if opened != nil && (!pins || fs.session.hold(ctx, fs.nodes.LocationOf(n).Ref) || tries > 0) {
 			return n, opened, nil
 		}
 		closeFile(opened)
@@ -151,7 +151,7 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 // askToWrite checks the right to write a file. Where it can, the same request also opens and pins it.
 // If not, the result has no File, and the separate requests find out why.
 func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error) {
-	at := fs.nodes.PlaceOf(n)
+	at := fs.nodes.LocationOf(n)
 	if !fs.config.Writeback && at.Attached && !at.InSnapshot() && !fs.orphans.has(n) {
 		granted, err := fs.session.openToEdit(ctx, at)
 		if granted.File != nil || unanswered(err) || err != nil && ctx.Err() != nil {
@@ -188,7 +188,7 @@ func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.
 		return granted, func() {}, nil
 	}
 	closeFile(granted)
-	if entry, done := fs.cluster.Open(ctx, fs.nodes.PlaceOf(f.Node)); done != nil {
+	if entry, done := fs.cluster.Open(ctx, fs.nodes.LocationOf(f.Node)); done != nil {
 		fs.nodes.Opened(f.Node, entry)
 		return nil, done, nil
 	}
@@ -204,7 +204,7 @@ func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client
 		r.opened = nil
 		return opened, nil
 	}
-	if second && fs.nodes.PlaceOf(f.Node).Attached { // a bind mount or O_PATH means the inode, wherever it is
+	if second && fs.nodes.LocationOf(f.Node).Attached { // a bind mount or O_PATH means the inode, wherever it is
 		return nil, fs.restat(ctx, f.Node)
 	}
 	return fs.current(ctx, f.Node)
@@ -213,7 +213,7 @@ func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client
 // current opens the file of a node, or says ESTALE when its path leads to something else now.
 // An orphan has no path, so its result is nil.
 func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File, err error) {
-	if at := fs.nodes.PlaceOf(n); at.Attached {
+	if at := fs.nodes.LocationOf(n); at.Attached {
 		if fs.orphans.has(n) {
 			return nil, fs.restat(ctx, n)
 		}
@@ -269,7 +269,7 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 // when it is moved or deleted, so the only errors are that the cluster does not respond, and that
 // the file is gone already.
 func (fs *fileSystem) pin(ctx context.Context, f *file) error {
-	at := fs.nodes.PlaceOf(f.Node)
+	at := fs.nodes.LocationOf(f.Node)
 	if _, held := fs.session.state(at.Inode); held || !at.Attached || at.InSnapshot() {
 		return nil
 	}

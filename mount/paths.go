@@ -109,7 +109,7 @@ func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Dura
 
 // statName asks the cluster what a name stands for.
 func (fs *fileSystem) statName(ctx context.Context, at name) (_ inodes.Inode, requestedAt time.Time, _ error) {
-	p, err := fs.nodes.PlaceIn(at)
+	p, err := fs.nodes.LocationIn(at)
 	if err != nil {
 		return inodes.Inode{}, requestedAt, err
 	}

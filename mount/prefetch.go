@@ -88,7 +88,7 @@ func (p *prefetcher) listed(dir *node, page []inodes.Inode) {
 }
 
 // advance notes that a file is being read. It returns the files to fetch, by path.
-func (p *prefetcher) advance(dir *node, at place) map[string]*prefetched {
+func (p *prefetcher) advance(dir *node, at location) map[string]*prefetched {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, known := p.dirs.Get(dir.ID)
@@ -147,7 +147,7 @@ func (fs *fileSystem) readPrefetched(f *file, offset int64, size int) []byte {
 	if length > maxPrefetchSize || offset >= length || dirty > 0 {
 		return nil
 	}
-	at := fs.nodes.PlaceOf(f.Node)
+	at := fs.nodes.LocationOf(f.Node)
 	if offset == 0 {
 		for name, file := range fs.prefetcher.advance(fs.nodes.Above(f.Node), at) {
 			fs.running.Go(func() { fs.prefetch(name, file) }) // the client batches requests that run at once

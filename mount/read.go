@@ -101,7 +101,7 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offset int64) (fuse.ReadResult, error) {
 	data := make([]byte, size)
 	var n int
-	err := h.InTurn(ctx, func() error {
+	err := h.WithLock(ctx, func() error {
 		return h.Read(h.Handle, func(draft *writebuffer.Buffer) (err error) {
 			fs.nodes.Caching(h.Node)
 			if n, err = draft.ReadAt(data, offset); err == io.EOF {

@@ -34,12 +34,12 @@ func (fs *fileSystem) roomAt(ctx context.Context, n *node) (client.Room, error) 
 	if err != nil || n == nil {
 		return whole, err
 	}
-	place := fs.nodes.PlaceOf(n)
-	dir := place.Path
+	location := fs.nodes.LocationOf(n)
+	dir := location.Path
 	if info := fs.nodes.Info(n); !info.IsDir() {
 		dir = path.Dir(dir)
 	}
-	if dir == root || !place.Attached || place.InSnapshot() {
+	if dir == root || !location.Attached || location.InSnapshot() {
 		return whole, nil
 	}
 	room, err := fs.c.Room(ctx, dir)

@@ -335,7 +335,7 @@ type editable struct {
 }
 
 // openToEdit opens and pins a file that is in use. Its result has no File unless both have succeeded.
-func (s *session) openToEdit(ctx context.Context, at place) (granted editable, err error) {
+func (s *session) openToEdit(ctx context.Context, at location) (granted editable, err error) {
 	err = s.with(ctx, func(token uint64) (err error) {
 		if token == 0 {
 			return nil

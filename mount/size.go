@@ -25,7 +25,7 @@ func (h *handle) truncateAtOpen(ctx context.Context, fs *fileSystem) error {
 			return err
 		}
 	}
-	return h.InTurn(ctx, func() error {
+	return h.WithLock(ctx, func() error {
 		err := h.truncate(ctx, h.Handle, 0)
 		h.openedEmpty = h.openedEmpty || err == nil
 		return err
@@ -74,7 +74,7 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 	}
 	var size int64
 	last := make([]byte, 1)
-	err := h.InTurn(ctx, func() error {
+	err := h.WithLock(ctx, func() error {
 		return h.Read(h.Handle, func(draft *writebuffer.Buffer) error {
 			size = draft.Size()
 			_, err := draft.ReadAt(last, max(0, size-1))
@@ -92,7 +92,7 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 		return syscall.EIO
 	}
 	fs.invalidate(h.file, pagesOf(max(0, size-1), 1))
-	return h.InTurn(ctx, func() error {
+	return h.WithLock(ctx, func() error {
 		h.Shown = size
 		return nil
 	})

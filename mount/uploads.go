@@ -68,7 +68,7 @@ func (u *uploader) Create(interrupted <-chan struct{}, in *fuse.CreateIn, text s
 }
 
 func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *fuse.CreateOut) error {
-	p, err := u.writablePlace(try{}, at) // the refused Create has checked the path
+	p, err := u.writableLocation(try{}, at) // the refused Create has checked the path
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ type partKey struct {
 func (p *part) key() partKey {
 	key := partKey{from: p.from, to: p.to, certain: p.certain}
 	for i := range p.ranges {
-		key.places = maphash.Comparable(pathSeed, [2]uint64{key.places, placeOf(&p.ranges[i]).hash()})
+		key.places = maphash.Comparable(pathSeed, [2]uint64{key.places, locationOf(&p.ranges[i]).hash()})
 	}
 	return key
 }
@@ -167,7 +167,7 @@ func (c *lostChunk) gather(read rangeReader, from, to int64, guess bool) ([]byte
 		if archive.IsDamage(err) {
 			c.why = err
 			c.parts = slices.DeleteFunc(c.parts, func(p part) bool {
-				return slices.ContainsFunc(p.ranges, func(other archive.Range) bool { return placeOf(&other) == placeOf(&r) })
+				return slices.ContainsFunc(p.ranges, func(other archive.Range) bool { return locationOf(&other) == locationOf(&r) })
 			})
 			return c.gather(read, from, to, guess)
 		} else if err != nil {

@@ -38,24 +38,24 @@ type donation struct {
 // sharing knows the donors of the blobs that several files use. It is safe for concurrent use.
 type sharing struct {
 	mu     sync.Mutex
-	donors map[blobPlace][]donation
+	donors map[blobLocation][]donation
 	// uses counts, by hash, the blobs and the pairs of neighbouring blobs that occur more than once.
 	// A collision only costs memory or space.
 	uses map[uint64]int
 }
 
-type blobPlace struct {
+type blobLocation struct {
 	pack   archive.Hash
 	offset int64
 }
 
-func placeOf(r *archive.Range) blobPlace { return blobPlace{r.Pack, r.Offset} }
+func locationOf(r *archive.Range) blobLocation { return blobLocation{r.Pack, r.Offset} }
 
-func (p blobPlace) hash() uint64 { return maphash.Comparable(pathSeed, p) }
+func (p blobLocation) hash() uint64 { return maphash.Comparable(pathSeed, p) }
 
 // pairAt returns the hash of a file's range together with the one before it.
 func pairAt(e *archive.Entry, i int) uint64 {
-	return maphash.Comparable(pathSeed, [2]blobPlace{placeOf(&e.Content[i-1]), placeOf(&e.Content[i])})
+	return maphash.Comparable(pathSeed, [2]blobLocation{locationOf(&e.Content[i-1]), locationOf(&e.Content[i])})
 }
 
 // findShared looks at all pages, and leaves their damage to the restore.
@@ -67,7 +67,7 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 		}
 		for _, e := range page.Entries {
 			for i := range e.Content {
-				all = append(all, placeOf(&e.Content[i]).hash())
+				all = append(all, locationOf(&e.Content[i]).hash())
 				if i > 0 {
 					all = append(all, pairAt(&e, i))
 				}
@@ -75,7 +75,7 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 		}
 	}
 	slices.Sort(all)
-	s := &sharing{donors: make(map[blobPlace][]donation), uses: make(map[uint64]int)}
+	s := &sharing{donors: make(map[blobLocation][]donation), uses: make(map[uint64]int)}
 	for i := 1; i < len(all); i++ {
 		if all[i] == all[i-1] {
 			s.uses[all[i]] = max(1, s.uses[all[i]]) + 1
@@ -92,7 +92,7 @@ func (s *sharing) shareOf(e *archive.Entry) (plain, compressed int64) {
 		part := &e.Content[i]
 		users := int64(1)
 		if shares && part.Size == part.Bytes {
-			users = max(1, int64(s.uses[placeOf(part).hash()]))
+			users = max(1, int64(s.uses[locationOf(part).hash()]))
 		}
 		plain += part.Size / users
 		compressed += part.Size * min(part.Length, part.Bytes) / part.Bytes / users
@@ -106,13 +106,13 @@ func (s *sharing) partsWays(e *archive.Entry, i int) bool {
 		return false
 	}
 	together := s.uses[pairAt(e, i)]
-	return s.uses[placeOf(&e.Content[i-1]).hash()] > together || s.uses[placeOf(&e.Content[i]).hash()] > together
+	return s.uses[locationOf(&e.Content[i-1]).hash()] > together || s.uses[locationOf(&e.Content[i]).hash()] > together
 }
 
 // donates tells whether a file can be the donor of one of its ranges. A current file is none for a
 // tiny one that would need a chunk of its own, because compaction would soon merge that chunk.
 func (s *sharing) donates(e *archive.Entry, i int) bool {
-	if s.uses[placeOf(&e.Content[i]).hash()] == 0 {
+	if s.uses[locationOf(&e.Content[i]).hash()] == 0 {
 		return false
 	}
 	return e.Noncurrent() || e.Content[i].Size > dfs.BlockSize || !s.partsWays(e, i) && !s.partsWays(e, i+1)
@@ -126,11 +126,11 @@ func (s *sharing) register(own *task) []donation {
 	var found []donation
 	for i := range own.entry.Content {
 		part := &own.entry.Content[i]
-		place := placeOf(part)
-		known := s.donors[place]
+		location := locationOf(part)
+		known := s.donors[location]
 		at := slices.IndexFunc(known, func(d donation) bool { return d.skip <= part.Skip && part.Skip+part.Size <= d.skip+d.size })
 		if at < 0 && s.donates(own.entry, i) {
-			s.donors[place] = append(known, donation{own, part.At, part.Skip, part.Size})
+			s.donors[location] = append(known, donation{own, part.At, part.Skip, part.Size})
 		} else if at >= 0 && known[at].file != own {
 			if found == nil {
 				found = make([]donation, len(own.entry.Content))
@@ -173,7 +173,7 @@ func (s *sharing) isDonor(own *task) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(own.entry.Content, func(part archive.Range) bool {
-		return slices.ContainsFunc(s.donors[placeOf(&part)], func(d donation) bool { return d.file == own })
+		return slices.ContainsFunc(s.donors[locationOf(&part)], func(d donation) bool { return d.file == own })
 	})
 }
 

@@ -113,21 +113,21 @@ func (c *Client) replicas(ctx context.Context, query url.Values, fresh Freshness
 	return page, err
 }
 
-// nodePlaces is a question to one DataNode, and its response.
-type nodePlaces struct {
+// nodeLocations is a question to one DataNode, and its response.
+type nodeLocations struct {
 	protocol.PlacesRequest
-	found map[dfs.ChunkID]protocol.Place
+	found map[dfs.ChunkID]protocol.ReplicaLocation
 	err   error
 }
 
 // place asks the DataNodes where their replicas lie. Those that do not answer are noted in
 // silent, so that nobody waits for them again on the next page.
 func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, silent map[dfs.NodeID]error) []Chunk {
-	nodes := make(map[dfs.NodeID]*nodePlaces)
+	nodes := make(map[dfs.NodeID]*nodeLocations)
 	for _, chunk := range page {
 		for _, r := range chunk.Replicas {
 			if nodes[r.Node] == nil {
-				nodes[r.Node] = &nodePlaces{found: make(map[dfs.ChunkID]protocol.Place), err: silent[r.Node]}
+				nodes[r.Node] = &nodeLocations{found: make(map[dfs.ChunkID]protocol.ReplicaLocation), err: silent[r.Node]}
 			}
 			nodes[r.Node].Chunks = append(nodes[r.Node].Chunks, chunk.ID)
 			if r.NodeState == StateDown {
@@ -143,8 +143,8 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 			if node.err == nil {
 				node.err = c.askDataNode(ctx, string(id), protocol.NodeFindPlaces, leader.Request{Body: node.PlacesRequest, Out: &reply})
 			}
-			for _, place := range reply.Places {
-				node.found[place.Chunk] = place
+			for _, location := range reply.Locations {
+				node.found[location.Chunk] = location
 			}
 			return nil
 		})
@@ -166,7 +166,7 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 
 func errDown(node string) error { return dfs.Errorf(dfs.Unavailable, "DataNode %s is down", node) }
 
-func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodePlaces) Chunk {
+func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodeLocations) Chunk {
 	chunk := Chunk{ID: c.ID.String(), Size: c.Size, CRC32C: c.CRC32C.String(), Files: []Use{}, MoreFiles: c.MoreUses, Replicas: []Replica{}}
 	for _, use := range c.Uses {
 		chunk.Files = append(chunk.Files, Use(use))

@@ -19,7 +19,7 @@ package transfer
 //   - filter.go, pattern.go, filelist.go: which entries take part
 //   - scan.go, plan.go, run.go, remove.go: the phases of a transfer; report.go: steps and failures
 //   - tree.go, local.go, remote.go: the two kinds of trees; predict.go: what a dry run checks
-//   - places.go: the stored entries from which a user's upload takes permissions
+//   - locations.go: the stored entries from which a user's upload takes permissions
 //   - limiter.go: the bandwidth limit
 //   - quota.go: how a file gets room under a quota
 //   - notes.go: state that is kept for the next try

@@ -113,7 +113,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			return 0, err
 		}
 		defer file.Close() // only read from
-		it.place, it.rewritten = j.place, true
+		it.location, it.rewritten = j.location, true
 		options := client.UploadOptions{
 			Size: file.Size(), ExactSize: true, Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,

@@ -37,7 +37,7 @@ type item struct {
 	// Of a local item.
 	parent  fileID
 	mounted bool // it is a mount point, or below one
-	place
+	location
 	rewritten bool // its content is being uploaded
 
 	unlisted    bool         // the top, if a list of files lacks it: its metadata and time are not copied
@@ -61,7 +61,7 @@ func (it *item) isKindOf(other *item) bool {
 
 // replacing returns the metadata of a copy in a cluster that updates or replaces old, which may be nil.
 func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
-	p := posix.Place{OwnsOld: it.owned, Rewritten: it.rewritten, Shared: it.shared}
+	p := posix.Location{OwnsOld: it.owned, Rewritten: it.rewritten, Shared: it.shared}
 	if old = cmp.Or(it.origin, old); it.isKindOf(old) {
 		p.Old = new(old.metadata())
 	}

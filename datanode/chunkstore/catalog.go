@@ -182,7 +182,7 @@ func (c *catalog) addPacked(writes []*segment.Write, on *disk.Disk) {
 				w.Err = notHeld(w.ID)
 			}
 		default:
-			c.put(w.ID, inventory.Entry{Size: uint32(len(w.Data)), CRC32C: w.CRC32C, Place: w.At, Volume: on.Index})
+			c.put(w.ID, inventory.Entry{Size: uint32(len(w.Data)), CRC32C: w.CRC32C, Location: w.At, Volume: on.Index})
 		}
 	}
 }
@@ -206,11 +206,11 @@ func (c *catalog) remove(id dfs.ChunkID) bool {
 
 // removeDamaged forgets a chunk and reports it as corrupt, if it is still stored at
 // the place where the damage was found.
-func (c *catalog) removeDamaged(id dfs.ChunkID, volume uint8, where segment.Place) (inventory.Entry, bool) {
+func (c *catalog) removeDamaged(id dfs.ChunkID, volume uint8, where segment.Location) (inventory.Entry, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, held := c.inventory.Get(id)
-	if !held || e.Volume != volume || e.Place != where {
+	if !held || e.Volume != volume || e.Location != where {
 		return e, false
 	}
 	c.inventory.Condemn(id)
@@ -240,7 +240,7 @@ const lookedUpTogether = 512
 func (c *catalog) holdsAny(volume uint8, number uint32, records []segment.Record) bool {
 	held := func(r segment.Record) bool {
 		e, held := c.inventory.Get(r.ID)
-		return held && e.Volume == volume && e.Place == (segment.Place{Segment: number, At: r.At})
+		return held && e.Volume == volume && e.Location == (segment.Location{Segment: number, At: r.At})
 	}
 	for some := range slices.Chunk(records, lookedUpTogether) { // others want the lock, too
 		c.mu.Lock()

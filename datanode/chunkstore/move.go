@@ -73,7 +73,7 @@ func (v *volume) giveUpIfRefusedTwice(chunk found) {
 		v.drain.unreadable[chunk.id] = true
 		return
 	}
-	_ = v.condemn(chunk.id, chunk.Place, errors.New("the disk could not read it in two passes of a drain")) // it says what was known
+	_ = v.condemn(chunk.id, chunk.Location, errors.New("the disk could not read it in two passes of a drain")) // it says what was known
 }
 
 // moveFile moves a chunk to one of the targets, away from the other shards of its stripe. A long record
@@ -105,13 +105,13 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 		return err
 	}
 	if err := w.file.Complete(source.CRC32C); err != nil {
-		return v.condemn(id, source.place, errors.New("its data does not match its checksum"))
+		return v.condemn(id, source.location, errors.New("its data does not match its checksum"))
 	}
 	release, err := s.claim(id)
 	if err != nil {
 		return err
 	}
-	if e, err := s.entry(id); err != nil || e.Volume != v.Index || e.Place != source.place {
+	if e, err := s.entry(id); err != nil || e.Volume != v.Index || e.Location != source.location {
 		release()
 		return err
 	}
@@ -119,8 +119,8 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 		return err
 	}
 	w.Uncache()
-	if source.place.Packed() {
-		return v.deleteMovedRecords([]*segment.Removal{{Place: source.place, Size: uint32(source.Size)}})
+	if source.location.Packed() {
+		return v.deleteMovedRecords([]*segment.Removal{{Location: source.location, Size: uint32(source.Size)}})
 	}
 	return s.deleteMovedFile(v, id)
 }
@@ -198,7 +198,7 @@ func (s *Store) movePacked(v *volume, chunks []found) error {
 			}
 			continue
 		}
-		w.From = segment.Place{} // to the target it is a new chunk
+		w.From = segment.Location{} // to the target it is a new chunk
 		task, err := target.segments.Write(w)
 		if failure = err; err != nil {
 			w.Done()
@@ -219,7 +219,7 @@ func (s *Store) movePacked(v *volume, chunks []found) error {
 		case w.Err != nil:
 			failure = cmp.Or(failure, w.Err)
 		default:
-			moved = append(moved, &segment.Removal{Place: chunks[i].Place, Size: chunks[i].Size})
+			moved = append(moved, &segment.Removal{Location: chunks[i].Location, Size: chunks[i].Size})
 		}
 	}
 	return cmp.Or(failure, v.deleteMovedRecords(moved))

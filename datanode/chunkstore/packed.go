@@ -97,7 +97,7 @@ func (s *Store) putOn(v *volume, info Info, data []byte) error {
 // more than its blocks.
 func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
-	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v, start: e.Record(id).DataAt()}
+	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v, start: e.Record(id).DataAt()}
 	err := v.NewReading("open a chunk").Run(disk.HangTimeout, func(*disk.Task) (err error) {
 		c.file, c.blocks, err = v.segments.Open(e.Record(id), e.Segment)
 		return err
@@ -115,7 +115,7 @@ func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 // openPacked reads a packed chunk of one block, all of it, and checks it.
 func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
-	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v, buffers: s.buffers, buffer: s.buffers.Get().(*segment.Buffer)}
+	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v, buffers: s.buffers, buffer: s.buffers.Get().(*segment.Buffer)}
 	c.data = c.buffer.Data(e.Size)
 	err := v.segments.ReadNow(e.Record(id), e.Segment, c.buffer)
 	if errors.Is(err, segment.ErrNotCached) {
@@ -145,10 +145,10 @@ func (s *Store) judgePacked(c *Chunk, e inventory.Entry, err error) error {
 	case errors.Is(err, segment.ErrGone), disk.IsMissing(err):
 		return c.volume.fileVanished(c.ID, e)
 	case errors.As(err, &bad):
-		return c.volume.condemn(c.ID, e.Place, err)
+		return c.volume.condemn(c.ID, e.Location, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	}
-	c.volume.readFailed(spotOf(c.ID, e.Place), err)
+	c.volume.readFailed(spotOf(c.ID, e.Location), err)
 	return readError(c.ID, err)
 }

@@ -23,9 +23,9 @@ func (o packedOwner) Hold(writes []*segment.Write) {
 // cannot be read stays where it is.
 func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, error) {
 	v := o.volume
-	from := segment.Place{Segment: number, At: r.At}
+	from := segment.Location{Segment: number, At: r.At}
 	e, err := v.chunks.entry(r.ID)
-	if err != nil || e.Place != from || e.Volume != v.Index {
+	if err != nil || e.Location != from || e.Volume != v.Index {
 		return nil, nil // removed, or put elsewhere
 	}
 	release, err := v.chunks.claim(r.ID)
@@ -50,13 +50,13 @@ func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, erro
 	case errors.As(err, new(*disk.NoResponse)), dfs.CodeOf(err) == dfs.Unavailable:
 		return nil, disk.Unanswered(r.ID)
 	case errors.As(err, &bad):
-		_ = v.condemn(r.ID, e.Place, err) // it says what was known
+		_ = v.condemn(r.ID, e.Location, err) // it says what was known
 		return nil, nil
 	}
 	if disk.IsShortage(err) {
 		return nil, readError(r.ID, err)
 	}
-	v.readFailed(spotOf(r.ID, e.Place), err)
+	v.readFailed(spotOf(r.ID, e.Location), err)
 	return nil, nil
 }
 

@@ -58,11 +58,11 @@ func TestCatalogRemovesOnlyTheDamagedCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, damage := range []struct {
-		volume  uint8
-		place   segment.Place
-		removed bool
-	}{{0, old.Place, false}, {1, current.Place, false}, {0, current.Place, true}, {0, current.Place, false}} {
-		if _, removed := c.removeDamaged(1, damage.volume, damage.place); removed != damage.removed {
+		volume   uint8
+		location segment.Location
+		removed  bool
+	}{{0, old.Location, false}, {1, current.Location, false}, {0, current.Location, true}, {0, current.Location, false}} {
+		if _, removed := c.removeDamaged(1, damage.volume, damage.location); removed != damage.removed {
 			t.Errorf("%+v: removed is %t", damage, removed)
 		}
 	}

@@ -95,7 +95,7 @@ func (v *volume) lose(why error) {
 
 const spotSize = 1 << 20 // bytes of a segment
 
-func spotOf(id dfs.ChunkID, where segment.Place) disk.Spot {
+func spotOf(id dfs.ChunkID, where segment.Location) disk.Spot {
 	if where.Packed() {
 		return disk.Spot{Segment: where.Segment, Part: where.At / spotSize}
 	}

@@ -28,8 +28,8 @@ type Chunk struct {
 	buffer  *segment.Buffer
 	buffers *sync.Pool
 
-	place  segment.Place
-	volume *volume
+	location segment.Location
+	volume   *volume
 }
 
 // Close closes the file. The chunk is not to be used afterwards.
@@ -165,7 +165,7 @@ func (s *Store) hasLeft(id dfs.ChunkID, volume uint8) bool {
 
 func (s *Store) openFile(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
-	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v}
+	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v}
 	var foot chunkfile.Footer
 	err := v.NewReading("open a chunk").Run(disk.HangTimeout, func(*disk.Task) (err error) {
 		c.file, foot, err = v.files.Open(id)
@@ -200,13 +200,13 @@ func (c *Chunk) checkOpened(e inventory.Entry, foot chunkfile.Footer, err error)
 	case c.file == nil && disk.IsMissing(err):
 		return c.volume.fileVanished(c.ID, e)
 	case errors.As(err, &bad), errors.Is(err, disk.ErrNewer): // the format was known when the store was opened
-		return c.volume.condemn(c.ID, c.place, err)
+		return c.volume.condemn(c.ID, c.location, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	}
-	c.volume.readFailed(spotOf(c.ID, c.place), err)
+	c.volume.readFailed(spotOf(c.ID, c.location), err)
 	if disk.IsForbidden(err) && c.volume.Serves() {
-		return c.volume.condemn(c.ID, c.place, err) // it alone, or the directory would be out of service by now
+		return c.volume.condemn(c.ID, c.location, err) // it alone, or the directory would be out of service by now
 	}
 	return readError(c.ID, err)
 }
@@ -216,7 +216,7 @@ func (v *volume) fileVanished(id dfs.ChunkID, e inventory.Entry) error {
 	if !v.stillThere() {
 		return notHeld(id)
 	}
-	if err := v.quarantine(id, e.Place, "the file has vanished"); err != nil {
+	if err := v.quarantine(id, e.Location, "the file has vanished"); err != nil {
 		return err // removed meanwhile
 	}
 	return damaged(id, errors.New("the file has vanished"))
@@ -246,11 +246,11 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	var bad disk.Damage
 	switch {
 	case errors.As(err, &bad):
-		return c.volume.condemn(id, c.place, err)
+		return c.volume.condemn(id, c.location, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	case err != nil:
-		v.readFailed(spotOf(id, c.place), err)
+		v.readFailed(spotOf(id, c.location), err)
 		return readError(id, err)
 	}
 	c.volume.ReadWell()
@@ -265,7 +265,7 @@ func (s *Store) ReadEnded(c *Chunk, err error) {
 		c.volume.ReadWell()
 		return
 	}
-	c.volume.readFailed(spotOf(c.ID, c.place), err)
+	c.volume.readFailed(spotOf(c.ID, c.location), err)
 }
 
 // Reading is to be called before a part of a chunk is read, and what it returns

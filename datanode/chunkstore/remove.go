@@ -45,7 +45,7 @@ func (s *Store) Remove(id dfs.ChunkID) error {
 // throwAway moves a chunk into the trash, or removes it for good.
 func (v *volume) throwAway(id dfs.ChunkID, e inventory.Entry, keep time.Duration) error {
 	if e.Packed() {
-		return v.segments.ThrowAway(e.Place, e.Size, keep)
+		return v.segments.ThrowAway(e.Location, e.Size, keep)
 	}
 	return v.files.ThrowAway(id, int64(e.Size), keep)
 }
@@ -81,11 +81,11 @@ func (s *Store) Quarantine(id dfs.ChunkID, why string) error {
 	if err != nil {
 		return err
 	}
-	return s.volumes()[e.Volume].quarantine(id, e.Place, why)
+	return s.volumes()[e.Volume].quarantine(id, e.Location, why)
 }
 
 // quarantine leaves alone what has taken the place of the damaged bytes.
-func (v *volume) quarantine(id dfs.ChunkID, where segment.Place, why string) error {
+func (v *volume) quarantine(id dfs.ChunkID, where segment.Location, why string) error {
 	release, err := v.chunks.claim(id)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (v *volume) moveAway(id dfs.ChunkID, e inventory.Entry) error {
 }
 
 // condemn quarantines the very bytes that were found damaged.
-func (v *volume) condemn(id dfs.ChunkID, where segment.Place, why error) error {
+func (v *volume) condemn(id dfs.ChunkID, where segment.Location, why error) error {
 	if err := v.quarantine(id, where, why.Error()); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 		v.Log.Error("a damaged chunk could not be put into quarantine", "chunk", id, "error", err)
 	}

@@ -595,7 +595,7 @@ func checkRemovalLasts(ctx context.Context, t *testing.T, hook disk.Hook) {
 	mustRemove(t, s, 1, 2, 3, 4, 5, 6)
 	before, _ := s.entry(7)
 	s.volumes()[0].segments.Compact(ctx)
-	if after, err := s.entry(7); err != nil || after.Place == before.Place {
+	if after, err := s.entry(7); err != nil || after.Location == before.Location {
 		t.Fatalf("the chunk has not moved: %v", err)
 	}
 	mustRemove(t, s, 7)
@@ -681,7 +681,7 @@ func TestChunkMovesWhileItIsOpened(t *testing.T) {
 	e, _ := s.inventory.Get(3)
 	armed.Store(true)
 	checkBytes(t, s, 3, 1000)
-	if now, _ := s.inventory.Get(3); now.Place == e.Place || segmentPath(s, e.Segment) != "" {
+	if now, _ := s.inventory.Get(3); now.Location == e.Location || segmentPath(s, e.Segment) != "" {
 		t.Errorf("it has not moved: %+v", now)
 	}
 }

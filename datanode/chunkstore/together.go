@@ -75,7 +75,7 @@ func (s *Store) throwAway(p *removalBatch, t *disk.Task) error {
 	defer s.letGo(p)
 	records := make([]*segment.Removal, len(p.removals))
 	for i, r := range p.removals {
-		records[i] = &segment.Removal{Place: r.entry.Place, Size: r.entry.Size}
+		records[i] = &segment.Removal{Location: r.entry.Location, Size: r.entry.Size}
 	}
 	p.volume.segments.ThrowAwayAll(records, s.keep, t.Moved)
 	for i, r := range p.removals {

@@ -164,7 +164,7 @@ func (t *Tree) Locate(top dfs.Path, key string) (s Slot, _ error) {
 		dir, way = next, below
 	}
 	s.deepest = dir.ID
-	if s.bucket = t.bucketAt(Place{deepest: dir.ID, Missing: s.missing}); s.bucket != nil {
+	if s.bucket = t.bucketAt(Location{deepest: dir.ID, Missing: s.missing}); s.bucket != nil {
 		s.key = t.keyAt(s.bucket, dir.ID, s.missing, s.Rest)
 	}
 	if s.missing == nil {
@@ -204,8 +204,8 @@ func (s *Slot) BlockerPath() dfs.Path {
 
 // Claim returns the place and the path for a new file in a slot. Clear must come before Supersede.
 // Errors: dfs.IsSymlink, and dfs.Invalid for a path that would be too long.
-func (t *Tree) Claim(s *Slot) (at Place, path dfs.Path, err error) {
-	at = Place{deepest: s.deepest, Missing: s.missing, name: s.Rest, byKey: true}
+func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
+	at = Location{deepest: s.deepest, Missing: s.missing, name: s.Rest, byKey: true}
 	dir := uint64(0) // in which no name is taken
 	if s.missing == nil {
 		dir = s.deepest

@@ -72,7 +72,7 @@ func (t *Tree) bucketOver(dir uint64) (_ *bucket, through string) {
 
 // bucketAt returns the bucket that keeps the versions of a file at a place, or nil. Multipart
 // uploads have none.
-func (t *Tree) bucketAt(at Place) *bucket {
+func (t *Tree) bucketAt(at Location) *bucket {
 	b, through := t.bucketOver(at.deepest)
 	if through == "" && len(at.Missing) > 0 {
 		through = at.Missing[0]
@@ -84,7 +84,7 @@ func (t *Tree) bucketAt(at Place) *bucket {
 }
 
 // Versioned tells whether the files in a directory have versions.
-func (t *Tree) Versioned(dir uint64) bool { return t.bucketAt(Place{deepest: dir}) != nil }
+func (t *Tree) Versioned(dir uint64) bool { return t.bucketAt(Location{deepest: dir}) != nil }
 
 // Config returns the settings that hold in a slot.
 func (s *Slot) Config() dfs.BucketConfig {
@@ -188,7 +188,7 @@ func (t *Tree) holdsLinks(top *Inode) (found bool) {
 }
 
 // checkLink keeps files with several names out of versioned buckets.
-func (t *Tree) checkLink(file *Inode, at Place) error {
+func (t *Tree) checkLink(file *Inode, at Location) error {
 	if t.bucketAt(at) != nil || t.Versioned(file.Parent) {
 		return dfs.Errorf(dfs.CrossDevice, "a file in a versioned bucket can have no hard links; copy it")
 	}
@@ -234,7 +234,7 @@ func (t *Tree) hasVersions(b *bucket) bool {
 }
 
 // checkArrival is CheckDeparture for the place that n is moved or copied to.
-func (t *Tree) checkArrival(n *Inode, at Place, path dfs.Path) error {
+func (t *Tree) checkArrival(n *Inode, at Location, path dfs.Path) error {
 	if b, _ := t.bucketOver(at.deepest); b == nil || !n.Directory {
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Place is where something may appear. It is good until the tree changes.
-type Place struct {
+// Location is where something may appear. It is good until the tree changes.
+type Location struct {
 	deepest uint64 // directory of those above it that exists
 	name    string
 	Missing []string // directories below that, which do not
@@ -19,20 +19,20 @@ type Place struct {
 	parents []dfs.Attributes // of those that are Missing, or nil
 }
 
-// Place returns the place at which n stands.
-func (n *Inode) Place() Place { return Place{deepest: n.Parent, name: n.Name, Old: n} }
+// Location returns the place at which n stands.
+func (n *Inode) Location() Location { return Location{deepest: n.Parent, name: n.Name, Old: n} }
 
-// PlaceIn returns the place of a name in a directory that exists.
-func (t *Tree) PlaceIn(dir uint64, name string) Place {
-	return Place{deepest: dir, name: name, Old: t.Child(dir, name)}
+// LocationIn returns the place of a name in a directory that exists.
+func (t *Tree) LocationIn(dir uint64, name string) Location {
+	return Location{deepest: dir, name: name, Old: t.Child(dir, name)}
 }
 
-func (t *Tree) placeAt(path dfs.Path) (Place, error) {
+func (t *Tree) locationAt(path dfs.Path) (Location, error) {
 	deepest, missing, err := t.missing(path.Parent())
 	if err != nil {
-		return Place{}, err
+		return Location{}, err
 	}
-	at := Place{deepest: deepest.ID, name: path.Name(), Missing: missing}
+	at := Location{deepest: deepest.ID, name: path.Name(), Missing: missing}
 	if len(missing) == 0 {
 		at.Old = t.Child(deepest.ID, path.Name())
 	}
@@ -42,72 +42,72 @@ func (t *Tree) placeAt(path dfs.Path) (Place, error) {
 	return at, err
 }
 
-// PlaceOf finds the place for a file at path, other than the root.
-func (t *Tree) PlaceOf(path dfs.Path, overwrite bool) (Place, error) {
-	at, err := t.placeAt(path)
+// LocationOf finds the place for a file at path, other than the root.
+func (t *Tree) LocationOf(path dfs.Path, overwrite bool) (Location, error) {
+	at, err := t.locationAt(path)
 	switch {
 	case at.Old == nil:
 	case at.Old.Directory:
-		return Place{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", path)
+		return Location{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", path)
 	case !overwrite:
-		return Place{}, dfs.Errorf(dfs.Exists, "%s exists; ask for overwrite to replace it", path)
+		return Location{}, dfs.Errorf(dfs.Exists, "%s exists; ask for overwrite to replace it", path)
 	}
 	return at, err
 }
 
-// PlaceFor finds the place to which n may be moved or copied.
-func (t *Tree) PlaceFor(n *Inode, to dfs.Path, how *dfs.Placing) (Place, error) {
-	at, err := t.PlaceKeepingOld(n, to, how)
+// LocationFor finds the place to which n may be moved or copied.
+func (t *Tree) LocationFor(n *Inode, to dfs.Path, how *dfs.Placing) (Location, error) {
+	at, err := t.LocationKeepingOld(n, to, how)
 	if err == nil && at.Old != nil {
 		err = t.CheckDiscard(at.Old, to)
 	}
 	return at, err
 }
 
-// PlaceKeepingOld is PlaceFor when what stands there goes into the trash, and so may hold snapshots.
-func (t *Tree) PlaceKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Place, error) {
+// LocationKeepingOld is LocationFor when what stands there goes into the trash, and so may hold snapshots.
+func (t *Tree) LocationKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Location, error) {
 	if to.IsRoot() {
-		return Place{}, dfs.Errorf(dfs.Invalid, "the root cannot be replaced")
+		return Location{}, dfs.Errorf(dfs.Invalid, "the root cannot be replaced")
 	}
-	at, err := t.placeAt(to)
+	at, err := t.locationAt(to)
 	switch old := at.Old; {
 	case old == nil:
 		return at, cmp.Or(err, t.checkArrival(n, at, to))
 	case how.ReplaceAll:
 	case !how.Replace:
-		return Place{}, dfs.Errorf(dfs.Exists, "%s exists; delete it first, or choose another name", to)
+		return Location{}, dfs.Errorf(dfs.Exists, "%s exists; delete it first, or choose another name", to)
 	case old.Directory && !n.Directory:
-		return Place{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", to)
+		return Location{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", to)
 	case n.Directory && !old.Directory:
-		return Place{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory; a directory cannot take its place", to)
+		return Location{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory; a directory cannot take its place", to)
 	case t.firstChild(old.ID) != nil:
-		return Place{}, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it first, or choose another name", to)
+		return Location{}, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it first, or choose another name", to)
 	}
 	return at, cmp.Or(t.CheckDeparture(at.Old, to), t.checkArrival(n, at, to))
 }
 
-// PlaceBelow finds the place of what would lie in a new directory at path, so MakeParents makes
+// LocationBelow finds the place of what would lie in a new directory at path, so MakeParents makes
 // that. With parents, those above may be missing, and a directory that exists is no error.
-func (t *Tree) PlaceBelow(path dfs.Path, parents bool) (Place, error) {
+func (t *Tree) LocationBelow(path dfs.Path, parents bool) (Location, error) {
 	deepest, names, err := t.missing(path)
 	switch {
 	case err != nil:
 		if n, lookupErr := t.Lookup(path); lookupErr == nil && !n.Directory && !(n.Symlink && parents) {
-			return Place{}, dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
+			return Location{}, dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
 		}
-		return Place{}, err
+		return Location{}, err
 	case len(names) == 0 && !parents:
-		return Place{}, dfs.Errorf(dfs.Exists, "%s exists", path)
+		return Location{}, dfs.Errorf(dfs.Exists, "%s exists", path)
 	case len(names) > 1 && !parents:
-		return Place{}, dfs.Errorf(dfs.NotFound, "there is no %s to make %q in; ask for parents to make it too", path.Parent(), path.Name())
+		return Location{}, dfs.Errorf(dfs.NotFound, "there is no %s to make %q in; ask for parents to make it too", path.Parent(), path.Name())
 	}
-	return Place{deepest: deepest.ID, Missing: names}, nil
+	return Location{deepest: deepest.ID, Missing: names}, nil
 }
 
 // MakeParents makes the directories that are missing above a place, at the time now in
 // Unix milliseconds, and returns the ID of the one that the place is in. It keeps account
 // of all at once: one by one would take the square of the depth.
-func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
+func (t *Tree) MakeParents(at Location, now int64, implicit bool) uint64 {
 	parent := at.deepest
 	if len(at.Missing) == 0 {
 		return parent
@@ -143,15 +143,15 @@ func (t *Tree) Add(n *Inode) {
 	t.widen(n.Parent, Extent{}.Under(n.Name))
 }
 
-// Move puts n, which is or was at the path from, at the place that PlaceFor has found for the
+// Move puts n, which is or was at the path from, at the place that LocationFor has found for the
 // path to, and discards what stood there. Errors: dfs.OverQuota, and dfs.Invalid for what would
 // lie too deep.
-func (t *Tree) Move(n *Inode, from, to dfs.Path, at Place, now int64) error {
+func (t *Tree) Move(n *Inode, from, to dfs.Path, at Location, now int64) error {
 	return t.MoveWith(n, from, to, at, Supersession{Now: now})
 }
 
 // MoveWith is Move that can put what stood there into the trash.
-func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Place, how Supersession) error {
+func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Location, how Supersession) error {
 	if n.Linked() {
 		if err := t.checkLink(n, at); err != nil {
 			return err

@@ -94,7 +94,7 @@ func (t *Tree) Clone(n *Inode, parent uint64, name string) *Inode {
 }
 
 // CloneTo is Clone for a place that may be taken, or lack parents.
-func (t *Tree) CloneTo(n *Inode, at Place, now int64) *Inode {
+func (t *Tree) CloneTo(n *Inode, at Location, now int64) *Inode {
 	c := t.duplicatePrivate(n)
 	t.retainPages(c) // n may be what it replaces
 	defer t.releasePages(c)

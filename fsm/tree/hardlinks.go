@@ -99,7 +99,7 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 
 // AddLink gives a file another name, at a place that is free and has its parents. A file that is
 // deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
-func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
+func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	if file.Parent == Unlinked || file.Parent == Discarded { // there, from the trash, until Purge sees its pin
 		err := t.CheckRoom(at, file, file)
 		if err == nil {

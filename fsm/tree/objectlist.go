@@ -50,7 +50,7 @@ func (t *Tree) ListObjects(path dfs.Path, q ObjectQuery, fn func(Object) bool) (
 		return nil, err
 	}
 	top, _ := t.dirs.Get(after.Top)
-	l := &objectListing{t: t, q: q, fn: fn, bucket: t.bucketAt(Place{deepest: top.ID}), from: max(q.Prefix, q.After.Key), last: q.After}
+	l := &objectListing{t: t, q: q, fn: fn, bucket: t.bucketAt(Location{deepest: top.ID}), from: max(q.Prefix, q.After.Key), last: q.After}
 	if l.bucket != nil {
 		l.above = t.prefixOf(l.bucket.dir, top.ID)
 	}

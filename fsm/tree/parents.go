@@ -17,7 +17,7 @@ import (
 
 // ParentsFromTrash returns the place at to, with the permissions of its missing parents, for the
 // inode n of an item. A directory that has gone into the trash, or has moved, still has them.
-func (t *Tree) ParentsFromTrash(at Place, to dfs.Path, item *Trashed, n *Inode) Place {
+func (t *Tree) ParentsFromTrash(at Location, to dfs.Path, item *Trashed, n *Inode) Location {
 	if !t.KeepsParents {
 		return at
 	}
@@ -36,7 +36,7 @@ func (t *Tree) ParentsFromTrash(at Place, to dfs.Path, item *Trashed, n *Inode) 
 
 // ParentsOfVersion is ParentsFromTrash for a file that takes the place of a delete marker. MakeParents
 // finds those that the bucket has removed. Any other was a folder of S3, or was removed too long ago.
-func (t *Tree) ParentsOfVersion(at Place, file *Inode) Place {
+func (t *Tree) ParentsOfVersion(at Location, file *Inode) Location {
 	if t.KeepsParents && file.Attributes().HasPermissions() {
 		at.parents = slices.Repeat([]dfs.Attributes{file.Attributes().ClosedParent()}, len(at.Missing))
 	}
@@ -44,7 +44,7 @@ func (t *Tree) ParentsOfVersion(at Place, file *Inode) Place {
 }
 
 // takeParents returns the attributes of the directories that are about to be made above a place.
-func (t *Tree) takeParents(at Place) []dfs.Attributes {
+func (t *Tree) takeParents(at Location) []dfs.Attributes {
 	parents := make([]dfs.Attributes, len(at.Missing))
 	copy(parents, at.parents)
 	if t.removed.Len() == 0 {
@@ -118,7 +118,7 @@ func (t *Tree) noteRemoved(dir *Inode) {
 	if !t.KeepsParents || !dir.Directory {
 		return
 	}
-	b := t.bucketAt(dir.Place())
+	b := t.bucketAt(dir.Location())
 	if b == nil {
 		return
 	}

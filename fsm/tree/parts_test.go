@@ -84,11 +84,11 @@ func TestAccountsChargeTheTrashToQuotas(t *testing.T) {
 	trash.add(item)
 	deleted, file := &Inode{Parent: Trash, Name: "1", Size: 60}, &Inode{Size: 60}
 	a.add(live, &trash, deleted)
-	if err := a.checkRoom(live, &trash, Place{deepest: dirB}, file, nil); dfs.CodeOf(err) != dfs.OverQuota {
+	if err := a.checkRoom(live, &trash, Location{deepest: dirB}, file, nil); dfs.CodeOf(err) != dfs.OverQuota {
 		t.Errorf("beside the trash: %v; want over_quota", err)
 	}
 	a.remove(live, &trash, deleted)
-	if err := a.checkRoom(live, &trash, Place{deepest: dirB}, file, nil); err != nil {
+	if err := a.checkRoom(live, &trash, Location{deepest: dirB}, file, nil); err != nil {
 		t.Errorf("with an empty trash: %v", err)
 	}
 }
@@ -165,7 +165,7 @@ func TestSupersedeDecidesTheFate(t *testing.T) {
 			refs := counts{}
 			tree := New(refs)
 			write := func(chunk dfs.ChunkID, how Supersession) *Inode {
-				at, err := tree.PlaceOf(path, true)
+				at, err := tree.LocationOf(path, true)
 				if err != nil {
 					t.Fatal(err)
 				}

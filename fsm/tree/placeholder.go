@@ -13,7 +13,7 @@ func (n *Inode) WrittenInPlace() bool { return n.getObject().writer != 0 || n.is
 
 // RetainsByDefault tells whether new versions of a file get a retention from their bucket.
 func (t *Tree) RetainsByDefault(n *Inode) bool {
-	b := t.bucketAt(n.Place())
+	b := t.bucketAt(n.Location())
 	return b != nil && b.Default.Mode != ""
 }
 
@@ -27,6 +27,6 @@ func (t *Tree) ReleasePlaceholder(n *Inode) {
 // RetainPlaceholder undoes ReleasePlaceholder.
 func (t *Tree) RetainPlaceholder(n *Inode, now int64) {
 	if n.isPlaceholder() && n.Lock().Mode == "" && t.RetainsByDefault(n) {
-		t.withObject(n, func(o *object) { o.lock.Retention = t.bucketAt(n.Place()).Default.From(now) })
+		t.withObject(n, func(o *object) { o.lock.Retention = t.bucketAt(n.Location()).Default.From(now) })
 	}
 }

@@ -70,7 +70,7 @@ func (t *Tree) privateRemoved(dir uint64, path string, length int, fn func(*Inod
 	if t.removed.Len() == 0 {
 		return
 	}
-	b := t.bucketAt(Place{deepest: dir})
+	b := t.bucketAt(Location{deepest: dir})
 	if b == nil {
 		return
 	}
@@ -95,7 +95,7 @@ type Owners interface {
 }
 
 // Deepest returns the ID of the lowest directory above the place that exists.
-func (at Place) Deepest() uint64 { return at.deepest }
+func (at Location) Deepest() uint64 { return at.deepest }
 
 // Implied returns a copy of a directory that goes with the last thing in it. It has lost its attributes, but
 // stays private.

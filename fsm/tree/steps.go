@@ -25,7 +25,7 @@ type Supersession struct {
 //
 // A nil next leaves the name free. One with ID 0 is a new inode, whose chunks the caller has
 // retained. Any other is moved from where it is.
-func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
+func (t *Tree) Supersede(at Location, next *Inode, how Supersession) {
 	if !how.exact {
 		next = t.makeVersions(at, next, &how)
 	}

@@ -246,7 +246,7 @@ func (a *accounts) addShares(live *index, trash *trashBin, sums map[uint64]dfs.U
 	})
 }
 
-func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (rejection error) {
+func (a *accounts) checkRoom(live *index, trash *trashBin, at Location, n, freed *Inode) (rejection error) {
 	if a.quotas.Len() > 0 {
 		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) {
 			rejection = cmp.Or(rejection, a.checkQuota(live, trash, dir, growth))
@@ -257,7 +257,7 @@ func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *I
 
 // growths calls visit with what each directory above a place gains when so much comes to it, and both
 // what stands there and freed go.
-func (a *accounts) growths(live *index, trash *trashBin, at Place, size dfs.Usage, freed *Inode, visit func(uint64, dfs.Usage)) {
+func (a *accounts) growths(live *index, trash *trashBin, at Location, size dfs.Usage, freed *Inode, visit func(uint64, dfs.Usage)) {
 	credit := make(map[uint64]dfs.Usage)
 	for _, gone := range []*Inode{at.Old, freed} {
 		if gone != nil {
@@ -407,7 +407,7 @@ func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
 
 // CheckRoom tells whether all quotas hold when n takes a place, and both what stands there and
 // freed, which may be nil, go. Errors: dfs.OverQuota.
-func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
+func (t *Tree) CheckRoom(at Location, n, freed *Inode) error {
 	if t.accounts.quotas.Len() > 0 && t.keeps(at.Old) {
 		at.Old = nil
 	}
@@ -420,7 +420,7 @@ func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
 // PlanGrowth is CheckRoom for a change that is not made, at a path that need not be possible yet. It adds
 // the growth to pending, which has that of earlier ones. Discards says that a file at the path goes for good.
 func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (rejection error) {
-	at := Place{deepest: Root}
+	at := Location{deepest: Root}
 	if dirs := t.directoriesOn(path.Parent()); len(dirs) > 0 {
 		at.deepest = dirs[len(dirs)-1]
 	}
@@ -469,7 +469,7 @@ func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
 }
 
 // CheckRoomExactly is CheckRoom for a change that leaves no noncurrent version behind.
-func (t *Tree) CheckRoomExactly(at Place, n, freed *Inode) error {
+func (t *Tree) CheckRoomExactly(at Location, n, freed *Inode) error {
 	if at.Old != nil && at.Old.Linked() && at.Old.ID == n.ID { // it changes under all its names
 		return t.CheckChange(at.Old, n)
 	}

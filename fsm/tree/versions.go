@@ -19,7 +19,7 @@ func (t *Tree) keeps(n *Inode) bool {
 	if !n.isObject() {
 		return false
 	}
-	b := t.bucketAt(n.Place())
+	b := t.bucketAt(n.Location())
 	return b != nil && b.keeps(n)
 }
 
@@ -37,7 +37,7 @@ func (b *bucket) keeps(n *Inode) bool {
 
 // makeVersions is the part of Supersede that is about keys. It leaves all records at their places,
 // and returns the one of next.
-func (t *Tree) makeVersions(at Place, next *Inode, how *Supersession) *Inode {
+func (t *Tree) makeVersions(at Location, next *Inode, how *Supersession) *Inode {
 	b, old := t.bucketAt(at), at.Old
 	if b != nil && old.isObject() {
 		if t.archive(b, old, how.Now) {
@@ -50,7 +50,7 @@ func (t *Tree) makeVersions(at Place, next *Inode, how *Supersession) *Inode {
 	if !next.isObject() {
 		return next
 	}
-	if from := t.bucketAt(next.Place()); from != nil && next.ID != 0 {
+	if from := t.bucketAt(next.Location()); from != nil && next.ID != 0 {
 		t.archive(from, next, how.Now)
 		t.addMarker(from, t.KeyOf(from.dir, next), how.Now)
 	}
@@ -72,7 +72,7 @@ func (t *Tree) makeVersions(at Place, next *Inode, how *Supersession) *Inode {
 // Displaced returns what a file would replace although its place is free, or nil: an alias with the
 // same key or, while versioning is suspended, the noncurrent null version. Rest is that key, as seen
 // from the directory.
-func (t *Tree) Displaced(at Place, file *Inode) (n *Inode, rest string) {
+func (t *Tree) Displaced(at Location, file *Inode) (n *Inode, rest string) {
 	if at.Old != nil || at.name == "" || !file.isObject() {
 		return nil, ""
 	}
@@ -91,7 +91,7 @@ func (t *Tree) Displaced(at Place, file *Inode) (n *Inode, rest string) {
 }
 
 // fileIn is fileOf for the directory of a place.
-func (t *Tree) fileIn(at Place, rest string) *Inode {
+func (t *Tree) fileIn(at Location, rest string) *Inode {
 	if len(at.Missing) > 0 || t.byKey.marked.Len() == 0 {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (t *Tree) fileIn(at Place, rest string) *Inode {
 
 // restAt returns the object.rest that a file gets at a place. A file that replaces an alias takes
 // over its key, and one that comes back under its alias has its own again.
-func (t *Tree) restAt(at Place, file *Inode) string {
+func (t *Tree) restAt(at Location, file *Inode) string {
 	switch own := file.restUnder(at.name); {
 	case at.byKey:
 		return at.rest
@@ -148,14 +148,14 @@ func amends(old, changed *Inode) bool {
 // CheckRewrite is CheckChange for new content, which may leave the old behind as a version.
 func (t *Tree) CheckRewrite(old, changed *Inode) error {
 	if t.accounts.quotas.Len() > 0 && t.keeps(old) && !amends(old, changed) {
-		return t.CheckRoom(old.Place(), changed, nil)
+		return t.CheckRoom(old.Location(), changed, nil)
 	}
 	return t.CheckChange(old, changed)
 }
 
 // versionContent is the part of Modify for new content.
 func (t *Tree) versionContent(old, changed *Inode) {
-	b := t.bucketAt(old.Place())
+	b := t.bucketAt(old.Location())
 	if b == nil || !old.isObject() {
 		return
 	}
@@ -305,7 +305,7 @@ func (t *Tree) MarkDeleted(s *Slot, how Supersession) *Inode {
 	if s.Current == nil {
 		return t.addMarker(s.bucket, s.key, how.Now)
 	}
-	t.Supersede(s.Current.Place(), nil, how)
+	t.Supersede(s.Current.Location(), nil, how)
 	s.Current = nil
 	return t.Latest(s)
 }
@@ -314,14 +314,14 @@ func (t *Tree) MarkDeleted(s *Slot, how Supersession) *Inode {
 // its lock, and promotes its predecessor.
 func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
 	how.exact = true
-	t.Supersede(n.Place(), nil, how)
+	t.Supersede(n.Location(), nil, how)
 	if v := n.asNoncurrent(); v != nil {
 		t.forgetRemoved(v)
 	}
 }
 
 // CheckPromotion tells whether all quotas hold after Promote: one may be newer than the version.
-func (t *Tree) CheckPromotion(at Place, n *Inode) error {
+func (t *Tree) CheckPromotion(at Location, n *Inode) error {
 	current := *n
 	current.Parent = 0
 	return t.CheckRoomExactly(at, &current, n)
@@ -329,7 +329,7 @@ func (t *Tree) CheckPromotion(at Place, n *Inode) error {
 
 // Promote makes a noncurrent version the current one, at the place that was claimed for its key.
 // What stood there has been destroyed. It returns the new record.
-func (t *Tree) Promote(n *Inode, at Place, now int64) *Inode {
+func (t *Tree) Promote(n *Inode, at Location, now int64) *Inode {
 	current, o := t.duplicateVersion(n), n.getObject()
 	o.rest, o.noncurrent, at.Old = at.rest, nil, nil
 	current.setObject(o)
@@ -350,7 +350,7 @@ func (n *Inode) Likeness() Inode {
 }
 
 // Revive is Supersede by a new file that shares the content of the Likeness of a version.
-func (t *Tree) Revive(at Place, version *Inode, how Supersession) *Inode {
+func (t *Tree) Revive(at Location, version *Inode, how Supersession) *Inode {
 	file := t.duplicate(version)
 	t.retainPages(file) // the version may be the one that it replaces
 	defer t.releasePages(file)

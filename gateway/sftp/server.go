@@ -50,7 +50,7 @@ type Server struct {
 	root    gateway.Root
 	hostKey ssh.Signer
 
-	logins, connections, sessions, handles *admission.Places
+	logins, connections, sessions, handles *admission.Slots
 	layouts                                *admission.Budget
 	reading, writing                       *client.Scratch // apart, so that readers drive no writer to the disk
 }
@@ -70,8 +70,8 @@ func New(gw *gateway.Gateway, config Config) (*Server, error) {
 	handles := max(minHandles, gw.TransferCount())
 	return &Server{
 		gateway: gw, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
-		logins: admission.NewPlaces("logins", sessions), connections: admission.NewPlaces("connections", sessions),
-		sessions: admission.NewPlaces("sessions", sessions), handles: admission.NewPlaces("open files and directories", handles),
+		logins: admission.NewSlots("logins", sessions), connections: admission.NewSlots("connections", sessions),
+		sessions: admission.NewSlots("sessions", sessions), handles: admission.NewSlots("open files and directories", handles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
 	}, nil
 }

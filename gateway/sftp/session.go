@@ -55,7 +55,7 @@ func (c *connection) speak(ctx context.Context, channel io.ReadWriter) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	s := &session{connection: c, ctx: dfs.OnBehalf(ctx, c.behalf), files: make(map[string]*file)}
-	t := &turnstile{channel: channel, enter: s.enter, leave: s.leave, turn: make(chan struct{}, 1)}
+	t := &turnstile{channel: channel, enter: s.enter, leave: s.leave, lock: make(chan struct{}, 1)}
 	resting.Go(func() {
 		for {
 			select {

@@ -702,7 +702,7 @@ func FuzzTurnstile(f *testing.F) {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(input), io.Discard}
-		if n, err := (&turnstile{channel: channel, enter: enter, leave: s.leave, turn: make(chan struct{}, 1)}).Read(make([]byte, 1)); n > 0 || err == nil {
+		if n, err := (&turnstile{channel: channel, enter: enter, leave: s.leave, lock: make(chan struct{}, 1)}).Read(make([]byte, 1)); n > 0 || err == nil {
 			t.Fatal("a request that was answered has got through")
 		}
 	})

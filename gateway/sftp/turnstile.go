@@ -62,7 +62,7 @@ type turnstile struct {
 	// leave is told of each answer before it is sent.
 	leave func(response packet)
 
-	turn          chan struct{} // has a token while a request is served
+	lock          chan struct{} // has a token while a request is served
 	request, rest []byte        // with its length; what the library has not read of it
 	err           error         // of reading
 	response      []byte        // as far as the library has written it
@@ -71,10 +71,10 @@ type turnstile struct {
 // Read implements io.Reader. After an error it keeps the turn, since the library then closes files.
 func (t *turnstile) Read(p []byte) (int, error) {
 	for len(t.rest) == 0 && t.err == nil {
-		t.turn <- struct{}{} // wait until the last one is answered
-		<-t.turn
+		t.lock <- struct{}{} // wait until the last one is answered
+		<-t.lock
 		t.err = t.receive()
-		if t.turn <- struct{}{}; t.err != nil {
+		if t.lock <- struct{}{}; t.err != nil {
 			break
 		}
 		if response := t.enter(t.request[4:]); response == nil {
@@ -111,7 +111,7 @@ func (t *turnstile) Write(p []byte) (int, error) {
 	t.leave(t.response[4:])
 	_, err := t.channel.Write(t.response)
 	t.response = t.response[:0]
-	<-t.turn
+	<-t.lock
 	return len(p), err
 }
 
@@ -121,9 +121,9 @@ func (t *turnstile) Close() error { return nil }
 // between does something unless a request is being served.
 func (t *turnstile) between(do func()) {
 	select {
-	case t.turn <- struct{}{}:
+	case t.lock <- struct{}{}:
 		do()
-		<-t.turn
+		<-t.lock
 	default:
 	}
 }

@@ -3,7 +3,7 @@
 //
 // Four things run out, and each has a type that hands it out:
 //
-//   - Places bounds the calls of a class that are served at a time. A place is taken
+//   - Slots bounds the calls of a class that are served at a time. A place is taken
 //     only when the body of the call is here, so that nobody holds one by being slow.
 //   - Budget bounds the bytes that bodies, decoded requests and answers take.
 //   - Connections bounds the connections, and closes quiet ones for new ones. It also

@@ -81,11 +81,11 @@ type PlacesRequest struct {
 
 // PlacesReply lists those of the asked chunks that the DataNode holds.
 type PlacesReply struct {
-	Places []Place `json:"places"`
+	Locations []ReplicaLocation `json:"places"`
 }
 
-// Place is where the data of a replica lies.
-type Place struct {
+// ReplicaLocation is where the data of a replica lies.
+type ReplicaLocation struct {
 	Chunk  dfs.ChunkID `json:"chunk"`
 	Disk   string      `json:"disk"`   // the data directory
 	File   string      `json:"file"`   // absolute

@@ -53,9 +53,9 @@ func (c *connections) isNoStranger(conn *trackedConn) {
 	}
 }
 
-// makePlace notes that conn carries messages of a member. It closes the connection
+// makeSlot notes that conn carries messages of a member. It closes the connection
 // that one with too many has not used for the longest time.
-func (c *connections) makePlace(conn *trackedConn, id dfs.NodeID) {
+func (c *connections) makeSlot(conn *trackedConn, id dfs.NodeID) {
 	var unused *trackedConn
 	c.mu.Lock()
 	conn.carried = true

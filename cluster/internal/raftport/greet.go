@@ -65,7 +65,7 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 		response.Status, response.Reason = wire.StatusInvalid, err.Error()
 	} else if response.Status, response.Reason = judge(h, me); response.Status == wire.StatusOK {
 		response.IsMember, response.Answers = p.view.has(h.About)
-		response.Status, response.Reason = p.placeFor(conn, h)
+		response.Status, response.Reason = p.slotFor(conn, h)
 	}
 	if response.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
 		p.contact(h.Cluster)
@@ -82,10 +82,10 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 	return h, p.connections.responded(conn) && response.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
 }
 
-// placeFor decides whether the dialler is a member, and the process that may act
+// slotFor decides whether the dialler is a member, and the process that may act
 // as that one. It gives up the connection that a member with too many has not
 // used for the longest time.
-func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	if err := p.view.checkFloor(h.Info()); err != nil && h.Kind == wire.KindRaft {
 		return wire.StatusLevel, err.Error()
 	}
@@ -99,7 +99,7 @@ func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	}
 	verdict, reason := p.seatFor(conn, h)
 	if verdict == wire.StatusOK && h.Kind == wire.KindRaft {
-		p.connections.makePlace(conn, h.ID)
+		p.connections.makeSlot(conn, h.ID)
 	}
 	return verdict, reason
 }

@@ -98,13 +98,13 @@ func (w *walk) resolve(name string) (node uint64, err error) {
 	return node, err
 }
 
-// place is a name in a directory. Its node is 0 if nothing has the name.
-type place struct {
+// location is a name in a directory. Its node is 0 if nothing has the name.
+type location struct {
 	dir, node uint64
 	name      string
 }
 
-func (w *walk) locate(name string) (at place, err error) {
+func (w *walk) locate(name string) (at location, err error) {
 	at.name = path.Base(name)
 	if at.dir, err = w.resolve(path.Dir(name)); err != nil {
 		return at, err
@@ -116,7 +116,7 @@ func (w *walk) locate(name string) (at place, err error) {
 }
 
 // existing is locate for a name that must be there.
-func (w *walk) existing(name string) (place, error) {
+func (w *walk) existing(name string) (location, error) {
 	at, err := w.locate(name)
 	if err == nil && at.node == 0 {
 		err = syscall.ENOENT
@@ -274,7 +274,7 @@ func (k *kernel) Copy(from, to string) error {
 }
 
 // between resolves an existing name and a second one, for a request.
-func (k *kernel) between(from, to string, do func(w *walk, source, target place) error) error {
+func (k *kernel) between(from, to string, do func(w *walk, source, target location) error) error {
 	return k.call(func(w *walk) error {
 		source, err := w.existing(from)
 		if err != nil {
@@ -289,14 +289,14 @@ func (k *kernel) between(from, to string, do func(w *walk, source, target place)
 }
 
 func (k *kernel) Rename(from, to string) error {
-	return k.between(from, to, func(_ *walk, source, target place) error {
+	return k.between(from, to, func(_ *walk, source, target location) error {
 		in := &fuse.RenameIn{InHeader: on(source.dir), Newdir: target.dir}
 		return k.request(func() fuse.Status { return k.calls.Rename(k.killed, in, source.name, target.name) })
 	})
 }
 
 func (k *kernel) Link(from, to string) error {
-	return k.between(from, to, func(w *walk, source, target place) error {
+	return k.between(from, to, func(w *walk, source, target location) error {
 		_, err := w.enter(func(out *fuse.EntryOut) fuse.Status {
 			return k.calls.Link(k.killed, &fuse.LinkIn{InHeader: on(target.dir), Oldnodeid: source.node}, target.name, out)
 		})

@@ -19,15 +19,15 @@ const (
 
 // hedging asks a second replica when a read is late and lags; see datanodes.Transfers.
 type hedging struct {
-	least  time.Duration // negative for never
-	local  *datanodes.Local
-	usual  [2]atomic.Int64 // nanoseconds of a small and of a large read, on a moving average
-	places waiting.Turns
-	reads  datanodes.Transfers // the large ones
+	least time.Duration // negative for never
+	local *datanodes.Local
+	usual [2]atomic.Int64 // nanoseconds of a small and of a large read, on a moving average
+	slots waiting.Semaphore
+	reads datanodes.Transfers // the large ones
 }
 
 func newHedging(least time.Duration, local *datanodes.Local) *hedging {
-	return &hedging{least: least, local: local, places: make(waiting.Turns, maxHedges)}
+	return &hedging{least: least, local: local, slots: make(waiting.Semaphore, maxHedges)}
 }
 
 // getter fills a buffer with verified bytes from a replica, and counts them as they arrive.
@@ -135,10 +135,10 @@ func (h *hedging) begin(ctx context.Context, targets []protocol.Target, size int
 	begun := &hedge{cancel: cancel, ended: make(chan struct{})}
 	go func() {
 		defer close(begun.ended)
-		if h.places.Take(ctx) != nil {
+		if h.slots.Take(ctx) != nil {
 			return
 		}
-		defer h.places.Give()
+		defer h.slots.Give()
 		data := make([]byte, size)
 		for _, target := range targets {
 			if ctx.Err() == nil && h.run(ctx, h.newRead(target, data), data, get) == nil {

@@ -1,6 +1,6 @@
 // Package waiting decides how long a client's work waits, and after which errors another try is worthwhile.
 //
-// A transfer waits so that the end of its context stops it: for a slot (turns.go), and for a stream of the
+// A transfer waits so that the end of its context stops it: for a slot (semaphore.go), and for a stream of the
 // caller that blocks (interruption.go).
 //
 // Work that must not be abandoned outlasts an outage of the cluster (outage.go). A mount has accepted a write long

@@ -8,9 +8,9 @@ import (
 // Scratch is the local memory and disk that Buffers share. It is safe for concurrent use.
 type Scratch struct {
 	disk    *Disk
-	reads   waiting.Turns  // to read ahead
-	writes  waiting.Turns  // to send what is written at once
-	commits *upload.Budget // of buffers that do not stream
+	reads   waiting.Semaphore // to read ahead
+	writes  waiting.Semaphore // to send what is written at once
+	commits *upload.Budget    // of buffers that do not stream
 
 	clusterChunks bool
 	copiesLeave   int64 // bytes of the disk that copies of sent chunks leave free; 0 for no copies
@@ -27,7 +27,7 @@ const (
 // each. The others use the disk.
 func NewScratch(dir string, bytes int64, streams int) *Scratch {
 	return &Scratch{
-		disk: newDisk(dir, bytes), reads: make(waiting.Turns, streams), writes: make(waiting.Turns, streams),
+		disk: newDisk(dir, bytes), reads: make(waiting.Semaphore, streams), writes: make(waiting.Semaphore, streams),
 		commits: upload.NewBudget(commitBytes, fewestCommits, mostCommits),
 	}
 }

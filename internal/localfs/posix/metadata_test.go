@@ -107,7 +107,7 @@ func TestAUsersUploadLocksNobodyOutAndLetsNobodyIn(t *testing.T) {
 		"a new directory there":            {scope: user, local: "d750 5:6", dir: "d2770 1:2 -" + inherit, want: "d2750 :2 u::rwx,g::rwx,g:8:r-x,m::r-x,o::---" + inherit},
 		"root brings the owner":            {local: "600 5:6", old: "660 1:2", want: "600 5:6"},
 	} {
-		p, want := Place{Old: parse(test.old), OwnsOld: test.owns, Rewritten: test.rewritten, Shared: parse(test.dir)}, parse(test.want)
+		p, want := Location{Old: parse(test.old), OwnsOld: test.owns, Rewritten: test.rewritten, Shared: parse(test.dir)}, parse(test.want)
 		for upload := 1; upload <= 2; upload++ {
 			got := parse(test.local).At(p, test.scope)
 			if want.Compare(got)|got.Compare(*want) != 0 {

@@ -9,8 +9,8 @@ import (
 
 const setID = fs.ModeSetuid | fs.ModeSetgid
 
-// Place is what the cluster has where a file or directory arrives.
-type Place struct {
+// Location is what the cluster has where a file or directory arrives.
+type Location struct {
 	Old       *Metadata // what it updates or replaces; nil for nothing
 	OwnsOld   bool      // the key is the owner of Old
 	Rewritten bool      // the content is new
@@ -32,7 +32,7 @@ func (m Metadata) decidesGroup(stored Metadata, s Scope) bool {
 // At returns the metadata that a copy of m gets in a cluster. Root's copy is exact, and so is a user's where the
 // owner and the group are hers. Elsewhere the IDs on her disk say nothing, and the rules of a file server apply:
 // what exists keeps its permissions, and what is new takes the group of a set-group-ID directory.
-func (m Metadata) At(p Place, s Scope) Metadata {
+func (m Metadata) At(p Location, s Scope) Metadata {
 	want := m.Within(s)
 	if p.Old == nil {
 		return want.createdIn(p.Shared, m, s)
@@ -69,7 +69,7 @@ func (m Metadata) createdIn(dir *Metadata, local Metadata, s Scope) Metadata {
 }
 
 // edited gives m, which is what is kept of a user's local file, the permissions of p.Old with her changes.
-func (m Metadata) edited(local Metadata, p Place, s Scope) Metadata {
+func (m Metadata) edited(local Metadata, p Location, s Scope) Metadata {
 	old, decides := *p.Old, local.decidesGroup(*p.Old, s)
 	owner := p.OwnsOld || s.NoOwner || old.UID == local.UID || old.UID == NoID && decides
 	download := old.OverLocal(local, Scope{Unprivileged: true, NoOwner: s.NoOwner})

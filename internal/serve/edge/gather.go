@@ -24,8 +24,8 @@ const recordBytes = 16 << 10
 // gatherer is the connection beneath the TLS of a listener.
 type gatherer struct {
 	network.Gatherer
-	places  *admission.Places // of the listener, for Gathering
-	greeted bool              // the first Read has been made
+	slots   *admission.Slots // of the listener, for Gathering
+	greeted bool             // the first Read has been made
 }
 
 // Read implements net.Conn. It spares a caller who has left its handshake, which takes more of the
@@ -70,22 +70,22 @@ func Gathering(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
 	if g == nil {
 		return w
 	}
-	return &gatheringWriter{ResponseWriter: w, conn: conn, places: g.places, address: admission.Address(r.RemoteAddr)}
+	return &gatheringWriter{ResponseWriter: w, conn: conn, slots: g.slots, address: admission.Address(r.RemoteAddr)}
 }
 
 type gatheringWriter struct {
 	http.ResponseWriter
 	conn    net.Conn
-	places  *admission.Places
+	slots   *admission.Slots
 	address string
 }
 
 // Write implements http.ResponseWriter.
 func (w *gatheringWriter) Write(p []byte) (written int, err error) {
-	if len(p) <= recordBytes || w.places.Take(w.address) != nil {
+	if len(p) <= recordBytes || w.slots.Take(w.address) != nil {
 		return w.ResponseWriter.Write(p)
 	}
-	defer w.places.Give(w.address)
+	defer w.slots.Give(w.address)
 	defer Gather(w.conn, 0)
 	for written < len(p) && err == nil {
 		var n int

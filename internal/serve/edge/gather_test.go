@@ -140,7 +140,7 @@ func TestResponsesThatGatherAreBounded(t *testing.T) {
 		expect(256<<10, gatherBytes, gatherBytes, 32<<10)
 	}
 	for i := range MaxGathering {
-		if err := g.places.Take(strconv.Itoa(i)); err != nil {
+		if err := g.slots.Take(strconv.Itoa(i)); err != nil {
 			t.Fatal(err)
 		}
 	}

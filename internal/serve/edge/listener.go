@@ -51,7 +51,7 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 // handshake, and else as they are. Callers who are silent hold up nobody: when there are
 // too many, the oldest has to go. Close waits for all that the listener has started.
 func Listen(inner net.Listener, config *tls.Config) net.Listener {
-	l := &listener{Listener: inner, config: config, sorted: make(chan accepted), gathering: admission.NewPlaces("buffered downloads", MaxGathering)}
+	l := &listener{Listener: inner, config: config, sorted: make(chan accepted), gathering: admission.NewSlots("buffered downloads", MaxGathering)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
 	return l
@@ -65,7 +65,7 @@ type listener struct {
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
-	gathering *admission.Places // for Gathering
+	gathering *admission.Slots // for Gathering
 
 	mu      sync.Mutex
 	waiting []net.Conn // not handed on yet, the oldest first; guarded by mu
@@ -131,7 +131,7 @@ func (l *listener) secure(conn net.Conn) *tls.Conn {
 		conn = corked.TCPConn
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		conn = &gatherer{TCPConn: tcp, places: l.gathering}
+		conn = &gatherer{TCPConn: tcp, slots: l.gathering}
 	}
 	return tls.Server(conn, l.config)
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// turn is after how many requests one lets others go first. A connection that sends requests
+// yieldEvery is after how many requests one lets others go first. A connection that sends requests
 // without waiting for the responses never blocks, and Go would give it 10 ms at a time: some dozens
 // of those hold up Raft's heartbeats until the leader steps down.
-const turn = 4
+const yieldEvery = 4
 
 // Harden has every response of a server tell browsers not to run, frame or keep it, makes
 // connections take turns, and bounds the memory that one connection of HTTP/2 can take.
@@ -23,7 +23,7 @@ func Harden(server *http.Server) {
 	nosniff, nothing, never := []string{"nosniff"}, []string{"default-src 'none'; frame-ancestors 'none'"}, []string{"no-store"}
 	var requests atomic.Uint32
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if requests.Add(1)%turn == 0 {
+		if requests.Add(1)%yieldEvery == 0 {
 			runtime.Gosched()
 		}
 		h := w.Header()

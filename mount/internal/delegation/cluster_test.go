@@ -251,7 +251,7 @@ func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode
 	return committed, err
 }
 
-func (c *fakeCluster) Stat(ctx context.Context, at inodes.Place) (info inodes.Inode, _ error) {
+func (c *fakeCluster) Stat(ctx context.Context, at inodes.Location) (info inodes.Inode, _ error) {
 	c.lookups.Add(1)
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.find(at.Ref)
@@ -266,7 +266,7 @@ type fakePager struct {
 	dir uint64
 }
 
-func (c *fakeCluster) List(dir inodes.Place, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
+func (c *fakeCluster) List(dir inodes.Location, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
 
 func (p fakePager) Next(ctx context.Context) (page inodes.InodePage, _ error) {
 	p.c.lookups.Add(1)
@@ -309,7 +309,7 @@ func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (result in
 	return result, err
 }
 
-func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what inodes.MakeOptions) (inodes.Touched, error) {
+func (c *fakeCluster) Create(ctx context.Context, at inodes.Location, what inodes.MakeOptions) (inodes.Touched, error) {
 	kind := inodes.OperationCreate
 	if what.Directory {
 		kind = inodes.OperationMkdir
@@ -317,7 +317,7 @@ func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what inodes.M
 	return c.change(ctx, inodes.Operation{Kind: kind, At: at.Ref, Attributes: what.Attributes})
 }
 
-func (c *fakeCluster) Remove(ctx context.Context, at inodes.Place, directory bool, _ protocol.Keeping) (inodes.Touched, error) {
+func (c *fakeCluster) Remove(ctx context.Context, at inodes.Location, directory bool, _ protocol.Keeping) (inodes.Touched, error) {
 	kind := inodes.OperationUnlink
 	if directory {
 		kind = inodes.OperationRmdir
@@ -325,11 +325,11 @@ func (c *fakeCluster) Remove(ctx context.Context, at inodes.Place, directory boo
 	return c.change(ctx, inodes.Operation{Kind: kind, At: at.Ref})
 }
 
-func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, _ []string) (inodes.Touched, error) {
+func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Location, set client.Attributes, _ []string) (inodes.Touched, error) {
 	return c.change(ctx, inodes.Operation{Kind: inodes.OperationSetattr, At: at.Ref, Attributes: set})
 }
 
-func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Place, _ bool, _ protocol.Keeping) (result inodes.Touched, _ error) {
+func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Location, _ bool, _ protocol.Keeping) (result inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.move(from.Ref, to.Ref)
 		if err == nil {

@@ -29,7 +29,7 @@ const (
 // queuedAttributes are those that a queued setattr may have.
 var queuedAttributes = []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrMTime, dfs.AttrATime}
 
-func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (inodes.Inode, error) {
+func (d *Delegator) Stat(ctx context.Context, at inodes.Location) (inodes.Inode, error) {
 	lookup := at.Inode == 0
 	if lookup {
 		d.fillAround(ctx, at)
@@ -47,7 +47,7 @@ func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (inodes.Inode, er
 	return info, err
 }
 
-func (d *Delegator) statLocally(at inodes.Place) (info inodes.Inode, found bool, err error) {
+func (d *Delegator) statLocally(at inodes.Location) (info inodes.Inode, found bool, err error) {
 	latest := d.mount.LatestIndex() // first, so that a change which follows never has a lower one
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,9 +84,9 @@ func (d *Delegator) Knows(dir uint64) bool {
 	return g != nil && g.dirs[dir] != nil
 }
 
-// Open returns the file that the path of a inodes.Place leads to, if that is its inode and the cluster need not be asked.
+// Open returns the file that the path of a inodes.Location leads to, if that is its inode and the cluster need not be asked.
 // The delegation is not returned before done is called. That is nil if the cluster must be asked.
-func (d *Delegator) Open(ctx context.Context, at inodes.Place) (_ client.Entry, done func()) {
+func (d *Delegator) Open(ctx context.Context, at inodes.Location) (_ client.Entry, done func()) {
 	if !at.Attached || at.InSnapshot() || at.Name == "" {
 		return client.Entry{}, nil
 	}
@@ -118,7 +118,7 @@ func (d *Delegator) Writable(inode uint64) (covered, quota bool) {
 	return covered, g.Quota
 }
 
-func (d *Delegator) List(dir inodes.Place, after string) inodes.Pager {
+func (d *Delegator) List(dir inodes.Location, after string) inodes.Pager {
 	if d.config.Off {
 		return d.cluster.List(dir, after)
 	}
@@ -131,7 +131,7 @@ func (d *Delegator) List(dir inodes.Place, after string) inodes.Pager {
 // delegatedPager gives a directory of the subtree as one page.
 type delegatedPager struct {
 	d      *Delegator
-	dir    inodes.Place
+	dir    inodes.Location
 	after  string
 	remote inodes.Pager // nil until the cluster is asked
 }
@@ -150,7 +150,7 @@ func (p *delegatedPager) Next(ctx context.Context) (inodes.InodePage, error) {
 	return p.remote.Next(ctx)
 }
 
-func (d *Delegator) listLocally(dir inodes.Place, after string) (page inodes.InodePage, known bool) {
+func (d *Delegator) listLocally(dir inodes.Location, after string) (page inodes.InodePage, known bool) {
 	latest := d.mount.LatestIndex()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -176,7 +176,7 @@ func (d *Delegator) dated(result inodes.Touched, index uint64) inodes.Touched {
 }
 
 // tryQueue has plan make a change in the subtree and queue it, or else return the zero Touched.
-func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*delegation) inodes.Touched) (_ inodes.Touched, queued bool) {
+func (d *Delegator) tryQueue(ctx context.Context, at inodes.Location, plan func(*delegation) inodes.Touched) (_ inodes.Touched, queued bool) {
 	d.note(at, true)
 	d.fillAround(ctx, at)
 	d.mu.Lock()
@@ -198,7 +198,7 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*de
 }
 
 // fulfils tells whether the directory of a place is known to have the path that is expected, if any is.
-func (g *delegation) fulfils(at inodes.Place) bool {
+func (g *delegation) fulfils(at inodes.Location) bool {
 	dir := g.dirs[at.Dir]
 	return at.Expected == nil || dir != nil && dir.path == at.Expected.Path
 }
@@ -264,7 +264,7 @@ func (d *Delegator) countChanges(dirs []uint64, by int) {
 	}
 }
 
-func (d *Delegator) Create(ctx context.Context, at inodes.Place, what inodes.MakeOptions) (inodes.Touched, error) {
+func (d *Delegator) Create(ctx context.Context, at inodes.Location, what inodes.MakeOptions) (inodes.Touched, error) {
 	if at.Name == "" { // it changes no name, and the kernel does not lock the directory for it
 		if err := d.Flush(ctx); err != nil {
 			return inodes.Touched{}, err
@@ -341,7 +341,7 @@ func sizeOf(attributes client.Attributes) (bytes int) {
 	return bytes
 }
 
-func (d *Delegator) Remove(ctx context.Context, at inodes.Place, directory bool, keep protocol.Keeping) (inodes.Touched, error) {
+func (d *Delegator) Remove(ctx context.Context, at inodes.Location, directory bool, keep protocol.Keeping) (inodes.Touched, error) {
 	result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueRemove(at.Ref, directory, keep) })
 	if queued {
 		return result, nil
@@ -376,7 +376,7 @@ func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keepi
 	return inodes.Touched{Inode: info.Inode, Inodes: []inodes.Inode{g.touchDirectory(at.Dir, subdirectories, now)}}
 }
 
-func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, remove []string) (inodes.Touched, error) {
+func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Location, set client.Attributes, remove []string) (inodes.Touched, error) {
 	// A commit may run beside a rename of its file, which would overtake a queued operation.
 	if len(remove) == 0 && !waiting.Persistent(ctx) {
 		result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueSetAttributes(at.Ref, set) })
@@ -418,14 +418,14 @@ func (g *delegation) queueSetAttributes(at dfs.Ref, set client.Attributes) inode
 	return inodes.Touched{Inode: info.Inode, Inodes: []inodes.Inode{info}}
 }
 
-func (d *Delegator) Link(ctx context.Context, source, to inodes.Place) (inodes.Touched, error) {
+func (d *Delegator) Link(ctx context.Context, source, to inodes.Location) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{source.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Link(ctx, source, to) },
 		func(g *delegation, result inodes.Touched) { g.setName(to.Ref, result.Inode) })
 }
 
 // Move follows a file. The caller moves a directory alone, unless the kernel has taken it for a file.
-func (d *Delegator) Move(ctx context.Context, from, to inodes.Place, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
+func (d *Delegator) Move(ctx context.Context, from, to inodes.Location, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{from.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },
 		func(g *delegation, result inodes.Touched) {

@@ -50,7 +50,7 @@ func (d *Delegator) holds(w wish) bool {
 }
 
 // note counts an operation that a delegation would make faster.
-func (d *Delegator) note(at inodes.Place, write bool) {
+func (d *Delegator) note(at inodes.Location, write bool) {
 	write = write && d.config.Writeback
 	dir, now := at.Path, time.Now()
 	if at.Name != "" {

@@ -66,13 +66,13 @@ func inWorldWith(t *testing.T, seed uint64, writeback bool, test func(*world)) {
 	})
 }
 
-func (w *world) place(dir uint64, name string) inodes.Place {
-	return inodes.Place{Dir: dir, Name: name, Path: path.Join(w.model.path(dir), name), Attached: true}
+func (w *world) place(dir uint64, name string) inodes.Location {
+	return inodes.Location{Dir: dir, Name: name, Path: path.Join(w.model.path(dir), name), Attached: true}
 }
 
-func (w *world) placeOf(id uint64) inodes.Place {
+func (w *world) placeOf(id uint64) inodes.Location {
 	if w.model[id].directory {
-		return inodes.Place{Dir: id, Inode: id, Path: w.model.path(id), Attached: true}
+		return inodes.Location{Dir: id, Inode: id, Path: w.model.path(id), Attached: true}
 	}
 	at := w.place(w.model[id].parent, w.model[id].name)
 	at.Inode = id
@@ -94,7 +94,9 @@ func anything(entry) bool      { return true }
 
 func (w *world) someName() string { return string(rune('a' + w.random.IntN(4))) }
 
-func (w *world) somePlace() inodes.Place { return w.place(w.pick(w.model, isDirectory), w.someName()) }
+func (w *world) somePlace() inodes.Location {
+	return w.place(w.pick(w.model, isDirectory), w.someName())
+}
 
 func (w *world) nextMode() string {
 	w.serial++
@@ -130,7 +132,7 @@ func (w *world) agree(o inodes.Operation, result inodes.Touched, err error) bool
 }
 
 // create returns the inode, or 0.
-func (w *world) create(at inodes.Place, kind string) uint64 {
+func (w *world) create(at inodes.Location, kind string) uint64 {
 	o := inodes.Operation{Kind: kind, At: at.Ref, Attributes: withMode(w.nextMode())}
 	result, err := w.Create(w.ctx, at, inodes.MakeOptions{Directory: kind == inodes.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
 	if !w.agree(o, result, err) {
@@ -140,7 +142,7 @@ func (w *world) create(at inodes.Place, kind string) uint64 {
 }
 
 // writeFile makes a file and closes it as the mount does. It returns nil unless the close was late.
-func (w *world) writeFile(at inodes.Place, size int64) *LateClose {
+func (w *world) writeFile(at inodes.Location, size int64) *LateClose {
 	id := w.create(at, inodes.OperationCreate)
 	if id == 0 {
 		return nil
@@ -174,7 +176,7 @@ func (w *world) writeFile(at inodes.Place, size int64) *LateClose {
 	return late
 }
 
-func (w *world) remove(at inodes.Place, kind string) {
+func (w *world) remove(at inodes.Location, kind string) {
 	if err := w.BeforeRemove(w.ctx); client.CodeOf(err) == client.ErrNoSpace {
 		return
 	} else if err != nil {

@@ -196,7 +196,7 @@ type longDirectories struct {
 	listed *int
 }
 
-func (c longDirectories) List(dir inodes.Place, after string) inodes.Pager {
+func (c longDirectories) List(dir inodes.Location, after string) inodes.Pager {
 	return longPager{c.Cluster.List(dir, after), c.listed}
 }
 
@@ -241,7 +241,7 @@ type flatDirectories struct {
 	names, listed int
 }
 
-func (c *flatDirectories) List(dir inodes.Place, after string) inodes.Pager {
+func (c *flatDirectories) List(dir inodes.Location, after string) inodes.Pager {
 	return &flatPager{Pager: c.Cluster.List(dir, after), cluster: c}
 }
 

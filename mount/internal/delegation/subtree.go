@@ -161,7 +161,7 @@ func (s *subtree) spoil(dirs []uint64) {
 
 // fillAround is fill for a call that needs one name of a directory. It lists only as much as calls have earned:
 // a program that picks single files from many long directories is served faster by the cluster.
-func (d *Delegator) fillAround(ctx context.Context, at inodes.Place) {
+func (d *Delegator) fillAround(ctx context.Context, at inodes.Location) {
 	d.mu.Lock()
 	earned := d.listable > 0
 	d.mu.Unlock()
@@ -237,7 +237,7 @@ func (d *Delegator) boundMemory() {
 
 // listWhole needs no stored queue: nothing is queued in a directory that the subtree lacks.
 func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.InodePage, error) {
-	pages := d.cluster.List(inodes.Place{Dir: id}, "")
+	pages := d.cluster.List(inodes.Location{Dir: id}, "")
 	all, err := pages.Next(ctx)
 	for err == nil && all.More && len(all.Inodes) < most {
 		var page inodes.InodePage

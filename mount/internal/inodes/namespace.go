@@ -12,13 +12,13 @@ import (
 // Namespace asks the cluster about names and attributes. Its errors are client.ErrConflict or ESTALE
 // when a directory or an inode is not where the place says.
 type Namespace interface {
-	Stat(ctx context.Context, at Place) (Inode, error)
-	List(dir Place, after string) Pager
-	Create(ctx context.Context, at Place, what MakeOptions) (Touched, error)
-	Link(ctx context.Context, source, to Place) (Touched, error)
-	Remove(ctx context.Context, at Place, directory bool, keep protocol.Keeping) (Touched, error)
-	Move(ctx context.Context, from, to Place, replace bool, keep protocol.Keeping) (Touched, error)
-	SetAttributes(ctx context.Context, at Place, set client.Attributes, remove []string) (Touched, error)
+	Stat(ctx context.Context, at Location) (Inode, error)
+	List(dir Location, after string) Pager
+	Create(ctx context.Context, at Location, what MakeOptions) (Touched, error)
+	Link(ctx context.Context, source, to Location) (Touched, error)
+	Remove(ctx context.Context, at Location, directory bool, keep protocol.Keeping) (Touched, error)
+	Move(ctx context.Context, from, to Location, replace bool, keep protocol.Keeping) (Touched, error)
+	SetAttributes(ctx context.Context, at Location, set client.Attributes, remove []string) (Touched, error)
 }
 
 // Pager goes through a directory.

@@ -86,8 +86,8 @@ func (t *Table[F]) Info(n *Node[F]) Inode {
 	return n.info
 }
 
-// Place is how the cluster is asked for a node or a name.
-type Place struct {
+// Location is how the cluster is asked for a node or a name.
+type Location struct {
 	dfs.Ref
 	Path     string
 	Attached bool // Path leads there, as far as is known
@@ -96,13 +96,13 @@ type Place struct {
 }
 
 // InSnapshot tells whether the place lies in one, where nothing changes.
-func (p *Place) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
+func (p *Location) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 
-// PlaceOf returns how the cluster is asked for a node.
-func (t *Table[F]) PlaceOf(n *Node[F]) Place {
+// LocationOf returns how the cluster is asked for a node.
+func (t *Table[F]) LocationOf(n *Node[F]) Location {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := Place{Dir: t.root.info.Inode, Inode: n.info.Inode, Path: n.info.Path, Attached: !n.lost}
+	p := Location{Dir: t.root.info.Inode, Inode: n.info.Inode, Path: n.info.Path, Attached: !n.lost}
 	switch {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode
@@ -112,9 +112,9 @@ func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 	return p
 }
 
-// PlaceIn is placeOf for whatever has a name.
-func (t *Table[F]) PlaceIn(at Name[F]) (Place, error) {
-	p := t.PlaceOf(at.Dir)
+// LocationIn is placeOf for whatever has a name.
+func (t *Table[F]) LocationIn(at Name[F]) (Location, error) {
+	p := t.LocationOf(at.Dir)
 	p.Name, p.Inode = posix.EscapeName(at.Name), 0
 	p.Path = path.Join(p.Path, p.Name)
 	switch {

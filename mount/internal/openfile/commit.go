@@ -69,7 +69,7 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	case f.draft.Changed():
 		err = merge(f.draft, clientcore.Of(f.m.Client).Pack(attributes))
 	default: // the draft has committed its content by itself
-		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.PlaceOf(f.Node), attributes, nil)
+		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.LocationOf(f.Node), attributes, nil)
 	}
 	if err != nil {
 		return err
@@ -197,7 +197,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 	}
 	var late *delegation.LateClose
 	if f.made && f.Check(h) == nil && len(f.holders) == 0 && !f.mapped && f.State() != Held {
-		late = m.Cluster.BeginClose(m.Nodes.PlaceOf(f.Node).Ref, f.draft.Size(), m.Nodes.Info(f.Node).CTime)
+		late = m.Cluster.BeginClose(m.Nodes.LocationOf(f.Node).Ref, f.draft.Size(), m.Nodes.Info(f.Node).CTime)
 	}
 	if late == nil {
 		f.Give()
@@ -227,7 +227,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 }
 
 // LateClose returns a channel that is closed when the commit of CloseLater has ended, or nil if there is none.
-// To ask for the turn would hurry that commit. It needs no turn.
+// To ask for the lock would hurry that commit. It needs no turn.
 func (f *File[F]) LateClose() <-chan struct{} {
 	if late := f.late.Load(); late != nil {
 		return late.Done()

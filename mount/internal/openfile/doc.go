@@ -9,7 +9,7 @@
 //
 // A file is Held when the cluster has refused its commit for a reason that can end: a full quota, full DataNodes or
 // NameNodes, a login that has ended, a grant that was revoked. An outage is no rejection: the commit waits, and keeps
-// the turn of the file. state.go has the transitions. Five rules hold in every state:
+// the lock of the file. state.go has the transitions. Five rules hold in every state:
 //
 //  1. Closing drops nothing, because shells, Python and Rust ignore the error of close. A held file stays without
 //     handles, and a new open finds its bytes. Only a truncation gives them up, or the last close of a file that this
@@ -22,5 +22,5 @@
 //     file that another has deleted. So an unlock need not wait for ever. (session.go, locks.go)
 //  5. Lost bytes are saved in a local file, which the log names. (losses.go)
 //
-// One goroutine at a time has the turn of a file (turn.go). All methods of File need it, unless they say otherwise.
+// One goroutine at a time has the lock of a file (lock.go). All methods of File need it, unless they say otherwise.
 package openfile

@@ -23,12 +23,12 @@ type File[F any] struct {
 	Node *inodes.Node[F]
 
 	m       *Mount[F]
-	turn    chan struct{}
+	lock    chan struct{}
 	state   atomic.Uint32                        // it changes only in a turn, as do the next two
 	fence   atomic.Uint64                        // the session of its locks; 0 without any
 	pending atomic.Int64                         // see charge
 	retryAt atomic.Pointer[time.Time]            // nil unless the timer is set
-	late    atomic.Pointer[delegation.LateClose] // that has the turn; may be nil
+	late    atomic.Pointer[delegation.LateClose] // that has the lock; may be nil
 	handles handleSet
 
 	draft *writebuffer.Buffer // nil while it is Closed
@@ -69,7 +69,7 @@ type use struct {
 
 // NewFile returns one that is Closed.
 func (m *Mount[F]) NewFile(n *inodes.Node[F]) *File[F] {
-	return &File[F]{Node: n, m: m, turn: make(chan struct{}, 1)}
+	return &File[F]{Node: n, m: m, lock: make(chan struct{}, 1)}
 }
 
 func (f *File[F]) path() string  { return f.m.Nodes.Info(f.Node).Path }
@@ -97,7 +97,7 @@ func (f *File[F]) Enter(ctx context.Context, stored *client.File) error {
 	if f.State() == Lost {
 		f.closeIfUnused()
 	}
-	if !nodes.PlaceOf(f.Node).Attached {
+	if !nodes.LocationOf(f.Node).Attached {
 		err = syscall.ESTALE
 	} else if f.State() == Closed {
 		return f.begin(ctx, stored)

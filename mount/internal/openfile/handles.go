@@ -174,7 +174,7 @@ func (f *File[F]) saveIfDeleted(failure error) bool {
 	if !errors.Is(failure, client.ErrConflict) || f.removed || f.users == 0 || f.State() == Lost || f.late.Load() != nil {
 		return false
 	}
-	if info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref); err != nil || !info.Deleted {
+	if info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref); err != nil || !info.Deleted {
 		return false // the file is lost with that failure
 	}
 	f.saveChanges(errDeleted)

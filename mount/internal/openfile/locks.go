@@ -238,7 +238,7 @@ func (f *File[F]) sendUnlock(l dfs.FileLock) error {
 		return nil
 	}
 	l.Session = f.fence.Load()
-	_, err := f.m.requests().Lock(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref, l, 0)
+	_, err := f.m.requests().Lock(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref, l, 0)
 	if !errors.Is(err, client.ErrConflict) {
 		return err
 	}

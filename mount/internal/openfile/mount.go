@@ -41,7 +41,7 @@ type Mount[F any] struct {
 
 	Writeback bool
 	Restat    func(context.Context, *inodes.Node[F]) error // asks the cluster for a node
-	Collect   func(context.Context, *inodes.Node[F]) error // has the mapped pages of a node written, without its turn
+	Collect   func(context.Context, *inodes.Node[F]) error // has the mapped pages of a node written, without its lock
 	Discarded func(node uint64)                            // is told that a node no longer has the changes that it has shown
 
 	Losses Losses
@@ -56,7 +56,7 @@ type Mount[F any] struct {
 }
 
 // persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
-// the cluster responds. Only work under InTurn or Eventually may use it, so that the caller can time out.
+// the cluster responds. Only work under WithLock or Eventually may use it, so that the caller can time out.
 func (m *Mount[F]) persistent() context.Context { return waiting.Persist(m.Life, m.Outages) }
 
 func (m *Mount[F]) requests() inodes.Client { return inodes.NewClient(m.Client) }
@@ -102,7 +102,7 @@ func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (
 		if !f.mayHaveChanges() || ctx.Err() != nil {
 			continue
 		}
-		if failure := f.InTurn(ctx, func() error { return commit(f) }); f.State() == Held {
+		if failure := f.WithLock(ctx, func() error { return commit(f) }); f.State() == Held {
 			rejection = cmp.Or(rejection, f.asHeld(failure))
 		} else {
 			err = cmp.Or(err, failure)
@@ -140,7 +140,7 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 		if err := m.Collect(ctx, f.Node); err != nil {
 			return err
 		}
-		if err := f.InTurn(ctx, func() error { return f.Publish(how) }); err != nil {
+		if err := f.WithLock(ctx, func() error { return f.Publish(how) }); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 		return nil // the mount is in use, and stays
 	}
 	for _, f := range files {
-		err = errors.Join(err, f.InTurn(ctx, func() error {
+		err = errors.Join(err, f.WithLock(ctx, func() error {
 			if f.State() != Held {
 				return nil
 			}
@@ -198,7 +198,7 @@ func (m *Mount[F]) Finish(ctx context.Context) error {
 	err := m.Cluster.Drain(ctx)
 	for _, f := range m.files() {
 		if f.late.Load() == nil { // else Drain has said why it is not stored
-			err = errors.Join(err, f.InTurn(ctx, f.finish))
+			err = errors.Join(err, f.WithLock(ctx, f.finish))
 		}
 	}
 	return err

@@ -103,7 +103,7 @@ func (r *rig) open(m *Mount[struct{}], name string) (*File[struct{}], *Handle) {
 	info, err := m.requests().Stat(r.ctx, dfs.Ref{Name: r.dir + "/" + name})
 	r.must(err)
 	f := m.NewFile(m.Nodes.Learn(inodes.Name[struct{}]{Dir: m.Nodes.Root(), Name: name}, info, time.Now()))
-	_, err = m.requests().KeepOpen(r.ctx, r.session.term.Token, nil, []dfs.Ref{m.Nodes.PlaceOf(f.Node).Ref})
+	_, err = m.requests().KeepOpen(r.ctx, r.session.term.Token, nil, []dfs.Ref{m.Nodes.LocationOf(f.Node).Ref})
 	r.must(err, f.Enter(r.ctx, nil))
 	h := &Handle{Writable: true}
 	f.Add(h)
@@ -191,7 +191,7 @@ func (r *rig) unlink() {
 
 // hear has the mount take in what has become of the file.
 func (r *rig) hear() {
-	info, err := r.m.requests().Stat(r.ctx, r.m.Nodes.PlaceOf(r.Node).Ref)
+	info, err := r.m.requests().Stat(r.ctx, r.m.Nodes.LocationOf(r.Node).Ref)
 	r.must(err)
 	r.m.Nodes.Refresh(r.Node, info, time.Now())
 }
@@ -560,7 +560,7 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 	}
 }
 
-// A write that waits for the DataNodes keeps the turn, so no commit can begin.
+// A write that waits for the DataNodes keeps the lock, so no commit can begin.
 func TestAWriteThatStallsIsLate(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r := next()
@@ -644,7 +644,7 @@ func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 
 func (r *rig) lock(f *File[struct{}], h *Handle) dfs.FileLock {
 	l := dfs.FileLock{Session: r.session.term.Token, Owner: 1, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
-	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
+	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.LocationOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
 	return l
 }
 
@@ -652,7 +652,7 @@ func (r *rig) lockElsewhere(f *File[struct{}]) error {
 	other, err := r.operator.NewSession(r.ctx, time.Minute)
 	r.must(err)
 	l := dfs.FileLock{Session: other.Token, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
-	return errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0))
+	return errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.LocationOf(f.Node).Ref, l, 0))
 }
 
 func TestAnUnlockWaitsForHalfAMinute(t *testing.T) {

@@ -23,27 +23,27 @@ const decodedFactor = 2
 
 // entrance is what decides which calls are served.
 type entrance struct {
-	places      [protocol.Classes]*admission.Places
+	slots       [protocol.Classes]*admission.Slots
 	budget      *admission.Budget
 	connections *admission.Connections
 	shares      [protocol.Classes]*keyShares
-	feeds       *admission.Places
+	feeds       *admission.Slots
 	feedShares  *keyShares
 }
 
 func newEntrance(memory admission.Memory) *entrance {
 	return &entrance{
-		places: [protocol.Classes]*admission.Places{
-			protocol.ClientClass:  admission.NewPlaces("client requests", maxRequests),
-			protocol.NodeClass:    admission.NewPlaces("node reports", MaxNodes),
-			protocol.ProbeClass:   admission.NewPlaces("probe and operator requests", maxProbes),
-			protocol.WaitingClass: admission.NewPlaces("long-running requests", maxWaiting),
+		slots: [protocol.Classes]*admission.Slots{
+			protocol.ClientClass:  admission.NewSlots("client requests", maxRequests),
+			protocol.NodeClass:    admission.NewSlots("node reports", MaxNodes),
+			protocol.ProbeClass:   admission.NewSlots("probe and operator requests", maxProbes),
+			protocol.WaitingClass: admission.NewSlots("long-running requests", maxWaiting),
 		},
 		shares: [protocol.Classes]*keyShares{
 			protocol.ClientClass: newKeyShares(maxRequests), protocol.NodeClass: newKeyShares(MaxNodes),
 			protocol.ProbeClass: newKeyShares(maxProbes), protocol.WaitingClass: newKeyShares(maxWaiting),
 		},
-		feeds:       admission.NewPlaces("event streams", maxFeeds),
+		feeds:       admission.NewSlots("event streams", maxFeeds),
 		feedShares:  newKeyShares(maxFeeds),
 		budget:      admission.NewBudget(memory.Bytes()),
 		connections: admission.NewConnections(memory.Connections()),
@@ -79,7 +79,7 @@ func refuseBody(r *http.Request) error {
 
 // enter takes a place for a call whose body is here. Whoever has entered leaves.
 func (s *Server) enter(r *http.Request, class protocol.Class) error {
-	if err := s.entrance.places[class].Take(admission.Address(r.RemoteAddr)); err != nil {
+	if err := s.entrance.slots[class].Take(admission.Address(r.RemoteAddr)); err != nil {
 		return err
 	}
 	admission.ConnectionOf(r.Context()).Busy()
@@ -87,7 +87,7 @@ func (s *Server) enter(r *http.Request, class protocol.Class) error {
 }
 
 func (s *Server) leave(r *http.Request, class protocol.Class) {
-	s.entrance.places[class].Give(admission.Address(r.RemoteAddr))
+	s.entrance.slots[class].Give(admission.Address(r.RemoteAddr))
 }
 
 // guarded has the guard judge a request for no route. It tells whether the request may go on.

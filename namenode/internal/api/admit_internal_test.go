@@ -18,7 +18,7 @@ import (
 func TestPlacesOfClasses(t *testing.T) {
 	e := newEntrance(admission.MinMemory)
 	for class := range protocol.Classes {
-		if e.places[class] == nil || className[class] == "" {
+		if e.slots[class] == nil || className[class] == "" {
 			t.Errorf("class %d has no places, or no name", class)
 		}
 	}

@@ -75,7 +75,7 @@ func (s *Server) serveChange(item *change, e *Endpoint) {
 			item.Err = dfs.Errorf(dfs.Internal, "internal error; the log of NameNode %s has the details", s.ID)
 		}
 	}()
-	reply, err := s.respondInPlace(&item.Request, &e.Route, e.Class, e.Serve)
+	reply, err := s.respondInSlot(&item.Request, &e.Route, e.Class, e.Serve)
 	if err == nil {
 		item.status = reply.Status
 		item.Response, err = json.Marshal(reply.Body)

@@ -33,8 +33,8 @@ func (s *Server) observe(route *protocol.Route, status int, took time.Duration) 
 
 // entranceCollector shows what is left for calls, and how many were turned away.
 type entranceCollector struct {
-	of                                                 *entrance
-	places, refused, size, taken, connections, evicted *prometheus.Desc
+	of                                                *entrance
+	slots, refused, size, taken, connections, evicted *prometheus.Desc
 }
 
 func newEntranceCollector(of *entrance) *entranceCollector {
@@ -43,7 +43,7 @@ func newEntranceCollector(of *entrance) *entranceCollector {
 	}
 	return &entranceCollector{
 		of:          of,
-		places:      describe("dfs_namenode_places_taken", "Requests in progress, by class.", "class"),
+		slots:       describe("dfs_namenode_places_taken", "Requests in progress, by class.", "class"),
 		refused:     describe("dfs_namenode_refused_total", "Requests refused at a limit, by limit: the concurrency slots of a class, memory, or connections.", "reason"),
 		size:        describe("dfs_namenode_budget_bytes", "Memory budget for bodies, decoded requests and responses."),
 		taken:       describe("dfs_namenode_budget_taken_bytes", "Bytes of the request memory budget in use."),
@@ -54,7 +54,7 @@ func newEntranceCollector(of *entrance) *entranceCollector {
 
 // Describe implements prometheus.Collector.
 func (e *entranceCollector) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{e.places, e.refused, e.size, e.taken, e.connections, e.evicted} {
+	for _, d := range []*prometheus.Desc{e.slots, e.refused, e.size, e.taken, e.connections, e.evicted} {
 		descriptions <- d
 	}
 }
@@ -66,8 +66,8 @@ func (e *entranceCollector) Collect(values chan<- prometheus.Metric) {
 	}
 	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
 	for class := range protocol.Classes {
-		show(e.places, gauge, float64(e.of.places[class].Taken()), className[class])
-		show(e.refused, counter, float64(e.of.places[class].Refused()), className[class])
+		show(e.slots, gauge, float64(e.of.slots[class].Taken()), className[class])
+		show(e.refused, counter, float64(e.of.slots[class].Refused()), className[class])
 	}
 	show(e.refused, counter, float64(e.of.budget.Refused()), "memory")
 	show(e.refused, counter, float64(e.of.connections.Refused()), "connections")

@@ -191,7 +191,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 		s.fail(w, r, err)
 		return
 	}
-	response, err := s.respondInPlace(c, route, class, serve)
+	response, err := s.respondInSlot(c, route, class, serve)
 	if err == nil {
 		err = s.send(c, response)
 	}
@@ -220,9 +220,9 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	return c.read(route)
 }
 
-// respondInPlace has a call answered, and gives its place back: to send the response takes
+// respondInSlot has a call answered, and gives its place back: to send the response takes
 // as long as the caller likes.
-func (s *Server) respondInPlace(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
+func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
 	defer s.leave(c.Request, class)
 	if key := c.By.Key; key != "" && c.Peer.Role == "" {
 		if err := s.entrance.shares[class].take(key); err != nil {

@@ -40,8 +40,8 @@
 // Time is that of package time, timers included: tests of a task run in a bubble of
 // testing/synctest, with a clock of its own that costs no time.
 //
-// Lock order: Services.turn, Repair.mu or Stripes.mu, the queue or one of healed.mu and Flights.mu, the state,
+// Lock order: Services.lock, Repair.mu or Stripes.mu, the queue or one of healed.mu and Flights.mu, the state,
 // Stock.mu. Liveness.mu, Histories.mu, Votes.mu and Clock.mu each come before the state, uploads.mu before
 // Stock.mu. Upgrade.mu and the mu of both contacts are leaf locks; no node is probed while one is held.
-// Only Services.turn is held during a proposal or a leadership check.
+// Only Services.lock is held during a proposal or a leadership check.
 package leader

@@ -21,10 +21,10 @@ const (
 // Forget takes a DataNode out of the node table, unless it may come back or is
 // needed. Lose is how many chunks may be lost with it; nil for none.
 func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.RequestInfo) error {
-	if err := v.turn.take(ctx); err != nil {
+	if err := v.lock.take(ctx); err != nil {
 		return err
 	}
-	defer v.turn.release()
+	defer v.lock.release()
 	if err, responded := v.remembered(request, new(fsm.ForgetNode)); responded {
 		return err
 	}

@@ -119,7 +119,7 @@ func (d *Leader) PrepareTasks() {
 	d.adopter = &adopter{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.reclaim.stock = d.Stock
 	d.Services = &Services{
-		group: g, config: o.Config, turn: make(turn, 1), surveys: g.current.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
+		group: g, config: o.Config, lock: make(contextLock, 1), surveys: g.current.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		liveness: d.Liveness, flights: d.Flights, histories: d.Histories,
 	}
 	d.PlainCopies = newPlainCopies(&assembler{g, d.Stock, d.Flights, d.Repair})

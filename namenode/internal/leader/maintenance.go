@@ -11,10 +11,10 @@ import (
 
 // SetMaintenance has repair wait for a DataNode while that is down, and returns until when.
 func (v *Services) SetMaintenance(ctx context.Context, request *protocol.MaintenanceRequest, req fsm.RequestInfo) (until time.Time, err error) {
-	if err := v.turn.take(ctx); err != nil {
+	if err := v.lock.take(ctx); err != nil {
 		return until, err
 	}
-	defer v.turn.release()
+	defer v.lock.release()
 	node, err := v.dataNode(ctx, request.ID)
 	if err != nil {
 		return until, err

@@ -21,7 +21,7 @@ const (
 type Services struct {
 	*group
 	config    Config
-	turn      turn          // for whoever changes something
+	lock      contextLock   // for whoever changes something
 	surveys   chan struct{} // one place for whoever is asked for a look at all chunks
 	stock     *Stock
 	repair    *Repair
@@ -35,10 +35,10 @@ type Services struct {
 // Change sets the service of a DataNode to what change makes of it, and returns
 // the node. To ask for what is so already is no error.
 func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Service) fsm.Service, request fsm.RequestInfo) (node fsm.Node, err error) {
-	if err := v.turn.take(ctx); err != nil {
+	if err := v.lock.take(ctx); err != nil {
 		return node, err
 	}
-	defer v.turn.release()
+	defer v.lock.release()
 	node, err = v.dataNode(ctx, id)
 	if err != nil {
 		return node, err
@@ -62,10 +62,10 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 
 // CheckDrain tells why the drain of a DataNode would not end in the cluster as it is; nil if it would.
 func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
-	if err := v.turn.take(ctx); err != nil {
+	if err := v.lock.take(ctx); err != nil {
 		return err
 	}
-	defer v.turn.release()
+	defer v.lock.release()
 	node, err := v.dataNode(ctx, id)
 	if err != nil || node.Service != fsm.InService {
 		return err
@@ -95,10 +95,10 @@ func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, 
 func (v *Services) judgeDrains() func() {
 	empty := make(map[fsm.NodeNum]time.Time) // since when
 	return func() {
-		if v.turn.take(v.ctx) != nil {
+		if v.lock.take(v.ctx) != nil {
 			return // nobody leads any more
 		}
-		defer v.turn.release()
+		defer v.lock.release()
 		now := time.Now()
 		since := make(map[fsm.NodeNum]time.Time)
 		var changes []fsm.SetService
@@ -141,11 +141,11 @@ func (v *Services) emptied(s *fsm.State, node *fsm.Node) bool {
 	return !expected
 }
 
-// turn lets one at a time do something. Unlike a mutex it can be waited for
+// contextLock lets one at a time do something. Unlike a mutex it can be waited for
 // until a context ends.
-type turn chan struct{}
+type contextLock chan struct{}
 
-func (t turn) take(ctx context.Context) error {
+func (t contextLock) take(ctx context.Context) error {
 	select {
 	case t <- struct{}{}:
 		return nil
@@ -154,7 +154,7 @@ func (t turn) take(ctx context.Context) error {
 	}
 }
 
-func (t turn) release() { <-t }
+func (t contextLock) release() { <-t }
 
 // ServiceOf is what users read of a service.
 func ServiceOf(service fsm.Service) string {

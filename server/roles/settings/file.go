@@ -68,7 +68,7 @@ type Section struct {
 type entry struct {
 	key, value string // the items of a list are joined by commas
 	list       bool
-	place      string // FILE:LINE
+	location   string // FILE:LINE
 }
 
 // Read reads a config file. Errors: *arguments.Error, which begins with the file and the line.
@@ -131,9 +131,9 @@ func parse(name string, text []byte) (sections []Section, err error) {
 func parseEntries(name string, section *yaml.Node) (entries []entry, err error) {
 	for pair := range slices.Chunk(section.Content, 2) {
 		value := resolved(pair[1])
-		e := entry{key: pair[0].Value, list: value.Kind == yaml.SequenceNode, place: fmt.Sprintf("%s:%d", name, pair[0].Line)}
+		e := entry{key: pair[0].Value, list: value.Kind == yaml.SequenceNode, location: fmt.Sprintf("%s:%d", name, pair[0].Line)}
 		if i := slices.IndexFunc(entries, func(other entry) bool { return other.key == e.key }); i >= 0 {
-			return nil, arguments.Errorf("%s: %.40q is set at %s already; keep one of them", e.place, e.key, entries[i].place)
+			return nil, arguments.Errorf("%s: %.40q is set at %s already; keep one of them", e.location, e.key, entries[i].location)
 		}
 		items := []*yaml.Node{value}
 		if e.list {
@@ -145,11 +145,11 @@ func parseEntries(name string, section *yaml.Node) (entries []entry, err error) 
 			item = resolved(item)
 			switch size += len(item.Value); {
 			case item.Kind != yaml.ScalarNode || isNull(item):
-				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to use the default, leave it out", e.place, e.key)
+				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to use the default, leave it out", e.location, e.key)
 			case e.list && strings.Contains(item.Value, ","):
-				return nil, arguments.Errorf("%s: an item of %.40q has a comma in it; make two items of it", e.place, e.key)
+				return nil, arguments.Errorf("%s: an item of %.40q has a comma in it; make two items of it", e.location, e.key)
 			case size > maxFile || len(entries) == maxEntries:
-				return nil, arguments.Errorf("%s: there are too many settings; is it the right file?", e.place)
+				return nil, arguments.Errorf("%s: there are too many settings; is it the right file?", e.location)
 			}
 			texts = append(texts, item.Value) // as it is written: 010 and no are not YAML's to interpret
 		}

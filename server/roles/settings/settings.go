@@ -105,15 +105,15 @@ func (f *Flags) take(e entry) error {
 	flag := f.Set.Lookup(e.key)
 	switch {
 	case e.key == ConfigFlag:
-		return arguments.Errorf("%s: a config file cannot name another; remove this line", e.place)
+		return arguments.Errorf("%s: a config file cannot name another; remove this line", e.location)
 	case flag == nil:
-		return arguments.Errorf("%s: a %s has no setting %.40q; %s'dfs %s --help' lists them", e.place, f.Role, e.key, f.suggestion(e.key), f.Role)
+		return arguments.Errorf("%s: a %s has no setting %.40q; %s'dfs %s --help' lists them", e.location, f.Role, e.key, f.suggestion(e.key), f.Role)
 	case e.list && !slices.Contains(f.Lists, e.key):
-		return arguments.Errorf("%s: %s takes one value, not a list", e.place, e.key)
+		return arguments.Errorf("%s: %s takes one value, not a list", e.location, e.key)
 	case flag.Changed:
 		return nil
 	}
-	return f.set(flag, e.value, e.place)
+	return f.set(flag, e.value, e.location)
 }
 
 // suggestion names the flags that are spelt almost like a key.

@@ -75,7 +75,7 @@ func ofShares() []Mutant {
 		{
 			Name: "no-share-of-places",
 			Edits: []Edit{{
-				File: "internal/admission/places.go",
+				File: "internal/admission/slots.go",
 				Old:  "return p.held[address] < share*(p.count-p.taken) }",
 				New:  "return p.taken < p.count && p.held[address] >= 0 }",
 			}},
@@ -84,7 +84,7 @@ func ofShares() []Mutant {
 		{
 			Name: "places-to-any-who-waits",
 			Edits: []Edit{{
-				File: "internal/admission/places.go",
+				File: "internal/admission/slots.go",
 				Old:  "if !found || p.held[candidate] < p.held[next] {",
 				New:  "if !found || p.held[candidate] > p.held[next] {",
 			}},

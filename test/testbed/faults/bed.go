@@ -86,14 +86,14 @@ type node struct {
 	binary  string // "" means the product
 	address string // IP
 	flags   []string
-	env     []string // in addition to that of the test
-	dir     string   // -meta-dir, -data-dir, or --dir of a server
-	disk    *disk    // nil when dir is a plain directory
-	more    []place  // the other data directories
-	netns   string   // "" on loopback
-	cgroup  string   // directory; "" without a quota
-	log     *logPipe // nil when it logs into a file
-	server  *Server  // nil for a separate daemon
+	env     []string   // in addition to that of the test
+	dir     string     // -meta-dir, -data-dir, or --dir of a server
+	disk    *disk      // nil when dir is a plain directory
+	more    []location // the other data directories
+	netns   string     // "" on loopback
+	cgroup  string     // directory; "" without a quota
+	log     *logPipe   // nil when it logs into a file
+	server  *Server    // nil for a separate daemon
 	running *process
 	mode    dfs.Mode // of its next start
 }

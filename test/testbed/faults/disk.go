@@ -185,7 +185,7 @@ func (b *Bed) PowerCut(ids ...string) {
 	nodes := b.some(ids)
 	var disks []*disk
 	for _, n := range nodes {
-		for _, p := range append([]place{{dir: n.dir, disk: n.disk}}, n.more...) {
+		for _, p := range append([]location{{dir: n.dir, disk: n.disk}}, n.more...) {
 			if p.disk == nil || p.disk.Kind != Ext4 {
 				b.t.Fatalf("%s is on no disk that power can be cut from", p.dir)
 			}

@@ -52,7 +52,7 @@ func (b *Bed) unlock(nodes []*node) {
 func (b *Bed) Remount(id string, look func(image string)) {
 	b.t.Helper()
 	n := b.node(id)
-	for _, p := range append([]place{{dir: n.dir, disk: n.disk}}, n.more...) {
+	for _, p := range append([]location{{dir: n.dir, disk: n.disk}}, n.more...) {
 		if p.disk == nil || p.disk.Kind != Ext4 {
 			continue
 		}

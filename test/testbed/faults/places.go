@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// place is one more data directory of a DataNode.
-type place struct {
+// location is one more data directory of a DataNode.
+type location struct {
 	dir      string
 	disk     *disk // nil when dir is a plain directory
 	unlisted bool  // it is not on the command line of its server
@@ -26,7 +26,7 @@ func (b *Bed) addPlaces(n *node) {
 	}
 	for i := 2; i <= b.options.DataDirs; i++ {
 		dir, disk := b.addDisk(n, fmt.Sprintf("%s-%d", n.id, i))
-		n.more = append(n.more, place{dir: dir, disk: disk})
+		n.more = append(n.more, location{dir: dir, disk: disk})
 	}
 }
 
@@ -84,7 +84,7 @@ func (b *Bed) EraseDataDisk(id, dir string) {
 // ForgetDataDisk takes the disk of a directory out of a server.
 func (b *Bed) ForgetDataDisk(id, dir string) {
 	n := b.node(id)
-	n.more = slices.DeleteFunc(n.more, func(p place) bool { return p.dir == dir })
+	n.more = slices.DeleteFunc(n.more, func(p location) bool { return p.dir == dir })
 }
 
 // diskOf returns the disk (Ext4) of a server's data directory.

@@ -158,7 +158,7 @@ func (b *Bed) AddDataDisk(id string, wanted Disk) {
 	b.copies++
 	dir, disk := b.mountDisk(n, fmt.Sprintf("%s-%d", id, b.copies), wanted)
 	b.t.Cleanup(b.endProcesses) // before the disk is removed
-	n.more = append(n.more, place{dir: dir, disk: disk})
+	n.more = append(n.more, location{dir: dir, disk: disk})
 }
 
 // Servers returns the IDs of all servers, running or not.

@@ -64,7 +64,7 @@ func makeRoomForLastCopies(r *run, id, old string) {
 	r.note("operator: remove %s, which may hold last copies", old)
 	_ = eventually(r.Patience/3, func() error { // removeDisk reports a removal that does not end
 		_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
-		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(place{id, old}) {
+		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(location{id, old}) {
 			r.must("admin", "disk", "add", id, r.newDiskWith(id, mostSpare+randomRoom(r.random)))
 			return nil
 		}

@@ -83,13 +83,13 @@ func (r *run) newEqualDisk(id string) (dir string) {
 }
 
 func replaceTwoDisks(r *run) {
-	var lost []place
+	var lost []location
 	r.troubled = true
 	for _, id := range sample(r.random, r.bed.Servers(), 2) {
 		dir := pick(r.random, r.bed.Dirs(id))
 		r.note("operator: the disk of %s breaks", dir)
 		r.bed.BreakDisk(dir)
-		lost = append(lost, place{id, dir})
+		lost = append(lost, location{id, dir})
 	}
 	r.work(20)
 	r.verify(r.cluster, durability, "with two dead disks", r.below(""))

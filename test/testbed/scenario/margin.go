@@ -161,14 +161,14 @@ func (u usedChunk) describe(held holdings) (text string) {
 
 // fatalLoss returns servers or disks, within the margin, without which the chunk cannot be read. It returns nil if there are none.
 func (u usedChunk) fatalLoss(held holdings, claim margin) []string {
-	if lost := u.fatalSubset(held, claim.servers, func(p place) string { return p.server }); lost != nil {
+	if lost := u.fatalSubset(held, claim.servers, func(p location) string { return p.server }); lost != nil {
 		return lost
 	}
-	return u.fatalSubset(held, claim.disks, func(p place) string { return p.dir })
+	return u.fatalSubset(held, claim.disks, func(p location) string { return p.dir })
 }
 
 // fatalSubset tries the loss of each set of at most so many units.
-func (u usedChunk) fatalSubset(held holdings, most int, unitOf func(place) string) []string {
+func (u usedChunk) fatalSubset(held holdings, most int, unitOf func(location) string) []string {
 	var units []string
 	for _, id := range u.shards() {
 		for _, p := range held[id] {
@@ -179,7 +179,7 @@ func (u usedChunk) fatalSubset(held holdings, most int, unitOf func(place) strin
 	var try func(lost, others []string) []string
 	try = func(lost, others []string) []string {
 		survives := func(id string) bool {
-			return slices.ContainsFunc(held[id], func(p place) bool { return !slices.Contains(lost, unitOf(p)) })
+			return slices.ContainsFunc(held[id], func(p location) bool { return !slices.Contains(lost, unitOf(p)) })
 		}
 		if !survives(u.id) && (u.stripe == nil || len(filter(u.stripe.shards, survives)) < u.stripe.data) {
 			return lost

@@ -31,7 +31,7 @@ func TestFatalLoss(t *testing.T) {
 			ids = append(ids, id)
 			for disk := range strings.SplitSeq(disks, ",") {
 				if disk != "-" {
-					held[id] = append(held[id], place{disk[:1], disk})
+					held[id] = append(held[id], location{disk[:1], disk})
 				}
 			}
 		}

@@ -12,11 +12,11 @@ import (
 
 // This file reads data directories by docs/dev/disk-formats.md, without the code of a DataNode.
 
-// place is a disk of a server.
-type place struct{ server, dir string }
+// location is a disk of a server.
+type location struct{ server, dir string }
 
 // holdings has the places of each chunk, by its ID.
-type holdings map[string][]place
+type holdings map[string][]location
 
 // readDisks returns what the data directories of all servers hold. It can miss a chunk that moves meanwhile.
 func (c *cluster) readDisks() holdings {
@@ -24,7 +24,7 @@ func (c *cluster) readDisks() holdings {
 	for _, server := range c.bed.Servers() {
 		for _, dir := range c.bed.Dirs(server) {
 			for _, id := range chunksIn(dir) {
-				held[id] = append(held[id], place{server, dir})
+				held[id] = append(held[id], location{server, dir})
 			}
 		}
 	}
@@ -32,10 +32,10 @@ func (c *cluster) readDisks() holdings {
 }
 
 // hasLastCopy reports whether a disk holds a chunk that no other server holds.
-func (h holdings) hasLastCopy(disk place) bool {
-	for _, places := range h {
-		elsewhere := slices.ContainsFunc(places, func(p place) bool { return p.server != disk.server })
-		if slices.Contains(places, disk) && !elsewhere {
+func (h holdings) hasLastCopy(disk location) bool {
+	for _, locations := range h {
+		elsewhere := slices.ContainsFunc(locations, func(p location) bool { return p.server != disk.server })
+		if slices.Contains(locations, disk) && !elsewhere {
 			return true
 		}
 	}

@@ -79,8 +79,8 @@ func (c *cluster) pairsIn(dir string) map[string]int {
 	for _, shards := range c.stripesIn(dir) {
 		counts := make(map[string]int)
 		for _, id := range shards {
-			if places := held[id]; len(places) == 1 {
-				counts[places[0].server]++
+			if locations := held[id]; len(locations) == 1 {
+				counts[locations[0].server]++
 			}
 		}
 		for server, count := range counts {

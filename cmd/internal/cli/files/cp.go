@@ -51,7 +51,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 	if err != nil {
 		return err
 	}
-	place, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
+	location, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
 	if err != nil {
 		return err
 	}
@@ -60,14 +60,14 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 		if err != nil {
 			return file, err
 		}
-		return b.replacing(ctx, file, place, "./"+file.Name)
+		return b.replacing(ctx, file, location, "./"+file.Name)
 	}
 	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
 		from, name, err := remoteSource(source)
 		if err != nil {
 			return err
 		}
-		to, err := place.of("./" + name)
+		to, err := location.of("./" + name)
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 				return err
 			}
 		}
-		return f(r, from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
+		return f(r, from, to, operands{source, args[len(args)-1], location.path.String(), to.String()})
 	})
 }
 

@@ -41,7 +41,7 @@ itself, or with a trailing slash its directory.`,
 		if err != nil {
 			return err
 		}
-		path, err = remotePlace{path, strings.HasSuffix(args[1], "/")}.of(args[0])
+		path, err = remoteLocation{path, strings.HasSuffix(args[1], "/")}.of(args[0])
 		if err != nil {
 			return err
 		}

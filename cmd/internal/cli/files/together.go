@@ -187,8 +187,8 @@ func (b *bulk) source(ctx context.Context, arg string) (client.Entry, error) {
 }
 
 // replacing is the lookup of a file that may replace what has its name in a directory.
-func (b *bulk) replacing(ctx context.Context, file client.Entry, place remotePlace, name string) (client.Entry, error) {
-	to, err := place.of(name)
+func (b *bulk) replacing(ctx context.Context, file client.Entry, location remoteLocation, name string) (client.Entry, error) {
+	to, err := location.of(name)
 	if err != nil {
 		return client.Entry{}, err
 	}

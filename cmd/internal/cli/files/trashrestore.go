@@ -66,16 +66,16 @@ whose name exists again is reported, and stays in the trash. After an interrupti
 		run := trashRestore{r: r, client: c, all: *all, recursive: *recursive, dry: *dry, id: *id, since: since, selected: make(map[string][]client.Trashed)}
 		notFound := subcommand.Each(ctx, r, args, func(arg string) error { return run.add(ctx, arg) })
 		paths := run.paths()
-		var place remotePlace
+		var location remoteLocation
 		if *to != "" && len(paths) > 0 {
-			if place, err = destination(ctx, c, *to, len(args) > 1 || len(paths) > 1); err != nil {
+			if location, err = destination(ctx, c, *to, len(args) > 1 || len(paths) > 1); err != nil {
 				return err
 			}
 		}
 		return cmp.Or(subcommand.Each(ctx, r, paths, func(from string) error {
 			target, err := dfs.ParsePath(from)
 			if err == nil && *to != "" {
-				target, err = place.of(from)
+				target, err = location.of(from)
 			}
 			if err != nil {
 				return err

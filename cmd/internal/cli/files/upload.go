@@ -105,7 +105,7 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 	if err := apart(sources, filepath.Base); err != nil {
 		return err
 	}
-	place, err := destination(ctx, c, target, len(sources) > 1)
+	location, err := destination(ctx, c, target, len(sources) > 1)
 	if err != nil {
 		return err
 	}
@@ -119,10 +119,10 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 		if !flags.overwrite && !flags.ifNewer {
 			return file, nil
 		}
-		return b.replacing(ctx, file, place, source)
+		return b.replacing(ctx, file, location, source)
 	}
 	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
-		path, err := place.of(source)
+		path, err := location.of(source)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 		case err == nil && !info.Mode().IsRegular() && flags.DryRun && !flags.recursive && !flags.Preserve && !flags.conditional():
 			return showStep(r, step{Action: transfer.Copied, Path: path.String()}) // a pipe, which a tree would refuse
 		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
-			return placeTree(r, operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
+			return placeTree(r, operands{source, target, location.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
 				return moveTree(ctx, r, c, transfer.UploadTree, source, to, flags)
 			})
 		}
@@ -188,31 +188,31 @@ func apart(sources []string, nameOf func(string) string) error {
 	return nil
 }
 
-// remotePlace is where things are put: as a path, or into a directory.
-type remotePlace struct {
+// remoteLocation is where things are put: as a path, or into a directory.
+type remoteLocation struct {
 	path      dfs.Path
 	directory bool
 }
 
 // destination finds out what a DST means. Several sources need a directory.
-func destination(ctx context.Context, c *client.Client, text string, several bool) (remotePlace, error) {
+func destination(ctx context.Context, c *client.Client, text string, several bool) (remoteLocation, error) {
 	path, err := arguments.RemotePath(text)
 	if err != nil {
-		return remotePlace{}, err
+		return remoteLocation{}, err
 	}
 	directory := several || strings.HasSuffix(text, "/")
 	entry, err := c.Stat(ctx, path.String())
 	switch {
 	case err != nil && dfs.CodeOf(err) != dfs.NotFound:
-		return remotePlace{}, err
+		return remoteLocation{}, err
 	case err == nil && directory && entry.Type != client.TypeDirectory:
-		return remotePlace{}, dfs.Errorf(dfs.NotDirectory, "%s is a file, not a directory to put something into", path)
+		return remoteLocation{}, dfs.Errorf(dfs.NotDirectory, "%s is a file, not a directory to put something into", path)
 	}
-	return remotePlace{path, directory || entry.Type == client.TypeDirectory}, nil
+	return remoteLocation{path, directory || entry.Type == client.TypeDirectory}, nil
 }
 
 // of returns the path for one local source.
-func (p remotePlace) of(source string) (dfs.Path, error) {
+func (p remoteLocation) of(source string) (dfs.Path, error) {
 	if !p.directory {
 		return p.path, nil
 	}

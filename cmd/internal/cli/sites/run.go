@@ -206,7 +206,7 @@ The next run accepts a target that has lost restore points.`,
 		}
 		target := args[1]
 		if target != health.NoOffsiteTarget {
-			to, err := parsePlace(target)
+			to, err := parseLocation(target)
 			if err != nil {
 				return err
 			}

@@ -21,30 +21,30 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/target"
 )
 
-// place is a TARGET.
-type place struct {
+// location is a TARGET.
+type location struct {
 	scheme string // "s3", "dfs", or "" for a local directory
 	host   string // a bucket or a login
 	path   string // absolute and clean
 }
 
 // String is the same for all spellings of a place.
-func (p place) String() string {
+func (p location) String() string {
 	if p.scheme == "" {
 		return p.path
 	}
 	return p.scheme + "://" + p.host + strings.TrimSuffix(p.path, "/")
 }
 
-// parsePlace does not repeat a URL in its errors, since that may have a password in it.
-func parsePlace(text string) (p place, err error) {
+// parseLocation does not repeat a URL in its errors, since that may have a password in it.
+func parseLocation(text string) (p location, err error) {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	if first, _, _ := strings.Cut(text, "/"); !isURL && !strings.Contains(first, ":") || strings.HasPrefix(text, "/") {
 		p.path, err = filepath.Abs(text)
 		return p, err
 	}
 	host, below, _ := strings.Cut(rest, "/")
-	p = place{scheme, host, "/" + strings.TrimSuffix(below, "/")}
+	p = location{scheme, host, "/" + strings.TrimSuffix(below, "/")}
 	if scheme != "s3" && scheme != "dfs" || host == "" || scheme == "s3" && strings.ContainsAny(host, ":@?#") || path.Clean(p.path) != p.path {
 		return p, arguments.Errorf("a target is s3://BUCKET/PREFIX with the AWS_ variables, dfs://LOGIN/PATH with the name of a 'dfs login', or a local directory")
 	}
@@ -82,7 +82,7 @@ func addReplicationFlag(command *cobra.Command, replication **int, usage string)
 
 // opened is a target. It must be closed.
 type opened struct {
-	place
+	location
 	archive.Archive
 	create  func(context.Context) error
 	cluster *client.Client // of a dfs:// target
@@ -100,7 +100,7 @@ func (o *opened) close() {
 // open calls nobody yet.
 func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) (o *opened, err error) {
 	o = new(opened)
-	if o.place, err = parsePlace(text); err != nil {
+	if o.location, err = parseLocation(text); err != nil {
 		return nil, err
 	}
 	if o.Key, err = readKey(f.keyFile); err != nil {

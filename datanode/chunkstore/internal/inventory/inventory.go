@@ -11,10 +11,10 @@ import (
 
 // Entry has no pointers and few bytes: there are millions.
 type Entry struct {
-	Size          uint32 // bytes of data
-	CRC32C        dfs.Checksum
-	segment.Place       // of a file: At tells which it is of those that had its name
-	Volume        uint8 // index of its volume
+	Size             uint32 // bytes of data
+	CRC32C           dfs.Checksum
+	segment.Location       // of a file: At tells which it is of those that had its name
+	Volume           uint8 // index of its volume
 }
 
 // Info describes the chunk whose entry it is.
@@ -104,12 +104,12 @@ func (inv *Inventory) Load(id dfs.ChunkID, e Entry) {
 
 // Move notes that the bytes of a chunk lie elsewhere on its volume, if they
 // still were where they are said to have been. That is no news either.
-func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Place) bool {
+func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Location) bool {
 	e, held := inv.held.Get(id)
-	if !held || e.Place != from {
+	if !held || e.Location != from {
 		return false
 	}
-	e.Place = to
+	e.Location = to
 	inv.held.Set(id, e)
 	return true
 }

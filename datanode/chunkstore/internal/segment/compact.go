@@ -45,8 +45,8 @@ type waiting struct {
 }
 
 // ThrowAway removes the record of a chunk that is not held any more.
-func (g *Segments) ThrowAway(at Place, size uint32, keep time.Duration) error {
-	one := &Removal{Place: at, Size: size}
+func (g *Segments) ThrowAway(at Location, size uint32, keep time.Duration) error {
+	one := &Removal{Location: at, Size: size}
 	g.ThrowAwayAll([]*Removal{one}, keep, func() {})
 	return one.Err
 }
@@ -306,7 +306,7 @@ func (g *Segments) moveRecords(segment uint32, records []Record) (moved []*Remov
 	}
 	for _, w := range writes {
 		if w.Err == nil {
-			moved = append(moved, &Removal{Place: w.From, Size: uint32(len(w.Data))})
+			moved = append(moved, &Removal{Location: w.From, Size: uint32(len(w.Data))})
 		} else if dfs.CodeOf(w.Err) != dfs.NotFound { // removed meanwhile
 			err = cmp.Or(err, w.Err)
 		}

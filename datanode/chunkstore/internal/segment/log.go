@@ -27,11 +27,11 @@ type Write struct {
 	ID     dfs.ChunkID
 	Data   []byte
 	CRC32C dfs.Checksum
-	From   Place  // of a chunk that is moved: where it was
-	Done   func() // called when it has come to an end, if not nil
+	From   Location // of a chunk that is moved: where it was
+	Done   func()   // called when it has come to an end, if not nil
 
-	At  Place // where it lies; set when err is nil
-	Err error // set before the batch's task ends
+	At  Location // where it lies; set when err is nil
+	Err error    // set before the batch's task ends
 }
 
 func (w *Write) length() int64 { return RecordSize(int64(len(w.Data))) }
@@ -264,7 +264,7 @@ func (g *Segments) append(writes []*Write, size int64) error {
 		buffer = l.tail.appendRecord(buffer, r, uint32(durable), w.Data)
 		at = r.end()
 		records = append(records, r)
-		w.At = Place{l.tail.number, r.At}
+		w.At = Location{l.tail.number, r.At}
 		if at == durable+size && at > l.written && size <= smallWrite {
 			ahead := min(zerosAhead, l.allocated-at, g.Limit-at) // only space that is the segment's already
 			buffer = append(buffer, make([]byte, max(0, ahead))...)

@@ -17,7 +17,7 @@ const headersAtOnce = 16
 // Removal is a packed chunk that is not held any more, and what comes of the
 // removal of its record.
 type Removal struct {
-	Place
+	Location
 	Size uint32 // bytes of data
 	Err  error
 }

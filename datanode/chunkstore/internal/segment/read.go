@@ -133,7 +133,7 @@ func (g *Segments) copyAway(want Record, number uint32) error {
 	default:
 		return err
 	}
-	return g.ThrowAway(Place{number, want.At}, want.Size, 0)
+	return g.ThrowAway(Location{number, want.At}, want.Size, 0)
 }
 
 // Audit compares what is counted as alive in each segment with what is held of it, and

@@ -96,15 +96,15 @@ func (n segmentName) checkHead(b []byte) error {
 	return nil
 }
 
-// Place is where the bytes of a chunk are. It tells them from others that were,
+// Location is where the bytes of a chunk are. It tells them from others that were,
 // or will be, held under the same ID.
-type Place struct {
+type Location struct {
 	Segment uint32 // 0 for a chunk that is in none
 	At      uint32 // where in the segment the record begins
 }
 
 // Packed tells whether the chunk is in a segment.
-func (p Place) Packed() bool { return p.Segment != 0 }
+func (p Location) Packed() bool { return p.Segment != 0 }
 
 // Record is a chunk in a segment: what its header says, and where it lies.
 type Record struct {

@@ -42,7 +42,7 @@ type mounter struct {
 
 	mu      sync.Mutex
 	volumes map[string]*volume       // by staging path
-	turns   map[string]chan struct{} // likewise, those that are taken; closed at their end
+	locks   map[string]chan struct{} // likewise, those that are taken; closed at their end
 }
 
 // Run mounts again what an earlier mounter had, and serves until ctx ends. It returns when its mounts have ended.
@@ -58,7 +58,7 @@ func Run(ctx context.Context, config Config) error {
 	}
 	life, end := context.WithCancel(ctx)
 	defer end()
-	m := &mounter{Config: config, life: life, boot: string(boot), volumes: make(map[string]*volume), turns: make(map[string]chan struct{})}
+	m := &mounter{Config: config, life: life, boot: string(boot), volumes: make(map[string]*volume), locks: make(map[string]chan struct{})}
 	recorded, err := m.load()
 	if err != nil {
 		return err
@@ -103,16 +103,16 @@ func lockStateDir(dir string) (*os.File, error) {
 	return lock, nil
 }
 
-// turn waits until nobody else works on a staging path, and returns the volume there, or nil. A caller
+// lock waits until nobody else works on a staging path, and returns the volume there, or nil. A caller
 // that has hung up gets no turn: its request may have been overtaken by the opposite one.
-func (m *mounter) turn(ctx context.Context, staging string) (v *volume, done func(), err error) {
+func (m *mounter) lock(ctx context.Context, staging string) (v *volume, done func(), err error) {
 	for {
 		m.mu.Lock()
 		if ctx.Err() != nil || m.life.Err() != nil {
 			m.mu.Unlock()
 			return nil, nil, status.Error(codes.Unavailable, "the mounter is stopping, or the call has ended")
 		}
-		other, taken := m.turns[staging]
+		other, taken := m.locks[staging]
 		if !taken {
 			break
 		}
@@ -124,12 +124,12 @@ func (m *mounter) turn(ctx context.Context, staging string) (v *volume, done fun
 	}
 	defer m.mu.Unlock()
 	ended := make(chan struct{})
-	m.turns[staging] = ended
+	m.locks[staging] = ended
 	m.running.Add(1)
 	return m.volumes[staging], func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		delete(m.turns, staging)
+		delete(m.locks, staging)
 		close(ended)
 		m.running.Done()
 	}, nil
@@ -141,7 +141,7 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 		return plugin.Invalid("staging needs a volume, and absolute paths for its root and the mount")
 	}
 	r.Staging = mounts.Resolve(r.Staging)
-	v, done, err := m.turn(ctx, r.Staging)
+	v, done, err := m.lock(ctx, r.Staging)
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 // resume precedes each new target. The kubelet stages a volume only once, however many pods follow one another,
 // and meanwhile the mount may have been fenced or released.
 func (m *mounter) resume(ctx context.Context, r Request) error {
-	v, done, err := m.turn(ctx, mounts.Resolve(r.Staging))
+	v, done, err := m.lock(ctx, mounts.Resolve(r.Staging))
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func checkFree(r Request) error {
 
 func (m *mounter) unstage(ctx context.Context, r Request) error {
 	staging := mounts.Resolve(r.Staging)
-	v, done, err := m.turn(ctx, staging)
+	v, done, err := m.lock(ctx, staging)
 	if err != nil {
 		return err
 	}

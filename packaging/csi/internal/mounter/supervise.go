@@ -32,7 +32,7 @@ func (m *mounter) adopt(v *volume) {
 func (m *mounter) supervise(ctx context.Context, v *volume) {
 	pause, lastFailure := firstPause, ""
 	for {
-		_, done, err := m.turn(ctx, v.Staging)
+		_, done, err := m.lock(ctx, v.Staging)
 		if err != nil {
 			return
 		}
@@ -84,7 +84,7 @@ func (m *mounter) watch(ctx context.Context, p *process, v *volume) {
 
 // fencedOrIdle takes the turn, because a mount is busy while it is asked, and then cannot be unmounted.
 func (m *mounter) fencedOrIdle(ctx context.Context, v *volume) bool {
-	_, done, err := m.turn(ctx, v.Staging)
+	_, done, err := m.lock(ctx, v.Staging)
 	if err != nil {
 		return false
 	}

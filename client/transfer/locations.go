@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// place is what a user's upload of an item finds in the cluster; see posix.Place.
-type place struct {
+// location is what a user's upload of an item finds in the cluster; see posix.Location.
+type location struct {
 	origin *item // the stored entry at its key, or under the name that it had before; nil for none
 	owned  bool  // by the key
 	claims bool  // the key would become the owner of a new file, and origin has another
@@ -45,7 +45,7 @@ func (s *scanner) place(ctx context.Context) error {
 	moved, told := s.moved(keys), false
 	for _, key := range slices.Insert(keys, 0, top) {
 		it, dir := s.wanted[key], path.Join(key, "..")
-		it.place = place{shared: shared[dir]}
+		it.location = location{shared: shared[dir]}
 		candidates := []*item{s.found[key], moved[key]}
 		if above := s.wanted[dir]; above != nil && above.origin != nil {
 			candidates = slices.Insert(candidates, 1, s.found[path.Join(above.origin.key, path.Base(key))])

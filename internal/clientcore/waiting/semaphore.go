@@ -2,11 +2,11 @@ package waiting
 
 import "context"
 
-// Turns lets only so many go on at once. The nil Turns lets all.
-type Turns chan struct{}
+// Semaphore lets only so many go on at once. The nil Semaphore lets all.
+type Semaphore chan struct{}
 
 // Take waits for a turn. It fails only when ctx ends.
-func (t Turns) Take(ctx context.Context) error {
+func (t Semaphore) Take(ctx context.Context) error {
 	if t == nil {
 		return nil
 	}
@@ -19,14 +19,14 @@ func (t Turns) Take(ctx context.Context) error {
 }
 
 // Give ends a turn.
-func (t Turns) Give() {
+func (t Semaphore) Give() {
 	if t != nil {
 		<-t
 	}
 }
 
 // Hold tries to get a turn unless it is held already, and tells whether it is held now.
-func (t Turns) Hold(held *bool) bool {
+func (t Semaphore) Hold(held *bool) bool {
 	if !*held {
 		select {
 		case t <- struct{}{}:
@@ -38,7 +38,7 @@ func (t Turns) Hold(held *bool) bool {
 }
 
 // LetGo ends the turn that Hold got, if it got one.
-func (t Turns) LetGo(held *bool) {
+func (t Semaphore) LetGo(held *bool) {
 	if *held {
 		t.Give()
 	}

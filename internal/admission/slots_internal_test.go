@@ -14,7 +14,7 @@ import (
 )
 
 // takeAll takes places for an address until it is refused, and returns how many.
-func takeAll(t *testing.T, p *Places, address string) int {
+func takeAll(t *testing.T, p *Slots, address string) int {
 	t.Helper()
 	for taken := 0; ; taken++ {
 		if err := p.Take(address); err != nil {
@@ -27,7 +27,7 @@ func takeAll(t *testing.T, p *Places, address string) int {
 }
 
 func TestPlacesAreShared(t *testing.T) {
-	p := NewPlaces("calls", 64)
+	p := NewSlots("calls", 64)
 	if got := takeAll(t, p, "a"); got != 48 {
 		t.Errorf("one address alone got %d of 64 places", got)
 	}
@@ -47,7 +47,7 @@ func TestPlacesAreShared(t *testing.T) {
 
 func TestPlacesNeverExceedTheirCount(t *testing.T) {
 	for _, count := range []int{1, 2, 3, 5} {
-		p := NewPlaces("calls", count)
+		p := NewSlots("calls", count)
 		taken := 0
 		for i := range 100 {
 			if p.Take(fmt.Sprint(i)) == nil {
@@ -61,7 +61,7 @@ func TestPlacesNeverExceedTheirCount(t *testing.T) {
 }
 
 func TestRefusalsSayWhatIsFull(t *testing.T) {
-	p := NewPlaces("client requests", 4)
+	p := NewSlots("client requests", 4)
 	takeAll(t, p, "a")
 	if err := p.Take("a"); err == nil || !strings.Contains(err.Error(), "3 of 4 client requests are being served, 3 of them for your address") {
 		t.Error(err)
@@ -74,8 +74,8 @@ func TestRefusalsSayWhatIsFull(t *testing.T) {
 	}
 }
 
-// waitFor begins to wait for a place, and returns when the place is waited for.
-func waitFor(t *testing.T, ctx context.Context, p *Places, address string) <-chan error {
+// waitFor begins to wait for a slot, and returns when the slot is waited for.
+func waitFor(t *testing.T, ctx context.Context, p *Slots, address string) <-chan error {
 	t.Helper()
 	p.mu.Lock()
 	before := p.waiting
@@ -92,7 +92,7 @@ func waitFor(t *testing.T, ctx context.Context, p *Places, address string) <-cha
 
 func TestPlacesGoToWhoHoldsFewest(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		p := NewPlaces("calls", 4)
+		p := NewSlots("calls", 4)
 		for _, address := range []string{"a", "a", "a", "b"} {
 			if err := p.Take(address); err != nil {
 				t.Fatal(err)
@@ -130,7 +130,7 @@ func TestPlacesGoToWhoHoldsFewest(t *testing.T) {
 
 func TestWaitingIsBounded(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		p := NewPlaces("calls", 1)
+		p := NewSlots("calls", 1)
 		if err := p.Take("a"); err != nil {
 			t.Fatal(err)
 		}
@@ -163,7 +163,7 @@ func TestWaitingIsBounded(t *testing.T) {
 
 // TestPlacesComeBack has many take, wait and give at the same time.
 func TestPlacesComeBack(t *testing.T) {
-	p := NewPlaces("calls", 3)
+	p := NewSlots("calls", 3)
 	var inside, most int
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -195,7 +195,7 @@ func TestPlacesComeBack(t *testing.T) {
 
 // TestAddressesAreForgotten: the table of who holds places does not grow with who came.
 func TestAddressesAreForgotten(t *testing.T) {
-	p := NewPlaces("calls", 4)
+	p := NewSlots("calls", 4)
 	for i := range 10_000 {
 		address := fmt.Sprint(i)
 		if err := p.Take(address); err != nil {
@@ -217,7 +217,7 @@ func TestAddress(t *testing.T) {
 }
 
 func BenchmarkTake(b *testing.B) {
-	p := NewPlaces("calls", 4096)
+	p := NewSlots("calls", 4096)
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := p.Take("127.0.0.1"); err != nil {

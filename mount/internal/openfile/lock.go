@@ -15,7 +15,7 @@ import (
 // ErrLeftRunning says that a request was given up, while its work goes on.
 var ErrLeftRunning = errors.New("the request was interrupted")
 
-// Take waits for the turn. Like all that waits for the queue, it fails when a late close has been refused for long.
+// Take waits for the lock. Like all that waits for the queue, it fails when a late close has been refused for long.
 func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
 
 // TakeAtLast is Take for work that no rejection excuses. It fails only with ctx.
@@ -34,7 +34,7 @@ func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 		}
 	}
 	select {
-	case f.turn <- struct{}{}:
+	case f.lock <- struct{}{}:
 		return nil
 	case <-lasting:
 		return late.Rejection()
@@ -46,7 +46,7 @@ func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 // TryTake does not wait.
 func (f *File[F]) TryTake() bool {
 	select {
-	case f.turn <- struct{}{}:
+	case f.lock <- struct{}{}:
 		return true
 	default:
 		return false
@@ -54,11 +54,11 @@ func (f *File[F]) TryTake() bool {
 }
 
 // Give ends a turn.
-func (f *File[F]) Give() { <-f.turn }
+func (f *File[F]) Give() { <-f.lock }
 
-// InTurn runs do with the turn. A commit must not end with the caller's patience, so do is left running when
+// WithLock runs do with the lock. A commit must not end with the caller's patience, so do is left running when
 // ctx ends, and must not use the memory of the request.
-func (f *File[F]) InTurn(ctx context.Context, do func() error) error {
+func (f *File[F]) WithLock(ctx context.Context, do func() error) error {
 	if err := f.Take(ctx); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (f *File[F]) InTurn(ctx context.Context, do func() error) error {
 	}
 }
 
-// Eventually is InTurn for work that must be done even if ctx ends before its turn comes.
+// Eventually is WithLock for work that must be done even if ctx ends before its lock comes.
 func (f *File[F]) Eventually(ctx context.Context, do func() error) error {
 	taken := f.TryTake()
 	done := make(chan error, 1)

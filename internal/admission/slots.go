@@ -12,16 +12,16 @@ const (
 	// share is how many times what is left an address may have. With 3 one address
 	// alone gets three quarters of everything, and two get three sevenths each.
 	share = 3
-	// waitersPerPlace bounds who waits.
-	waitersPerPlace = 4
+	// waitersPerSlot bounds who waits.
+	waitersPerSlot = 4
 	// remembered is how many addresses stay in the table when they hold nothing: most
 	// come again at once.
 	remembered = 256
 )
 
-// Places bounds how many calls of a kind are served at a time, with a share for each
+// Slots bounds how many calls of a kind are served at a time, with a share for each
 // remote address. It is safe for concurrent use.
-type Places struct {
+type Slots struct {
 	what  string // of calls, in the plural
 	count int
 
@@ -33,19 +33,19 @@ type Places struct {
 	refused uint64               // guarded by mu
 }
 
-// waiter is a call that waits for a place.
+// waiter is a call that waits for a slot.
 type waiter struct{ granted chan struct{} }
 
-// NewPlaces makes count places. What is what the calls are called in a rejection, in the
+// NewSlots makes count places. What is what the calls are called in a rejection, in the
 // plural, like "calls of clients".
-func NewPlaces(what string, count int) *Places {
-	return &Places{what: what, count: count, held: make(map[string]int), queues: make(map[string][]*waiter)}
+func NewSlots(what string, count int) *Slots {
+	return &Slots{what: what, count: count, held: make(map[string]int), queues: make(map[string][]*waiter)}
 }
 
-// Take takes a place for a call from the address. It does not wait. It fails with
+// Take takes a slot for a call from the address. It does not wait. It fails with
 // dfs.OverLimit when there is none, or when the address has its share. Whoever has
 // taken one calls Give.
-func (p *Places) Take(address string) error {
+func (p *Slots) Take(address string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.fits(address) {
@@ -55,10 +55,10 @@ func (p *Places) Take(address string) error {
 	return p.rejection(address)
 }
 
-// Wait takes a place like Take, but waits for one up to patience. A place that becomes
+// Wait takes a slot like Take, but waits for one up to patience. A place that becomes
 // free goes to the address that holds the fewest; of one address the first comes first.
 // Besides dfs.OverLimit, it fails with dfs.Unavailable when ctx ends.
-func (p *Places) Wait(ctx context.Context, address string, patience time.Duration) error {
+func (p *Slots) Wait(ctx context.Context, address string, patience time.Duration) error {
 	w, err := p.enqueue(address)
 	if w == nil {
 		return err
@@ -83,15 +83,15 @@ func (p *Places) Wait(ctx context.Context, address string, patience time.Duratio
 	}
 }
 
-// enqueue returns neither a waiter nor an error when there is a place at once.
-func (p *Places) enqueue(address string) (*waiter, error) {
+// enqueue returns neither a waiter nor an error when there is a slot at once.
+func (p *Slots) enqueue(address string) (*waiter, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case len(p.queues[address]) == 0 && p.fits(address): // else those before it come first
 		p.grant(address)
 		return nil, nil
-	case len(p.queues[address]) >= share*(waitersPerPlace*p.count-p.waiting):
+	case len(p.queues[address]) >= share*(waitersPerSlot*p.count-p.waiting):
 		return nil, p.rejection(address)
 	}
 	w := &waiter{granted: make(chan struct{})}
@@ -100,9 +100,9 @@ func (p *Places) enqueue(address string) (*waiter, error) {
 	return w, nil
 }
 
-// leave takes a waiter out of its queue. It returns true when there is a place for it
+// leave takes a waiter out of its queue. It returns true when there is a slot for it
 // nevertheless.
-func (p *Places) leave(address string, w *waiter) (granted bool) {
+func (p *Slots) leave(address string, w *waiter) (granted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, other := range p.queues[address] {
@@ -115,7 +115,7 @@ func (p *Places) leave(address string, w *waiter) (granted bool) {
 }
 
 // remove takes the waiter with the index out of a queue; p.mu is held.
-func (p *Places) remove(address string, index int) {
+func (p *Slots) remove(address string, index int) {
 	queue := p.queues[address]
 	if len(queue) == 1 {
 		delete(p.queues, address)
@@ -127,8 +127,8 @@ func (p *Places) remove(address string, index int) {
 	p.waiting--
 }
 
-// Give gives a place back that the address has taken.
-func (p *Places) Give(address string) {
+// Give gives a slot back that the address has taken.
+func (p *Slots) Give(address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.taken--
@@ -152,15 +152,15 @@ func (p *Places) Give(address string) {
 }
 
 // fits tells whether the address may take one more; p.mu is held.
-func (p *Places) fits(address string) bool { return p.held[address] < share*(p.count-p.taken) }
+func (p *Slots) fits(address string) bool { return p.held[address] < share*(p.count-p.taken) }
 
-func (p *Places) grant(address string) {
+func (p *Slots) grant(address string) {
 	p.taken++
 	p.held[address]++
 }
 
 // rejection counts a rejection and says why; p.mu is held.
-func (p *Places) rejection(address string) error {
+func (p *Slots) rejection(address string) error {
 	p.refused++
 	if held := p.held[address]; held > 0 && p.taken < p.count {
 		return dfs.Errorf(dfs.OverLimit, "%d of %d %s are being served, %d of them for your address, which is its share; try again", p.taken, p.count, p.what, held)
@@ -169,14 +169,14 @@ func (p *Places) rejection(address string) error {
 }
 
 // Taken returns how many places are taken.
-func (p *Places) Taken() int {
+func (p *Slots) Taken() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.taken
 }
 
 // Refused returns how many calls were refused so far.
-func (p *Places) Refused() uint64 {
+func (p *Slots) Refused() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.refused
