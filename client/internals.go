@@ -45,7 +45,7 @@ func (i internals) TakeLease(ctx context.Context, ttl time.Duration, request pro
 func (internals) Entry(e protocol.Entry) Entry { return entryOf(e) }
 
 // Room converts the free space of a response, and returns nil for nil.
-func (internals) Room(r *dfs.Room) *Room { return roomOf(r) }
+func (internals) Room(r *dfs.FreeSpace) *Room { return freeSpaceOf(r) }
 
 // Pack converts attributes for a request.
 func (internals) Pack(a Attributes) dfs.Attributes { return a.packed }

@@ -27,22 +27,22 @@ type Room struct {
 func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 	var reply protocol.PreflightReply
 	err := c.names.At(ctx, dir, namenodes.KeepLast, func(path dfs.Path) error {
-		err := c.names.Call(ctx, protocol.Preflight, leader.Request{Body: protocol.PreflightRequest{Room: path.String()}, Out: &reply})
+		err := c.names.Call(ctx, protocol.Preflight, leader.Request{Body: protocol.PreflightRequest{FreeSpaceOf: path.String()}, Out: &reply})
 		if dfs.Hidden(err) { // the caller may not read the directory
-			reply.Room, err = c.roomFromUsage(ctx, path)
+			reply.FreeSpace, err = c.freeSpaceFromUsage(ctx, path)
 		}
 		return err
 	})
-	room := roomOf(&reply.Room)
+	freeSpace := freeSpaceOf(&reply.FreeSpace)
 	if reply.Space != nil {
-		room.UsedBytes = reply.Space.Used
-		room.FreeBytes = reply.Space.Free
+		freeSpace.UsedBytes = reply.Space.Used
+		freeSpace.FreeBytes = reply.Space.Free
 	}
-	return *room, resultOf(err)
+	return *freeSpace, resultOf(err)
 }
 
-// roomOf returns nil for nil.
-func roomOf(r *dfs.Room) *Room {
+// freeSpaceOf returns nil for nil.
+func freeSpaceOf(r *dfs.FreeSpace) *Room {
 	if r == nil {
 		return nil
 	}
@@ -52,25 +52,25 @@ func roomOf(r *dfs.Room) *Room {
 	}
 }
 
-// roomFromUsage puts the room in a directory together from what the caller may know of those above it.
-func (c *Client) roomFromUsage(ctx context.Context, top dfs.Path) (dfs.Room, error) {
-	room := dfs.Unbounded()
+// freeSpaceFromUsage puts the room in a directory together from what the caller may know of those above it.
+func (c *Client) freeSpaceFromUsage(ctx context.Context, top dfs.Path) (dfs.FreeSpace, error) {
+	freeSpace := dfs.Unbounded()
 	var nodes protocol.NodesReply
 	if c.names.Call(ctx, protocol.ListNodes, leader.Request{Out: &nodes}) == nil { // it needs the grant metrics
-		room.ClusterBytes = nodes.UsableRoom()
+		freeSpace.ClusterBytes = nodes.UsableSpace()
 	}
 	for dir := top; ; dir = dir.Parent() {
 		var usage protocol.UsageReply
 		err := c.about(ctx, protocol.GetUsage, dir.String(), namenodes.KeepLast, &usage, nil)
 		if err != nil && !dfs.Hidden(err) && CodeOf(err) != ErrInvalid && CodeOf(err) != ErrNotDirectory {
-			return room, err
+			return freeSpace, err
 		}
 		if dir == top {
-			room.Used = usage.Usage
+			freeSpace.Used = usage.Usage
 		}
-		room.Limit(usage.Quota, usage.Usage)
+		freeSpace.Limit(usage.Quota, usage.Usage)
 		if dir.IsRoot() {
-			return room, nil
+			return freeSpace, nil
 		}
 	}
 }

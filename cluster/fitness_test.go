@@ -171,8 +171,8 @@ func TestAFullLeaderHandsOverToAMemberThatIsUnfitAndServes(t *testing.T) {
 		virtual.Eventually(t, "another member leads", func() bool { return nodes[1].IsLeader() || nodes[2].IsLeader() })
 		term := leaderOf(t, nodes...).Term()
 		time.Sleep(3 * handoverPeriod)
-		if leader := leaderOf(t, nodes...); leader.Term() != term || leader.Room() != nil {
-			t.Errorf("the term has gone from %d to %d, and the leader says: %v", term, leader.Term(), leader.Room())
+		if leader := leaderOf(t, nodes...); leader.Term() != term || leader.CheckSpace() != nil {
+			t.Errorf("the term has gone from %d to %d, and the leader says: %v", term, leader.Term(), leader.CheckSpace())
 		}
 	})
 }
@@ -208,7 +208,7 @@ func TestOnlyAFitMemberGetsAVote(t *testing.T) {
 				joiner.cfg.Join = true
 				harm(t, joiner, &harmed)
 				joiner.start()
-				time.Sleep(2 * roomInterval)
+				time.Sleep(2 * spaceInterval)
 				if err := nodes[0].Join(testContext(t), "nn4", joiner.RaftAddr()); err != nil {
 					t.Fatal(err)
 				}

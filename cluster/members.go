@@ -196,7 +196,7 @@ func (m *membershipChanges) change(ctx context.Context, plan func(membership) (b
 		return leaderError(ctx.Err())
 	}
 	// What cannot be stored costs this leader a new start.
-	if err := m.space.Room(); err != nil {
+	if err := m.space.CheckSpace(); err != nil {
 		return err
 	}
 	// A leader that was deposed without noticing knows an old configuration.

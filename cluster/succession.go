@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	roomInterval   = time.Second
+	spaceInterval  = time.Second
 	handoverPeriod = 30 * time.Second // from letting another member lead to doing it again
 	handoverRetry  = 2 * time.Second  // after an attempt that failed
 )
@@ -28,10 +28,10 @@ type succession struct {
 	beforeHandOver func() error // for tests; may be nil
 }
 
-// Room returns nil while this member has room for more log. Otherwise it says
+// CheckSpace returns nil while this member has room for more log. Otherwise it says
 // what to do: Unavailable while another member is about to take over the
 // leadership, NoSpace when there is no other.
-func (s *succession) Room() error {
+func (s *succession) CheckSpace() error {
 	switch {
 	case !s.dir.Full():
 		return nil
@@ -47,9 +47,9 @@ func (s *succession) HandsOver() bool { return s.fitness.hasSuccessor() }
 // watchSelf runs until ctx ends.
 func (s *succession) watchSelf(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
-	for dfs.Sleep(ctx, roomInterval) == nil {
+	for dfs.Sleep(ctx, spaceInterval) == nil {
 		s.fitness.mark()
-		if s.lookForRoom() {
+		if s.lookForSpace() {
 			next = time.Time{} // a disk that fills up anew is another matter
 		}
 		// It does not wait for the barrier: a leader that still replays its log serves nobody.
@@ -73,10 +73,10 @@ func (s *succession) watchSelf(ctx context.Context) {
 	}
 }
 
-// lookForRoom tells whether a full disk has got free space.
-func (s *succession) lookForRoom() (freed bool) {
+// lookForSpace tells whether a full disk has got free space.
+func (s *succession) lookForSpace() (freed bool) {
 	before := s.dir.Full()
-	now := s.dir.LookForRoom()
+	now := s.dir.LookForSpace()
 	switch {
 	case now && !before:
 		s.logger.Error("the disk of the meta-dir is full; free some space")

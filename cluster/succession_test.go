@@ -32,21 +32,21 @@ func TestFullLeaderHandsOver(t *testing.T) {
 		nodes := newGroup(t, 3, fullWhen(func(id dfs.NodeID) bool { return full.Load() == id }))
 		leader := leaderOf(t, nodes...)
 		full.Store(leader.cfg.ID)
-		virtual.Eventually(t, "the full leader hands over", func() bool { return !leader.IsLeader() && leader.Room() != nil })
-		wantCode(t, leader.Room(), dfs.Unavailable)
+		virtual.Eventually(t, "the full leader hands over", func() bool { return !leader.IsLeader() && leader.CheckSpace() != nil })
+		wantCode(t, leader.CheckSpace(), dfs.Unavailable)
 		next := leaderOf(t, others(nodes, leader)...)
-		if err := next.Room(); err != nil {
+		if err := next.CheckSpace(); err != nil {
 			t.Errorf("the new leader: %v", err)
 		}
 		full.Store(dfs.NodeID(""))
-		virtual.Eventually(t, "there is room again", func() bool { return leader.Room() == nil })
+		virtual.Eventually(t, "there is room again", func() bool { return leader.CheckSpace() == nil })
 
 		// The same again, sooner than a handover that was in vain would be repeated.
 		virtual.Eventually(t, "the first one leads again", func() bool { return next.Transfer(t.Context(), leader.cfg.ID) == nil || leader.IsLeader() })
 		leaderOf(t, nodes...)
 		again := time.Now()
 		full.Store(leader.cfg.ID)
-		virtual.Eventually(t, "the full leader hands over again", func() bool { return !leader.IsLeader() && leader.Room() != nil })
+		virtual.Eventually(t, "the full leader hands over again", func() bool { return !leader.IsLeader() && leader.CheckSpace() != nil })
 		if since := time.Since(again); since >= handoverPeriod {
 			t.Errorf("it led for another %s", since)
 		}
@@ -72,7 +72,7 @@ func TestFullLeaderTriesAgain(t *testing.T) {
 		since := time.Now()
 		full.Store(leader.cfg.ID)
 		virtual.Eventually(t, "the first attempt is made", func() bool { return attempts.Load() > 0 })
-		wantCode(t, leader.Room(), dfs.Unavailable)
+		wantCode(t, leader.CheckSpace(), dfs.Unavailable)
 		virtual.Eventually(t, "the full leader hands over", func() bool { return !leader.IsLeader() })
 		if took := time.Since(since); took >= handoverPeriod {
 			t.Errorf("it led for another %s", took)
@@ -88,9 +88,9 @@ func TestFullAndAlone(t *testing.T) {
 		fullWhen(func(dfs.NodeID) bool { return full.Load() })(&n.cfg)
 		n.start()
 		leaderOf(t, n)
-		virtual.Eventually(t, "it says that nobody else can lead", func() bool { return dfs.CodeOf(n.Room()) == dfs.NoSpace })
+		virtual.Eventually(t, "it says that nobody else can lead", func() bool { return dfs.CodeOf(n.CheckSpace()) == dfs.NoSpace })
 		full.Store(false)
-		virtual.Eventually(t, "there is room again", func() bool { return n.Room() == nil })
+		virtual.Eventually(t, "there is room again", func() bool { return n.CheckSpace() == nil })
 	})
 }
 
@@ -106,10 +106,10 @@ func TestFullAmongFull(t *testing.T) {
 		last := others(nodes, leader)[1]
 		roomy.Store(last.cfg.ID)
 		full.Store(true)
-		virtual.Eventually(t, "the one with room leads", func() bool { return last.IsLeader() && last.Room() == nil })
+		virtual.Eventually(t, "the one with room leads", func() bool { return last.IsLeader() && last.CheckSpace() == nil })
 		roomy.Store(dfs.NodeID(""))
-		virtual.Eventually(t, "the leader says that nobody has room", func() bool { return dfs.CodeOf(leaderOf(t, nodes...).Room()) == dfs.NoSpace })
+		virtual.Eventually(t, "the leader says that nobody has room", func() bool { return dfs.CodeOf(leaderOf(t, nodes...).CheckSpace()) == dfs.NoSpace })
 		full.Store(false)
-		virtual.Eventually(t, "there is room again", func() bool { return leaderOf(t, nodes...).Room() == nil })
+		virtual.Eventually(t, "there is room again", func() bool { return leaderOf(t, nodes...).CheckSpace() == nil })
 	})
 }

@@ -90,18 +90,18 @@ func (v View) demandPlanned(c dfs.Planned) (err error) {
 	return err
 }
 
-// Room returns what the quotas at and above a path leave free. They bound whoever may add there, so
+// FreeSpace returns what the quotas at and above a path leave free. They bound whoever may add there, so
 // it needs no right on their directories. Used is zero unless Usage would tell it.
-func (v View) Room(path dfs.Path) (dfs.Room, error) {
+func (v View) FreeSpace(path dfs.Path) (dfs.FreeSpace, error) {
 	if err := v.Demand(dfs.RightRead, path); err != nil && !v.May(dfs.RightAdd, path) && !v.shown(path) {
-		return dfs.Room{}, err
+		return dfs.FreeSpace{}, err
 	}
-	room := v.state.tree.RoomAt(path)
-	room.Used, _, _, _ = v.Usage(path)
-	return room, nil
+	freeSpace := v.state.tree.FreeSpaceAt(path)
+	freeSpace.Used, _, _, _ = v.Usage(path)
+	return freeSpace, nil
 }
 
-// Space is Room as df shows it, as far as the quotas go. The caller must have asked for Room.
+// Space is FreeSpace as df shows it, as far as the quotas go. The caller must have asked for FreeSpace.
 func (v View) Space(path dfs.Path, replication int) dfs.Space {
 	space := v.state.tree.SpaceAt(path, replication)
 	if _, _, _, err := v.Usage(path); err != nil {

@@ -199,7 +199,7 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	if owned != attributes {
 		file.SetAttributes(owned)
 	}
-	return cmp.Or(tx.checkDisplaced(d.Location, file, d.path), tx.tree.CheckRoom(d.Location, file, d.consumed), tx.checkPart(d))
+	return cmp.Or(tx.checkDisplaced(d.Location, file, d.path), tx.tree.CheckSpace(d.Location, file, d.consumed), tx.checkPart(d))
 }
 
 // extends tells whether the content goes behind that of a file, as extents.

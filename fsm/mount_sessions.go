@@ -104,7 +104,7 @@ func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) er
 	dir := cmp.Or(tx.pinnedAt(tx.acting.Key(), old.ID), dfs.Root)
 	for ; ; dir = dir.Parent() { // the root is always there
 		if n, err := tx.tree.Directory(dir); err == nil {
-			return tx.tree.CheckRoom(tx.tree.LocationIn(n.ID, ""), changed, nil)
+			return tx.tree.CheckSpace(tx.tree.LocationIn(n.ID, ""), changed, nil)
 		}
 	}
 }

@@ -352,7 +352,7 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if tx.level >= ReconcileLevel {
 		changed.SetOwnReplication(tx.overridesPolicy(n, c.Replication))
 	}
-	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Location(), &changed, nil)); err != nil {
+	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckSpaceExactly(n.Location(), &changed, nil)); err != nil {
 		return Result{}, err
 	}
 	tx.store.AbandonWeaker(tx.now(), c.Replication)

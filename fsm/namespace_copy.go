@@ -62,7 +62,7 @@ func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Location, err er
 	}
 	at, err = tx.locationFor(source.Inode, c.From, c.To, &c.Placing, false)
 	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
-		err = tx.tree.CheckRoom(at, source.Inode, nil)
+		err = tx.tree.CheckSpace(at, source.Inode, nil)
 	}
 	return source, at, cmp.Or(err, checkVersion(&c.If, source.Inode, c.From))
 }

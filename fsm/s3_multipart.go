@@ -186,7 +186,7 @@ func (tx *transaction) checkPart(d *destination) error {
 	if err := cmp.Or(err, missing); err != nil {
 		return err
 	}
-	return tx.tree.CheckRoomWithin(&slot, func() dfs.Usage {
+	return tx.tree.CheckSpaceWithin(&slot, func() dfs.Usage {
 		sum, _ := tx.tree.Usage(uploads)
 		left := maxUploadsWeighed
 		tx.tree.Children(uploads.ID, "", func(other *tree.Inode) bool {

@@ -147,19 +147,19 @@ func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode)
 // of the buckets above it, and of those that come or go with it.
 func (tx *transaction) queueTree(event string, path dfs.Path, dir *tree.Inode) {
 	if tx.level >= dfs.Level012 && !tx.onlyListeners && tx.buckets.Notifies() {
-		room := tx.queueWithin(maxQueuedAtOnce, event, tx.scopesOf(path.Parent()), path, dir)
-		tx.queueBuckets(room, event, path, dir)
+		freeSpace := tx.queueWithin(maxQueuedAtOnce, event, tx.scopesOf(path.Parent()), path, dir)
+		tx.queueBuckets(freeSpace, event, path, dir)
 	}
 }
 
 // queueBuckets is queueTree for the buckets that come or go.
-func (tx *transaction) queueBuckets(room int64, event string, path dfs.Path, top *tree.Inode) {
+func (tx *transaction) queueBuckets(freeSpace int64, event string, path dfs.Path, top *tree.Inode) {
 	if inside, _ := tx.tree.Usage(top); inside.Files == 0 {
 		return
 	}
 	for id, b := range tx.buckets.Notifying {
 		if dir, at := tx.findBelow(id, top, path); !at.IsZero() {
-			room = tx.queueWithin(room, event, []access.Scope{{Dir: at, Bucket: b}}, at, dir)
+			freeSpace = tx.queueWithin(freeSpace, event, []access.Scope{{Dir: at, Bucket: b}}, at, dir)
 		}
 	}
 }
@@ -182,20 +182,20 @@ func (tx *transaction) findBelow(id uint64, top *tree.Inode, path dfs.Path) (*tr
 
 // queueWithin queues the events of a tree for the rules of some buckets, and returns what is left of room.
 // If they do not fit, each file counts as dropped.
-func (tx *transaction) queueWithin(room int64, event string, scopes []access.Scope, path dfs.Path, dir *tree.Inode) int64 {
+func (tx *transaction) queueWithin(freeSpace int64, event string, scopes []access.Scope, path dfs.Path, dir *tree.Inode) int64 {
 	webhooks := tx.webhooksBelow(event, scopes, path)
 	inside, _ := tx.tree.Usage(dir)
 	needed := (inside.Files + inside.Directories) * int64(len(webhooks))
-	if needed > room {
+	if needed > freeSpace {
 		for _, name := range webhooks {
 			tx.outbox.Drop(name, uint64(inside.Files))
 		}
-		return room
+		return freeSpace
 	}
 	if needed > 0 {
 		tx.queueBelow(tx.byCaller(Notification{Name: event}), scopes, path, dir)
 	}
-	return room - needed
+	return freeSpace - needed
 }
 
 // queueBelow queues an event like the given one for each file of a tree. Unlike notifyBelow, it looks up no path.

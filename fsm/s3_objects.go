@@ -316,11 +316,11 @@ func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.
 		return nil
 	}
 	at, path, err := tx.tree.Claim(slot)
-	room := at
+	freeSpace := at
 	if !how.TrashAs.IsZero() {
-		room.Old = nil
+		freeSpace.Old = nil
 	}
-	if err := cmp.Or(err, tx.tree.CheckPromotion(room, heir)); err != nil {
+	if err := cmp.Or(err, tx.tree.CheckPromotion(freeSpace, heir)); err != nil {
 		return err
 	}
 	tx.tree.DestroyVersion(n, how)

@@ -114,8 +114,8 @@ func (u User) ExplainMissing(ctx context.Context, path string, missing error) er
 	return missing
 }
 
-// Room returns how many bytes lie in a directory, and how many more fit.
-func (u User) Room(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
-	room, err := u.Client.Room(ctx, dir.String())
-	return room.UsedBytes, min(room.FreeBytes, plenty), err
+// FreeSpace returns how many bytes lie in a directory, and how many more fit.
+func (u User) FreeSpace(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
+	freeSpace, err := u.Client.Room(ctx, dir.String())
+	return freeSpace.UsedBytes, min(freeSpace.FreeBytes, plenty), err
 }

@@ -112,7 +112,7 @@ func (j *judge) unfit(n *NameNode) {
 	switch lack {
 	case fitness.Memory:
 		advice = fmt.Sprintf("On %s, raise %s, and run %s.", p.host, p.setting("memory"), p.systemctl("restart"))
-	case fitness.SnapshotRoom:
+	case fitness.SnapshotSpace:
 		advice = p.freeMetaDir(n)
 	case fitness.Link:
 		advice = fmt.Sprintf("They all run. Check the network and the firewall from %s to %s.", p.host, listed(j.raftAddrs(needs.Unreached(member))))

@@ -94,7 +94,7 @@ func (s *Status) Judge() {
 		j.nameNodes()
 		j.dataNodes()
 		j.gateways()
-		j.room()
+		j.freeSpace()
 		j.silentMounts()
 		j.limits()
 		j.repair()

@@ -111,7 +111,7 @@ func (j *judge) undo() {
 	}
 }
 
-func (j *judge) room() {
+func (j *judge) freeSpace() {
 	defer j.undo() // after what is worse
 	c := &j.Capacity
 	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."

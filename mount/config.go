@@ -68,7 +68,7 @@ type Config struct {
 	prefetched *atomic.Int64 // unless nil, counts the reads of prefetched files
 
 	delegationTime time.Duration
-	roomWait       time.Duration
+	spaceWait      time.Duration
 }
 
 // DefaultSpoolSize is in bytes.

@@ -29,7 +29,7 @@ func newDelegator(fs *fileSystem) *delegation.Delegator {
 	return delegation.New(fs.ctx, grantor{byInode{fs.requests}, requests, fs.c}, holder{fs}, delegation.Config{
 		Log: fs.log, Go: fs.running.Go, Clock: leaseClock(fs.ctx), Outages: &fs.outages,
 		Off: !c.takesDelegations(), Writeback: c.Writeback,
-		AskAfter: c.askAfter, QueueDelay: c.queueDelay, DelegationTime: c.delegationTime, RoomWait: c.roomWait,
+		AskAfter: c.askAfter, QueueDelay: c.queueDelay, DelegationTime: c.delegationTime, SpaceWait: c.spaceWait,
 	})
 }
 

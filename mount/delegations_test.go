@@ -79,7 +79,7 @@ func TestDelegations(t *testing.T) {
 	b.run("hard-links", linksAreNotCovered)
 	b.run("exclusive-create", exclusiveCreateUnderDelegations)
 	b.run("quotas", delegationsRespectQuotas)
-	b.run("room-of-a-queued-unlink", roomOfAQueuedUnlink)
+	b.run("room-of-a-queued-unlink", spaceOfAQueuedUnlink)
 	b.run("ended-delegation", endedDelegation)
 	b.run("replay", replayAfterARevocation)
 	b.run("times", timesStay)
@@ -310,8 +310,8 @@ func delegationsRespectQuotas(b bed, root string) {
 	}
 }
 
-// roomOfAQueuedUnlink commits a write that fits only without a file that was removed since.
-func roomOfAQueuedUnlink(b bed, root string) {
+// spaceOfAQueuedUnlink commits a write that fits only without a file that was removed since.
+func spaceOfAQueuedUnlink(b bed, root string) {
 	b.put(root+"/removed", "full")
 	b.put(root+"/open", "")
 	b.put(root+"/grown", "")

@@ -18,8 +18,8 @@ func (c *Config) SetAskAfter(operations int) { c.askAfter = operations }
 // SetDelegationTime changes how long a delegation is relied on without a renewal.
 func (c *Config) SetDelegationTime(length time.Duration) { c.delegationTime = length }
 
-// SetRoomWait changes how long a queue is kept while the NameNodes are full.
-func (c *Config) SetRoomWait(wait time.Duration) { c.roomWait = wait }
+// SetSpaceWait changes how long a queue is kept while the NameNodes are full.
+func (c *Config) SetSpaceWait(wait time.Duration) { c.spaceWait = wait }
 
 // SetSessionTTL changes how long the session lasts without a renewal.
 func (c *Config) SetSessionTTL(ttl time.Duration) { c.sessionTTL = ttl }

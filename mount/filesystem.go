@@ -137,7 +137,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		Outages: &fs.outages, Nodes: fs.nodes, Cluster: fs.cluster, Session: fs.session, Writeback: config.Writeback,
 		CommitInterval: config.CommitInterval, Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
 	}
-	fs.files.Scratch.KeepCopies(config.roomForCopies())
+	fs.files.Scratch.KeepCopies(config.spaceForCopies())
 	if err := fs.session.meetPredecessors(ctx, &config); err != nil {
 		return nil, err
 	}

@@ -70,7 +70,7 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 			options.Unfinished = true
 			if result, err = fs.cluster.Create(ctx, p, options); err == nil {
 				fs.session.note(token, result.Inode, true)
-				fs.files.NoteRoom(p.Path, result.Room)
+				fs.files.NoteSpace(p.Path, result.FreeSpace)
 			}
 			return err
 		})

@@ -43,7 +43,7 @@ func (b bed) ballast() (fill func()) {
 func fullForAWhile(b bed, root string) {
 	b.put(root+"/removed", "")
 	fill := b.ballast()
-	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetRoomWait(2 * time.Minute) })
+	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetSpaceWait(2 * time.Minute) })
 	top, synced := b.open(h.dir, os.O_RDONLY), make(chan error, 1)
 	h.acquire("", true)
 	must(b.t, os.Remove(h.dir+"/removed"), writeFile(h.dir+"/made", ""))
@@ -61,7 +61,7 @@ func fullForAWhile(b bed, root string) {
 // fullForLong fails the calls that wait for the queue, and keeps that, with the content of closed files.
 func fullForLong(b bed, root string) {
 	fill := b.ballast()
-	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetRoomWait(time.Nanosecond) })
+	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetSpaceWait(time.Nanosecond) })
 	top := b.open(h.dir, os.O_RDONLY)
 	h.acquire("", true)
 	must(b.t, os.Mkdir(h.dir+"/made", 0o755), top.Sync()) // what acquire has queued

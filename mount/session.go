@@ -330,8 +330,8 @@ func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error
 
 // editable is a file that is pinned and may be written, with the room of its directory if that is known.
 type editable struct {
-	File *client.File
-	Room *client.Room
+	File      *client.File
+	FreeSpace *client.Room
 }
 
 // openToEdit opens and pins a file that is in use. Its result has no File unless both have succeeded.
@@ -341,7 +341,7 @@ func (s *session) openToEdit(ctx context.Context, at location) (granted editable
 			return nil
 		}
 		_, held := s.state(at.Inode)
-		granted.File, granted.Room, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
+		granted.File, granted.FreeSpace, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
 		s.note(token, at.Inode, err == nil && !held)
 		return err
 	})

@@ -35,15 +35,15 @@ func fullQuota(b bed, root string) {
 	b.refused("too many bytes", appendFile(dir+"/f", random(1<<20)), syscall.EDQUOT)
 	b.refused("too many files", writeFile(dir+"/h", ""), syscall.EDQUOT)
 	b.shows(dir+"/f", "old")
-	var room syscall.Statfs_t
-	if must(b.t, syscall.Statfs(dir, &room)); room.Blocks*uint64(room.Bsize) != 1<<20 || room.Bavail != room.Blocks-1 || room.Files != 2 || room.Ffree != 0 {
-		b.t.Errorf("statfs says %+v", room)
+	var freeSpace syscall.Statfs_t
+	if must(b.t, syscall.Statfs(dir, &freeSpace)); freeSpace.Blocks*uint64(freeSpace.Bsize) != 1<<20 || freeSpace.Bavail != freeSpace.Blocks-1 || freeSpace.Files != 2 || freeSpace.Ffree != 0 {
+		b.t.Errorf("statfs says %+v", freeSpace)
 	}
 	var below syscall.Statfs_t
 	must(b.t, os.Mkdir(dir+"/sub", 0o755))
 	must(b.t, syscall.Statfs(b.mount(root+"/sub"), &below))
-	if below.Bavail != room.Bavail || below.Ffree != 0 {
-		b.t.Errorf("a mount below the quota says %+v; want %d blocks and no file free", below, room.Bavail)
+	if below.Bavail != freeSpace.Bavail || below.Ffree != 0 {
+		b.t.Errorf("a mount below the quota says %+v; want %d blocks and no file free", below, freeSpace.Bavail)
 	}
 }
 

@@ -86,8 +86,8 @@ func stateDirs(uid int) []string {
 	return []string{own, fmt.Sprint("/var/tmp/dfs-saved-", uid)}
 }
 
-// roomForCopies returns how much of the spool's disk the copies of chunks may take, with which those can be saved without the cluster.
-func (c *Config) roomForCopies() int64 {
+// spaceForCopies returns how much of the spool's disk the copies of chunks may take, with which those can be saved without the cluster.
+func (c *Config) spaceForCopies() int64 {
 	const share = 4
 	var disk unix.Statfs_t
 	if c.ReadOnly || unix.Statfs(c.SpoolDir, &disk) != nil {

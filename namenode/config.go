@@ -120,7 +120,7 @@ type Config struct {
 	Network network.Network
 
 	// For tests.
-	room         func() error                              // default: what the group says
+	checkSpace   func() error                              // default: what the group says
 	foundingTime time.Duration                             // default: 10 minutes
 	maxLevel     uint64                                    // that it tells the other members; 0 for fsm.MaxLevel
 	carry        func(http.RoundTripper) http.RoundTripper // wraps what dials others

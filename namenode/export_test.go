@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
-// SetRoom changes who says whether there is room for more log.
-func (c *Config) SetRoom(room func() error) { c.room = room }
+// SetSpace changes who says whether there is room for more log.
+func (c *Config) SetSpace(checkSpace func() error) { c.checkSpace = checkSpace }
 
 // RaiseLevel raises the level of the state as far as it goes.
 func (n *NameNode) RaiseLevel(ctx context.Context) error {

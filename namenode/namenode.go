@@ -195,7 +195,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	n.member.Raft = &raftGroup{Group: n.group, seconds: n.metrics.commits, room: n.config.room}
+	n.member.Raft = &raftGroup{Group: n.group, seconds: n.metrics.commits, checkSpace: n.config.checkSpace}
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
@@ -299,8 +299,8 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 // raftGroup is the Raft group, with a metric of how long its entries take.
 type raftGroup struct {
 	*cluster.Group
-	seconds prometheus.Histogram
-	room    func() error // Config.room
+	seconds    prometheus.Histogram
+	checkSpace func() error // Config.checkSpace
 }
 
 // Apply is part of member.Raft.
@@ -313,12 +313,12 @@ func (g *raftGroup) Apply(ctx context.Context, entry []byte) (any, error) {
 	return response, err
 }
 
-// Room is part of member.Raft.
-func (g *raftGroup) Room() error {
-	if g.room != nil {
-		return g.room()
+// CheckSpace is part of member.Raft.
+func (g *raftGroup) CheckSpace() error {
+	if g.checkSpace != nil {
+		return g.checkSpace()
 	}
-	return g.Group.Room()
+	return g.Group.CheckSpace()
 }
 
 // learnCluster is called by the state machine when it first sees the ID, and

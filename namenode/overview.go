@@ -21,7 +21,7 @@ func (n *NameNode) vitals() health.NameNode {
 	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.member.AppliedIndex()
 	v.Conflict = n.group.Preserved()
 	disk := n.group.Disk()
-	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.member.Raft.Room() != nil, disk.Unsaved, disk.SnapshotOverdue
+	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.member.Raft.CheckSpace() != nil, disk.Unsaved, disk.SnapshotOverdue
 	v.FsyncMedian, v.FsyncLongest = disk.SyncMedian.Seconds(), disk.SyncLongest.Seconds()
 	v.Fitness = (*health.Fitness)(n.group.Facts())
 	v.Steps = n.progress.steps()

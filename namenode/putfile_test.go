@@ -157,7 +157,7 @@ func TestFullLeaderHandsNothingOut(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		var full atomic.Bool
 		n := single(t, func(config *namenode.Config) {
-			config.SetRoom(func() error {
+			config.SetSpace(func() error {
 				if full.Load() {
 					return dfs.Errorf(dfs.NoSpace, "the disk is full")
 				}

@@ -10,9 +10,9 @@ import (
 // UsableRoom is how many bytes of files still fit on the DataNodes that Client.Nodes returns, with
 // three replicas. Client.Status says more, and costs more.
 func UsableRoom(nodes []Node) int64 {
-	rooms := make([]health.DataNode, len(nodes))
+	spaces := make([]health.DataNode, len(nodes))
 	for i, n := range nodes {
-		rooms[i] = health.DataNode{State: n.State, Writable: n.Writable, Reason: n.Reason, Free: n.Free - n.SharedFree}
+		spaces[i] = health.DataNode{State: n.State, Writable: n.Writable, Reason: n.Reason, Free: n.Free - n.SharedFree}
 	}
-	return health.CapacityOf(rooms, dfs.DefaultReplication, nil, time.Time{}).UsableFree
+	return health.CapacityOf(spaces, dfs.DefaultReplication, nil, time.Time{}).UsableFree
 }

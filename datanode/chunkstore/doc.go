@@ -23,7 +23,7 @@
 // (manage.go); one that is removed is drained first (drain.go, move.go, shed.go). One that is out of service is
 // taken back when its disk returns (reattach.go). Of two copies of a chunk, one is deleted (spares.go).
 // Chunks move from fuller disks to emptier ones (balance.go). Two shards of one stripe stay on different disks
-// (pairs.go, pairsweep.go, pairroom.go).
+// (pairs.go, pairsweep.go, pairspace.go).
 //
 // # A data directory
 //

@@ -119,7 +119,7 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 // moveOrShed moves the next chunks of a pass. If there is no room, it discards them, if that is allowed.
 func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error {
 	before := s.tally(v.Index).Count
-	err := s.checkRoomFor(v)
+	err := s.checkSpaceFor(v)
 	var stripes response
 	if err == nil {
 		stripes, err = s.askLeader(ctx, infosOf(chunks))
@@ -128,7 +128,7 @@ func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error
 		v.drain.after = chunks[len(chunks)-1].id
 		err = s.moveOff(v, chunks, stripes)
 	}
-	if v.drain.peers != nil && isNoRoom(err) {
+	if v.drain.peers != nil && isNoSpace(err) {
 		err = s.shed(ctx, v, chunks)
 	}
 	if s.staysOnItsDisk(v) && v.Steady() == nil {

@@ -376,14 +376,14 @@ func TestProbeAsksForWhatWasRefused(t *testing.T) {
 func TestAFullDiskIsPassedOver(t *testing.T) {
 	s := openTrash(t, nil, twoDirs(t)...)
 	full := s.volumes()[0]
-	room := int64(0)
-	full.Ask = func(string) (disk.Figures, error) { return disk.Figures{Capacity: 1, Available: room}, nil }
+	freeSpace := int64(0)
+	full.Ask = func(string) (disk.Figures, error) { return disk.Figures{Capacity: 1, Available: freeSpace}, nil }
 	for id := range dfs.ChunkID(20) {
-		room = 1 << 60 // and so it comes first
+		freeSpace = 1 << 60 // and so it comes first
 		if err := full.Measure(); err != nil {
 			t.Fatal(err)
 		}
-		room = 0
+		freeSpace = 0
 		mustPutBytes(t, s, id+1, 10)
 	}
 	if got := s.Volumes()[1].Chunks; got != 20 {

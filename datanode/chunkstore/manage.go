@@ -174,10 +174,10 @@ func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, pee
 	case !v.Serves():
 		return s.abandon(ctx, v)
 	}
-	if err := s.checkRoomFor(v); err != nil && (peers == nil || !isNoRoom(err)) {
+	if err := s.checkSpaceFor(v); err != nil && (peers == nil || !isNoSpace(err)) {
 		return err
 	}
-	if err := s.checkRoomForPairs(ctx, v); err != nil {
+	if err := s.checkSpaceForPairs(ctx, v); err != nil {
 		return err
 	}
 	if err := s.config.Registry.Drain(ctx, dir); err != nil {
@@ -217,9 +217,9 @@ func (s *Store) retire(v *volume) <-chan struct{} {
 // makeRoom is the advice for a drain that lacks room. A DataNode cannot tell garbage from other chunks.
 const makeRoom = "if `dfs df` shows deleted data that is held back, run `dfs admin release-garbage` and wait until the space returns; otherwise add a disk"
 
-// checkRoomFor refuses a drain that could not end, or would leave no room for new chunks.
-func (s *Store) checkRoomFor(leaving *volume) error {
-	room, err := s.roomBeside(leaving)
+// checkSpaceFor refuses a drain that could not end, or would leave no room for new chunks.
+func (s *Store) checkSpaceFor(leaving *volume) error {
+	freeSpace, err := s.spaceBeside(leaving)
 	if err != nil || s.staysOnItsDisk(leaving) {
 		return err
 	}
@@ -227,15 +227,15 @@ func (s *Store) checkRoomFor(leaving *volume) error {
 	for _, v := range s.leavingTheirDisks(leaving) {
 		needed += s.tally(v.Index).Used
 	}
-	if room < needed {
-		return noRoomError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; %s, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
-			health.Size(needed), health.Size(room), makeRoom)}
+	if freeSpace < needed {
+		return noSpaceError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; %s, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
+			health.Size(needed), health.Size(freeSpace), makeRoom)}
 	}
 	return nil
 }
 
-// roomBeside returns how many bytes a drain may put into the directories that stay.
-func (s *Store) roomBeside(leaving *volume) (int64, error) {
+// spaceBeside returns how many bytes a drain may put into the directories that stay.
+func (s *Store) spaceBeside(leaving *volume) (int64, error) {
 	var others []*disk.Disk
 	for _, v := range s.listed() {
 		if v != leaving && !v.Draining() && v.Steady() == nil && v.Within(disk.HangTimeout, "measure the free space", v.Measure) == nil {
@@ -264,13 +264,13 @@ func (set *volumeSet) staysOnItsDisk(leaving *volume) bool {
 	})
 }
 
-// noRoomError says that the chunks of a directory do not fit on the others.
-type noRoomError struct{ error }
+// noSpaceError says that the chunks of a directory do not fit on the others.
+type noSpaceError struct{ error }
 
-func (e noRoomError) Unwrap() error { return e.error }
+func (e noSpaceError) Unwrap() error { return e.error }
 
-func isNoRoom(err error) bool {
-	return errors.As(err, new(noRoomError)) || dfs.CodeOf(err) == dfs.NoSpace
+func isNoSpace(err error) bool {
+	return errors.As(err, new(noSpaceError)) || dfs.CodeOf(err) == dfs.NoSpace
 }
 
 // Dir tells how a directory is doing, or that it has been removed. It probes a directory that is in

@@ -134,9 +134,9 @@ func TestSlots(t *testing.T) {
 		}
 	}
 	for name, test := range map[string]struct {
-		change func(*managed, map[string]*atomic.Int64)
-		slots  int
-		room   int64
+		change    func(*managed, map[string]*atomic.Int64)
+		slots     int
+		freeSpace int64
 	}{
 		"two disks":                 {func(*managed, map[string]*atomic.Int64) {}, 2, 200},
 		"one is fuller":             {func(_ *managed, foreign map[string]*atomic.Int64) { foreign["a"].Store(70) }, 2, 60},
@@ -155,14 +155,14 @@ func TestSlots(t *testing.T) {
 				m, foreign := withPairs(t, 0, "a", "b")
 				test.change(m, foreign)
 				m.Probe()
-				if report := m.PairReport(); report.Slots != test.slots || (report.PairRoom+unit/2)/unit != test.room {
-					t.Errorf("%+v; want %d slots, and room for %d chunks", report, test.slots, test.room)
+				if report := m.PairReport(); report.Slots != test.slots || (report.PairSpace+unit/2)/unit != test.freeSpace {
+					t.Errorf("%+v; want %d slots, and room for %d chunks", report, test.slots, test.freeSpace)
 				}
 			})
 		})
 	}
 	t.Run("one file system", func(t *testing.T) {
-		if report := newManaged(t, "a", "b").PairReport(); report.Slots != 1 || report.PairRoom != 0 {
+		if report := newManaged(t, "a", "b").PairReport(); report.Slots != 1 || report.PairSpace != 0 {
 			t.Errorf("%+v", report)
 		}
 	})
@@ -180,7 +180,7 @@ func TestAddingADiskTakesNoRoomFromPairs(t *testing.T) {
 				m.must(m.AddDir(t.Context(), m.path(name), []disk.Kind{disk.SSD, disk.HDD}[hardDisks>>i&1]))
 				m.Probe()
 				report := m.PairReport()
-				if report.Slots < before.Slots || report.PairRoom < before.PairRoom || i >= 2 && report.Slots < 2 {
+				if report.Slots < before.Slots || report.PairSpace < before.PairSpace || i >= 2 && report.Slots < 2 {
 					t.Errorf("hard disks %04b: %+v before %s is added, and then %+v", hardDisks, before, name, report)
 				}
 				before = report

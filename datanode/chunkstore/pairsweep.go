@@ -202,9 +202,9 @@ func (s *Store) BeginReport() (complete func()) {
 // that it covers their chunks.
 func (s *Store) PairReport() protocol.PairReport {
 	free := freeByDevice(s.slotVolumes(nil))
-	report := protocol.PairReport{Slots: min(max(len(free), 1), dfs.MaxShardsPerNode), PairRoom: capacity.PairRoom(slices.Collect(maps.Values(free)))}
+	report := protocol.PairReport{Slots: min(max(len(free), 1), dfs.MaxShardsPerNode), PairSpace: capacity.PairSpace(slices.Collect(maps.Values(free)))}
 	for _, v := range s.leavingTheirDisks(nil) {
-		report.PairRoom = max(0, report.PairRoom-s.tally(v.Index).Used)
+		report.PairSpace = max(0, report.PairSpace-s.tally(v.Index).Used)
 	}
 	if !s.partners.enabled.Load() {
 		return report

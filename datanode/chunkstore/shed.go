@@ -36,10 +36,10 @@ func (d *shedState) endPass(left int64) {
 // shed gives up those of the chunks that are still on a volume, if that lets its drain end.
 func (s *Store) shed(ctx context.Context, v *volume, chunks []found) error {
 	if !v.drain.shedding {
-		if err := s.checkRoomForLastCopies(ctx, v); err != nil {
+		if err := s.checkSpaceForLastCopies(ctx, v); err != nil {
 			return err
 		}
-		if err := s.checkRoomForPairs(ctx, v); err != nil {
+		if err := s.checkSpaceForPairs(ctx, v); err != nil {
 			return err
 		}
 		v.drain.shedding = true
@@ -55,18 +55,18 @@ func (s *Store) shed(ctx context.Context, v *volume, chunks []found) error {
 	return nil
 }
 
-// checkRoomForLastCopies fails if the chunks that cannot be given up do not fit on the other disks.
-func (s *Store) checkRoomForLastCopies(ctx context.Context, leaving *volume) error {
-	room, err := s.roomBeside(leaving)
+// checkSpaceForLastCopies fails if the chunks that cannot be given up do not fit on the other disks.
+func (s *Store) checkSpaceForLastCopies(ctx context.Context, leaving *volume) error {
+	freeSpace, err := s.spaceBeside(leaving)
 	if err != nil {
 		return err
 	}
 	var needed int64
 	for _, v := range s.leavingTheirDisks(leaving) {
-		needed += s.bytesToKeep(ctx, v, room-needed)
+		needed += s.bytesToKeep(ctx, v, freeSpace-needed)
 	}
-	if needed > room {
-		return dfs.Errorf(dfs.Conflict, "no other server confirms a copy of at least %s of chunks, and only %s fit on the other disks, so no replica is given up; %s", health.Size(needed), health.Size(room), makeRoom)
+	if needed > freeSpace {
+		return dfs.Errorf(dfs.Conflict, "no other server confirms a copy of at least %s of chunks, and only %s fit on the other disks, so no replica is given up; %s", health.Size(needed), health.Size(freeSpace), makeRoom)
 	}
 	return nil
 }

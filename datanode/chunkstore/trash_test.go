@@ -130,7 +130,7 @@ func TestTrashCountsAsFreeAndMakesRoom(t *testing.T) {
 	}, t.TempDir())
 	v := s.volumes()[0]
 	const size = 10_000
-	room := 4 * chunkfile.SizeOf(size)
+	freeSpace := 4 * chunkfile.SizeOf(size)
 	v.Ask = func(string) (disk.Figures, error) { // a disk of that size
 		var used int64
 		for _, dir := range []string{v.TrashDir(), v.files.TempDir(), v.files.ShardOf(1), v.files.ShardOf(2), v.files.ShardOf(3), v.files.ShardOf(4), v.files.ShardOf(5), v.files.ShardOf(6)} {
@@ -140,7 +140,7 @@ func TestTrashCountsAsFreeAndMakesRoom(t *testing.T) {
 			}
 			used += int64(len(entries)) * chunkfile.SizeOf(size)
 		}
-		return disk.Figures{Capacity: 1 << 30, Available: room - used + testReserve}, nil
+		return disk.Figures{Capacity: 1 << 30, Available: freeSpace - used + testReserve}, nil
 	}
 	free := func(want int64) {
 		t.Helper()

@@ -91,7 +91,7 @@ func (k *Keys) Add(key Key) error {
 	switch {
 	case k.Get(key.ID) != nil || key.ID == dfs.Anonymous:
 		return dfs.Errorf(dfs.Exists, "there is a key %s: choose another name, or give it a new secret with 'dfs admin key renew %s'", key.ID, key.ID)
-	case !k.hasRoomFor(&key), key.Maker != "" && len(k.madeBy(key.Maker)) >= maxMade:
+	case !k.hasCapacityFor(&key), key.Maker != "" && len(k.madeBy(key.Maker)) >= maxMade:
 		return dfs.TableFull("a cluster has at most %d keys, and one key can make %d: remove some", maxKeys, maxMade)
 	}
 	given := key.Grants

@@ -264,7 +264,7 @@ func (p *Profile) describe(user *dfs.FederatedUser) {
 func (k *Keys) LogIn(key Key, t *Temporary) (err error) {
 	old := k.Get(key.ID)
 	switch {
-	case old != nil || k.hasRoomFor(&key):
+	case old != nil || k.hasCapacityFor(&key):
 	case key.isWorkload():
 		return dfs.Errorf(dfs.OverQuota, "a cluster has at most %d workloads that have a credential or own something; "+
 			"wait until credentials have expired, or ask an operator to remove some of those that 'dfs admin key ls' lists", maxWorkloads)

@@ -68,8 +68,8 @@ func (k *Keys) countWorkloads() (count int) {
 	return count
 }
 
-// hasRoomFor tells whether a new key fits. One kind may be above its limit, after a provider has changed its kind.
-func (k *Keys) hasRoomFor(key *Key) bool {
+// hasCapacityFor tells whether a new key fits. One kind may be above its limit, after a provider has changed its kind.
+func (k *Keys) hasCapacityFor(key *Key) bool {
 	all := k.byID.Len()
 	switch {
 	case all < min(maxKeys, maxWorkloads):

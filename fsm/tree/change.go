@@ -157,11 +157,11 @@ func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Location, how Supersessi
 			return err
 		}
 	}
-	room := at
+	freeSpace := at
 	if !how.TrashAs.IsZero() && !t.accounts.freesTrash {
-		room.Old = nil // it frees nothing: the trash counts toward every quota above the place
+		freeSpace.Old = nil // it frees nothing: the trash counts toward every quota above the place
 	}
-	if err := cmp.Or(t.CheckDeparture(n, from), t.CheckRoom(room, n, n)); err != nil {
+	if err := cmp.Or(t.CheckDeparture(n, from), t.CheckSpace(freeSpace, n, n)); err != nil {
 		return err
 	}
 	if err := t.checkExtent(n, from, to); err != nil {

@@ -38,7 +38,7 @@ func (t *Tree) checkExchange(n, other *Inode, path dfs.Path) error {
 	if versioned, _ := t.bucketOver(n.Parent); versioned != nil {
 		return dfs.Errorf(dfs.CrossDevice, "%s is in a versioned bucket, where names cannot be exchanged; rename them one by one", path)
 	}
-	return cmp.Or(t.CheckDeparture(n, path), t.CheckRoom(other.Location(), n, n))
+	return cmp.Or(t.CheckDeparture(n, path), t.CheckSpace(other.Location(), n, n))
 }
 
 // insertAs gives n the name that old had. A file also takes over the S3 key of that name.

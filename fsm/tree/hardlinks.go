@@ -101,7 +101,7 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 // deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
 func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	if file.Parent == Unlinked || file.Parent == Discarded { // there, from the trash, until Purge sees its pin
-		err := t.CheckRoom(at, file, file)
+		err := t.CheckSpace(at, file, file)
 		if err == nil {
 			t.Supersede(at, file, Supersession{Now: now})
 		}
@@ -111,7 +111,7 @@ func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	if names > dfs.MaxLinks {
 		return dfs.Errorf(dfs.TooLarge, "a file can have %d names, those in the trash included; copy it instead", dfs.MaxLinks)
 	}
-	if err := cmp.Or(t.checkLink(file, at), checkLinkedChunks(names, file), t.CheckRoom(at, file, nil)); err != nil {
+	if err := cmp.Or(t.checkLink(file, at), checkLinkedChunks(names, file), t.CheckSpace(at, file, nil)); err != nil {
 		return err
 	}
 	if !file.Linked() {

@@ -84,11 +84,11 @@ func TestAccountsChargeTheTrashToQuotas(t *testing.T) {
 	trash.add(item)
 	deleted, file := &Inode{Parent: Trash, Name: "1", Size: 60}, &Inode{Size: 60}
 	a.add(live, &trash, deleted)
-	if err := a.checkRoom(live, &trash, Location{deepest: dirB}, file, nil); dfs.CodeOf(err) != dfs.OverQuota {
+	if err := a.checkSpace(live, &trash, Location{deepest: dirB}, file, nil); dfs.CodeOf(err) != dfs.OverQuota {
 		t.Errorf("beside the trash: %v; want over_quota", err)
 	}
 	a.remove(live, &trash, deleted)
-	if err := a.checkRoom(live, &trash, Location{deepest: dirB}, file, nil); err != nil {
+	if err := a.checkSpace(live, &trash, Location{deepest: dirB}, file, nil); err != nil {
 		t.Errorf("with an empty trash: %v", err)
 	}
 }

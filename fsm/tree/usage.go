@@ -246,7 +246,7 @@ func (a *accounts) addShares(live *index, trash *trashBin, sums map[uint64]dfs.U
 	})
 }
 
-func (a *accounts) checkRoom(live *index, trash *trashBin, at Location, n, freed *Inode) (rejection error) {
+func (a *accounts) checkSpace(live *index, trash *trashBin, at Location, n, freed *Inode) (rejection error) {
 	if a.quotas.Len() > 0 {
 		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) {
 			rejection = cmp.Or(rejection, a.checkQuota(live, trash, dir, growth))
@@ -405,19 +405,19 @@ func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
 	return t.accounts.setQuota(dir.ID, path, q)
 }
 
-// CheckRoom tells whether all quotas hold when n takes a place, and both what stands there and
+// CheckSpace tells whether all quotas hold when n takes a place, and both what stands there and
 // freed, which may be nil, go. Errors: dfs.OverQuota.
-func (t *Tree) CheckRoom(at Location, n, freed *Inode) error {
+func (t *Tree) CheckSpace(at Location, n, freed *Inode) error {
 	if t.accounts.quotas.Len() > 0 && t.keeps(at.Old) {
 		at.Old = nil
 	}
 	if t.accounts.quotas.Len() > 0 && t.keeps(freed) {
 		freed = nil
 	}
-	return t.CheckRoomExactly(at, n, freed)
+	return t.CheckSpaceExactly(at, n, freed)
 }
 
-// PlanGrowth is CheckRoom for a change that is not made, at a path that need not be possible yet. It adds
+// PlanGrowth is CheckSpace for a change that is not made, at a path that need not be possible yet. It adds
 // the growth to pending, which has that of earlier ones. Discards says that a file at the path goes for good.
 func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (rejection error) {
 	at := Location{deepest: Root}
@@ -443,13 +443,13 @@ func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.
 	return rejection
 }
 
-// RoomAt returns what the quotas on the way to a path leave free.
-func (t *Tree) RoomAt(path dfs.Path) dfs.Room {
-	room := dfs.Unbounded()
+// FreeSpaceAt returns what the quotas on the way to a path leave free.
+func (t *Tree) FreeSpaceAt(path dfs.Path) dfs.FreeSpace {
+	freeSpace := dfs.Unbounded()
 	for _, dir := range append(t.directoriesOn(path), Root) {
-		room.Limit(t.accounts.quotaOf(dir), t.accounts.used(dir))
+		freeSpace.Limit(t.accounts.quotaOf(dir), t.accounts.used(dir))
 	}
-	return room
+	return freeSpace
 }
 
 // SpaceAt returns what lies at a path without its holes, and what the quotas on the way leave free
@@ -468,12 +468,12 @@ func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
 	return space
 }
 
-// CheckRoomExactly is CheckRoom for a change that leaves no noncurrent version behind.
-func (t *Tree) CheckRoomExactly(at Location, n, freed *Inode) error {
+// CheckSpaceExactly is CheckSpace for a change that leaves no noncurrent version behind.
+func (t *Tree) CheckSpaceExactly(at Location, n, freed *Inode) error {
 	if at.Old != nil && at.Old.Linked() && at.Old.ID == n.ID { // it changes under all its names
 		return t.CheckChange(at.Old, n)
 	}
-	return t.accounts.checkRoom(&t.index, &t.trash, at, n, freed)
+	return t.accounts.checkSpace(&t.index, &t.trash, at, n, freed)
 }
 
 // Recount computes all totals from the inodes of a valid tree.

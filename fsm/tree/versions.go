@@ -148,7 +148,7 @@ func amends(old, changed *Inode) bool {
 // CheckRewrite is CheckChange for new content, which may leave the old behind as a version.
 func (t *Tree) CheckRewrite(old, changed *Inode) error {
 	if t.accounts.quotas.Len() > 0 && t.keeps(old) && !amends(old, changed) {
-		return t.CheckRoom(old.Location(), changed, nil)
+		return t.CheckSpace(old.Location(), changed, nil)
 	}
 	return t.CheckChange(old, changed)
 }
@@ -231,9 +231,9 @@ func (t *Tree) quotasWithin(top, dir uint64) (bounded []uint64) {
 	return bounded
 }
 
-// CheckRoomWithin tells whether the quotas between the top of a slot and its key allow a growth.
+// CheckSpaceWithin tells whether the quotas between the top of a slot and its key allow a growth.
 // The growth is only asked for when there are any.
-func (t *Tree) CheckRoomWithin(s *Slot, growth func() dfs.Usage) error {
+func (t *Tree) CheckSpaceWithin(s *Slot, growth func() dfs.Usage) error {
 	for _, dir := range t.quotasWithin(s.Top, s.deepest) {
 		if unit, limit, needed := t.accounts.quotaOf(dir).Exceeded(t.accounts.used(dir), growth()); unit != "" {
 			path, _ := t.PathOf(dir)
@@ -324,7 +324,7 @@ func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
 func (t *Tree) CheckPromotion(at Location, n *Inode) error {
 	current := *n
 	current.Parent = 0
-	return t.CheckRoomExactly(at, &current, n)
+	return t.CheckSpaceExactly(at, &current, n)
 }
 
 // Promote makes a noncurrent version the current one, at the place that was claimed for its key.

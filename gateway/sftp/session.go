@@ -486,7 +486,7 @@ func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 		if err != nil {
 			return nil, err
 		}
-		used, free, err := s.user.Room(ctx, full)
+		used, free, err := s.user.FreeSpace(ctx, full)
 		left := uint64(free / blockSize)
 		return &sftp.StatVFS{Bsize: blockSize, Frsize: blockSize, Blocks: uint64(used/blockSize) + left, Bfree: left, Bavail: left, Namemax: dfs.MaxNameLength}, err
 	})

@@ -413,8 +413,8 @@ func TestTheWriteThatPassesAQuotaIsRefused(t *testing.T) {
 		s.put(c, "/few/one", nil)
 		refused(second(c.Create("/few/two")))
 		refused(c.Truncate("/few/one", 8193))
-		if room, err := c.StatVFS("/few"); err != nil || room.FreeSpace() != 8192 {
-			t.Fatal(room, err)
+		if freeSpace, err := c.StatVFS("/few"); err != nil || freeSpace.FreeSpace() != 8192 {
+			t.Fatal(freeSpace, err)
 		}
 	})
 }

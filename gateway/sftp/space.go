@@ -84,12 +84,12 @@ func (f *file) check(preflight *client.Preflight, amount client.Amount, unsent i
 	if err != nil && !errors.Is(err, client.ErrForbidden) { // the open has checked the rights, which differ for an edit
 		return err
 	}
-	room, err := f.s.user.Client.Room(f.ctx, path.Dir(f.path))
+	freeSpace, err := f.s.user.Client.Room(f.ctx, path.Dir(f.path))
 	if err != nil || unsent == 0 {
 		return err
 	}
-	free := max(room.ClusterBytes, room.FreeBytes)              // the second knows the storage policy, but also the quotas
-	if room.Full || free > 0 && free < min(unsent, maxUnsent) { // 0 may also mean DataNodes that are away, for which a commit waits
+	free := max(freeSpace.ClusterBytes, freeSpace.FreeBytes)         // the second knows the storage policy, but also the quotas
+	if freeSpace.Full || free > 0 && free < min(unsent, maxUnsent) { // 0 may also mean DataNodes that are away, for which a commit waits
 		return dfs.Errorf(dfs.NoSpace, "the DataNodes have no space for %s; delete something, or add disks", f.name)
 	}
 	return nil

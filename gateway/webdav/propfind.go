@@ -140,7 +140,7 @@ func (q *query) fetchQuota() error {
 	if !q.entry.IsDir() || !q.asks(quotaUsed) && !q.asks(quotaFree) {
 		return nil
 	}
-	used, free, err := q.user.Room(q.Context, q.path)
+	used, free, err := q.user.FreeSpace(q.Context, q.path)
 	if errors.Is(err, client.ErrInvalid) { // a snapshot has no totals
 		return nil
 	}

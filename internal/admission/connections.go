@@ -197,8 +197,8 @@ func (c *Connections) limit() int {
 	return c.most
 }
 
-// room makes room for one more, and tells whether there is any.
-func (c *Connections) room() bool {
+// makeRoom makes room for one more, and tells whether there is any.
+func (c *Connections) makeRoom() bool {
 	limit := c.limit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -254,7 +254,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 			return nil, err // the server comes again after a while
 		case err != nil:
 			return nil, err
-		case l.connections.room():
+		case l.connections.makeRoom():
 			BoundUnsent(conn)
 			return conn, nil
 		}

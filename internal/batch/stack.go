@@ -18,7 +18,7 @@ func reserve(index int) byte {
 	if index < 0 {
 		return 0
 	}
-	var room [stackFrame]byte
-	room[index] = 1
-	return room[index/2]
+	var freeSpace [stackFrame]byte
+	freeSpace[index] = 1
+	return freeSpace[index/2]
 }

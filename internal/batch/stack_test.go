@@ -7,11 +7,11 @@ import (
 
 //go:noinline
 func descend(levels int) byte {
-	var room [512]byte
-	if room[levels] = 1; levels > 0 {
-		room[0] = descend(levels - 1)
+	var freeSpace [512]byte
+	if freeSpace[levels] = 1; levels > 0 {
+		freeSpace[0] = descend(levels - 1)
 	}
-	return room[levels/2]
+	return freeSpace[levels/2]
 }
 
 // A compiler that drops the unused frame would undo GrowStack without a word.

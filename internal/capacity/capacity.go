@@ -22,7 +22,7 @@ type Node struct {
 	Free          int64 // its share of a file system that others use too
 	Garbage       int64 // bytes that count as free
 	Slots         int   // 2 if it can keep pairs
-	PairRoom      int64 // of Free: see PairRoom
+	PairSpace     int64 // of Free: see PairSpace
 }
 
 // Offered returns the DataNodes that take chunks, or would if they had space. Each offers whole
@@ -73,15 +73,15 @@ func (r Racks) Fits(data, parity, perRack int) Fit {
 	return fit
 }
 
-// codingRoom is what coding needs on each DataNode of a stripe to work in: a chunk is written as
+// codingSpace is what coding needs on each DataNode of a stripe to work in: a chunk is written as
 // replicas first, and those stay until its stripe is complete.
-const codingRoom = 2 * wholeChunk
+const codingSpace = 2 * wholeChunk
 
 // Writable is Fits for files that are yet to be written.
 func (r Racks) Writable(data, parity, perRack int) Fit {
 	all := max(1, r.Width(NoLimit))
 	working := min(all, 2*(data+parity)) // one stripe is encoded while the next fills
-	share := codingRoom * int64(working) / int64(all)
+	share := codingSpace * int64(working) / int64(all)
 	forStripes := make(Racks)
 	for rack, nodes := range r {
 		for _, bytes := range nodes {
@@ -133,15 +133,15 @@ func (r Racks) heightOnAnyRack(width int) int64 {
 func (r Racks) heightWithin(bound int64, width, perRack int) int64 {
 	low, high := 0.0, float64(min(bound, 1<<62))
 	for range 48 {
-		h, room := (low+high)/2, 0.0
+		h, freeSpace := (low+high)/2, 0.0
 		for _, nodes := range r {
 			shards := 0.0
 			for _, bytes := range nodes {
 				shards += min(float64(bytes)/max(h, 1), 1)
 			}
-			room += min(shards, float64(perRack))
+			freeSpace += min(shards, float64(perRack))
 		}
-		if room >= float64(width) {
+		if freeSpace >= float64(width) {
 			low = h
 		} else {
 			high = h

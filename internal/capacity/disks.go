@@ -20,9 +20,9 @@ func Remainders(free []int64) (bytes int64) {
 	return bytes
 }
 
-// PairRoom returns how many bytes of pairs fit on disks with these free bytes. The two shards of a pair
+// PairSpace returns how many bytes of pairs fit on disks with these free bytes. The two shards of a pair
 // need different disks, so at most half of the bytes go to the emptiest.
-func PairRoom(free []int64) int64 {
+func PairSpace(free []int64) int64 {
 	var all, emptiest int64
 	for _, bytes := range free {
 		all += max(0, bytes)

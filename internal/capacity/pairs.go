@@ -2,8 +2,8 @@ package capacity
 
 // AddSlots takes in a DataNode that can keep two shards of a stripe. It counts as two DataNodes: the
 // second shards get half of its room for pairs, and the first shards all other bytes.
-func (r Racks) AddSlots(rack string, bytes, pairRoom int64) {
-	second := max(0, min(bytes, pairRoom)) / 2
+func (r Racks) AddSlots(rack string, bytes, pairSpace int64) {
+	second := max(0, min(bytes, pairSpace)) / 2
 	r.Add(rack, bytes-second)
 	r.Add(rack, second)
 }
@@ -19,10 +19,10 @@ func WritableInPairs(nodes []Node, data, parity, perRack int) Fit {
 	for _, n := range nodes {
 		for _, bytes := range Offered([]Node{n})[n.Rack] {
 			if n.Slots < 2 {
-				slots.Add(n.Rack, max(0, bytes-codingRoom))
+				slots.Add(n.Rack, max(0, bytes-codingSpace))
 				continue
 			}
-			slots.AddSlots(n.Rack, max(0, bytes-2*codingRoom), wholeChunks(n.PairRoom)+wholeChunks(n.Garbage)-2*codingRoom)
+			slots.AddSlots(n.Rack, max(0, bytes-2*codingSpace), wholeChunks(n.PairSpace)+wholeChunks(n.Garbage)-2*codingSpace)
 		}
 	}
 	for wider := fit.Data + 1; wider <= min(data, slots.Width(perRack)-parity); wider++ {

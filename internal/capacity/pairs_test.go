@@ -7,7 +7,7 @@ func TestPairRoom(t *testing.T) {
 		free []int64
 		want int64
 	}{{nil, 0}, {[]int64{100}, 0}, {[]int64{100, 100}, 200}, {[]int64{100, 10, 0, -5}, 20}, {[]int64{40, 40, 40}, 120}} {
-		if got := PairRoom(test.free); got != test.want {
+		if got := PairSpace(test.free); got != test.want {
 			t.Errorf("%v: %d, not %d", test.free, got, test.want)
 		}
 	}
@@ -15,10 +15,10 @@ func TestPairRoom(t *testing.T) {
 
 func TestWritableInPairs(t *testing.T) {
 	const free = 1 << 40
-	even := Node{State: "up", Writable: true, Free: free, Slots: 2, PairRoom: free}
+	even := Node{State: "up", Writable: true, Free: free, Slots: 2, PairSpace: free}
 	single, uneven := even, even
 	single.Slots = 1
-	uneven.PairRoom = free / 5
+	uneven.PairSpace = free / 5
 	for name, test := range map[string]struct {
 		nodes        []Node
 		data, parity int

@@ -53,8 +53,8 @@ type Growth struct {
 	Size      Usage  `json:"size"`
 }
 
-// Room is how much lies in a directory, and how much more fits.
-type Room struct {
+// FreeSpace is how much lies in a directory, and how much more fits.
+type FreeSpace struct {
 	Used         Usage `json:"used"`
 	QuotaBytes   int64 `json:"quota_bytes"`
 	QuotaFiles   int64 `json:"quota_files"`
@@ -80,13 +80,13 @@ func (q Quota) BytesLeft(used Usage, replication int) int64 {
 	return left
 }
 
-// Unbounded returns the Room of which no bound is known.
-func Unbounded() Room {
-	return Room{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64, ClusterBytes: math.MaxInt64}
+// Unbounded returns the FreeSpace of which no bound is known.
+func Unbounded() FreeSpace {
+	return FreeSpace{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64, ClusterBytes: math.MaxInt64}
 }
 
 // Limit lowers r to what a quota leaves, with the default replication.
-func (r *Room) Limit(q Quota, used Usage) {
+func (r *FreeSpace) Limit(q Quota, used Usage) {
 	r.QuotaBytes = min(r.QuotaBytes, q.BytesLeft(used, DefaultReplication))
 	if q.Files > 0 {
 		r.QuotaFiles = min(r.QuotaFiles, max(0, q.Files-used.Files))

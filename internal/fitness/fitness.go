@@ -37,12 +37,12 @@ type Lack int
 
 // The lacks. Of several, the first one here is named: those that pass by themselves come last.
 const (
-	Nothing      Lack = iota
-	LogRoom           // its disk is full
-	Memory            // as the leader, it would refuse writes that the group has memory for
-	SnapshotRoom      // it could neither receive a snapshot nor write one
-	Progress          // it has not applied what was committed
-	Link              // it does not reach a voter that runs
+	Nothing       Lack = iota
+	LogSpace           // its disk is full
+	Memory             // as the leader, it would refuse writes that the group has memory for
+	SnapshotSpace      // it could neither receive a snapshot nor write one
+	Progress           // it has not applied what was committed
+	Link               // it does not reach a voter that runs
 )
 
 // Include raises the needs by the facts of a member that follows the leader, or is the leader.
@@ -56,9 +56,9 @@ func (n *Needs) Include(f *Facts) {
 	n.SnapshotBytes = max(n.SnapshotBytes, f.SnapshotBytes)
 }
 
-// Room returns how many bytes a member must have free. A snapshot is on the disk twice while it
+// FreeSpace returns how many bytes a member must have free. A snapshot is on the disk twice while it
 // is received or written.
-func (n Needs) Room() int64 { return 2*n.SnapshotBytes + Headroom }
+func (n Needs) FreeSpace() int64 { return 2*n.SnapshotBytes + Headroom }
 
 // Lack is the rule. A namespace that has reached the limit of the group makes no member unfit that has
 // that much memory, so that a full cluster can still replace a voter, and be restarted with more memory.
@@ -66,13 +66,13 @@ func (n Needs) Lack(m Member) Lack {
 	f := m.Facts
 	switch {
 	case m.Full:
-		return LogRoom
+		return LogSpace
 	case f == nil:
 		return Nothing
 	case f.StateLimit > 0 && f.StateLimit <= n.StateBytes && isLess(f.StateLimit, n.StateLimit):
 		return Memory
-	case f.Free > 0 && n.SnapshotBytes > 0 && f.Free < n.Room():
-		return SnapshotRoom
+	case f.Free > 0 && n.SnapshotBytes > 0 && f.Free < n.FreeSpace():
+		return SnapshotSpace
 	case f.Applied < n.Applied:
 		return Progress
 	case len(n.Unreached(m)) > 0:

@@ -22,8 +22,8 @@ type Inodes struct {
 	Replication int `json:"replication,omitempty"`
 	// Conflict is what keeps POST /inodes/lock from succeeding.
 	Conflict *dfs.FileLock `json:"conflict,omitempty"`
-	// Room is that of the directory in which POST /inodes/make has pinned a file.
-	Room *dfs.Room `json:"room,omitempty"`
+	// FreeSpace is that of the directory in which POST /inodes/make has pinned a file.
+	FreeSpace *dfs.FreeSpace `json:"room,omitempty"`
 }
 
 // MakeNodeRequest is the body of POST /inodes/make.
@@ -89,9 +89,9 @@ type KeepOpenRequest struct {
 
 // KeepOpenReply says how many of the files are pinned.
 type KeepOpenReply struct {
-	Pinned int       `json:"pinned"`
-	File   *File     `json:"file,omitempty"` // at Edit, with its first extents
-	Room   *dfs.Room `json:"room,omitempty"` // of its directory, if the caller may know it
+	Pinned    int            `json:"pinned"`
+	File      *File          `json:"file,omitempty"` // at Edit, with its first extents
+	FreeSpace *dfs.FreeSpace `json:"room,omitempty"` // of its directory, if the caller may know it
 	// Revoked are the inodes that the session has lost, with their locks, while it was silent. A response to Edit has none.
 	Revoked []uint64 `json:"revoked,omitempty"`
 	Clock   int64    `json:"clock_ms,omitempty"` // of the cluster, from dfs.Level012 on; see Late. A response to Edit has none

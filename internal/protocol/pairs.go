@@ -9,8 +9,8 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 type PairReport struct {
 	// Slots is 2 if two disks serve large chunks, and else 1.
 	Slots int `json:"slots,omitempty"`
-	// PairRoom is how many bytes of pairs fit; see capacity.PairRoom.
-	PairRoom int64 `json:"pair_room,omitempty"`
+	// PairSpace is how many bytes of pairs fit; see capacity.PairSpace.
+	PairSpace int64 `json:"pair_room,omitempty"`
 	// PairsChecked says that the node has swept all its chunks since it started, since its disks last
 	// changed, and since it heard HeartbeatReply.Pairs. Until then SharedPairs may be too low.
 	PairsChecked bool `json:"pairs_checked,omitempty"`

@@ -208,7 +208,7 @@ func TestMetaDirIsWatched(t *testing.T) {
 				}
 			}
 			frozen := &frozenState{state: machineWith(t, "/d").Freeze(), dir: dir, check: m.Check}
-			sink := &fullSink{room: 1 << 20}
+			sink := &fullSink{freeSpace: 1 << 20}
 			if err := frozen.Persist(sink); dfs.CodeOf(err) != dfs.Internal || !sink.cancelled {
 				t.Errorf("snapshot: %v, cancelled: %v", err, sink.cancelled)
 			}

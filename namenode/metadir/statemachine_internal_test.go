@@ -17,14 +17,14 @@ import (
 
 // fullSink is a raft.SnapshotSink on a disk that is full.
 type fullSink struct {
-	room      int
+	freeSpace int
 	cancelled bool
 }
 
 var errFull = errors.New("no space left")
 
 func (s *fullSink) Write(p []byte) (int, error) {
-	if s.room -= len(p); s.room < 0 {
+	if s.freeSpace -= len(p); s.freeSpace < 0 {
 		return 0, errFull
 	}
 	return len(p), nil
@@ -44,7 +44,7 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	for _, room := range []int{0, 1000, 3000} {
 		dir := t.TempDir()
 		frozen := &frozenState{state: source.Freeze(), dir: dir, check: func() error { return nil }}
-		sink := &fullSink{room: room}
+		sink := &fullSink{freeSpace: room}
 		if err := frozen.Persist(sink); !errors.Is(err, errFull) || !sink.cancelled {
 			t.Fatalf("room for %d bytes: %v; cancelled: %v", room, err, sink.cancelled)
 		}

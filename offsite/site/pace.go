@@ -48,11 +48,11 @@ func (d *Destination) admit(ctx context.Context, size int64, policy dfs.StorageP
 				return err
 			}
 		}
-		room, err := d.Client.Room(ctx, d.top)
+		freeSpace, err := d.Client.Room(ctx, d.top)
 		if err != nil {
 			return err
 		}
-		p.budget, p.measured = max(room.ClusterBytes/budgetShare, cost), true
+		p.budget, p.measured = max(freeSpace.ClusterBytes/budgetShare, cost), true
 	}
 	p.budget -= cost
 	p.writing.Add(1)

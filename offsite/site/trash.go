@@ -85,11 +85,11 @@ func (d *Destination) awaitSpace(ctx context.Context, name string, size int64, t
 	tried := began
 	d.Warn(fmt.Sprintf("waiting for garbage collection to free space for %.300q", name))
 	for {
-		room, err := d.Client.Room(ctx, d.top)
+		freeSpace, err := d.Client.Room(ctx, d.top)
 		if err != nil {
 			return err
 		}
-		if room.ClusterBytes >= size || time.Since(tried) >= spaceRetry {
+		if freeSpace.ClusterBytes >= size || time.Since(tried) >= spaceRetry {
 			err := try()
 			uncounted := dfs.CodeOf(err) == dfs.NoSpace && time.Since(began) < spaceRetry // the leader counts garbage now and then
 			if !uncounted && !isBeingFreed(err) || time.Since(began) >= spaceWait {

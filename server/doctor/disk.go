@@ -71,7 +71,7 @@ func (e *exam) directory(dir string, reserve int64) (device string) {
 		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and check with `findmnt -T "+there+"` that it is mounted read-write.")
 		return m.Device
 	}
-	e.room(dir, there, reserve)
+	e.freeSpace(dir, there, reserve)
 	e.honesty(dir, &m, took)
 	e.encryption(dir, m.Device, keyring.Report(dir))
 	return m.Device
@@ -102,7 +102,7 @@ func trySync(dir string) (median time.Duration, err error) {
 	return times[syncs/2], nil
 }
 
-func (e *exam) room(dir, there string, reserve int64) {
+func (e *exam) freeSpace(dir, there string, reserve int64) {
 	var figures syscall.Statfs_t
 	if err := syscall.Statfs(there, &figures); err != nil {
 		e.add("disks", Failed, fmt.Sprintf("The disk of %s does not report its free space: %s", dir, err), "Check `dmesg`.")

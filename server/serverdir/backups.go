@@ -21,9 +21,9 @@ import (
 
 const (
 	backupShare = 20 // the backups take a twentieth of their disk at most, or else only the newest stays
-	// raftRoom is left to the Raft log, besides room for two snapshots, which are as large as an
+	// raftSpace is left to the Raft log, besides room for two snapshots, which are as large as an
 	// uncompressed backup. It is below the reserve of a DataNode, so a disk full of chunks still takes backups.
-	raftRoom = 64 << 20
+	raftSpace = 64 << 20
 )
 
 // boundedShelf keeps backups on the disk of the meta-dir without crowding it.
@@ -72,7 +72,7 @@ func diskSpace(dir string) (free, size int64, err error) {
 // Put is part of backup.Shelf. It fails rather than fill the disk.
 func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
 	var snapshot int64
-	bounded := &boundedWriter{room: func(first []byte) (int64, error) {
+	bounded := &boundedWriter{freeSpace: func(first []byte) (int64, error) {
 		if header, err := backup.ReadHeader(bytes.NewReader(first)); err == nil { // an encrypted one does not tell
 			snapshot = header.FilesSize + header.NodesSize
 		}
@@ -95,7 +95,7 @@ func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer
 // prune removes the oldest backups until the others are within their share, and there is room for
 // one of twice the size of the newest. That one always stays. It returns how large the next may be.
 // Snapshot is the size of one in bytes, or 0 if that is not known.
-func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) (room int64, err error) {
+func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) (freeSpace int64, err error) {
 	files, total, err := s.files(ctx, newest)
 	if err != nil {
 		return 0, err
@@ -105,9 +105,9 @@ func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) 
 		return 0, err
 	}
 	for {
-		room = max(min((free-raftRoom)/3, free-raftRoom-2*snapshot), 0)
-		if len(files) <= 1 || total <= size/backupShare && room >= 2*files[len(files)-1].Size() {
-			return room, nil
+		freeSpace = max(min((free-raftSpace)/3, free-raftSpace-2*snapshot), 0)
+		if len(files) <= 1 || total <= size/backupShare && freeSpace >= 2*files[len(files)-1].Size() {
+			return freeSpace, nil
 		}
 		if err := s.Remove(ctx, files[0].Name()); err != nil {
 			return 0, err
@@ -150,13 +150,13 @@ func (s boundedShelf) files(ctx context.Context, newest string) (files []fs.File
 
 type boundedWriter struct {
 	w              io.Writer
-	room           func(first []byte) (int64, error) // gives the limit, from the first bytes
+	freeSpace      func(first []byte) (int64, error) // gives the limit, from the first bytes
 	written, limit int64
 }
 
 func (b *boundedWriter) Write(p []byte) (_ int, err error) {
 	if b.written == 0 {
-		if b.limit, err = b.room(p); err != nil {
+		if b.limit, err = b.freeSpace(p); err != nil {
 			return 0, err
 		}
 	}

@@ -57,7 +57,7 @@ func TestBackupsAreBounded(t *testing.T) {
 	var spare int64 // of the disk, without the backups
 	shelf.space = func(string) (free, size int64, err error) {
 		_, total, err := shelf.files(t.Context(), "")
-		return raftRoom + spare - total, 350 * backupShare, err
+		return raftSpace + spare - total, 350 * backupShare, err
 	}
 	for i, step := range []struct {
 		spare, size int64
@@ -102,7 +102,7 @@ func TestACompressedBackupLeavesRoomForTwoSnapshots(t *testing.T) {
 		t.Fatal(err, failed)
 	}
 	for spare, fits := range map[int64]bool{2 * snapshot: false, 2*snapshot + int64(content.Len()): true} {
-		shelf := boundedShelf{backup.Directory(t.TempDir()), func(string) (free, size int64, err error) { return raftRoom + spare, 1 << 30, nil }}
+		shelf := boundedShelf{backup.Directory(t.TempDir()), func(string) (free, size int64, err error) { return raftSpace + spare, 1 << 30, nil }}
 		err := shelf.Put(t.Context(), backup.Name("c", "n", 1), func(w io.Writer) error {
 			_, err := w.Write(content.Bytes())
 			return err

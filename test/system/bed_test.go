@@ -35,12 +35,14 @@ func newBed(t *testing.T, site scenario.Site) *bed {
 	return b
 }
 
-func diskWith(room int64) faults.Disk { return faults.Disk{Kind: faults.Ext4, Size: reserve + room} }
+func diskWith(freeSpace int64) faults.Disk {
+	return faults.Disk{Kind: faults.Ext4, Size: reserve + freeSpace}
+}
 
 func (b *bed) serverOf(machine scenario.Machine) faults.Server {
 	server := faults.Server{SystemDisk: faults.Disk{Kind: faults.Ext4, Size: 1 << 30}, Flags: machine.Flags, Env: slices.Clone(b.settings)}
-	for _, room := range machine.Rooms {
-		server.DataDisks = append(server.DataDisks, diskWith(room))
+	for _, freeSpace := range machine.Rooms {
+		server.DataDisks = append(server.DataDisks, diskWith(freeSpace))
 	}
 	if machine.Rack != "" {
 		server.Env = append(server.Env, "DFS_DATANODE_RACK="+machine.Rack)
@@ -75,13 +77,17 @@ func (b *bed) SetClock(id string, offset time.Duration) {
 	b.SetEnv(id, "DFS_TEST_CLOCK_OFFSET="+offset.String())
 }
 
-func (b *bed) NewDisk(id string, room int64) string { return b.AttachDataDisk(id, diskWith(room)) }
+func (b *bed) NewDisk(id string, freeSpace int64) string {
+	return b.AttachDataDisk(id, diskWith(freeSpace))
+}
 
 func (b *bed) ForgetDisk(id, dir string) { b.ForgetDataDisk(id, dir) }
 
 func (b *bed) BreakDisk(dir string) { b.BreakDiskOf(dir) }
 
-func (b *bed) LeaveRoom(dir string, room int64) func() { return b.LeaveFree(dir, reserve+room) }
+func (b *bed) LeaveSpace(dir string, freeSpace int64) func() {
+	return b.LeaveFree(dir, reserve+freeSpace)
+}
 
 func (b *bed) Command(key string, args ...string) scenario.Command {
 	cmd := b.Bed.Command(args...)

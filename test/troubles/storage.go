@@ -152,8 +152,8 @@ func diskTroubles() []trouble {
 	}}
 }
 
-// roomTroubles befall three voters with small disks; s3 is in a rack of its own.
-func roomTroubles() []trouble {
+// spaceTroubles befall three voters with small disks; s3 is in a rack of its own.
+func spaceTroubles() []trouble {
 	fill := func(s *scene, ids ...string) {
 		for _, id := range ids {
 			s.later(s.Fill(id))
@@ -162,13 +162,13 @@ func roomTroubles() []trouble {
 			return !slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return n.Writable && slices.Contains(ids, n.ID) })
 		})
 	}
-	var room int64               // of the empty cluster
-	takeRoom := func(s *scene) { // but for one chunk
+	var freeSpace int64           // of the empty cluster
+	takeSpace := func(s *scene) { // but for one chunk
 		s.waitForStatus("what was deleted is gone", func(status *health.Status) bool {
-			room = max(room, status.Capacity.UsableFree)
-			return status.Capacity.UsableFree > max(0, room-256<<10)
+			freeSpace = max(freeSpace, status.Capacity.UsableFree)
+			return status.Capacity.UsableFree > max(0, freeSpace-256<<10)
 		})
-		s.store("/bulk/most", room-(4<<20+768<<10), 3)
+		s.store("/bulk/most", freeSpace-(4<<20+768<<10), 3)
 	}
 	makeRoom := []step{look("dfs du -h /", "/bulk"), shellStep("dfs rm -r /bulk"), run("dfs trash empty")}
 	return []trouble{{
@@ -185,14 +185,14 @@ func roomTroubles() []trouble {
 		remedy:  []step{look("df -h", "100% MOUNTPOINT"), removeCause},
 	}, {
 		name:   "files take nine tenths",
-		bring:  takeRoom,
+		bring:  takeSpace,
 		finds:  []finding{{health.ClusterNearFull, health.AtRisk, "at 3 replicas"}, {health.NoUndo, health.Healthy, "space is short"}},
 		alerts: []string{"DFSNearlyFull"},
 		remedy: makeRoom,
 	}, {
 		name: "other programs take the rest",
 		bring: func(s *scene) {
-			takeRoom(s)
+			takeSpace(s)
 			for _, id := range s.Servers() {
 				s.do("fallocate -l 2M %s/other", s.lastDisk(id))
 			}

@@ -79,7 +79,7 @@ func allSeries() []series {
 	return []series{
 		{name: "thresholds", options: thrice(withDisks(voter(patient, "DFS_NAMENODE_MEMORY=1GiB", "DFS_NAMENODE_DISK_TIMEOUT=10h"), 0)), binary: withLowThresholds, troubles: thresholdTroubles()},
 		{name: "network", options: faults.Options{Servers: []faults.Server{voter(), voter()}, Network: faults.Namespaces}, troubles: networkTroubles()},
-		{name: "room", options: servers(inRack("a"), inRack("a"), inRack("b")), page: true, troubles: roomTroubles()},
+		{name: "room", options: servers(inRack("a"), inRack("a"), inRack("b")), page: true, troubles: spaceTroubles()},
 		{name: "replicas", options: servers(voter(), spare(), spare(), spare()), page: true, troubles: replicaTroubles()},
 		{name: "disks", options: servers(voter(), twoDisks), page: true, troubles: diskTroubles()},
 		{name: "services", options: servers(voter(patient), spare(patient)), troubles: append(serviceTroubles(), backupTroubles()...)},

@@ -15,7 +15,7 @@ import (
 
 const (
 	ballastFiles = 8
-	ballastSize  = roomReserve / ballastFiles // bytes of each
+	ballastSize  = spaceReserve / ballastFiles // bytes of each
 
 	// A file system may take some seconds to reuse the blocks of a deleted file.
 	releaseWait      = 2 * time.Second
@@ -50,12 +50,12 @@ func (b *ballast) path(number int) string {
 	return filepath.Join(b.dir, fmt.Sprint("reserve-", number))
 }
 
-// fill makes the missing files, if that leaves roomLeft of so many free bytes. Otherwise it returns ENOSPC.
+// fill makes the missing files, if that leaves spaceLeft of so many free bytes. Otherwise it returns ENOSPC.
 func (b *ballast) fill(free int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	missing := ballastFiles - b.held.Load()
-	if missing > 0 && free < missing*ballastSize+roomLeft {
+	if missing > 0 && free < missing*ballastSize+spaceLeft {
 		return syscall.ENOSPC
 	}
 	for len(b.files) < ballastFiles {

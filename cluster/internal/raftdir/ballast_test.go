@@ -16,7 +16,7 @@ func TestBallastKeepsItsSecondHalfForElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		free := int64(1 << 30)
-		r := &room{path: filepath.Join(dir, storeName), ballast: openBallast(dir), free: func(string) (int64, error) { return free, nil }}
+		r := &spaceReserver{path: filepath.Join(dir, storeName), ballast: openBallast(dir), free: func(string) (int64, error) { return free, nil }}
 		defer r.close()
 		files := func() int { return len(r.ballast.files) }
 		// write succeeds a second after a file was given up for it.
@@ -48,12 +48,12 @@ func TestBallastKeepsItsSecondHalfForElections(t *testing.T) {
 			t.Errorf("without ballast: %v", err)
 		}
 
-		free = roomReserve // what it has freed itself is no reason to take it again
+		free = spaceReserve // what it has freed itself is no reason to take it again
 		if !r.look() || files() != 0 {
 			t.Errorf("full: %t, with %d files", r.full.Load(), files())
 		}
 		wantCode(t, r.admitCommands(), dfs.NoSpace)
-		free += roomLeft
+		free += spaceLeft
 		if r.look() || r.admitCommands() != nil || files() != ballastFiles {
 			t.Errorf("with room again, full: %t, with %d files", r.full.Load(), files())
 		}
@@ -66,7 +66,7 @@ func TestBallastHasNoNames(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "reserve-7"), []byte("of 0.10.0"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := &room{ballast: openBallast(dir)}
+	r := &spaceReserver{ballast: openBallast(dir)}
 	if err := r.ballast.fill(1 << 30); err != nil {
 		t.Fatal(err)
 	}
@@ -81,8 +81,8 @@ func TestBallastHasNoNames(t *testing.T) {
 		}
 		held += info.Size()
 	}
-	if held != roomReserve {
-		t.Errorf("it holds %d bytes, want %d", held, roomReserve)
+	if held != spaceReserve {
+		t.Errorf("it holds %d bytes, want %d", held, spaceReserve)
 	}
 	r.close()
 	if _, err := files[0].Stat(); err == nil {

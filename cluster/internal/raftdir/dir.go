@@ -74,12 +74,12 @@ func Open(c Config) (*Dir, error) {
 		return nil, err
 	}
 	if c.Free != nil {
-		store.room.free = c.Free
+		store.space.free = c.Free
 	}
 	store.leads, store.replicates = c.Leads, c.Replicates
 	d := &Dir{Store: store, path: c.Path, check: c.Check}
 	d.Incoming = NewIncoming(c.Path)
-	d.Incoming.free, d.Incoming.full, d.Incoming.verify = store.room.free, store.room.full.Load, c.Verify
+	d.Incoming.free, d.Incoming.full, d.Incoming.verify = store.space.free, store.space.full.Load, c.Verify
 	if c.Moved != nil {
 		d.Incoming.moved = c.Moved
 	}
@@ -183,23 +183,23 @@ func (d *Dir) checkInTime() error {
 }
 
 // Full tells whether the disk had no room for more log at the last look.
-func (d *Dir) Full() bool { return d.Store.room.full.Load() }
+func (d *Dir) Full() bool { return d.Store.space.full.Load() }
 
 // AdmitCommands returns NoSpace when a leader must append no more commands, so that it can stay in office.
-func (d *Dir) AdmitCommands() error { return d.Store.room.admitCommands() }
+func (d *Dir) AdmitCommands() error { return d.Store.space.admitCommands() }
 
 // Free is how many bytes were free at the last look for room.
-func (d *Dir) Free() int64 { return d.Store.room.left.Load() }
+func (d *Dir) Free() int64 { return d.Store.space.left.Load() }
 
 // SetFull has the disk count as full, or not, with nothing taken in advance, until
 // the next look. It is for tests.
 func (d *Dir) SetFull(full bool) {
-	d.Store.room.taken.Store(0)
-	d.Store.room.full.Store(full)
+	d.Store.space.taken.Store(0)
+	d.Store.space.full.Store(full)
 }
 
-// LookForRoom takes what the log will need, and tells whether the disk is full.
-func (d *Dir) LookForRoom() bool { return d.Store.room.look() }
+// LookForSpace takes what the log will need, and tells whether the disk is full.
+func (d *Dir) LookForSpace() bool { return d.Store.space.look() }
 
 // Term returns the term that was written down last, 0 for none.
 func (d *Dir) Term() uint64 {

@@ -9,7 +9,7 @@
 // Open opens the directory of a member that is about to run, and refuses what is
 // damaged, incomplete, or not what it was (dir.go). What raft sees is Dir.Log,
 // with a cache in front of the files, in which a snapshot takes the place of
-// entries that contradict it (log.go). room.go notices a disk that others fill up
+// entries that contradict it (log.go). space.go notices a disk that others fill up
 // while terms and votes can still be written.
 //
 // Salvage, Look and Seed are for the directory of a member that does not run.

@@ -17,7 +17,7 @@ import (
 const incomingPattern = "incoming-*.tmp"
 
 const (
-	roomEvery    = 16 << 20 // bytes of a snapshot, after which the room is looked at again
+	spaceEvery   = 16 << 20 // bytes of a snapshot, after which the room is looked at again
 	verifyBuffer = 64 << 10 // bytes
 )
 
@@ -97,7 +97,7 @@ func (in *Incoming) take(a *Arrival) error {
 	if before != nil && a.term < before.term {
 		return dfs.Errorf(dfs.Conflict, "a snapshot of term %d of this member is being received", before.term)
 	}
-	if err := a.checkRoom(); err != nil {
+	if err := a.checkSpace(); err != nil {
 		return err
 	}
 	if before != nil {
@@ -115,14 +115,14 @@ func (in *Incoming) leave(a *Arrival) {
 	}
 }
 
-// checkRoom tells whether there is room for what is still to come, and for the
+// checkSpace tells whether there is room for what is still to come, and for the
 // copy that raft makes of it.
-func (a *Arrival) checkRoom() error {
+func (a *Arrival) checkSpace() error {
 	free, err := a.in.free(a.in.dir)
 	if err != nil {
 		return err
 	}
-	if a.in.full() || free < a.left+a.size+roomLeft {
+	if a.in.full() || free < a.left+a.size+spaceLeft {
 		return dfs.Errorf(dfs.NoSpace, "there is no space for a snapshot of %d bytes: free some space on the disk of the meta-dir", a.size)
 	}
 	return nil
@@ -134,7 +134,7 @@ func (a *Arrival) Receive(r io.Reader) error {
 	// Gigabytes of dirty pages would hold up the fsyncs of the log.
 	file := durable.Steady(a.file, a.file.Sync)
 	for a.left > 0 {
-		n, err := io.CopyN(file, movingReader{r, a.in.moved}, min(a.left, roomEvery))
+		n, err := io.CopyN(file, movingReader{r, a.in.moved}, min(a.left, spaceEvery))
 		a.left -= n
 		if isFull(err) {
 			return dfs.Errorf(dfs.NoSpace, "there is no space for the snapshot: %w", err)
@@ -142,7 +142,7 @@ func (a *Arrival) Receive(r io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if err := a.checkRoom(); err != nil {
+		if err := a.checkSpace(); err != nil {
 			return err
 		}
 	}

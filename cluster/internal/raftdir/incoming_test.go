@@ -18,7 +18,7 @@ func (c closer) Close() error { c(); return nil }
 func TestIncoming(t *testing.T) {
 	dir := t.TempDir()
 	in := NewIncoming(dir)
-	in.free = func(string) (int64, error) { return roomLeft + 100, nil }
+	in.free = func(string) (int64, error) { return spaceLeft + 100, nil }
 	var closed []uint64 // the terms of connections
 	begin := func(id dfs.NodeID, term uint64, size int64) (*Arrival, error) {
 		return in.Begin(id, term, size, closer(func() { closed = append(closed, term) }))
@@ -33,7 +33,7 @@ func TestIncoming(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in.free = func(string) (int64, error) { return roomLeft + 49, nil }
+	in.free = func(string) (int64, error) { return spaceLeft + 49, nil }
 	wantCode(t, other.Receive(zeros{}), dfs.NoSpace)
 	_, err = begin("nn1", 2, 1)
 	wantCode(t, err, dfs.Conflict)

@@ -47,7 +47,7 @@ type Store struct {
 	log     *wal.Log // in front of bolt
 	timeout time.Duration
 	report  func(error)
-	room    *room
+	space   *spaceReserver
 	broken  atomic.Bool
 	cut     atomic.Bool // the end of the log was deleted, and nothing was stored since
 	leads   func() bool // nil: not yet
@@ -93,11 +93,11 @@ func openStore(dir string, timeout time.Duration, report func(error), disk monit
 	if err != nil {
 		return nil, openFailure(path, err)
 	}
-	taken := &room{path: path, reserve: roomReserve, take: takeBlocks, free: freeBytes}
+	taken := &spaceReserver{path: path, reserve: spaceReserve, take: takeBlocks, free: freeBytes}
 	if copiesOnWrite(dir) {
 		taken.ballast = openBallast(dir)
 	}
-	s := &Store{bolt: bolt, timeout: timeout, report: report, room: taken}
+	s := &Store{bolt: bolt, timeout: timeout, report: report, space: taken}
 	if s.votes, err = openVotes(bolt, s.write); err != nil {
 		return nil, errors.Join(openFailure(path, err), bolt.Close())
 	}
@@ -244,7 +244,7 @@ func openFailure(path string, err error) error {
 // Close leaves all entries in bolt, unless writing has failed before or there is no
 // room: then the journal keeps them for the next start.
 func (s *Store) Close() error {
-	defer s.room.close()
+	defer s.space.close()
 	s.votes.background.Wait()
 	var unsettled error
 	if !s.broken.Load() {
@@ -279,7 +279,7 @@ func (s *Store) write(what string, f func() error) error {
 
 // watchNeeded is watch for a write that the reserve of the disk is kept for.
 func (s *Store) watchNeeded(what string, f func() error) error {
-	return s.room.spendOn(func() error { return s.watch(what, f) })
+	return s.space.spendOn(func() error { return s.watch(what, f) })
 }
 
 // watch reports a write that hangs. Raft would go on sending heartbeats for a leader
@@ -355,12 +355,12 @@ func isConfiguration(entry *raft.Log) bool { return entry.Type == raft.LogConfig
 func isCommand(entry *raft.Log) bool { return entry.Type == raft.LogCommand }
 
 func (s *Store) storeLogs(entries []*raft.Log) error {
-	if err := s.room.admit(s.log.Pending()); err != nil {
+	if err := s.space.admit(s.log.Pending()); err != nil {
 		return err
 	}
 	// A leader asks before it appends, because raft would step down for a rejection here.
 	if leads := s.leads != nil && s.leads(); !leads && slices.ContainsFunc(entries, isCommand) {
-		if err := s.room.admitCommands(); err != nil {
+		if err := s.space.admitCommands(); err != nil {
 			return err
 		}
 	}

@@ -254,7 +254,7 @@ func checkRights(t *testing.T, federated bool, ways string) {
 			dir := bucket + "/" + way
 			inproc.Put(t, site.Operator, dir+"/old", []byte(oldContent))
 			if row.name == "quota" {
-				site.leaveRoom(t, bucket, key, 5)
+				site.leaveSpace(t, bucket, key, 5)
 			}
 			in := site.enter(t, way, user, key)
 			check := func(change func(string) error, name string, allowed bool, result string) {
@@ -277,12 +277,12 @@ func checkRights(t *testing.T, federated bool, ways string) {
 	}
 }
 
-// leaveRoom sets a quota on /s3, above the grant of a key.
-func (s rightsSite) leaveRoom(t *testing.T, bucket, key string, free int64) {
+// leaveSpace sets a quota on /s3, above the grant of a key.
+func (s rightsSite) leaveSpace(t *testing.T, bucket, key string, free int64) {
 	usage, err := s.Operator.Usage(t.Context(), "/s3")
 	succeed(t, err, s.Operator.SetQuota(t.Context(), "/s3", client.Quota{Bytes: usage.Bytes + free}))
-	room, err := inproc.ClientWith(t, s.Cluster, key).Room(t.Context(), bucket)
-	if err != nil || room.QuotaBytes != free || room.ClusterBytes == math.MaxInt64 {
-		t.Errorf("%+v, %v; want %d bytes free", room, err, free)
+	freeSpace, err := inproc.ClientWith(t, s.Cluster, key).Room(t.Context(), bucket)
+	if err != nil || freeSpace.QuotaBytes != free || freeSpace.ClusterBytes == math.MaxInt64 {
+		t.Errorf("%+v, %v; want %d bytes free", freeSpace, err, free)
 	}
 }

@@ -38,11 +38,11 @@ func (b *scenarioBed) Join(machine scenario.Machine) string {
 	server := b.template
 	server.Rack = machine.Rack
 	server.Flags = machine.Flags
-	for _, room := range machine.Rooms {
+	for _, freeSpace := range machine.Rooms {
 		if machine.DefaultLayout {
-			server.SystemDisk = reserve + room
+			server.SystemDisk = reserve + freeSpace
 		} else {
-			server.Disks = append(server.Disks, reserve+room)
+			server.Disks = append(server.Disks, reserve+freeSpace)
 		}
 	}
 	return b.AddServer(server)
@@ -115,12 +115,14 @@ func (b *scenarioBed) SameState(c *client.Client) {
 	})
 }
 
-func (b *scenarioBed) NewDisk(id string, room int64) string { return b.Bed.NewDisk(id, reserve+room) }
+func (b *scenarioBed) NewDisk(id string, freeSpace int64) string {
+	return b.Bed.NewDisk(id, reserve+freeSpace)
+}
 
 func (b *scenarioBed) FillDisk(dir string) func() { return b.Bed.FillDisk(dir, 0) }
 
-func (b *scenarioBed) LeaveRoom(dir string, room int64) func() {
-	return b.Bed.FillDisk(dir, reserve+room)
+func (b *scenarioBed) LeaveSpace(dir string, freeSpace int64) func() {
+	return b.Bed.FillDisk(dir, reserve+freeSpace)
 }
 
 func (b *scenarioBed) Gateways(id string) scenario.Gateways {

@@ -14,7 +14,7 @@ const tooFar = 500 * time.Millisecond
 func (b *scenarioBed) World() scenario.World {
 	world := scenario.World{Able: make(map[string]time.Time), Links: make(map[[2]string]bool)}
 	for _, value := range b.started.Range {
-		if p := value.(*process); p.runs() && p.hasRoom() && b.Net.Connects(clientHost, p.host.id) {
+		if p := value.(*process); p.runs() && p.hasSpace() && b.Net.Connects(clientHost, p.host.id) {
 			world.Able[p.host.id] = p.loaded
 		}
 	}
@@ -37,8 +37,8 @@ func (p *process) runs() bool {
 	return p.lifetime.Err() == nil && !p.hasEnded() && !time.Now().Before(p.loaded)
 }
 
-// hasRoom takes any limit of the memory for one that is reached.
-func (p *process) hasRoom() bool {
+// hasSpace takes any limit of the memory for one that is reached.
+func (p *process) hasSpace() bool {
 	d := p.host.system
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -36,7 +36,7 @@ func choose(disks []*Disk, size int64, preferred Kind) []*Disk {
 	for _, d := range disks {
 		switch load := d.Load(); {
 		case !load.Writable:
-		case load.room < size:
+		case load.freeSpace < size:
 			full = append(full, d)
 		case load.crowded:
 			full = slices.Insert(full, 0, d)
@@ -67,7 +67,7 @@ func drawLots(disks []*Disk) []*Disk {
 		weight := 0.0
 		others := all - loads[i].Writers
 		if loads[i].Writers <= 2*others+spareWriters {
-			weight = float64(max(1, loads[i].room-loads[i].Writing))
+			weight = float64(max(1, loads[i].freeSpace-loads[i].Writing))
 		}
 		candidates = append(candidates, candidate{d, weight})
 		sum += weight
@@ -87,18 +87,18 @@ func drawLots(disks []*Disk) []*Disk {
 
 // Load is what choose needs to know of a disk. Sizes are in bytes.
 type Load struct {
-	Writable bool
-	room     int64
-	crowded  bool
-	Writers  int
-	Writing  int64
+	Writable  bool
+	freeSpace int64
+	crowded   bool
+	Writers   int
+	Writing   int64
 }
 
 // Load tells how much is being written.
 func (d *Disk) Load() Load {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Load{Writable: d.blocked() == nil && !d.Draining(), room: d.free(), crowded: d.figures.crowded, Writers: d.writers, Writing: d.writing}
+	return Load{Writable: d.blocked() == nil && !d.Draining(), freeSpace: d.free(), crowded: d.figures.crowded, Writers: d.writers, Writing: d.writing}
 }
 
 // Expect counts a file that is to be written, of so many bytes; a negative number counts one that is not any more.

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func disksWith(rooms ...int64) (disks []*Disk) {
-	for i, room := range rooms {
+func disksWith(spaces ...int64) (disks []*Disk) {
+	for i, freeSpace := range spaces {
 		d := New(Config{Dir: "x", Logger: hclog.NewNullLogger()})
-		d.figures = Figures{device: uint64(i), Capacity: 1000, Available: room}
+		d.figures = Figures{device: uint64(i), Capacity: 1000, Available: freeSpace}
 		disks = append(disks, d)
 	}
 	return disks

@@ -104,8 +104,8 @@ func (d *Disk) free() int64 {
 	return max(0, free)
 }
 
-// room is free for those without the lock.
-func (d *Disk) room() int64 {
+// freeSpace is free for those without the lock.
+func (d *Disk) freeSpace() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.free()

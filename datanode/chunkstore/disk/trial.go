@@ -53,7 +53,7 @@ func (d *Disk) TryWriting() (what string, err error) {
 	d.mu.Lock()
 	size := min(max(probeSize, d.short.size), d.config.Usual)
 	d.mu.Unlock()
-	err = d.WithRoom(func() error {
+	err = d.WithSpace(func() error {
 		what, err = d.tryFile(size)
 		return err
 	})

@@ -95,7 +95,7 @@ func (k *keeps) promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 		return nil, false
 	}
 	p, known := k.promised[id]
-	if !known && !k.hasRoom() {
+	if !known && !k.hasCapacity() {
 		return nil, false
 	}
 	p.reading++
@@ -133,8 +133,8 @@ func (k *keeps) readLately(id dfs.ChunkID) bool {
 	return time.Since(k.promised[id].read) < promiseLifetime
 }
 
-// hasRoom is called with mu held.
-func (k *keeps) hasRoom() bool {
+// hasCapacity is called with mu held.
+func (k *keeps) hasCapacity() bool {
 	if now := time.Now(); now.Sub(k.swept) >= sweepInterval {
 		k.swept = now
 		maps.DeleteFunc(k.promised, func(_ dfs.ChunkID, p promise) bool { return !p.holds(now) })

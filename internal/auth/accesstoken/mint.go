@@ -52,7 +52,7 @@ func (m *Mint) AccessToken(node dfs.NodeID, scope Scope) protocol.AccessToken {
 	default:
 		return ""
 	}
-	head := string(scope.appendHead(make([]byte, 0, headRoom), m.epoch))
+	head := string(scope.appendHead(make([]byte, 0, maxHeadSize), m.epoch))
 	return protocol.AccessToken(head + "." + accessTokenSecret(key, head, scope.Chunk).String())
 }
 

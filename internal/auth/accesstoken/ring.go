@@ -91,7 +91,7 @@ func (g Ring) parse(entry string, operation Operation, length int64) (head, rest
 	}
 	head = entry[:len(entry)-len(rest)-1]
 	switch {
-	case head != string(Scope{Operation: operation, MaxSize: size}.appendHead(make([]byte, 0, headRoom), epoch)):
+	case head != string(Scope{Operation: operation, MaxSize: size}.appendHead(make([]byte, 0, maxHeadSize), epoch)):
 		return "", "", ErrInvalid
 	case operation == Write && length > size:
 		return "", "", ErrInvalid

@@ -48,8 +48,8 @@ type Scope struct {
 	MaxSize   int64       // bytes, of Write; of Read, a voucher or 0
 }
 
-// headRoom is how many bytes any head fits into.
-const headRoom = 48
+// maxHeadSize is how many bytes any head fits into.
+const maxHeadSize = 48
 
 // appendHead appends the part of an access token that everybody may see: "w.EPOCH.MAXSIZE". The
 // chunk is left out, because the request names it.

@@ -70,8 +70,8 @@ func (b *Buffer) prepareRetry() error {
 	if s.rejection == nil {
 		return nil
 	}
-	leavesRoom := s.sent <= b.scratch.disk.Free()/2 // for other files
-	if s.staging != nil && leavesRoom && time.Since(b.refusedSince) >= unstageAfter {
+	leavesSpace := s.sent <= b.scratch.disk.Free()/2 // for other files
+	if s.staging != nil && leavesSpace && time.Since(b.refusedSince) >= unstageAfter {
 		_ = b.unstage() // the commit reads the same chunks, and says why it cannot
 	}
 	for len(s.changes) > maxChanges && !b.appending {

@@ -24,8 +24,8 @@ func unexpected(err error) error {
 // readBlock reads lines until an empty one, and returns them without that. It
 // takes what it reads from budget.
 func readBlock(r *bufio.Reader, budget *int) (string, error) {
-	var room [1024]byte
-	block := room[:0]
+	var freeSpace [1024]byte
+	block := freeSpace[:0]
 	for line := 0; ; {
 		part, err := r.ReadSlice('\n')
 		if *budget -= len(part); *budget < 0 {

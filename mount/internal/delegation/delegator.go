@@ -85,7 +85,7 @@ func New(life context.Context, cluster Cluster, mount Mount, config Config) *Del
 	config.AskAfter = cmp.Or(config.AskAfter, defaultAskAfter)
 	config.QueueDelay = cmp.Or(config.QueueDelay, defaultQueueDelay)
 	config.DelegationTime = cmp.Or(config.DelegationTime, inodes.DelegationTime)
-	config.RoomWait = cmp.Or(config.RoomWait, defaultRoomWait)
+	config.SpaceWait = cmp.Or(config.SpaceWait, defaultSpaceWait)
 	return &Delegator{
 		life: life, config: config, cluster: cluster, mount: mount, wishes: make(chan demand, 1), reservation: firstReservation, listable: maxListable,
 		changing: make(map[uint64]int), lostInodes: make(map[uint64]bool),

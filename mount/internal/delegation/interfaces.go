@@ -25,8 +25,8 @@ type Config struct {
 	Writeback bool // take write delegations too
 
 	// For tests; 0 means the default.
-	AskAfter                             int
-	QueueDelay, DelegationTime, RoomWait time.Duration
+	AskAfter                              int
+	QueueDelay, DelegationTime, SpaceWait time.Duration
 }
 
 // Cluster is the requests that a Delegator makes. See inodes.Client and client.Client.Release.

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// defaultRoomWait is how long calls wait for a queue that the cluster refuses for now. Later ones fail, and
+	// defaultSpaceWait is how long calls wait for a queue that the cluster refuses for now. Later ones fail, and
 	// the queue is kept.
-	defaultRoomWait = 30 * time.Second
-	longestPause    = 5 * time.Second // between two tries
+	defaultSpaceWait = 30 * time.Second
+	longestPause     = 5 * time.Second // between two tries
 )
 
 // temporary tells whether a rejection ends when somebody makes room, or signs in again.
@@ -26,7 +26,7 @@ func temporary(err error) bool {
 type rejections struct {
 	since   time.Time     // zero before the first
 	latest  error         // that has closed lasting
-	lasting chan struct{} // closed and replaced at each that comes Config.RoomWait after the first
+	lasting chan struct{} // closed and replaced at each that comes Config.SpaceWait after the first
 }
 
 // refused notes one, and returns how long to wait before the next try. The caller holds mu.
@@ -38,7 +38,7 @@ func (d *Delegator) refused(g *delegation, err error) time.Duration {
 		d.config.Log.Warn("the cluster refuses changes that were queued under a delegation; they are kept and sent again", "path", g.top, "error", err)
 	}
 	lasted := time.Since(r.since)
-	if lasted >= d.config.RoomWait {
+	if lasted >= d.config.SpaceWait {
 		r.latest = err
 		close(r.lasting)
 		r.lasting = make(chan struct{})

@@ -58,13 +58,13 @@ type Inode struct {
 
 // Touched is the result of a change.
 type Touched struct {
-	Inode  uint64       // that was made or changed, or that has lost its name; 0 for none
-	Inodes []Inode      // that one, what was moved, and their directories, as far as they can still be found
-	Room   *client.Room // of the directory in which Make has pinned a file, without ClusterBytes; may be nil
+	Inode     uint64       // that was made or changed, or that has lost its name; 0 for none
+	Inodes    []Inode      // that one, what was moved, and their directories, as far as they can still be found
+	FreeSpace *client.Room // of the directory in which Make has pinned a file, without ClusterBytes; may be nil
 }
 
 func (c Client) touchedOf(reply *protocol.Inodes) Touched {
-	return Touched{Inode: reply.Inode, Inodes: c.inodesOf(reply), Room: clientcore.Of(c.client).Room(reply.Room)}
+	return Touched{Inode: reply.Inode, Inodes: c.inodesOf(reply), FreeSpace: clientcore.Of(c.client).Room(reply.FreeSpace)}
 }
 
 func (c Client) inodesOf(reply *protocol.Inodes) []Inode {

@@ -56,7 +56,7 @@ func (c Client) KeepOpen(ctx context.Context, session uint64, unpin []uint64, pi
 // OpenToEdit is Preflight.Edit, KeepOpen, client.Client.Open and client.Client.Room in one request. Name is the whole
 // path of the file at the Ref. Pinned says that the session has it already, which spares a commit.
 // The File is for a shared write buffer: of a long layout it has only the start, so do not read from it.
-// The Room has no ClusterBytes, and is nil if the caller may not know it.
+// The FreeSpace has no ClusterBytes, and is nil if the caller may not know it.
 // After an error the file may be pinned all the same. Errors: those of the four; ErrNotFound if
 // the name has another file or the session is full.
 func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at dfs.Ref, pinned bool) (*client.File, *client.Room, error) {
@@ -79,7 +79,7 @@ func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at 
 	if err != nil {
 		return nil, nil, err
 	}
-	return opened, clientcore.Of(c.client).Room(reply.Room), nil
+	return opened, clientcore.Of(c.client).Room(reply.FreeSpace), nil
 }
 
 // Renew renews a session, and returns the inodes that it has lost, with their locks, while it was silent. Unless acknowledge

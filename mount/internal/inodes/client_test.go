@@ -134,9 +134,9 @@ func TestOpenToEdit(t *testing.T) {
 			session, err := user.NewSession(t.Context(), time.Hour)
 			succeeds(t, err)
 			for _, pinned := range []bool{false, true} {
-				opened, room, err := inodes.NewClient(user).OpenToEdit(t.Context(), session.Token, test.name, at, pinned)
-				if !errors.Is(err, test.want) || err == nil && (opened.Size() != 7 || room.QuotaBytes != 93) {
-					t.Errorf("%s, pinned %t: %+v, %v", test.key, pinned, room, err)
+				opened, freeSpace, err := inodes.NewClient(user).OpenToEdit(t.Context(), session.Token, test.name, at, pinned)
+				if !errors.Is(err, test.want) || err == nil && (opened.Size() != 7 || freeSpace.QuotaBytes != 93) {
+					t.Errorf("%s, pinned %t: %+v, %v", test.key, pinned, freeSpace, err)
 				}
 				if err == nil {
 					succeeds(t, opened.Close())

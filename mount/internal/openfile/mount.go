@@ -46,7 +46,7 @@ type Mount[F any] struct {
 
 	Losses Losses
 
-	room  room
+	space spaceCache
 	held  atomic.Int64 // files that are Held
 	holds atomic.Int64 // how often a file has become that
 	told  atomic.Int64 // holds, when the Unmounter was last told of a rejection

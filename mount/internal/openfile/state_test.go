@@ -296,7 +296,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 		}, [...]string{"ok Clean 01 -", "ok Clean 01 -", "ok Clean 01 -", lost}},
 		{"a write at a full quota", func(r *rig) error {
 			r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{Bytes: 4}))
-			time.Sleep(roomAge)
+			time.Sleep(spaceAge)
 			return r.write(Write{Data: x, Offset: 9})
 		}, [...]string{"fails Clean 0123 -", "fails Dirty 0123 -", "fails Held 0123 -", lost}},
 		{"a write after a refused renewal", func(r *rig) error {

@@ -50,7 +50,7 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 			return err
 		}
 	}
-	return f.checkRoomOf(h, w.growth(f.draft.Size()))
+	return f.checkSpaceOf(h, w.growth(f.draft.Size()))
 }
 
 // Write returns how many bytes the file has taken, also with an error. Only a synchronous write looks at ctx.
@@ -135,7 +135,7 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 	}
 	grow := func() error { return nil }
 	if grows {
-		if err := f.checkRoom(growth); err != nil {
+		if err := f.checkSpace(growth); err != nil {
 			return err
 		}
 		grow = func() error { return f.draft.Grow(offset + length) }

@@ -29,8 +29,8 @@ func TestReportedCopiesTakeNoMoreRoom(t *testing.T) {
 			}
 			return fsm.Chunk{Replicas: []fsm.NodeNum{2, 3}}, true
 		}
-		if room := node.Free - stillToCopy(queue.Pending(), &node, chunkOf); room != 100 {
-			t.Errorf("after %d copies, there is room for %d bytes", done, room)
+		if freeSpace := node.Free - stillToCopy(queue.Pending(), &node, chunkOf); freeSpace != 100 {
+			t.Errorf("after %d copies, there is room for %d bytes", done, freeSpace)
 		}
 	}
 }

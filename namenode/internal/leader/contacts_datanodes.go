@@ -152,7 +152,7 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	now := time.Now()
 	k := c.nodes[who.ID]
 	if k == nil || k.claim != who {
-		if k == nil && !c.hasRoom() && !known {
+		if k == nil && !c.hasCapacity() && !known {
 			return nil, dfs.Errorf(dfs.OverLimit, "too many new DataNodes are being probed; try again")
 		}
 		k = &contact{claim: who, counts: settled, reached: c.running()}
@@ -175,9 +175,9 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	return k.dialing, nil
 }
 
-// hasRoom tells whether there is room for another contact. Strangers that were dialled
+// hasCapacity tells whether there is room for another contact. Strangers that were dialled
 // in vain make room for those that were not dialled yet. The caller holds mu.
-func (c *DataNodeContacts) hasRoom() bool {
+func (c *DataNodeContacts) hasCapacity() bool {
 	looks := 0
 	for id, k := range c.nodes {
 		if looks++; len(c.nodes) < maxContacts || looks > maxLooks {

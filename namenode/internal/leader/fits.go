@@ -24,7 +24,7 @@ func (d *Leader) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, d
 			node, _ := s.Node(dfs.NodeID(nodes[i].ID))
 			nodes[i].Garbage = garbage[node.Num]
 			nodes[i].Slots = reported[node.Num].Slots
-			nodes[i].PairRoom = reported[node.Num].PairRoom
+			nodes[i].PairSpace = reported[node.Num].PairSpace
 		}
 	})
 	wanted := policy.Redundancy()

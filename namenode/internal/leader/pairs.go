@@ -65,7 +65,7 @@ func (d *Leader) MaySetPairs(allowed bool) error {
 	if allowed || !plan.PairViewOf(state).Allowed {
 		return nil
 	}
-	if missing := striping.RoomToEndPairs(d.Stripes.viewWithGarbage(state)); missing > 0 {
+	if missing := striping.SpaceToEndPairs(d.Stripes.viewWithGarbage(state)); missing > 0 {
 		return dfs.Errorf(dfs.NoSpace, "shards-per-server stays 2: with 1, coded files would take more space, and the cluster lacks %d MiB for that: add a server or a disk, or delete files", missing>>20+1)
 	}
 	return nil

@@ -170,7 +170,7 @@ func (p *PlainCopies) complete(file *fsm.File) error {
 		oldest := slices.MinFunc(copies, func(a, b fsm.PlainCopy) int { return int(int64(a.Token - b.Token)) })
 		p.Try("the end of a plain copy", &fsm.EndLease{Token: oldest.Token})
 	}
-	if err := p.checkRoom(parts, step.Position, file.Replication); err != nil {
+	if err := p.checkSpace(parts, step.Position, file.Replication); err != nil {
 		return err
 	}
 	for more := true; more; more = step.Position < len(parts) {
@@ -187,8 +187,8 @@ func (p *PlainCopies) complete(file *fsm.File) error {
 	return nil
 }
 
-// checkRoom lets the parts from a position on take half of the free space at most.
-func (p *PlainCopies) checkRoom(parts []plan.FilePart, position, replication int) error {
+// checkSpace lets the parts from a position on take half of the free space at most.
+func (p *PlainCopies) checkSpace(parts []plan.FilePart, position, replication int) error {
 	if len(parts) > dfs.MaxChunksPerFile {
 		return dfs.Errorf(dfs.TooLarge, "it would have more than %d chunks", dfs.MaxChunksPerFile)
 	}

@@ -23,12 +23,12 @@ type Policies struct {
 	*group
 	repair  *Repair
 	stripes *Stripes
-	noRoom  atomic.Int64
+	noSpace atomic.Int64
 	next    time.Time // of the task alone
 }
 
-// NoRoom returns the bytes of the files that stay below their policy for lack of free space.
-func (d *Policies) NoRoom() int64 { return d.noRoom.Load() }
+// NoSpace returns the bytes of the files that stay below their policy for lack of free space.
+func (d *Policies) NoSpace() int64 { return d.noSpace.Load() }
 
 func (d *Policies) round() {
 	began := time.Now()
@@ -37,7 +37,7 @@ func (d *Policies) round() {
 	}
 	plan := repair.ReconcileFor(d.Freeze(), fsm.RequestInfo{}, dfs.Root, fsm.RaiseToPolicies)
 	d.next = began.Add(policyShare * time.Since(began))
-	d.noRoom.Store(plan.NoRoom)
+	d.noSpace.Store(plan.NoSpace)
 	if _, err := d.propose(d.ctx, plan, fsm.RequestInfo{}); err != nil && d.ctx.Err() == nil {
 		d.next = d.next.Add(policyRetry)
 		d.logger.Warn("files could not be raised to their storage policy; it will be tried again", "error", err)

@@ -214,8 +214,8 @@ func split(report fsm.NodeReport) []fsm.NodeReport {
 	return append(parts, part)
 }
 
-func take(ids []dfs.ChunkID, room *int) (taken, rest []dfs.ChunkID) {
-	count := min(len(ids), *room)
-	*room -= count
+func take(ids []dfs.ChunkID, freeSpace *int) (taken, rest []dfs.ChunkID) {
+	count := min(len(ids), *freeSpace)
+	*freeSpace -= count
 	return ids[:count], ids[count:]
 }

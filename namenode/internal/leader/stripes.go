@@ -21,12 +21,12 @@ type Stripes struct {
 	repair *Repair
 	began  time.Time
 
-	woken       atomic.Bool // the next round scans, if the last scan's pause is over
-	outdated    atomic.Bool // a replication or a policy has changed since the last scan began
-	busy        atomic.Bool
-	missingRoom atomic.Int64
-	toSplit     atomic.Int64
-	scanTime    atomic.Int64 // nanoseconds
+	woken        atomic.Bool // the next round scans, if the last scan's pause is over
+	outdated     atomic.Bool // a replication or a policy has changed since the last scan began
+	busy         atomic.Bool
+	missingSpace atomic.Int64
+	toSplit      atomic.Int64
+	scanTime     atomic.Int64 // nanoseconds
 
 	// Of the task alone.
 	inUse       bool           // the last scan met codes or stripes
@@ -48,8 +48,8 @@ func (d *Stripes) Changed() {
 	d.woken.Store(true)
 }
 
-// MissingRoom returns about how many bytes of free space are lacking to re-encode what must be.
-func (d *Stripes) MissingRoom() int64 { return d.missingRoom.Load() }
+// MissingSpace returns about how many bytes of free space are lacking to re-encode what must be.
+func (d *Stripes) MissingSpace() int64 { return d.missingSpace.Load() }
 
 // ToSplit returns about how many shards have yet to leave their pairs.
 func (d *Stripes) ToSplit() int64 { return d.toSplit.Load() }
@@ -102,7 +102,7 @@ func (d *Stripes) scan() {
 	d.inUse = view.State.StripeCount() > 0 || view.State.HasCodes()
 	d.pause = began.Add(max(d.config.SurveyPause, surveyShare*took))
 	d.rest = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))
-	d.missingRoom.Store(findings.MissingRoom)
+	d.missingSpace.Store(findings.MissingSpace)
 	d.repair.flights.afterCoding.Store(findings.AfterCoding)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -196,8 +196,8 @@ func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
 	case lenient:
 	case strict && outlook.Replicas > 0:
 		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
-	case outlook.MissingRoom > 0:
-		return dfs.Errorf(dfs.NoSpace, "%s cannot be emptied: the DataNodes that could take its chunks lack %d MiB of free space: add a DataNode or a disk, or delete files, then drain it", node.ID, outlook.MissingRoom>>20+1)
+	case outlook.MissingSpace > 0:
+		return dfs.Errorf(dfs.NoSpace, "%s cannot be emptied: the DataNodes that could take its chunks lack %d MiB of free space: add a DataNode or a disk, or delete files, then drain it", node.ID, outlook.MissingSpace>>20+1)
 	}
 	return nil
 }

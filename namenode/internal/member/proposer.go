@@ -73,8 +73,8 @@ func (p *Proposer) Invalidations(since uint64) ([]fsm.Invalidation, uint64, <-ch
 // Unlocks is that of the state machine.
 func (p *Proposer) Unlocks() <-chan struct{} { return p.self.Machine.Unlocks() }
 
-// Room returns nil while there is room for more log: see Raft.
-func (p *Proposer) Room() error { return p.self.Raft.Room() }
+// CheckSpace returns nil while there is room for more log: see Raft.
+func (p *Proposer) CheckSpace() error { return p.self.Raft.CheckSpace() }
 
 // fitting returns how many of the commands, from the first on, fit into a log
 // entry. A single one may still turn out to be too long.
@@ -176,7 +176,7 @@ func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte,
 	// together, and need little.
 	level, weight := p.measures()
 	if request.ID != "" || fsm.Grows(command) {
-		full := p.Room()
+		full := p.CheckSpace()
 		if full == nil && fsm.Grows(command) {
 			full = p.memory(weight)
 		}

@@ -14,8 +14,8 @@ type Raft interface {
 	Apply(ctx context.Context, entry []byte) (any, error)
 	// ReadIndex returns nil when the state holds everything that any leader had acknowledged before.
 	ReadIndex(ctx context.Context) error
-	// Room returns nil while the disk has space for more log, else the rejection of a request.
-	Room() error
+	// CheckSpace returns nil while the disk has space for more log, else the rejection of a request.
+	CheckSpace() error
 	StateLimit() (bytes int64, setBy []string)
 	CommitIndex() uint64
 	LastCommitted() cluster.EntryID

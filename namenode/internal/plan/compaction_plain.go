@@ -14,22 +14,22 @@ type FilePart struct {
 func PlainChunks(f FragmentedFile, size func(dfs.ChunkID) int64) (parts []FilePart) {
 	kept := make(map[dfs.ChunkID]bool)
 	var open []dfs.Extent
-	var room, done int64
+	var freeSpace, done int64
 	flush := func() {
 		if len(open) > 0 {
 			parts = append(parts, FilePart{Ranges: open})
 		}
-		open, room = nil, f.ChunkSize
+		open, freeSpace = nil, f.ChunkSize
 	}
 	// take adds the bytes up to an offset, which are those of e, or zeros if it has no chunk.
 	take := func(e dfs.Extent, to int64) {
 		for done < to {
-			n := min(to-done, room)
+			n := min(to-done, freeSpace)
 			r := dfs.Extent{Offset: done, Length: int32(n)}
 			if e.Chunk != 0 {
 				r = e.Clip(done, done+n)
 			}
-			if open, room, done = append(open, r), room-n, done+n; room == 0 || len(open) == MaxCompactedRanges {
+			if open, freeSpace, done = append(open, r), freeSpace-n, done+n; freeSpace == 0 || len(open) == MaxCompactedRanges {
 				flush()
 			}
 		}

@@ -108,14 +108,14 @@ func (n *Node) Reliable() bool { return n.State() == Up && n.TakesCommands() && 
 // Eligible tells whether it is to get new chunks, if it has room.
 func (n *Node) Eligible() bool { return n.State() == Up && n.InService() }
 
-// Room is the usable space that is not spoken for.
-func (n *Node) Room() int64 { return n.Usable - n.InFlight }
+// FreeSpace is the usable space that is not spoken for.
+func (n *Node) FreeSpace() int64 { return n.Usable - n.InFlight }
 
 // HasDiskFor tells whether a chunk of size bytes would fit on one of its disks.
 func (n *Node) HasDiskFor(size int64) bool { return n.EmptiestDisk == 0 || n.EmptiestDisk >= size }
 
-// HasRoom tells whether a chunk of size bytes fits beside what is in flight.
-func (n *Node) HasRoom(size int64) bool { return n.Room() >= size && n.HasDiskFor(size) }
+// HasSpace tells whether a chunk of size bytes fits beside what is in flight.
+func (n *Node) HasSpace(size int64) bool { return n.FreeSpace() >= size && n.HasDiskFor(size) }
 
 // Takes tells whether a chunk of size bytes can be placed on it now.
-func (n *Node) Takes(size int64) bool { return n.Eligible() && n.Writable && n.HasRoom(size) }
+func (n *Node) Takes(size int64) bool { return n.Eligible() && n.Writable && n.HasSpace(size) }

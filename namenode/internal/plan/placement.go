@@ -61,7 +61,7 @@ func Place(nodes []Node, request PlaceRequest, random *rand.Rand) ([][]fsm.NodeN
 			if waiting := notReady(nodes, request); waiting > 0 {
 				return nil, awaiting(waiting)
 			}
-			return nil, noRoom(len(placer.nodes), request)
+			return nil, noSpace(len(placer.nodes), request)
 		}
 		plan = append(plan, targets)
 	}
@@ -76,7 +76,7 @@ func (r *PlaceRequest) usable(n *Node) bool {
 
 // ready tells whether the node takes chunks for which it has room. One that has
 // room and takes none is reading its directories, as after a start.
-func (r *PlaceRequest) ready(n *Node) bool { return n.Writable || !n.HasRoom(r.ChunkSize) }
+func (r *PlaceRequest) ready(n *Node) bool { return n.Writable || !n.HasSpace(r.ChunkSize) }
 
 func feasible(nodes []Node, request PlaceRequest) error {
 	needed := dfs.MinReplicas(request.Replication)
@@ -140,7 +140,7 @@ func tooFew(live, excluded, needed, replication int) error {
 	return dfs.Errorf(dfs.Unavailable, "%s live%s, %d %s needed for replication %d: %s", are(live), unreachable, needed, isOrAre(needed), replication, advice)
 }
 
-func noRoom(usable int, request PlaceRequest) error {
+func noSpace(usable int, request PlaceRequest) error {
 	return dfs.Errorf(dfs.NoSpace, "the %d DataNodes that can take chunks have no space for %d chunks of %d bytes with replication %d: %s", usable, request.Chunks, request.ChunkSize, request.Replication, makeRoom)
 }
 
@@ -194,7 +194,7 @@ func (p *placer) draw(chosen []int) int {
 	total, best := 0.0, math.MaxInt
 	picked := -1
 	for i := range p.nodes {
-		if slices.Contains(chosen, i) || p.nodes[i].Room() < p.request.ChunkSize {
+		if slices.Contains(chosen, i) || p.nodes[i].FreeSpace() < p.request.ChunkSize {
 			continue
 		}
 		rank := 3 * p.sharing(chosen, p.nodes[i].Rack)
@@ -223,18 +223,18 @@ func (p *placer) draw(chosen []int) int {
 
 // chunks returns how many more a node has room for. The chunk of a small file may turn out to be a whole one.
 func (p *placer) chunks(i int) float64 {
-	return float64(max(0, p.nodes[i].Room()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
+	return float64(max(0, p.nodes[i].FreeSpace()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
 }
 
 // share divides the room of the nodes that are not chosen, in chunks, by the replicas that are left to place.
 func (p *placer) share(chosen []int) float64 {
-	room := 0.0
+	freeSpace := 0.0
 	for i := range p.nodes {
 		if !slices.Contains(chosen, i) {
-			room += p.chunks(i)
+			freeSpace += p.chunks(i)
 		}
 	}
-	return room / float64(max(1, p.request.Replication-len(chosen)))
+	return freeSpace / float64(max(1, p.request.Replication-len(chosen)))
 }
 
 // sharing counts the chosen nodes on a rack.
@@ -253,5 +253,5 @@ const queueDepth = 16
 
 func (p *placer) weight(n *Node) float64 {
 	queued := float64(n.InFlight) / float64(p.request.ChunkSize)
-	return float64(n.Room()) / (1 + queued/queueDepth)
+	return float64(n.FreeSpace()) / (1 + queued/queueDepth)
 }

@@ -249,8 +249,8 @@ func ofLeaderTables() []Mutant {
 			Name: "strangers-keep-datanodes-out",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/contacts_datanodes.go",
-				Old:  "if k == nil && !c.hasRoom() && !known {",
-				New:  "if k == nil && !c.hasRoom() {",
+				Old:  "if k == nil && !c.hasCapacity() && !known {",
+				New:  "if k == nil && !c.hasCapacity() {",
 			}},
 			Scenario: "TestCrowdOfStrangers", Package: "namenode/internal/leader", Symptom: `one that is registered`,
 		},

@@ -32,7 +32,7 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "trash-is-kept-without-inodes",
-			Edits:    []Edit{{File: "datanode/chunkstore/disk/room.go", Old: "if !IsFull(err) || !d.removeOldest(time.Now()) {", New: "if true {"}},
+			Edits:    []Edit{{File: "datanode/chunkstore/disk/freespace.go", Old: "if !IsFull(err) || !d.removeOldest(time.Now()) {", New: "if true {"}},
 			Scenario: "TestTrashIsGivenUpForWhatIsRefused", Package: chunkstore, Symptom: `quota`,
 		},
 		{

@@ -183,7 +183,7 @@ func ofNameNodes() []Mutant {
 		{
 			Name: "full-disk-unnoticed",
 			Edits: []Edit{{
-				File: "cluster/internal/raftdir/room.go",
+				File: "cluster/internal/raftdir/space.go",
 				Old:  "r.full.Store(full)",
 				New:  "r.full.Store(false)",
 			}},

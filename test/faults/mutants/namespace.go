@@ -30,7 +30,7 @@ func ofNamespace() []Mutant {
 			cut{"purge-ignores-pins", "limit; {\n\tcase t.Pinned(n.ID) != nil:", "limit; {\n\tcase false:"},
 		),
 		in("fsm/target.go", "fsm", rejections, `want "conflict"`, cut{"any-version-will-do", "c.Version != 0 &&", "false &&"}),
-		in("fsm/tree/change.go", "fsm", rejections, `want "over_quota"`, cut{"rename-ignores-quotas", "t.CheckRoom(room, n, n)", "error(nil)"}),
+		in("fsm/tree/change.go", "fsm", rejections, `want "over_quota"`, cut{"rename-ignores-quotas", "t.CheckSpace(freeSpace, n, n)", "error(nil)"}),
 		in("fsm/lease/table.go", "fsm", rejections, `want "locked"`, cut{"one-shared-lock-is-enough", "l.Shared && other.Shared", "other.Shared"}),
 		in("fsm/namespace_copy.go", "fsm", "TestGrantsOfLevel4", `; want "`,
 			cut{"copy-of-anything", "v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd)", "v.Demand(dfs.RightAdd, c.To)"},

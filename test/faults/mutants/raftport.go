@@ -149,7 +149,7 @@ func ofRaftTransfers() []Mutant {
 			"if err := a.in.verify(bufio.NewReaderSize(movingReader{a.file, a.in.moved}, verifyBuffer)); err != nil {", "if err := a.in.verify(bufio.NewReaderSize(movingReader{a.file, a.in.moved}, verifyBuffer)); err != nil && a.in.full() {",
 			"TestImpostor", `waited in vain|keeps \d snapshots|cannot start`),
 		raftBug("raft-snapshot-without-room", "internal/raftdir/incoming.go",
-			"free < a.left+a.size+roomLeft {", "free < a.left+roomLeft {",
+			"free < a.left+a.size+spaceLeft {", "free < a.left+spaceLeft {",
 			"internal/raftdir.TestIncoming", `error <nil> has code`),
 		raftBug("raft-snapshot-stays", "internal/raftdir/incoming.go",
 			"\t\tbefore.conn.Close()\n", "",

@@ -84,16 +84,16 @@ func TestFreeSpaceFollowsPolicyAndQuota(t *testing.T) {
 		setPolicy("/coded", map[string]string{"redundancy": "4+1"})
 		setPolicy("/late", map[string]string{"redundancy": "2+1", "encode-after": "1h"})
 		for dir, times := range map[string]float64{"/": 1, "/one": 3, "/coded": 2, "/late": 1.5} {
-			if room, err := c.Room(ctx, dir); err != nil || !near(room.FreeBytes, room.ClusterBytes, times) {
-				t.Errorf("%s: %+v, %v", dir, room, err)
+			if freeSpace, err := c.Room(ctx, dir); err != nil || !near(freeSpace.FreeBytes, freeSpace.ClusterBytes, times) {
+				t.Errorf("%s: %+v, %v", dir, freeSpace, err)
 			}
 		}
 
 		must(c.SetQuota(ctx, "/one", client.Quota{Raw: 9000}))
 		inproc.Put(t, c, "/one/d/sparse", inproc.Content(1000, 1))
 		must(c.Truncate(ctx, "/one/d/sparse", 1<<30))
-		if room, err := c.Room(ctx, "/one"); err != nil || room.UsedBytes != 1000 || room.FreeBytes != 8000 {
-			t.Errorf("with a hole, under a quota: %+v, %v", room, err)
+		if freeSpace, err := c.Room(ctx, "/one"); err != nil || freeSpace.UsedBytes != 1000 || freeSpace.FreeBytes != 8000 {
+			t.Errorf("with a hole, under a quota: %+v, %v", freeSpace, err)
 		}
 
 		inproc.Put(t, c, "/dense", inproc.Content(100_000, 2))

@@ -78,7 +78,7 @@ func (p *pipe) next() (data []byte, due time.Time, err error) {
 	return nil, p.writeClosed, nil
 }
 
-func (p *pipe) hasRoom() bool { return p.buffered < bufferBytes && !time.Now().Before(p.sending) }
+func (p *pipe) hasSpace() bool { return p.buffered < bufferBytes && !time.Now().Before(p.sending) }
 
 // add sends as much as fits, and returns how much that is.
 func (p *pipe) add(data []byte) int {
@@ -227,7 +227,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	defer func() { c.writing = false }()
 	total := 0
 	for total < len(p) {
-		if err := c.awaitWrite(c.out.hasRoom); err != nil {
+		if err := c.awaitWrite(c.out.hasSpace); err != nil {
 			return total, err
 		}
 		total += c.out.add(p[total:])

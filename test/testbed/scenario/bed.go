@@ -93,12 +93,12 @@ type Machines interface {
 // Disks adds and harms the disks that hold chunks. Each is named by its data directory.
 type Disks interface {
 	Dirs(id string) []string
-	NewDisk(id string, room int64) (dir string) // the directory is empty, and the server is not told
+	NewDisk(id string, freeSpace int64) (dir string) // the directory is empty, and the server is not told
 	ForgetDisk(id, dir string)
 	BreakDisk(dir string)
-	SetReadOnly(dir string, readOnly bool)           // while its server is stopped
-	FillDisk(dir string) (empty func())              // to the last byte
-	LeaveRoom(dir string, room int64) (empty func()) // fills it, but for the reserve and this much
+	SetReadOnly(dir string, readOnly bool)                 // while its server is stopped
+	FillDisk(dir string) (empty func())                    // to the last byte
+	LeaveSpace(dir string, freeSpace int64) (empty func()) // fills it, but for the reserve and this much
 }
 
 // Access is the ways of users and of the operator into the cluster.

@@ -87,7 +87,7 @@ func (r *run) apply(w route, ch change) bool {
 		r.violate(access, subject, "%s is denied and could %s", w, ch.what)
 	case err != nil:
 		r.judgeError(w, subject, ch.what, err)
-		if !w.inPlace && !ch.edits && lacksRoom(err) {
+		if !w.inPlace && !ch.edits && lacksSpace(err) {
 			r.rejections++
 			r.expectUnchanged(ch)
 			return false
@@ -109,13 +109,13 @@ func (r *run) apply(w route, ch change) bool {
 	return false
 }
 
-var noRoomText = regexp.MustCompile(`over_quota|no_space|status 507`)
+var noSpaceText = regexp.MustCompile(`over_quota|no_space|status 507`)
 
-// lacksRoom reports whether a call was refused for a quota or for space, which is definite.
-func lacksRoom(err error) bool {
+// lacksSpace reports whether a call was refused for a quota or for space, which is definite.
+func lacksSpace(err error) bool {
 	text := err.Error()
 	verdict := text[max(0, strings.LastIndex(text, "dfs: ")):] // retries come before it
-	return noRoomText.MatchString(verdict) && !strings.Contains(text, "unknown_outcome") && !errors.Is(err, context.DeadlineExceeded)
+	return noSpaceText.MatchString(verdict) && !strings.Contains(text, "unknown_outcome") && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // expectUnchanged has the next check of durability look at the paths of a refused change, also at new ones.

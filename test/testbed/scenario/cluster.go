@@ -20,8 +20,8 @@ import (
 
 const pollPause = 300 * time.Millisecond
 
-// randomRoom is about how many bytes of chunks fit on a disk.
-func randomRoom(random *rand.Rand) int64 { return (130 + random.Int64N(4)*30) << 20 }
+// randomSpace is about how many bytes of chunks fit on a disk.
+func randomSpace(random *rand.Rand) int64 { return (130 + random.Int64N(4)*30) << 20 }
 
 // randomMachine returns the server with a number. Each letter of racks is the rack of one, in turn.
 func randomMachine(random *rand.Rand, racks string, number int, driver *Driver) (machine Machine) {
@@ -30,7 +30,7 @@ func randomMachine(random *rand.Rand, racks string, number int, driver *Driver) 
 		disks = []int{2, 3, 3, 4}
 	}
 	for range pick(random, disks) {
-		machine.Rooms = append(machine.Rooms, randomRoom(random))
+		machine.Rooms = append(machine.Rooms, randomSpace(random))
 	}
 	if len(machine.Rooms) == 1 && driver.Simulated {
 		machine.DefaultLayout = random.IntN(4) > 0
@@ -52,7 +52,7 @@ type cluster struct {
 	*Driver
 	bed          Bed
 	machines     map[string]Machine // by ID
-	rooms        map[string]int64   // by data directory
+	spaces       map[string]int64   // by data directory
 	wantedVoters int
 	bundles      []byte // the CA certificates that the servers have had
 	keys         map[user]string
@@ -74,7 +74,7 @@ type cluster struct {
 func newCluster(h *history, driver *Driver, site Site) *cluster {
 	c := &cluster{
 		history: h, Driver: driver, bed: driver.NewBed(site), wantedVoters: 3,
-		machines: make(map[string]Machine), rooms: make(map[string]int64), keys: make(map[user]string), mounts: make(map[user]mountPoint),
+		machines: make(map[string]Machine), spaces: make(map[string]int64), keys: make(map[user]string), mounts: make(map[user]mountPoint),
 	}
 	for i, id := range c.bed.Servers() {
 		c.noteMachine(id, site.Machines[i])
@@ -89,7 +89,7 @@ func newCluster(h *history, driver *Driver, site Site) *cluster {
 func (c *cluster) noteMachine(id string, machine Machine) {
 	c.machines[id] = machine
 	for i, dir := range c.bed.Dirs(id) {
-		c.rooms[dir] = machine.Rooms[i]
+		c.spaces[dir] = machine.Rooms[i]
 	}
 }
 

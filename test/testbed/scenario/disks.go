@@ -36,8 +36,8 @@ func exchangeDisk(r *run) {
 	removeDisk(r, id, old)
 }
 
-// removeDiskWithoutRoom takes a failing disk out of a server whose other disks are full.
-func removeDiskWithoutRoom(r *run) {
+// removeDiskWithoutSpace takes a failing disk out of a server whose other disks are full.
+func removeDiskWithoutSpace(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	if len(r.bed.Dirs(id)) == 1 {
 		addDiskOnline(r, id)
@@ -49,7 +49,7 @@ func removeDiskWithoutRoom(r *run) {
 	dirs := shuffled(r.random, r.bed.Dirs(id))
 	r.troubled = true
 	for _, dir := range dirs[1:] {
-		r.undo = append(r.undo, r.bed.LeaveRoom(dir, 0))
+		r.undo = append(r.undo, r.bed.LeaveSpace(dir, 0))
 	}
 	makeRoomForLastCopies(r, id, dirs[0])
 	removeDisk(r, id, dirs[0], "--reduce-redundancy")
@@ -65,28 +65,28 @@ func makeRoomForLastCopies(r *run, id, old string) {
 	_ = eventually(r.Patience/3, func() error { // removeDisk reports a removal that does not end
 		_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
 		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(location{id, old}) {
-			r.must("admin", "disk", "add", id, r.newDiskWith(id, mostSpare+randomRoom(r.random)))
+			r.must("admin", "disk", "add", id, r.newDiskWith(id, mostSpare+randomSpace(r.random)))
 			return nil
 		}
 		return err
 	})
 }
 
-var noRoomForDrain = regexp.MustCompile(`have room for|the disk is full|other disks are too little for them`)
+var noSpaceForDrain = regexp.MustCompile(`have room for|the disk is full|other disks are too little for them`)
 
 // removeDisk accepts a rejection for lack of room.
 func removeDisk(r *run, id, old string, flags ...string) {
 	remove := append([]string{"admin", "disk", "remove", id, old}, flags...)
-	noRoom := false
+	noSpace := false
 	r.insist("remove "+old, func() error {
 		_, err := r.operate(remove...)
-		noRoom = err != nil && noRoomForDrain.MatchString(err.Error())
-		if noRoom {
+		noSpace = err != nil && noSpaceForDrain.MatchString(err.Error())
+		if noSpace {
 			return nil
 		}
 		return err
 	})
-	if noRoom {
+	if noSpace {
 		r.must("admin", "disk", "add", id, old) // cancels a drain that has begun
 	} else {
 		r.check(os.RemoveAll(old))
@@ -117,11 +117,11 @@ func interrupt(r *run, id string, args ...string) {
 	r.bed.WaitReady()
 }
 
-func (r *run) newDisk(id string) (dir string) { return r.newDiskWith(id, randomRoom(r.random)) }
+func (r *run) newDisk(id string) (dir string) { return r.newDiskWith(id, randomSpace(r.random)) }
 
-func (r *run) newDiskWith(id string, room int64) (dir string) {
-	dir = r.bed.NewDisk(id, room)
-	r.rooms[dir] = room
+func (r *run) newDiskWith(id string, freeSpace int64) (dir string) {
+	dir = r.bed.NewDisk(id, freeSpace)
+	r.spaces[dir] = freeSpace
 	return dir
 }
 

@@ -19,12 +19,12 @@ var drill = []row{
 
 // RunPairsDrill takes one cluster through the drill while users work, and checks all invariants after each step.
 func RunPairsDrill(t *testing.T, seed uint64, driver Driver) {
-	const room = 160 << 20 // a drain leaves 5 % of each file system free, and the reserve is part of that size
+	const freeSpace = 160 << 20 // a drain leaves 5 % of each file system free, and the reserve is part of that size
 	driver.Pairs = true
 	r := &run{model: newModel(24 * time.Hour), random: rand.New(rand.NewPCG(seed, 0)), weakest: 1}
 	r.chooseFeatures(3, 3)
 	r.redundancies = []redundancy{twoParities}
-	machine := Machine{Rooms: slices.Repeat([]int64{room}, 4)}
+	machine := Machine{Rooms: slices.Repeat([]int64{freeSpace}, 4)}
 	r.cluster = newCluster(newHistory(t, seed), &driver, Site{Machines: slices.Repeat([]Machine{machine}, 3), TrueDays: true})
 	defer r.summarize()
 	r.settle()

@@ -33,7 +33,7 @@ var procedures = []row{
 	{"add or drain a server", resize, resizes},
 	{"add a disk", addDisk, 0},
 	{"exchange a disk online", exchangeDisk, 0},
-	{"remove a disk without spare room", removeDiskWithoutRoom, lossy},
+	{"remove a disk without spare room", removeDiskWithoutSpace, lossy},
 	{"restart the servers one by one", rollingRestart, 0},
 	{"rotate the secret", rotateSecret, 0},
 	{"delete a bucket and create it again", recreateBucket, 0},

@@ -71,7 +71,7 @@ func restoreOffsite(r *run) {
 	for _, id := range r.bed.Servers() {
 		machine := Machine{Rack: r.machines[id].Rack}
 		for _, dir := range r.bed.Dirs(id) {
-			machine.Rooms = append(machine.Rooms, r.rooms[dir])
+			machine.Rooms = append(machine.Rooms, r.spaces[dir])
 		}
 		equal.Machines = append(equal.Machines, machine)
 	}

@@ -174,14 +174,14 @@ func (r *run) isDatedAhead(name string) bool {
 
 const bulkSize = 4 << 20 // one chunk
 
-// leaveRoom lets other programs use all data disks, but for a few chunks on each.
-func leaveRoom(r *run, least int64) (total int64) {
+// leaveSpace lets other programs use all data disks, but for a few chunks on each.
+func leaveSpace(r *run, least int64) (total int64) {
 	for _, id := range r.bed.Servers() {
 		for _, dir := range r.bed.Dirs(id) {
-			room := least + r.random.Int64N(least)
-			r.note("operator: %s has room for %d bytes", dir, room)
-			r.undo = append(r.undo, r.bed.LeaveRoom(dir, room))
-			total += room
+			freeSpace := least + r.random.Int64N(least)
+			r.note("operator: %s has room for %d bytes", dir, freeSpace)
+			r.undo = append(r.undo, r.bed.LeaveSpace(dir, freeSpace))
+			total += freeSpace
 		}
 	}
 	r.troubled = true
@@ -220,7 +220,7 @@ func fillCluster(r *run) {
 		})
 		return bytes
 	}
-	leaveRoom(r, 3*bulkSize)
+	leaveSpace(r, 3*bulkSize)
 	promised := free()
 
 	var names []string
@@ -301,7 +301,7 @@ func writeAsAShell(r *run, m FileSystem) map[string]string {
 func churn(r *run) {
 	const name = "/users/scratch"
 	copies := int64(min(3, len(r.bed.Servers())))
-	for left := 2 * leaveRoom(r, 3*bulkSize) / copies; left > 0; left -= bulkSize {
+	for left := 2 * leaveSpace(r, 3*bulkSize) / copies; left > 0; left -= bulkSize {
 		r.insist("rewrite "+name, func() error { return r.uploadBulk(name, bulkSize) })
 	}
 	r.insist("delete "+name, func() error { return r.erase(name) })

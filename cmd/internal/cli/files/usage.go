@@ -194,12 +194,12 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 		}
 		usable, copies := space.Usable()
 		if status.Leader != "" {
-			room, err := c.Room(ctx, "/")
+			freeSpace, err := c.Room(ctx, "/")
 			if err != nil && !dfs.Hidden(err) {
 				return err
 			}
-			if err == nil && room.QuotaBytes < math.MaxInt64 {
-				usable = min(usable, room.FreeBytes)
+			if err == nil && freeSpace.QuotaBytes < math.MaxInt64 {
+				usable = min(usable, freeSpace.FreeBytes)
 			}
 		}
 		t := display.NewTable(r.Stdout)

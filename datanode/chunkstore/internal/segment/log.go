@@ -212,7 +212,7 @@ func (g *Segments) allocate(first *Write, end int64) error {
 // begin makes a new segment. It is durable, with its name, when it returns.
 func (g *Segments) begin(first *Write) (err error) {
 	l, d := &g.log, g.disk
-	if err := g.disk.HasRoom(first.ID, headSize+first.length(), disk.FilesOfASegment); err != nil && !first.Moves() {
+	if err := g.disk.HasSpace(first.ID, headSize+first.length(), disk.FilesOfASegment); err != nil && !first.Moves() {
 		return err // and no file was made in vain
 	}
 	g.mu.Lock()
@@ -220,7 +220,7 @@ func (g *Segments) begin(first *Write) (err error) {
 	name := segmentName{g.last, rand.Uint64()}
 	g.mu.Unlock()
 	var f *os.File
-	err = g.disk.WithRoom(func() (err error) {
+	err = g.disk.WithSpace(func() (err error) {
 		f, err = g.disk.MakeFile(g.path(name))
 		return err
 	})

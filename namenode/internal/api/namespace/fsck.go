@@ -210,7 +210,7 @@ func (d *describer) copying(p *repair.Problem) (action string, stuck bool) {
 	switch repair.OutlookOf(p, d.nodes, d.random) {
 	case repair.NoNode:
 		return "waiting for another DataNode: every responsive one has a replica", true
-	case repair.NoRoom:
+	case repair.NoSpace:
 		return "waiting for a DataNode with free space", true
 	case repair.NoRack:
 		return "waiting for a DataNode with free space on another rack", true

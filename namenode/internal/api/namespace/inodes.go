@@ -179,7 +179,7 @@ func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...df
 		return nil
 	})
 	if !opensIn.IsZero() {
-		response.Room = n.roomToWrite(c, opensIn)
+		response.FreeSpace = n.spaceToWrite(c, opensIn)
 	}
 	return api.OK(response), nil
 }

@@ -46,13 +46,13 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 		reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
 	}
 	if err == nil && r.Edit != "" {
-		reply.File, reply.Room, err = n.describeEditable(c, edited)
+		reply.File, reply.FreeSpace, err = n.describeEditable(c, edited)
 	}
 	return api.OK(reply), err
 }
 
 // describeEditable refuses a file that the caller could not both read and edit.
-func (n *Namespace) describeEditable(c *api.Request, path dfs.Path) (*protocol.File, *dfs.Room, error) {
+func (n *Namespace) describeEditable(c *api.Request, path dfs.Path) (*protocol.File, *dfs.FreeSpace, error) {
 	var file fsm.File
 	locate := n.locatorForReaders(nil)
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
@@ -68,15 +68,15 @@ func (n *Namespace) describeEditable(c *api.Request, path dfs.Path) (*protocol.F
 	if err != nil {
 		return nil, nil, err
 	}
-	return new(locate.file(c, &file)), n.roomToWrite(c, path.Parent()), nil
+	return new(locate.file(c, &file)), n.spaceToWrite(c, path.Parent()), nil
 }
 
-// roomToWrite returns the room of a directory for a mount that opens a file there, or nil if it is hidden from the caller.
-func (n *Namespace) roomToWrite(c *api.Request, dir dfs.Path) *dfs.Room {
-	var room dfs.Room
+// spaceToWrite returns the room of a directory for a mount that opens a file there, or nil if it is hidden from the caller.
+func (n *Namespace) spaceToWrite(c *api.Request, dir dfs.Path) *dfs.FreeSpace {
+	var freeSpace dfs.FreeSpace
 	var policy dfs.StoragePolicy
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		room, err = v.Room(dir)
+		freeSpace, err = v.FreeSpace(dir)
 		policy = s.PolicyAt(dir)
 		return err
 	})
@@ -84,7 +84,7 @@ func (n *Namespace) roomToWrite(c *api.Request, dir dfs.Path) *dfs.Room {
 		return nil
 	}
 	if l := n.Leading(); l != nil {
-		room.Full = l.Flights.Full(policy.Redundancy().Replication())
+		freeSpace.Full = l.Flights.Full(policy.Redundancy().Replication())
 	}
-	return &room
+	return &freeSpace
 }

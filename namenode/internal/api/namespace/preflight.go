@@ -28,8 +28,8 @@ func (n *Namespace) preflight(c *api.Request) (api.Reply, error) {
 		reply.Pending = append(reply.Pending, dfs.Growth{Directory: dir, Size: size})
 	}
 	var err error
-	if request.Room != "" {
-		err = n.addRoom(c, request.Room, &reply)
+	if request.FreeSpaceOf != "" {
+		err = n.addSpace(c, request.FreeSpaceOf, &reply)
 	}
 	return api.OK(reply), err
 }
@@ -50,8 +50,8 @@ func (n *Namespace) checkPlanned(c *api.Request, change dfs.Planned, pending map
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Preflight(change, pending) })
 }
 
-// addRoom says how much lies in a directory, and how much more fits.
-func (n *Namespace) addRoom(c *api.Request, dir string, reply *protocol.PreflightReply) error {
+// addSpace says how much lies in a directory, and how much more fits.
+func (n *Namespace) addSpace(c *api.Request, dir string, reply *protocol.PreflightReply) error {
 	path, err := c.ParsePath(dir)
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (n *Namespace) addRoom(c *api.Request, dir string, reply *protocol.Prefligh
 	var policy dfs.StoragePolicy
 	var space dfs.Space
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		reply.Room, err = v.Room(path)
+		reply.FreeSpace, err = v.FreeSpace(path)
 		policy = s.PolicyAt(path)
 		space = v.Space(path, policy.Redundancy().Replication())
 		return err
@@ -72,15 +72,15 @@ func (n *Namespace) addRoom(c *api.Request, dir string, reply *protocol.Prefligh
 		return nil
 	}
 	described := n.DescribeNodes()
-	reply.Room.ClusterBytes = described.UsableRoom()
-	fits := reply.Room.ClusterBytes
+	reply.FreeSpace.ClusterBytes = described.UsableSpace()
+	fits := reply.FreeSpace.ClusterBytes
 	if l := n.Leading(); l != nil {
 		nodes := make([]capacity.Node, len(described.Nodes))
 		for i, d := range described.Nodes {
 			nodes[i] = capacity.Node{ID: string(d.ID), Rack: d.Rack, State: d.State, Reason: d.Reason, Writable: d.Writable, Free: d.Free - d.SharedFree}
 		}
 		fits, _ = l.Fits(nodes, policy)
-		reply.Room.Full = l.Flights.Full(policy.Redundancy().Replication())
+		reply.FreeSpace.Full = l.Flights.Full(policy.Redundancy().Replication())
 	}
 	space.Free = min(space.Free, fits)
 	return nil

@@ -64,7 +64,7 @@ func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Res
 		locate = newLocator(s.Nodes())
 		return nil
 	})
-	if err = cmp.Or(err, n.State.Room()); err != nil {
+	if err = cmp.Or(err, n.State.CheckSpace()); err != nil {
 		return err
 	}
 	for i := range items {

@@ -91,7 +91,7 @@ func (g *soloRaft) Apply(_ context.Context, entry []byte) (any, error) {
 
 func (g *soloRaft) ReadIndex(context.Context) error { return nil }
 
-func (g *soloRaft) Room() error                   { return nil }
+func (g *soloRaft) CheckSpace() error             { return nil }
 func (g *soloRaft) StateLimit() (int64, []string) { return math.MaxInt64, nil }
 func (g *soloRaft) RaftAddr() string              { return "nn1:7000" }
 func (g *soloRaft) Progress() []cluster.Progress  { return nil }

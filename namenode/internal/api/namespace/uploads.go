@@ -39,7 +39,7 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	if !known {
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
 			command.Targets, err = n.place(c, plan.PlaceRequest{
-				Chunks: int(request.NumChunks), ChunkSize: roomFor(&request, command.ChunkSize),
+				Chunks: int(request.NumChunks), ChunkSize: spaceFor(&request, command.ChunkSize),
 				Replication: command.Replication, Exclude: request.Exclude, FileSize: fileSize,
 			}, request.Replication != nil, false)
 		}
@@ -47,7 +47,7 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 		// Without room there would be no put either: propose says so.
-		if request.Single && len(command.Targets) == 1 && n.State.Room() == nil {
+		if request.Single && len(command.Targets) == 1 && n.State.CheckSpace() == nil {
 			if response, done, err := n.handOut(c, command); done {
 				return response, err
 			}
@@ -97,10 +97,10 @@ func (n *Namespace) mayBegin(c *api.Request, command *fsm.BeginUpload) error {
 	})
 }
 
-// roomFor is how many bytes a DataNode must have free for a chunk. A file that is put
+// spaceFor is how many bytes a DataNode must have free for a chunk. A file that is put
 // with a single entry is small: it is not refused where there is room for it and not
 // for a chunk of the full size.
-func roomFor(request *protocol.CreateRequest, chunkSize int64) int64 {
+func spaceFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 	if request.Single {
 		return min(chunkSize, dfs.BlockSize)
 	}

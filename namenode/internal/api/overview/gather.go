@@ -224,8 +224,8 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 	if r.Chunks > 0 {
 		s.Margin = new(r.Margin)
 	}
-	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingRoom()
-	s.Chunks.BelowPolicy = d.Policies.NoRoom()
+	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingSpace()
+	s.Chunks.BelowPolicy = d.Policies.NoSpace()
 	saved := d.Tally.Savings(o.State)
 	s.Totals.SavedByCompression, s.Totals.SavedByDedup = saved.Compression, saved.Dedup
 	_, s.Chunks.IndexFull = d.Digests.Size()

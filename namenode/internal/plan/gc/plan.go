@@ -61,7 +61,7 @@ type planner struct {
 	look    int
 	whole   int                 // the cost of a deletion; that of a small chunk is 1
 	nodes   []fsm.NodeNum       // that can be told anything, in order
-	room    map[fsm.NodeNum]int // cost of the deletions that may be added on each of them
+	budget  map[fsm.NodeNum]int // cost of the deletions that may be added on each of them
 	free    int                 // nodes with any
 	planned map[fsm.NodeNum][]dfs.ChunkID
 
@@ -72,7 +72,7 @@ type planner struct {
 func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits) *planner {
 	p := &planner{
 		state: s, cutoff: cutoff, issued: make(map[replica]bool), hold: limits.Hold, whole: max(1, limits.Small),
-		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), affords: make(map[fsm.NodeNum]priority),
+		budget: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), affords: make(map[fsm.NodeNum]priority),
 	}
 	census := limits.Census
 	if census == nil {
@@ -92,7 +92,7 @@ func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits L
 		p.nodes = append(p.nodes, node.Num)
 		p.affords[node.Num] = census.affords(&node.Node)
 		if room := limits.PerNode*p.whole - underWay[node.Num]; room > 0 {
-			p.room[node.Num] = room
+			p.budget[node.Num] = room
 			p.free++
 		}
 	}
@@ -135,7 +135,7 @@ func (p *planner) lookAtGarbage(cursor *Cursor) {
 
 func (p *planner) lookAtOrphans(cursor *Cursor) {
 	for _, num := range p.nodes {
-		if num < cursor.node || p.room[num] == 0 {
+		if num < cursor.node || p.budget[num] == 0 {
 			continue
 		}
 		if num > cursor.node {
@@ -161,18 +161,18 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 		if o.Issued && o.Since <= p.cutoff && p.hold.priorityOf(p.state, &fsm.Garbage{ID: o.ID, Since: o.Since}) < p.affords[num] {
 			p.delete(num, o.ID)
 		}
-		return p.room[num] > 0
+		return p.budget[num] > 0
 	})
 	return through
 }
 
 // delete plans one deletion, if the node may be told to and has room for it.
 func (p *planner) delete(num fsm.NodeNum, id dfs.ChunkID) {
-	if p.room[num] == 0 || p.issued[replica{num, id}] || !p.state.Reported(num, id) {
+	if p.budget[num] == 0 || p.issued[replica{num, id}] || !p.state.Reported(num, id) {
 		return
 	}
 	p.planned[num] = append(p.planned[num], id)
-	if p.room[num] = max(0, p.room[num]-p.cost(id)); p.room[num] == 0 {
+	if p.budget[num] = max(0, p.budget[num]-p.cost(id)); p.budget[num] == 0 {
 		p.free--
 	}
 }

@@ -95,7 +95,7 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
 		return nil
 	}
-	if report.Under+report.Draining > 0 && !waitsForRoom(report, v.Nodes, random) {
+	if report.Under+report.Draining > 0 && !waitsForSpace(report, v.Nodes, random) {
 		return nil
 	}
 	p := &movePlanner{
@@ -119,12 +119,12 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	return plan
 }
 
-// waitsForRoom tells whether all listed chunks that lack a replica wait for a full node. Moves may make
+// waitsForSpace tells whether all listed chunks that lack a replica wait for a full node. Moves may make
 // room there.
-func waitsForRoom(report *Report, nodes []plan.Node, random *rand.Rand) (waits bool) {
+func waitsForSpace(report *Report, nodes []plan.Node, random *rand.Rand) (waits bool) {
 	for i := range report.Problems {
 		if p := &report.Problems[i]; p.Kind == Under || p.Kind == Draining {
-			if OutlookOf(p, nodes, random) != NoRoom {
+			if OutlookOf(p, nodes, random) != NoSpace {
 				return false
 			}
 			waits = true

@@ -196,7 +196,7 @@ type Outlook int
 const (
 	Possible Outlook = iota
 	NoNode           // every DataNode that answers holds the chunk
-	NoRoom           // those that do not hold it cannot take it
+	NoSpace          // those that do not hold it cannot take it
 	NoRack           // those that can take it are on no other rack
 )
 
@@ -217,7 +217,7 @@ func OutlookOf(p *Problem, nodes []plan.Node, random *rand.Rand) Outlook {
 	}
 	for i := range nodes {
 		if n := &nodes[i]; n.Eligible() && !slices.Contains(taken, n.Num) {
-			return NoRoom
+			return NoSpace
 		}
 	}
 	return NoNode

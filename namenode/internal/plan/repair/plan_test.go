@@ -224,8 +224,8 @@ func TestOutlook(t *testing.T) {
 		want Outlook
 	}{
 		{"there is one", func(*world) {}, Possible},
-		{"it is full", func(w *world) { w.free[4] = 0 }, NoRoom},
-		{"it takes nothing", func(w *world) { w.node(4).Writable = false }, NoRoom},
+		{"it is full", func(w *world) { w.free[4] = 0 }, NoSpace},
+		{"it takes nothing", func(w *world) { w.node(4).Writable = false }, NoSpace},
 		{"it is down", func(w *world) { w.set(fsm.Down, 4) }, NoNode},
 		{"it is being drained", func(w *world) { w.node(4).Service = fsm.Draining }, NoNode},
 		{"it is on another rack", func(w *world) { w.set(fsm.Up, 3).racks("a", "a", "a", "b") }, Possible},

@@ -10,7 +10,7 @@ import (
 // they are. It only computes: package leader proposes the commands, and repair makes the replicas.
 //
 //   - reconcile.go: which files are raised now, and why others are not
-//   - reconcile_room.go: whether the new replicas fit
+//   - reconcile_space.go: whether the new replicas fit
 //   - reconcile_worst.go: the least protected file below a path
 
 const (
@@ -26,7 +26,7 @@ type Reconciliation struct {
 
 	// Bytes of the files that differ from their policy.
 	ready, refused, own int64
-	NoRoom              int64
+	NoSpace             int64
 
 	work int // of the last command
 }
@@ -40,7 +40,7 @@ func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.Poli
 		p.Rejection = err
 		return p
 	}
-	space := room{state: s}
+	space := spacePlanner{state: s}
 	view.PolicyGaps(path, mode, func(gap fsm.PolicyGap) bool {
 		switch {
 		case gap.Own:
@@ -49,7 +49,7 @@ func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.Poli
 			p.refused += gap.Bytes()
 			p.Rejection = gap.Rejection
 		case mode == fsm.RaiseToPolicies && !space.admit(gap.Chunks(), gap.Wanted):
-			p.NoRoom += gap.Bytes()
+			p.NoSpace += gap.Bytes()
 		default:
 			p.add(path, mode, &gap)
 		}
@@ -83,7 +83,7 @@ func Waiting(s *fsm.State, path dfs.Path) (all []protocol.PolicyWaiting) {
 			all = append(all, protocol.PolicyWaiting{Cause: cause, State: state, Bytes: bytes, Reason: "these files have a lower replication than their policy" + reason})
 		}
 	}
-	add(p.NoRoom, "raise_no_space", protocol.WaitingBlocked, ", and too few DataNodes have free space: delete files, or add a disk or a DataNode")
+	add(p.NoSpace, "raise_no_space", protocol.WaitingBlocked, ", and too few DataNodes have free space: delete files, or add a disk or a DataNode")
 	add(p.refused, "raise_over_quota", protocol.WaitingBlocked, ", and more replicas would exceed a quota of raw bytes: delete files, or raise the quota")
 	add(p.ready, "raising", protocol.WaitingConverts, ", and are being raised")
 	add(p.own, "own_replication", protocol.WaitingNotDue, " because a user chose it; 'dfs setrep' changes it")

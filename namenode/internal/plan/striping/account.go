@@ -18,7 +18,7 @@ const (
 	unreadable
 	failing
 	nodesDown
-	noRoom
+	noSpace
 	replication
 	repairing
 	dissolving
@@ -37,7 +37,7 @@ var causes = [...]protocol.PolicyWaiting{
 	unreadable:  {Cause: "unreadable", State: protocol.WaitingBlocked, Reason: "these chunks cannot be read; 'dfs fsck' names their files"},
 	failing:     {Cause: "failing", State: protocol.WaitingBlocked, Reason: "encoding keeps failing, and the replicas stay: "},
 	nodesDown:   {Cause: "datanodes_down", State: protocol.WaitingBlocked, Reason: "too few DataNodes are up: bring them back, add some, or remove lost ones as 'dfs status' says"},
-	noRoom:      {Cause: "no_space", State: protocol.WaitingBlocked, Reason: "too few DataNodes have free space: delete files, or add a disk or a DataNode"},
+	noSpace:     {Cause: "no_space", State: protocol.WaitingBlocked, Reason: "too few DataNodes have free space: delete files, or add a disk or a DataNode"},
 	replication: {Cause: "replication", State: protocol.WaitingBlocked, Reason: "a file, version, snapshot or trashed file that has these chunks has a higher replication than the code survives, so they stay replicas: run 'dfs policy set' with --allow-weaker, or 'dfs setrep' on files that were given a replication, and remove older snapshots"},
 	repairing:   {Cause: "repair", State: protocol.WaitingConverts, Reason: "replicas or shards are being made"},
 	dissolving:  {Cause: "dissolving", State: protocol.WaitingConverts, Reason: "their stripes are being turned back into replicas, to be coded again or to stay so"},
@@ -109,8 +109,8 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 			waiting = causes[failing]
 			waiting.Reason += v.Trouble
 		}
-		if why == noRoom && s.MissingRoom > 0 {
-			waiting.Reason += fmt.Sprintf("; re-encoding lacks %d MiB", s.MissingRoom>>20+1)
+		if why == noSpace && s.MissingSpace > 0 {
+			waiting.Reason += fmt.Sprintf("; re-encoding lacks %d MiB", s.MissingSpace>>20+1)
 		}
 		if waiting.Bytes = a.waiting[why]; why != none {
 			a.Waiting = append(a.Waiting, waiting)
@@ -122,7 +122,7 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 		a.Prevailing.Data = min(a.InUse.Data, uint8(slices.Index(a.byData[:], most)))
 	}
 	a.Pairs = s.makesPairs(a.Prevailing)
-	a.Free, _ = s.room()
+	a.Free, _ = s.freeSpace()
 	for _, bytes := range v.Garbage {
 		a.Free += bytes
 	}
@@ -172,7 +172,7 @@ func (a *account) addGroups(s *scanner) {
 	if len(s.groups) > 0 {
 		add(s.unplaced, queued) // their turn comes after those
 	} else {
-		add(s.unplaced, noRoom)
+		add(s.unplaced, noSpace)
 	}
 	add(s.grouper.rest, leftover)
 }
@@ -226,7 +226,7 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity))
 	switch {
 	case m.complete() && s.cannotSeparate(m.keepers, shards):
-		return noRoom
+		return noSpace
 	case m.complete():
 		return trimming
 	case m.extend(func(shard int) []fsm.NodeNum { return s.takers(shards[shard].Size, s.random) }):
@@ -252,7 +252,7 @@ func (s *scanner) willSplit(shards []fsm.Chunk, parity uint8) bool {
 // lack returns what is lacking where shards cannot be placed.
 func (s *site) lack(enoughNodes bool) cause {
 	if enoughNodes {
-		return noRoom
+		return noSpace
 	}
 	return nodesDown
 }

@@ -39,7 +39,7 @@ func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 
 		switch bytes := c.held[n.Num] + n.spare(); {
 		case !n.counts:
 		case inPairs && n.hasTwoSlots():
-			racks.AddSlots(n.Rack, bytes, c.held[n.Num]+n.pairRoom)
+			racks.AddSlots(n.Rack, bytes, c.held[n.Num]+n.pairSpace)
 		case inPairs && n.keepsPairs(): // its second disk is expected back
 			racks.AddSlots(n.Rack, bytes, bytes)
 		default:
@@ -96,10 +96,10 @@ func (s *scanner) admit() {
 		if k.why == crowded {
 			missing = s.shortfall(all, k.target, s.rackLimit(k.target.Parity))
 		} else {
-			s.MissingRoom += missing
+			s.MissingSpace += missing
 		}
 		if missing > 0 && k.why != displaced {
-			block(changes, noRoom)
+			block(changes, noSpace)
 		}
 	}
 	s.changes = slices.DeleteFunc(s.changes, func(c *change) bool { return c.blocked != none })

@@ -25,7 +25,7 @@ type move struct {
 // offer lists the shards of a settled stripe that should move: one of each pair that can be split, or
 // else those for which there is a clearly emptier DataNode.
 func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
-	if len(s.byRoom) == 0 {
+	if len(s.bySpace) == 0 {
 		return
 	}
 	list := func(from *node, shard int) {
@@ -36,7 +36,7 @@ func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	var splitting []*node
 	for i := range shards {
 		from := s.nodes[shards[i].Replicas[0]]
-		if from != nil && s.shouldSplit(from, shards, stripe.Parity) && !slices.Contains(splitting, from) && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
+		if from != nil && s.shouldSplit(from, shards, stripe.Parity) && !slices.Contains(splitting, from) && s.moveTarget(s.bySpace, from, shards, i, stripe.Parity, 0) != nil {
 			splitting = append(splitting, from)
 			list(from, i)
 		}
@@ -46,7 +46,7 @@ func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	}
 	for i := range shards {
 		from := s.nodes[shards[i].Replicas[0]]
-		if from != nil && len(s.movable[from.Num]) < maxMovable && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
+		if from != nil && len(s.movable[from.Num]) < maxMovable && s.moveTarget(s.bySpace, from, shards, i, stripe.Parity, 0) != nil {
 			list(from, i)
 		}
 	}

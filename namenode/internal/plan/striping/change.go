@@ -63,10 +63,10 @@ func (n *node) leaving() bool { return n.Live() && !n.Serving() }
 
 // eventualKeepers returns where the shards can be once all nodes that are expected back are there, on
 // whatever racks; nil if there are too few with room.
-func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasRoom func(*node, int64) bool) []fsm.NodeNum {
+func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasSpace func(*node, int64) bool) []fsm.NodeNum {
 	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.Serving() }), parity, noLimit)
 	targets := func(shard int) []fsm.NodeNum {
-		nums := s.numbers(func(n *node) bool { return hasRoom(n, shards[shard].Size) })
+		nums := s.numbers(func(n *node) bool { return hasSpace(n, shards[shard].Size) })
 		slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
 		return nums
 	}
@@ -107,7 +107,7 @@ func (s *site) extra(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) (bytes
 
 // obstacle tells why a stripe cannot be dissolved now, none if it can.
 func (s *site) obstacle(f *Findings, c *change, stripe *fsm.Stripe, shards []fsm.Chunk) cause {
-	_, spare := s.room()
+	_, spare := s.freeSpace()
 	switch {
 	case s.Partition && s.margin(stripe, shards) > 0, c.why < raised && c.target.Coded() && !s.possible(c.target):
 		return nodesDown
@@ -118,9 +118,9 @@ func (s *site) obstacle(f *Findings, c *change, stripe *fsm.Stripe, shards []fsm
 	case c.why < displaced && s.count((*node).working) < slices.Max(f.replicasOf(stripe, shards)):
 		return nodesDown
 	case c.why == displaced && s.extra(f, stripe, shards) > spare && !s.heldBy(shards, (*node).leaving):
-		return noRoom
+		return noSpace
 	case !s.replicasFit(f, stripe, shards):
-		return noRoom
+		return noSpace
 	}
 	return none
 }

@@ -23,7 +23,7 @@ func (s *step) dissolve() {
 	if len(f.changes) == 0 {
 		return
 	}
-	free, _ := s.room()
+	free, _ := s.freeSpace()
 	for _, id := range slices.Sorted(maps.Keys(s.active)) {
 		if stripe := s.stripe(id); stripe.Phase == fsm.Dissolving {
 			s.setAside(stripe)
@@ -102,7 +102,7 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 				break
 			}
 			best := slices.MinFunc(options, func(a, b fsm.NodeNum) int {
-				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].Room()-planned[b], s.nodes[a].Room()-planned[a]))
+				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].FreeSpace()-planned[b], s.nodes[a].FreeSpace()-planned[a]))
 			})
 			planned[best] += c.Size
 			holders = append(holders, best)

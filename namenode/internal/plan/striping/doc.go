@@ -69,7 +69,7 @@
 //
 // # Files
 //
-//   - site.go: the DataNodes, and which code fits them; room.go: their free space; match.go: a DataNode for each shard
+//   - site.go: the DataNodes, and which code fits them; freespace.go: their free space; match.go: a DataNode for each shard
 //   - racks.go: how many shards a rack may hold
 //   - scan.go: what the files ask for; groups.go: which chunks share a stripe
 //   - change.go: why a stripe is to be dissolved, and what prevents that

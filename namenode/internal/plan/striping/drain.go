@@ -11,8 +11,8 @@ import (
 type DrainOutlook struct {
 	// Replicas is the highest replication for which too few DataNodes would remain, and Nodes how many would.
 	Replicas, Nodes int
-	// MissingRoom is about how many bytes find no DataNode that may hold them and has room.
-	MissingRoom int64
+	// MissingSpace is about how many bytes find no DataNode that may hold them and has room.
+	MissingSpace int64
 }
 
 // drainCheck places, on paper, all that must leave the draining nodes.
@@ -90,7 +90,7 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 		}
 		lacking := counts[i] - len(d.those(c.Replicas, (*node).Serving)) - len(targets[i])
 		if lacking > 0 && d.heldBy(chunks, (*node).leaving) && d.enoughNodes(counts[i]) {
-			d.MissingRoom += int64(lacking) * c.Size
+			d.MissingSpace += int64(lacking) * c.Size
 		}
 	}
 }
@@ -121,11 +121,11 @@ func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
 		target.Data = min(target.Data, stripe.Code().Data)
 		target.Parity = max(target.Parity, stripe.Parity)
 		if !d.replicasFit(f, stripe, shards) {
-			d.MissingRoom = max(d.MissingRoom, d.extra(f, stripe, shards))
+			d.MissingSpace = max(d.MissingSpace, d.extra(f, stripe, shards))
 		}
 	}
 	if all.bytes > 0 {
 		all.bytes += working
-		d.MissingRoom += d.leastShortfall(&all, d.widest(target, all.largest))
+		d.MissingSpace += d.leastShortfall(&all, d.widest(target, all.largest))
 	}
 }

@@ -136,7 +136,7 @@ func (w *world) pairs() plan.PairView {
 	view.Nodes = make(map[fsm.NodeNum]plan.PairNode)
 	for _, d := range w.disks {
 		if d.heard {
-			report := protocol.PairReport{Slots: min(2, max(1, len(d.sizes))), PairRoom: capacity.PairRoom(d.freeByDrive()), PairsChecked: true}
+			report := protocol.PairReport{Slots: min(2, max(1, len(d.sizes))), PairSpace: capacity.PairSpace(d.freeByDrive()), PairsChecked: true}
 			view.Nodes[d.num] = plan.PairNode{PairReport: report}
 		}
 	}

@@ -104,7 +104,7 @@ func (s *step) encode() {
 	for _, w := range s.active {
 		inFlight += w.parity
 	}
-	free, _ := s.room()
+	free, _ := s.freeSpace()
 	limit := s.encodingLimit()
 	for active := len(s.active); len(f.groups) > 0 && s.encoding < limit && active < 2*limit && s.visit(); f.groups = f.groups[1:] {
 		g := f.groups[0]

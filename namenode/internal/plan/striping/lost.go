@@ -90,11 +90,11 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 		}
 	}
 	ids := slices.Sorted(maps.Keys(found))
-	page := &lostPage{state: state, snapshots: make(map[uint64]string), byID: make(map[dfs.ChunkID]*protocol.LostChunk), room: bytes}
+	page := &lostPage{state: state, snapshots: make(map[uint64]string), byID: make(map[dfs.ChunkID]*protocol.LostChunk), budget: bytes}
 	for _, id := range ids[:min(len(ids), max(1, bytes/useBytes))] {
 		page.ids = append(page.ids, id)
 		page.byID[id] = s.describeLost(id)
-		page.room -= useBytes
+		page.budget -= useBytes
 	}
 	if len(ids) > 0 {
 		state.Walk(page.addUses)
@@ -113,9 +113,9 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 // of the two lists takes about so many bytes at most.
 func NameDamaged(state *fsm.State, reply *protocol.FsckReply, bytes int) {
 	s := plainSite(state)
-	add := func(list *[]string, room *int, name string) {
-		*room -= len(name)
-		if *room < 0 {
+	add := func(list *[]string, freeSpace *int, name string) {
+		*freeSpace -= len(name)
+		if *freeSpace < 0 {
 			reply.MoreDamaged = true
 			return
 		}
@@ -155,9 +155,9 @@ func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
 
 // lostPage gives up its last chunks when the uses of the others need the room.
 type lostPage struct {
-	ids  []dfs.ChunkID // in order
-	byID map[dfs.ChunkID]*protocol.LostChunk
-	room int // bytes
+	ids    []dfs.ChunkID // in order
+	byID   map[dfs.ChunkID]*protocol.LostChunk
+	budget int // bytes
 
 	state     *fsm.State
 	snapshots map[uint64]string
@@ -202,7 +202,7 @@ func (p *lostPage) keepers(file *fsm.File) (snapshots []uint64, keptAs []string)
 		snapshots = append(snapshots, id)
 		if p.snapshots[id] == "" {
 			p.snapshots[id] = name
-			p.room -= snapshotBytes + len(name)
+			p.budget -= snapshotBytes + len(name)
 		}
 	}
 	if file.Hidden {
@@ -221,7 +221,7 @@ func (p *lostPage) addSnapshots(c *protocol.LostChunk, snapshots []uint64) {
 	for _, id := range snapshots {
 		if at, there := slices.BinarySearch(c.Snapshots, id); !there {
 			c.Snapshots = slices.Insert(c.Snapshots, at, id)
-			p.room -= snapshotBytes
+			p.budget -= snapshotBytes
 		}
 	}
 }
@@ -236,12 +236,12 @@ func (p *lostPage) add(id dfs.ChunkID, use protocol.LostUse) {
 		return
 	}
 	c.Uses = append(c.Uses, use)
-	p.room -= useBytes + len(use.Path)
-	for p.room < 0 && len(p.ids) > 1 {
+	p.budget -= useBytes + len(use.Path)
+	for p.budget < 0 && len(p.ids) > 1 {
 		last := p.ids[len(p.ids)-1]
-		p.room += useBytes + snapshotBytes*len(p.byID[last].Snapshots)
+		p.budget += useBytes + snapshotBytes*len(p.byID[last].Snapshots)
 		for _, use := range p.byID[last].Uses {
-			p.room += useBytes + len(use.Path)
+			p.budget += useBytes + len(use.Path)
 		}
 		p.ids = p.ids[:len(p.ids)-1]
 		delete(p.byID, last)

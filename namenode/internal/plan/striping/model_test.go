@@ -230,13 +230,13 @@ func TestDrains(t *testing.T) {
 			t.Fatalf("drain %d leaves %d bytes, %v and the margin %d", i, w.disks[i].used(), w.codes(), w.lowestMargin())
 		}
 	}
-	if missing := CheckDrain(w.view(), w.disks[2].num).MissingRoom; missing != 0 {
+	if missing := CheckDrain(w.view(), w.disks[2].num).MissingSpace; missing != 0 {
 		t.Errorf("empty disks lack %d bytes", missing)
 	}
 	for _, d := range w.disks {
 		d.capacity = d.used() + 2*chunkSize
 	}
-	if w.report(); CheckDrain(w.view(), w.disks[2].num).MissingRoom < 8*chunkSize {
+	if w.report(); CheckDrain(w.view(), w.disks[2].num).MissingSpace < 8*chunkSize {
 		t.Error("a drain would begin whose result cannot fit")
 	}
 	view := w.view()
@@ -244,7 +244,7 @@ func TestDrains(t *testing.T) {
 	for i := range view.State.Nodes() {
 		view.Garbage[w.disks[i].num] = 1000 * chunkSize
 	}
-	if missing := CheckDrain(view, w.disks[2].num).MissingRoom; missing != 0 {
+	if missing := CheckDrain(view, w.disks[2].num).MissingSpace; missing != 0 {
 		t.Errorf("garbage does not give way: %d bytes are lacking", missing)
 	}
 }

@@ -16,12 +16,12 @@ func (n *node) hasTwoSlots() bool { return n.lastingPairs && n.slots > 1 }
 
 // takesPair tells whether two of its disks have room for a shard now.
 func (n *node) takesPair(size int64) bool {
-	return n.hasTwoSlots() && min(n.pairRoom, n.Room()) >= 2*(size+fileOverhead)
+	return n.hasTwoSlots() && min(n.pairSpace, n.FreeSpace()) >= 2*(size+fileOverhead)
 }
 
 // mayTakePair is takesPair for the time when all nodes and disks that are expected back are there.
 func (n *node) mayTakePair(size int64) bool {
-	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairRoom, n.Free) >= 2*(size+fileOverhead))
+	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairSpace, n.Free) >= 2*(size+fileOverhead))
 }
 
 // makesPairs tells whether stripes of a code get pairs in this cluster.
@@ -61,7 +61,7 @@ func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*
 		return nil
 	}
 	return func(n *node) bool {
-		lends := n.hasTwoSlots() && n.Free-n.pairRoom < 2*size && n.Room()+n.Reserve >= 2*(size+fileOverhead)
+		lends := n.hasTwoSlots() && n.Free-n.pairSpace < 2*size && n.FreeSpace()+n.Reserve >= 2*(size+fileOverhead)
 		return n.takesPair(size) || reserve && lends
 	}
 }
@@ -141,9 +141,9 @@ func (s *site) cannotSeparate(keepers []fsm.NodeNum, shards []fsm.Chunk) bool {
 	return !s.canConfirmPairs(keepers) || len(s.those(pairKeepers(keepers), stuck)) > 0
 }
 
-// RoomToEndPairs returns about how many bytes of free space are lacking for every shard to get a
+// SpaceToEndPairs returns about how many bytes of free space are lacking for every shard to get a
 // DataNode of its own, in its stripe or a narrower one. It looks at all stripes.
-func RoomToEndPairs(v *View) int64 {
+func SpaceToEndPairs(v *View) int64 {
 	d := newDrainCheck(siteWithPairs(v, false))
 	var narrower []*fsm.Stripe
 	for stripe := range v.State.Stripes {
@@ -154,5 +154,5 @@ func RoomToEndPairs(v *View) int64 {
 		}
 	}
 	d.recode(new(Findings), narrower)
-	return d.MissingRoom
+	return d.MissingSpace
 }

@@ -368,7 +368,7 @@ func TestReplacedStripesKeepPairsApart(t *testing.T) {
 func TestOneShardPerServerAgain(t *testing.T) {
 	for servers, code := range map[int]string{3: "", 4: "2+2", 5: "3+2"} {
 		w := pairedWorld(t, "4+2", slices.Repeat([]int{4}, servers)...)
-		if missing := RoomToEndPairs(w.view()); missing > 0 {
+		if missing := SpaceToEndPairs(w.view()); missing > 0 {
 			t.Fatalf("on %d servers, %d bytes are said to be missing", servers, missing)
 		}
 		w.setShardsPerServer("1")
@@ -386,7 +386,7 @@ func TestPairsThatCannotEnd(t *testing.T) {
 	w := pairedWorld(t, "4+2", 4, 4, 4)
 	w.write("/d/g", 60*chunkSize)
 	w.settle()
-	if RoomToEndPairs(w.view()) == 0 {
+	if SpaceToEndPairs(w.view()) == 0 {
 		t.Fatalf("180 chunks are said to fit as replicas into 160: %s", w)
 	}
 	w.setShardsPerServer("1")
@@ -394,7 +394,7 @@ func TestPairsThatCannotEnd(t *testing.T) {
 	w.disks[0].loseDrive(0)
 	w.report()
 	w.settle()
-	if w.lowestMargin() != 2 || Scan(w.view()).MissingRoom == 0 {
+	if w.lowestMargin() != 2 || Scan(w.view()).MissingSpace == 0 {
 		t.Fatalf("the margin is %d: %s", w.lowestMargin(), w)
 	}
 }
@@ -501,7 +501,7 @@ func (s *simulation) disturbPairs() {
 		if s.done["*fsm.DissolveStripe"] > before {
 			s.t.Fatalf("a failover has dissolved stripes: %s", s.world)
 		}
-	case event == "setting" && RoomToEndPairs(s.view()) == 0:
+	case event == "setting" && SpaceToEndPairs(s.view()) == 0:
 		s.setShardsPerServer(pick(s.world, "1", "2"))
 	}
 	s.report()

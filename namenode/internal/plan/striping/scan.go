@@ -46,8 +46,8 @@ type Findings struct {
 	moved      bool                   // one of those has begun to move
 	toSplit    int64                  // pairs that can be split, also beyond movable
 
-	// MissingRoom is about how many bytes of free space are lacking to re-encode what must be.
-	MissingRoom int64
+	// MissingSpace is about how many bytes of free space are lacking to re-encode what must be.
+	MissingSpace int64
 	// AfterCoding is how many bytes the chunks of files take on all DataNodes, at least, once all is coded that is to be.
 	AfterCoding int64
 }
@@ -67,7 +67,7 @@ type scanner struct {
 	changed  map[dfs.ChunkID]*change // by stripe
 	grouper  grouper
 	unplaced []candidate // due to be coded, and in no group for lack of room
-	byRoom   []*node     // where shards could move, the emptiest first; nil while none may
+	bySpace  []*node     // where shards could move, the emptiest first; nil while none may
 	random   *rand.Rand
 
 	// Stripes with a chunk that was deleted more than encode-after ago, and those with one that would
@@ -88,7 +88,7 @@ func Scan(v *View) *Findings {
 	s.files()
 	s.stripes()
 	if s.awaitsSlots() {
-		s.groups, s.wasteful, s.changes, s.MissingRoom = nil, nil, nil, 0
+		s.groups, s.wasteful, s.changes, s.MissingSpace = nil, nil, nil, 0
 	}
 	return &s.Findings
 }
@@ -97,7 +97,7 @@ func newScanner(v *View) *scanner {
 	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]demand), changed: make(map[dfs.ChunkID]*change)}
 	s.wanted, s.movable = make(map[dfs.ChunkID]uint8), make(map[fsm.NodeNum][]move)
 	s.expired, s.recent, s.trashed = make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool)
-	s.byRoom = s.byFill()
+	s.bySpace = s.byFill()
 	s.short = s.shortOfSpace()
 	s.random = rand.New(rand.NewPCG(1, 2))
 	return s
@@ -200,7 +200,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 	case target.Coded(): // a stripe may fit where a further replica does not
 		return queued
 	case live < wanted:
-		return noRoom
+		return noSpace
 	case live > wanted && s.Partition:
 		return nodesDown
 	case live > wanted:

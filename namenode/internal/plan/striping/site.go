@@ -40,7 +40,7 @@ type node struct {
 
 	lastingPairs bool  // see plan.PairView.Keeps
 	slots        int   // that it has reported
-	pairRoom     int64 // see protocol.PairReport
+	pairSpace    int64 // see protocol.PairReport
 }
 
 // working tells whether the node can be given shards now, if it has room.
@@ -72,7 +72,7 @@ func newSite(v *View) *site {
 		n.counts = n.InService() && n.URL != "" && n.TakesCommands() && !n.WrittenOff
 		n.Steady = n.Steady && n.Reliable()
 		n.lastingPairs = v.Pairs.Keeps(n.Num)
-		n.slots, n.pairRoom = v.Pairs.Nodes[n.Num].Slots, v.Pairs.Nodes[n.Num].PairRoom
+		n.slots, n.pairSpace = v.Pairs.Nodes[n.Num].Slots, v.Pairs.Nodes[n.Num].PairSpace
 		s.all, s.nodes[n.Num] = append(s.all, n), n
 	}
 	s.spread = &site{View: v, all: s.all, nodes: s.nodes}

@@ -36,7 +36,7 @@ func (s *site) lends(n *node, size int64, freed []fsm.Chunk) bool {
 		}
 	}
 	reserve := n.Reserve
-	return n.working() && repaid >= size && reserve > 0 && n.Room()+reserve >= size+fileOverhead
+	return n.working() && repaid >= size && reserve > 0 && n.FreeSpace()+reserve >= size+fileOverhead
 }
 
 // numbers returns the nodes that pass a test.
@@ -93,12 +93,12 @@ func (s *site) add(num fsm.NodeNum, bytes int64) {
 	if n := s.nodes[num]; n != nil {
 		n.Used, n.Free = n.Used+bytes, n.Free-bytes
 		n.InFlight += max(0, bytes)
-		n.pairRoom -= max(0, bytes)
+		n.pairSpace -= max(0, bytes)
 	}
 }
 
-// room returns the bytes that the nodes in service can take at all, and before they are near full.
-func (s *site) room() (free, spare int64) {
+// freeSpace returns the bytes that the nodes in service can take at all, and before they are near full.
+func (s *site) freeSpace() (free, spare int64) {
 	for _, n := range s.all {
 		if n.counts && n.Up() && n.Writable {
 			free += max(0, n.Free)

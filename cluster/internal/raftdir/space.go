@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// roomReserve is the part of the disk, in bytes, that belongs to the log
+	// spaceReserve is the part of the disk, in bytes, that belongs to the log
 	// before it needs it.
-	roomReserve = 16 << 20
-	roomLeft    = 8 << 20 // bytes that must be free besides, for snapshots and whatever else
+	spaceReserve = 16 << 20
+	spaceLeft    = 8 << 20 // bytes that must be free besides, for snapshots and whatever else
 )
 
-// room keeps blocks of the disk for the log file, beyond what it uses, so that
+// spaceReserver keeps blocks of the disk for the log file, beyond what it uses, so that
 // a disk which others fill up is noticed while terms and votes can still be
 // written. A member without room hands the leadership to another.
-type room struct {
+type spaceReserver struct {
 	path    string // of the log file
 	reserve int64  // bytes
 	take    func(path string, length int64) error
@@ -34,13 +34,13 @@ type room struct {
 }
 
 // look takes what is missing, and tells whether the disk is full.
-func (r *room) look() bool {
+func (r *spaceReserver) look() bool {
 	full := r.short()
 	r.full.Store(full)
 	return full
 }
 
-func (r *room) short() bool {
+func (r *spaceReserver) short() bool {
 	if r.ballast != nil {
 		return r.shortOfBallast()
 	}
@@ -60,20 +60,20 @@ func (r *room) short() bool {
 	}
 	free, err := r.free(filepath.Dir(r.path))
 	r.left.Store(free)
-	return err == nil && free < roomLeft
+	return err == nil && free < spaceLeft
 }
 
-func (r *room) shortOfBallast() bool {
+func (r *spaceReserver) shortOfBallast() bool {
 	free, err := r.free(filepath.Dir(r.path))
 	if err != nil {
 		return r.full.Load() // says nothing of the room
 	}
 	r.left.Store(free)
-	return free < roomLeft || isFull(r.ballast.fill(free))
+	return free < spaceLeft || isFull(r.ballast.fill(free))
 }
 
 // spendOn runs a write that Raft cannot do without, and that may be repeated.
-func (r *room) spendOn(write func() error) error {
+func (r *spaceReserver) spendOn(write func() error) error {
 	if r.ballast == nil {
 		return write() // it has its blocks
 	}
@@ -81,14 +81,14 @@ func (r *room) spendOn(write func() error) error {
 }
 
 // close gives up the ballast.
-func (r *room) close() {
+func (r *spaceReserver) close() {
 	for r.ballast != nil && r.ballast.release() {
 	}
 }
 
 // admitCommands refuses commands once the rest of the ballast is needed to keep a leader, which reads
 // depend on.
-func (r *room) admitCommands() error {
+func (r *spaceReserver) admitCommands() error {
 	if r.ballast != nil && r.full.Load() && r.ballast.isLow() {
 		return dfs.Errorf(dfs.NoSpace, "the disk of the meta-dir is full: free some space")
 	}
@@ -98,7 +98,7 @@ func (r *room) admitCommands() error {
 // admit refuses new entries when the log file has grown beyond what was taken for
 // it, or will when it gets the pending bytes that are still in the journal: what
 // is left is for terms and votes, without which raft ends with a panic.
-func (r *room) admit(pending int64) error {
+func (r *spaceReserver) admit(pending int64) error {
 	if !r.full.Load() || r.ballast != nil {
 		return nil
 	}

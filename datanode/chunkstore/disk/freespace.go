@@ -31,14 +31,14 @@ func (d *Disk) create(id dfs.ChunkID, path string, size, credit int64) (f *os.Fi
 	if err := d.makeRoom(id, size-credit, 1); err != nil {
 		return nil, err
 	}
-	err = d.WithRoom(func() (err error) {
+	err = d.WithSpace(func() (err error) {
 		f, err = d.MakeFile(path)
 		return err
 	})
 	if err != nil {
 		return nil, &Fault{What: "create a file", Err: err}
 	}
-	if err := d.WithRoom(func() error { return d.allocate(f, size) }); err != nil {
+	if err := d.WithSpace(func() error { return d.allocate(f, size) }); err != nil {
 		return f, &Fault{What: "allocate space", Err: err}
 	}
 	d.took(size, 1)
@@ -71,7 +71,7 @@ func (d *Disk) Grow(g Growth) (until int64, err error) {
 	err = d.allocateAhead(g.File, until)
 	if IsFull(err) {
 		until = g.To // the figures say more than is given
-		err = d.WithRoom(func() error { return d.allocateAhead(g.File, until) })
+		err = d.WithSpace(func() error { return d.allocateAhead(g.File, until) })
 	}
 	if err != nil {
 		return g.From, &Fault{What: "allocate space", Err: err}
@@ -88,8 +88,8 @@ func (d *Disk) took(size, files int64) {
 	d.figures.Files -= files
 }
 
-// HasRoom is makeRoom for those who do not allocate yet.
-func (d *Disk) HasRoom(id dfs.ChunkID, size, files int64) error {
+// HasSpace is makeRoom for those who do not allocate yet.
+func (d *Disk) HasSpace(id dfs.ChunkID, size, files int64) error {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
 	return d.makeRoom(id, size, files)
@@ -121,10 +121,10 @@ func (d *Disk) makeRoom(id dfs.ChunkID, size, files int64) error {
 	}
 }
 
-// WithRoom does something that the disk may refuse because it is full, although
+// WithSpace does something that the disk may refuse because it is full, although
 // its figures did not say so: then the trash is given up, the oldest first, and
 // it is tried again.
-func (d *Disk) WithRoom(do func() error) error {
+func (d *Disk) WithSpace(do func() error) error {
 	for {
 		err := do()
 		if !IsFull(err) || !d.removeOldest(time.Now()) {
@@ -134,4 +134,4 @@ func (d *Disk) WithRoom(do func() error) error {
 }
 
 // IsShort tells whether the disk needs all the space that it can get.
-func (d *Disk) IsShort() bool { return d.room() < d.config.Usual }
+func (d *Disk) IsShort() bool { return d.freeSpace() < d.config.Usual }

@@ -189,17 +189,17 @@ func (r *rehearsal) SkipTrash(ctx context.Context) ([]offsite.SkippedTrash, erro
 }
 
 func (r *rehearsal) fillTrash(ctx context.Context) error {
-	room, err := r.Client.Room(ctx, r.top)
+	freeSpace, err := r.Client.Room(ctx, r.top)
 	if err != nil {
 		return err
 	}
 	// FreeBytes counts garbage as free, but is also bounded by the quotas.
-	free := min(max(room.ClusterBytes, room.FreeBytes), math.MaxInt64/2) - r.stored
+	free := min(max(freeSpace.ClusterBytes, freeSpace.FreeBytes), math.MaxInt64/2) - r.stored
 	if free < 0 {
 		r.warn(fmt.Sprintf("the cluster lacks about %s for this restore, even without the trash; so it gives up no replaced file, and may not end", health.Size(-free)))
 		return nil
 	}
-	if room.FreeBytes < room.QuotaBytes || room.ClusterBytes >= room.FreeBytes { // else the disks have more, and nobody says how much
+	if freeSpace.FreeBytes < freeSpace.QuotaBytes || freeSpace.ClusterBytes >= freeSpace.FreeBytes { // else the disks have more, and nobody says how much
 		free -= r.largest + dfs.DefaultChunkSize
 	}
 	slices.SortFunc(r.replaced, func(a, b replaced) int {

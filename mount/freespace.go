@@ -27,8 +27,8 @@ func (fs *fileSystem) StatFs(_ <-chan struct{}, in *fuse.InHeader, out *fuse.Sta
 	return fs.serve(in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
 }
 
-// roomAt returns that of a node's directory. One that is gone, hidden or in a snapshot has that of the root.
-func (fs *fileSystem) roomAt(ctx context.Context, n *node) (client.Room, error) {
+// freeSpaceAt returns that of a node's directory. One that is gone, hidden or in a snapshot has that of the root.
+func (fs *fileSystem) freeSpaceAt(ctx context.Context, n *node) (client.Room, error) {
 	root := fs.nodes.Info(fs.nodes.Root()).Path
 	whole, err := fs.c.Room(ctx, root)
 	if err != nil || n == nil {
@@ -42,33 +42,33 @@ func (fs *fileSystem) roomAt(ctx context.Context, n *node) (client.Room, error) 
 	if dir == root || !location.Attached || location.InSnapshot() {
 		return whole, nil
 	}
-	room, err := fs.c.Room(ctx, dir)
+	freeSpace, err := fs.c.Room(ctx, dir)
 	if code := dfs.CodeOf(err); dfs.Hidden(err) || code == dfs.NotDirectory || code == dfs.IsSymlink {
 		return whole, nil
 	}
-	if room.QuotaBytes >= whole.QuotaBytes {
-		room.UsedBytes = whole.UsedBytes
+	if freeSpace.QuotaBytes >= whole.QuotaBytes {
+		freeSpace.UsedBytes = whole.UsedBytes
 	}
-	if room.QuotaFiles >= whole.QuotaFiles {
-		room.Used.Files = whole.Used.Files
+	if freeSpace.QuotaFiles >= whole.QuotaFiles {
+		freeSpace.Used.Files = whole.Used.Files
 	}
-	return room, err
+	return freeSpace, err
 }
 
 func (fs *fileSystem) statFs(ctx context.Context, n *node, out *fuse.StatfsOut) error {
 	if err := fs.cluster.Flush(ctx); err != nil {
 		return err
 	}
-	room, err := fs.roomAt(ctx, n)
+	freeSpace, err := fs.freeSpaceAt(ctx, n)
 	if err != nil {
 		return err
 	}
-	free := uint64(min(room.FreeBytes, unknownBytes)) / blockSize
-	freeFiles := uint64(min(room.QuotaFiles, unknownFiles))
+	free := uint64(min(freeSpace.FreeBytes, unknownBytes)) / blockSize
+	freeFiles := uint64(min(freeSpace.QuotaFiles, unknownFiles))
 	*out = fuse.StatfsOut{
 		Bsize: blockSize, Frsize: blockSize, NameLen: dfs.MaxNameLength,
-		Blocks: free + uint64(room.UsedBytes+blockSize-1)/blockSize, Bfree: free, Bavail: free,
-		Files: freeFiles + uint64(room.Used.Files), Ffree: freeFiles,
+		Blocks: free + uint64(freeSpace.UsedBytes+blockSize-1)/blockSize, Bfree: free, Bavail: free,
+		Files: freeFiles + uint64(freeSpace.Used.Files), Ffree: freeFiles,
 	}
 	return nil
 }

@@ -54,20 +54,20 @@ func freeByDevice(volumes []*volume) map[uint64]int64 {
 	return free
 }
 
-// checkRoomForPairs refuses a drain that would leave pairs one disk, or whose shards do not fit on disks
+// checkSpaceForPairs refuses a drain that would leave pairs one disk, or whose shards do not fit on disks
 // without their partners. The partners stay where they are, so a single empty disk can take all shards.
-func (s *Store) checkRoomForPairs(ctx context.Context, leaving *volume) error {
+func (s *Store) checkSpaceForPairs(ctx context.Context, leaving *volume) error {
 	if !s.partners.enabled.Load() || s.staysOnItsDisk(leaving) {
 		return nil
 	}
 	oneSlot := len(freeByDevice(s.slotVolumes(leaving))) < dfs.MaxShardsPerNode
 	free := freeByDevice(s.stayingVolumes(leaving))
-	var room, emptiest int64
+	var freeSpace, emptiest int64
 	for _, bytes := range free {
-		room += bytes
+		freeSpace += bytes
 		emptiest = max(emptiest, bytes)
 	}
-	if !oneSlot && s.tally(leaving.Index).Used <= room-emptiest {
+	if !oneSlot && s.tally(leaving.Index).Used <= freeSpace-emptiest {
 		return nil // wherever the partners are
 	}
 	needed := make(map[uint64]int64) // by the device of the partners
@@ -77,7 +77,7 @@ func (s *Store) checkRoomForPairs(ctx context.Context, leaving *volume) error {
 		}
 		device := partner.Device()
 		needed[device] += size
-		if elsewhere := room - free[device]; needed[device] > elsewhere {
+		if elsewhere := freeSpace - free[device]; needed[device] > elsewhere {
 			return dfs.Errorf(dfs.Conflict, "some shards must not move to the disk of %s, which has other shards of their stripes, and the %s that are free on the other disks are too little for them; %s",
 				partner.Dir, health.Size(elsewhere), makeRoom)
 		}

@@ -12,15 +12,15 @@ import (
 // reserveShare keeps one part in so many of each DataNode free for users' writes.
 const reserveShare = 10
 
-// room places the replicas that are promised, on paper.
-type room struct {
+// spacePlanner places the replicas that are promised, on paper.
+type spacePlanner struct {
 	state  *fsm.State
 	spare  map[fsm.NodeNum]int64         // bytes, of the DataNodes in service; nil until it is needed
 	placed map[dfs.ChunkID][]fsm.NodeNum // holders of the shared chunks that were given replicas
 }
 
 // measure starts from the free space, less what repair still has to copy.
-func (r *room) measure() {
+func (r *spacePlanner) measure() {
 	r.spare = make(map[fsm.NodeNum]int64)
 	r.placed = make(map[dfs.ChunkID][]fsm.NodeNum)
 	for _, n := range plan.NodesOf(r.state) {
@@ -40,7 +40,7 @@ func (r *room) measure() {
 }
 
 // admit takes the space for a higher replication of some chunks, or nothing if it is not there.
-func (r *room) admit(chunks []dfs.ChunkID, replication int) bool {
+func (r *spacePlanner) admit(chunks []dfs.ChunkID, replication int) bool {
 	if r.spare == nil {
 		r.measure()
 	}
@@ -59,7 +59,7 @@ func (r *room) admit(chunks []dfs.ChunkID, replication int) bool {
 
 // place charges the missing replicas of a chunk to the DataNodes with the most space, and tells
 // whether they fit. Replicas for which there is no DataNode at all take no space.
-func (r *room) place(c *fsm.Chunk, replication int, placed map[dfs.ChunkID][]fsm.NodeNum) (fits bool) {
+func (r *spacePlanner) place(c *fsm.Chunk, replication int, placed map[dfs.ChunkID][]fsm.NodeNum) (fits bool) {
 	if stripe := r.state.StripeOf(c.ID); stripe != nil && stripe.Phase == fsm.Sealed && stripe.Code().Replication() >= replication {
 		return true
 	}
@@ -86,7 +86,7 @@ func (r *room) place(c *fsm.Chunk, replication int, placed map[dfs.ChunkID][]fsm
 	return fits
 }
 
-func (r *room) emptiestBut(holders []fsm.NodeNum) (best fsm.NodeNum) {
+func (r *spacePlanner) emptiestBut(holders []fsm.NodeNum) (best fsm.NodeNum) {
 	for num, spare := range r.spare {
 		better := best == 0 || spare > r.spare[best] || spare == r.spare[best] && num < best
 		if better && !slices.Contains(holders, num) {

@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	roomAge     = time.Second      // for which free room is believed
-	roomWait    = time.Second      // for the NameNode; without its response the write is accepted
-	roomBackoff = 10 * time.Second // until it is asked again after that
-	maxRooms    = 4096             // directories that are remembered
-	maxGrowth   = 1 << 50          // bytes that one call counts as at most, so that sums do not overflow
-	maxHeld     = 1024             // files; each keeps a pin, memory and spool
+	spaceAge     = time.Second      // for which free room is believed
+	spaceWait    = time.Second      // for the NameNode; without its response the write is accepted
+	spaceBackoff = 10 * time.Second // until it is asked again after that
+	maxSpaces    = 4096             // directories that are remembered
+	maxGrowth    = 1 << 50          // bytes that one call counts as at most, so that sums do not overflow
+	maxHeld      = 1024             // files; each keeps a pin, memory and spool
 )
 
-// room caches how much fits into directories. Every write of the mount counts against all of them, since they
+// spaceCache caches how much fits into directories. Every write of the mount counts against all of them, since they
 // may share a quota. So the cache can only admit a write; a rejection needs a fresh response. The zero value is empty.
-type room struct {
+type spaceCache struct {
 	mu      sync.Mutex
 	written int64 // bytes by which files have grown
 	byDir   map[string]allowance
@@ -42,7 +42,7 @@ type allowance struct {
 
 // spend counts the growth of a write, and tells whether that needs no request. A write that does not grow its
 // file needs one only after bad news, so that a database does not wait for it every second.
-func (r *room) spend(dir string, growth int64) bool {
+func (r *spaceCache) spend(dir string, growth int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.byDir[dir]
@@ -54,33 +54,33 @@ func (r *room) spend(dir string, growth int64) bool {
 }
 
 // knows tells whether the room of a directory is still believed.
-func (r *room) knows(dir string) bool {
+func (r *spaceCache) knows(dir string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Now().Before(r.byDir[dir].until)
 }
 
-func (r *room) learn(dir string, free int64, full bool, age time.Duration) {
+func (r *spaceCache) learn(dir string, free int64, full bool, age time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.byDir == nil || len(r.byDir) >= maxRooms {
+	if r.byDir == nil || len(r.byDir) >= maxSpaces {
 		r.byDir = make(map[string]allowance)
 	}
 	r.byDir[dir] = allowance{free, full, r.written, time.Now().Add(age)}
 }
 
-// NoteRoom takes the room, which may be nil, that has come with the opening of a file. What is known already
+// NoteSpace takes the room, which may be nil, that has come with the opening of a file. What is known already
 // stays, unless the news is worse.
-func (m *Mount[F]) NoteRoom(file string, room *client.Room) {
+func (m *Mount[F]) NoteSpace(file string, freeSpace *client.Room) {
 	dir := path.Dir(file)
-	if room == nil || m.room.knows(dir) && !room.Full {
+	if freeSpace == nil || m.space.knows(dir) && !freeSpace.Full {
 		return
 	}
-	free := room.QuotaBytes
+	free := freeSpace.QuotaBytes
 	for _, bytes := range m.pendingByDir(free, nil) {
 		free -= bytes
 	}
-	m.room.learn(dir, free, room.Full, roomAge)
+	m.space.learn(dir, free, freeSpace.Full, spaceAge)
 }
 
 // pendingByDir returns what the next commits of all files but one take of quotas; nothing where no quota applies.
@@ -104,26 +104,26 @@ func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 // refusedGrowth is a write that has not fitted, and the size that its file had.
 type refusedGrowth struct{ bytes, size int64 }
 
-// checkRoomOf is checkRoom that lets no smaller write take the place of a refused one. A local disk would be full by
+// checkSpaceOf is checkSpace that lets no smaller write take the place of a refused one. A local disk would be full by
 // then, so programs such as zip check only their last write, and would take a file with a gap for whole.
-func (f *File[F]) checkRoomOf(h *Handle, growth int64) error {
+func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	size := f.draft.Size()
 	if growth > 0 && size == h.refused.size {
 		growth = max(growth, h.refused.bytes)
 	}
-	err := f.checkRoom(growth)
+	err := f.checkSpace(growth)
 	if growth > 0 && dfs.CodeOf(err) == dfs.OverQuota {
 		h.refused = refusedGrowth{growth, size}
 	}
 	return err
 }
 
-// checkRoom refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds
+// checkSpace refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds
 // up the earlier writes too.
-func (f *File[F]) checkRoom(growth int64) error {
+func (f *File[F]) checkSpace(growth int64) error {
 	m, info := f.m, f.m.Nodes.Info(f.Node)
 	if m.Session.Rejection() != nil {
-		ctx, cancel := context.WithTimeout(m.Life, roomWait)
+		ctx, cancel := context.WithTimeout(m.Life, spaceWait)
 		defer cancel()
 		m.Session.Renew(ctx)
 		if rejection := m.Session.Rejection(); rejection != nil {
@@ -137,37 +137,37 @@ func (f *File[F]) checkRoom(growth int64) error {
 		return nil
 	}
 	dir, growth := path.Dir(info.Path), min(growth, maxGrowth)
-	if m.room.spend(dir, growth) {
+	if m.space.spend(dir, growth) {
 		return nil
 	}
-	return f.askRoom(dir, growth)
+	return f.askSpace(dir, growth)
 }
 
-// askRoom is checkRoom with a request. Without a response there is no limit.
-func (f *File[F]) askRoom(dir string, growth int64) error {
+// askSpace is checkSpace with a request. Without a response there is no limit.
+func (f *File[F]) askSpace(dir string, growth int64) error {
 	m := f.m
-	ctx, cancel := context.WithTimeout(m.Life, roomWait)
+	ctx, cancel := context.WithTimeout(m.Life, spaceWait)
 	defer cancel()
-	var room client.Room
+	var freeSpace client.Room
 	err := m.Cluster.Flush(ctx)
 	if err == nil {
-		room, err = m.Client.Room(ctx, dir)
+		freeSpace, err = m.Client.Room(ctx, dir)
 	}
 	if errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrNoSpace) {
 		return err
 	}
 	if err != nil {
-		m.room.learn(dir, math.MaxInt64, false, roomBackoff)
+		m.space.learn(dir, math.MaxInt64, false, spaceBackoff)
 		return nil
 	}
 	state := inodes.DraftState{Size: f.draft.Size(), Allocated: f.draft.Allocated()}
-	free := m.leftByOthers(ctx, f, dir, room.QuotaBytes, charge(f.draft.Entry(), state, max(0, growth)))
-	m.room.learn(dir, free, room.Full, roomAge)
+	free := m.leftByOthers(ctx, f, dir, freeSpace.QuotaBytes, charge(f.draft.Entry(), state, max(0, growth)))
+	m.space.learn(dir, free, freeSpace.Full, spaceAge)
 	switch {
-	case room.Full:
+	case freeSpace.Full:
 		return dfs.Errorf(dfs.NoSpace, "the DataNodes are full; delete files or add a DataNode")
 	case free < 0 && growth > 0:
-		return dfs.Errorf(dfs.OverQuota, "the quota at or above %s leaves %d bytes, which is too little for the pending writes", dir, room.QuotaBytes)
+		return dfs.Errorf(dfs.OverQuota, "the quota at or above %s leaves %d bytes, which is too little for the pending writes", dir, freeSpace.QuotaBytes)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quo
 		if free >= 0 || own > quota || other == dir {
 			continue
 		}
-		if room, err := m.Client.Room(ctx, other); err != nil || room.QuotaBytes != quota {
+		if freeSpace, err := m.Client.Room(ctx, other); err != nil || freeSpace.QuotaBytes != quota {
 			free += bytes
 		}
 	}

@@ -15,8 +15,8 @@ func TestRoomOfTheLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	var taken []int64
 	var err error
-	free := int64(roomLeft)
-	r := &room{path: path, reserve: 100, free: func(string) (int64, error) { return free, nil }, take: func(_ string, length int64) error {
+	free := int64(spaceLeft)
+	r := &spaceReserver{path: path, reserve: 100, free: func(string) (int64, error) { return free, nil }, take: func(_ string, length int64) error {
 		taken = append(taken, length)
 		return err
 	}}
