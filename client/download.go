@@ -31,7 +31,7 @@ type DownloadOptions struct {
 // replaced meanwhile. When ctx ends, Download returns without waiting for a
 // Write to w that blocks. Errors: ErrNotFound when the file, or what a replaced
 // file consisted of, is gone; ErrCorrupt or ErrUnavailable when no replica of a
-// chunk could be read for Config.Patience.
+// chunk could be read for Config.Timeout.
 func (c *Client) Download(ctx context.Context, name string, w io.Writer, options DownloadOptions) (Layout, error) {
 	v, err := c.downloads.Open(ctx, name)
 	if err != nil {

@@ -45,7 +45,7 @@
 //	membershipChanges.changes  held while waiting for raft and for other members; then any below
 //	readRounds.mu              then lifecycle.mu
 //	electionTimeouts.mu        taken by raft's main loop; then raftdir's statistics
-//	patientTransport.lock      held during a grace period; then raftport's contacts
+//	graceTransport.lock      held during a grace period; then raftport's contacts
 //
 // All other locks of this package are leaves. No callback of Config is called under
 // a lock, with these exceptions. ClusterID, Generation, Level and Known may be called

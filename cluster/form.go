@@ -119,14 +119,14 @@ type roll struct {
 // mayBootstrap tells whether there cannot be a group yet. Silent peers are
 // waited for, but a majority of empty ones, this node included, is enough: no
 // group can have existed without one of them.
-func (r roll) mayBootstrap(patienceOver bool) bool {
+func (r roll) mayBootstrap(timeoutOver bool) bool {
 	switch {
 	case r.cluster != "" || r.settling > 0:
 		return false
 	case len(r.silent) == 0:
 		return true
 	}
-	return patienceOver && r.empty+1 > (r.empty+1+len(r.silent))/2
+	return timeoutOver && r.empty+1 > (r.empty+1+len(r.silent))/2
 }
 
 func (f *formation) callRoll(ctx context.Context) (roll, error) {

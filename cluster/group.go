@@ -158,7 +158,7 @@ func (g *Group) committedEarly() bool {
 // openRaft restores the newest good snapshot and reads the log behind it. All
 // damage that stands in the way comes back as an error.
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
-	transport := newPatientTransport(g.ctx, g.transport)
+	transport := newGraceTransport(g.ctx, g.transport)
 	g.snapshots = sentSnapshots{SnapshotStore: g.dir.Snapshots, leads: g.leads, expected: g.askRaft(lastSnapshot), unreadable: make(chan error, 1)}
 	machine.loading = g.cfg.Loading
 	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.snapshots, transport)

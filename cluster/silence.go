@@ -64,9 +64,9 @@ func (l *leaderLease) keepLease(ctx context.Context) {
 	}
 }
 
-// patientTransport holds a follower's pre-vote back for the grace period. Without a
+// graceTransport holds a follower's pre-vote back for the grace period. Without a
 // pre-vote it enters no term, and follows again at the leader's next message.
-type patientTransport struct {
+type graceTransport struct {
 	*raftport.Transport
 	ctx context.Context
 
@@ -74,12 +74,12 @@ type patientTransport struct {
 	givenUp time.Time     // the last contact with a leader whose grace period is over
 }
 
-func newPatientTransport(ctx context.Context, t *raftport.Transport) *patientTransport {
-	return &patientTransport{Transport: t, ctx: ctx, lock: make(chan struct{}, 1)}
+func newGraceTransport(ctx context.Context, t *raftport.Transport) *graceTransport {
+	return &graceTransport{Transport: t, ctx: ctx, lock: make(chan struct{}, 1)}
 }
 
 // RequestPreVote is part of raft.WithPreVote.
-func (t *patientTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *graceTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !t.leaderIsGone() {
 		*resp = raft.RequestPreVoteResponse{Term: args.Term} // not granted
 		return nil
@@ -89,7 +89,7 @@ func (t *patientTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 
 // leaderIsGone waits once for each silence, because raft may have given up on an attempt
 // by then. A leader whose connection has ended gets no grace.
-func (t *patientTransport) leaderIsGone() bool {
+func (t *graceTransport) leaderIsGone() bool {
 	last := t.LeaderContact()
 	t.lock <- struct{}{}
 	defer func() { <-t.lock }()

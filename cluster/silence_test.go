@@ -65,7 +65,7 @@ func TestKilledLeaderGetsNoGrace(t *testing.T) {
 		leader := leaderOf(t, nodes...)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		follower := newPatientTransport(ended, others(nodes, leader)[0].transport)
+		follower := newGraceTransport(ended, others(nodes, leader)[0].transport)
 		virtual.Eventually(t, "a connected leader gets its grace", func() bool { return !follower.leaderIsGone() })
 		leader.port.Close()
 		virtual.Eventually(t, "the follower gives up at once", follower.leaderIsGone)

@@ -35,7 +35,7 @@ const (
 	maxClients        = 64  // keys that keep their connections
 	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
 
-	slotPatience   = 5 * time.Second  // that a request waits for its turn
+	slotTimeout    = 5 * time.Second  // that a request waits for its turn
 	retryTimeout   = 15 * time.Second // of one call to the leader: longer than an election
 	requestTimeout = time.Minute      // of a request that is no stream and no transfer
 )
@@ -362,7 +362,7 @@ func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
 	if key, err := credential.ParseKey(c.key); err == nil {
 		who = "key " + string(key.ID) // from however many addresses
 	}
-	if err := route.slots.Wait(c.ctx, who, slotPatience); err != nil {
+	if err := route.slots.Wait(c.ctx, who, slotTimeout); err != nil {
 		return nil, err
 	}
 	defer route.slots.Give(who)

@@ -133,7 +133,7 @@ func (c watchedChunk) ReadAt(p []byte, offset int64) (int, error) {
 
 // read is ReadAt that tells the store only of a failure.
 func (c watchedChunk) read(p []byte, offset int64) error {
-	done := c.s.store.Reading(c.chunk, readPatience)
+	done := c.s.store.Reading(c.chunk, readTimeout)
 	_, err := c.chunk.ReadAt(p, offset)
 	done()
 	if err != nil {

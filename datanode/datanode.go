@@ -33,8 +33,8 @@ const (
 	idleTimeout       = 60 * time.Second
 	maxHeaderBytes    = 64 << 10
 
-	// closePatience is how long a disk that hangs can hold up Close.
-	closePatience = 15 * time.Second
+	// closeTimeout is how long a disk that hangs can hold up Close.
+	closeTimeout = 15 * time.Second
 )
 
 // DataNode is one DataNode. Open it once, close it once.
@@ -229,9 +229,9 @@ func (d *DataNode) tlsConfig() *tls.Config {
 
 // newMaintenance prepares what looks after the chunks while others are served.
 func (d *DataNode) newMaintenance() *maintenance.Worker {
-	patience := d.config.Limits.ForwardTimeout
+	timeout := d.config.Limits.ForwardTimeout
 	return maintenance.New(maintenance.Config{
-		Self: d.config.ID, Copies: d.config.Limits.Copies, Patience: patience, Allowed: paceOf(patience).allowed,
+		Self: d.config.ID, Copies: d.config.Limits.Copies, Timeout: timeout, Allowed: paceOf(timeout).allowed,
 		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval, CacheCopies: d.config.Cache.keeps(false), Now: d.config.Now,
 		RepairShare: d.config.RepairShare,
 	}, d.store, d.forward.peers, d.log)
@@ -285,12 +285,12 @@ func (d *DataNode) awaitRest() error {
 		<-d.gate.close()
 		d.goroutines.Wait()
 	}()
-	patience := time.NewTimer(closePatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(closeTimeout)
+	defer timeout.Stop()
 	select {
 	case <-ended:
 		return nil
-	case <-patience.C:
+	case <-timeout.C:
 		return dfs.Errorf(dfs.Internal, "DataNode %s waits for a disk that does not respond; some requests are abandoned", d.config.ID)
 	}
 }

@@ -18,11 +18,11 @@ import (
 
 const (
 	decodesAtATime = 16
-	// decodePatience is with the holder of another shard. It is short: the reader waits, and further
+	// decodeTimeout is with the holder of another shard. It is short: the reader waits, and further
 	// shards may do.
-	decodePatience = 3 * time.Second
-	layoutLife     = 2 * time.Second // for which what the leader has said of a stripe serves further reads
-	maxLayouts     = 1024
+	decodeTimeout = 3 * time.Second
+	layoutLife    = 2 * time.Second // for which what the leader has said of a stripe serves further reads
+	maxLayouts    = 1024
 )
 
 // layouts asks the leader for the stripes of chunks that readers want.
@@ -47,7 +47,7 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	if found != nil {
 		return found, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, minPatience)
+	ctx, cancel := context.WithTimeout(ctx, minTimeout)
 	defer cancel()
 	found = new(protocol.Stripe)
 	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Request{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {

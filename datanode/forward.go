@@ -65,9 +65,9 @@ func (n *noting) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func (f *forwarder) close() { f.peers.Close() }
 
-// patience is how long a node that has the given number of nodes behind it may
+// stallTimeout is how long a node that has the given number of nodes behind it may
 // show no sign of life; see Limits.ForwardTimeout.
-func (f *forwarder) patience(behind int) time.Duration {
+func (f *forwarder) stallTimeout(behind int) time.Duration {
 	return f.timeout + time.Duration(behind)*f.timeout/4
 }
 
@@ -199,7 +199,7 @@ func (r *trailerReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// wait returns what became of the chunk. It takes no longer than the patience
+// wait returns what became of the chunk. It takes no longer than the timeout
 // with the nodes that hang.
 func (t *transfer) wait() result {
 	if t == nil {
@@ -264,9 +264,9 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 	if err != nil {
 		return reply, err
 	}
-	limit := t.f.patience(len(behind))
+	limit := t.f.stallTimeout(len(behind))
 	x, err := t.f.peers.Begin(ctx, peer.Request{
-		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL}, Target: protocol.PutChunk.Path(t.up.id.String()), Patience: limit,
+		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL}, Target: protocol.PutChunk.Path(t.up.id.String()), Timeout: limit,
 	})
 	if err != nil {
 		return reply, dfs.Errorf(dfs.Internal, "the request to DataNode %s cannot be made%w", id, dfs.Private(err, ""))

@@ -20,9 +20,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// readPatience is how much longer than its deadline a piece of a response may take
+// readTimeout is how much longer than its deadline a piece of a response may take
 // before it is the disk that hangs: the peer would have been cut off.
-const readPatience = 10 * time.Second
+const readTimeout = 10 * time.Second
 
 // getChunk sends a chunk or one range of it, and answers HEAD. The data is not
 // verified here: the reader does that, against a checksum that it has from a
@@ -133,7 +133,7 @@ func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.Respon
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
-		done := s.store.Reading(chunk, s.limits.BodyTimeout+readPatience)
+		done := s.store.Reading(chunk, s.limits.BodyTimeout+readTimeout)
 		n, err := chunk.Send(w, at, edge.Gather(conn, min(end-at, transferBuffer)))
 		done()
 		at += n

@@ -24,16 +24,16 @@ import (
 const (
 	shortestInterval = 10 * time.Millisecond
 	longestInterval  = time.Minute
-	minPatience      = 4 * time.Second // with one heartbeat: long enough for an election
+	minTimeout       = 4 * time.Second // with one heartbeat: long enough for an election
 	refusedFactor    = 5               // a refused node tries that much less often
 
 	// urgentInterval is how soon after the last heartbeat the next may follow
 	// when something should be told at once: what comes together goes together.
 	urgentInterval = 200 * time.Millisecond
 
-	// loadPatience is how long the first heartbeat waits for the data
+	// loadTimeout is how long the first heartbeat waits for the data
 	// directories to be read: too short for anybody to miss it.
-	loadPatience = time.Second
+	loadTimeout = time.Second
 )
 
 // heartbeater reports to the NameNodes. All of it belongs to one goroutine.
@@ -104,8 +104,8 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, comman
 // run sends heartbeats until ctx ends, the first at once, or nearly so: a node
 // that has little to read says so with its first word.
 func (h *heartbeater) run(ctx context.Context) {
-	patience, cancel := context.WithTimeout(ctx, loadPatience)
-	_ = h.store.WaitLoaded(patience) // each heartbeat asks anew
+	timeout, cancel := context.WithTimeout(ctx, loadTimeout)
+	_ = h.store.WaitLoaded(timeout) // each heartbeat asks anew
 	cancel()
 	for ctx.Err() == nil {
 		started, pause := time.Now(), h.interval
@@ -165,15 +165,15 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	request.Commands = &protocol.CommandReport{Received: h.received, Results: results}
 	request.Stripes = stripes
 	h.steps.End()
-	patience, cancel := context.WithTimeout(ctx, max(minPatience, 2*h.interval))
+	timeout, cancel := context.WithTimeout(ctx, max(minTimeout, 2*h.interval))
 	defer cancel()
 	var reply protocol.HeartbeatReply
 	var err error
-	if request.Stamp, err = h.enrolment.Ensure(patience, h.caller); err == nil {
+	if request.Stamp, err = h.enrolment.Ensure(timeout, h.caller); err == nil {
 		if h.enrolment.Encrypts() {
 			request.URL = peer.WithTLS(request.URL)
 		}
-		err = h.caller.Do(patience, protocol.Heartbeat, leader.Request{Body: request, Out: &reply})
+		err = h.caller.Do(timeout, protocol.Heartbeat, leader.Request{Body: request, Out: &reply})
 	}
 	h.steps.Begin()
 	defer h.steps.End()

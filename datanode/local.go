@@ -118,7 +118,7 @@ func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) err
 	return nil
 }
 
-// await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readPatience.
+// await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readTimeout.
 func (r *localReplica) await(ctx context.Context, step func() error) error {
 	end, err := r.begin(ctx)
 	if err != nil {
@@ -130,7 +130,7 @@ func (r *localReplica) await(ctx context.Context, step func() error) error {
 		end()
 		done <- r.err
 	})
-	timeout := time.NewTimer(readPatience)
+	timeout := time.NewTimer(readTimeout)
 	defer timeout.Stop()
 	select {
 	case err := <-done:

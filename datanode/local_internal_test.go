@@ -111,7 +111,7 @@ func TestALocalReadThatHangsIsLeftBehind(t *testing.T) {
 			t.Errorf("the read has ended after %s with %v", took, err)
 		}
 		b.onRead.Store(nil)
-		time.Sleep(readPatience)
+		time.Sleep(readTimeout)
 		if _, err := b.OpenReplica(t.Context(), 2, ""); dfs.CodeOf(err) != dfs.Unavailable {
 			t.Errorf("the disk is not taken to hang: %v", err)
 		}

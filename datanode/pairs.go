@@ -13,7 +13,7 @@ const separationsAtATime = 4
 
 // findSiblings is chunkstore.Config.Siblings.
 func (d *DataNode) findSiblings(ctx context.Context, ids []dfs.ChunkID) ([]protocol.Siblings, error) {
-	ctx, cancel := context.WithTimeout(ctx, minPatience)
+	ctx, cancel := context.WithTimeout(ctx, minTimeout)
 	defer cancel()
 	var reply protocol.SiblingsReply
 	err := d.caller.Do(ctx, protocol.FindSiblings, leader.Request{Body: protocol.SiblingsRequest{ID: d.config.ID, Chunks: ids}, Out: &reply})

@@ -110,7 +110,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker)
 		s.wholeBuffers[i].New = func() any { return new(make([]byte, size)) }
 	}
 	s.decoder = &stripe.Node{
-		Self: s.id, Store: s.store, Peers: forward.peers, Patience: decodePatience, Allowed: paceOf(decodePatience).allowed, Count: func(int) {},
+		Self: s.id, Store: s.store, Peers: forward.peers, Timeout: decodeTimeout, Allowed: paceOf(decodeTimeout).allowed, Count: func(int) {},
 	}
 	for behind := range s.writes {
 		s.writes[behind] = newSlots("uploads", limits.Writes, limits.ForwardTimeout/2)

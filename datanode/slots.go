@@ -27,9 +27,9 @@ const (
 // slots of its node, and waits only for those of uploads with fewer behind
 // them: pipelines that cross never wait for one another in a circle.
 type slots struct {
-	slots    *admission.Slots
-	count    int
-	patience time.Duration
+	slots   *admission.Slots
+	count   int
+	timeout time.Duration
 
 	mu      sync.Mutex
 	resting map[string]*list.List // of *slot, by address, the longest first; guarded by mu
@@ -45,8 +45,8 @@ type slot struct {
 	rest  *list.Element // nil when it does not, or is being cut off; guarded by of.mu
 }
 
-func newSlots(what string, count int, patience time.Duration) *slots {
-	return &slots{slots: admission.NewSlots(what, count), count: count, patience: patience, resting: make(map[string]*list.List)}
+func newSlots(what string, count int, timeout time.Duration) *slots {
+	return &slots{slots: admission.NewSlots(what, count), count: count, timeout: timeout, resting: make(map[string]*list.List)}
 }
 
 // take waits for a slot for a request. Cut must end whatever waits for the caller at
@@ -66,7 +66,7 @@ func (s *slots) take(w http.ResponseWriter, r *http.Request, cut func()) (*slot,
 
 func (s *slots) wait(ctx context.Context, address string) error {
 	err := s.slots.Take(address)
-	for deadline := time.Now().Add(s.patience); err != nil; {
+	for deadline := time.Now().Add(s.timeout); err != nil; {
 		left := time.Until(deadline)
 		if dfs.CodeOf(err) != dfs.OverLimit || left <= 0 {
 			return err

@@ -21,11 +21,11 @@ import (
 //   - Its last quarter is never held for long, however slow clients are. It serves copies, and uploads that
 //     need larger chunks than they can own. Those borrow the buffer of each chunk in turn.
 const (
-	leanBytes         = admission.TransferBuffer
-	mediumBytes       = 1 << 20
-	maxBuffers        = 3               // of one transfer; they keep the DataNodes busy
-	loanPatience      = 5 * time.Second // of an upload that waits for borrowed buffers to come back
-	allowancePatience = 30 * time.Second
+	leanBytes        = admission.TransferBuffer
+	mediumBytes      = 1 << 20
+	maxBuffers       = 3               // of one transfer; they keep the DataNodes busy
+	loanTimeout      = 5 * time.Second // of an upload that waits for borrowed buffers to come back
+	allowanceTimeout = 30 * time.Second
 )
 
 // UnknownSizeChunk is the least size of chunks for an upload that may have any size. It allows 128 GiB.
@@ -188,7 +188,7 @@ func (g *Gateway) borrowForDownload(size int64) (memory int64, giveBack func()) 
 
 func (g *Gateway) admitTransfer(ctx context.Context, remote string, later func(undo func())) error {
 	address := admission.Address(remote)
-	if err := g.transfers.Wait(ctx, address, allowancePatience); err != nil {
+	if err := g.transfers.Wait(ctx, address, allowanceTimeout); err != nil {
 		return err
 	}
 	later(func() { g.transfers.Give(address) })
@@ -242,17 +242,17 @@ func (m *sharedMemory) lend(bytes int64) (giveBack func()) {
 
 // takeBeforeLoans takes bytes from below a limit, and waits if loans are in the way.
 func (m *sharedMemory) takeBeforeLoans(ctx context.Context, limit, bytes int64) bool {
-	return m.take(ctx, loanPatience, limit, bytes, func() bool { return m.used-m.lent+bytes <= limit })
+	return m.take(ctx, loanTimeout, limit, bytes, func() bool { return m.used-m.lent+bytes <= limit })
 }
 
 // await takes bytes as soon as they are free.
 func (m *sharedMemory) await(ctx context.Context, bytes int64) bool {
-	return m.take(ctx, allowancePatience, m.size, bytes, func() bool { return true })
+	return m.take(ctx, allowanceTimeout, m.size, bytes, func() bool { return true })
 }
 
 // awaitInTurn is await in the order of the calls, for work at the speed of the cluster. Errors: dfs.OverLimit.
 func (m *sharedMemory) awaitInTurn(ctx context.Context, bytes int64) (giveBack func(), _ error) {
-	ctx, cancel := context.WithTimeout(ctx, allowancePatience)
+	ctx, cancel := context.WithTimeout(ctx, allowanceTimeout)
 	defer cancel()
 	select {
 	case m.lock <- struct{}{}:
@@ -267,8 +267,8 @@ func (m *sharedMemory) awaitInTurn(ctx context.Context, bytes int64) (giveBack f
 }
 
 // take tries for as long as worthWaiting, which is called with mu held, says.
-func (m *sharedMemory) take(ctx context.Context, patience time.Duration, limit, bytes int64, worthWaiting func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (m *sharedMemory) take(ctx context.Context, timeout time.Duration, limit, bytes int64, worthWaiting func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		m.mu.Lock()

@@ -36,7 +36,7 @@ const (
 	maxDocument    = 4 << 20          // bytes of a body that is not the content of a file
 	freeDocument   = 32 << 10         // bytes of it that take nothing of the budget; a stranger may send no more
 	documentFactor = 8                // what it takes when it is decoded
-	stopPatience   = 10 * time.Second // for requests under way
+	stopTimeout    = 10 * time.Second // for requests under way
 )
 
 // pace is lenient, because the time also runs while the cluster is what is slow.
@@ -82,7 +82,7 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Serve(listener) })
 	<-ctx.Done()
-	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopPatience)
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if server.Shutdown(stopping) != nil {
 		_ = server.Close() // the listener is closed already

@@ -26,20 +26,20 @@ var errNoQuorum = dfs.Errorf(dfs.Unavailable, "the cluster has no quorum: no Nam
 
 // watchQuorum notes outages until the gateway is closed.
 func (g *Gateway) watchQuorum() {
-	patience := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
+	timeout := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
 	for {
 		select {
 		case <-g.ctx.Done():
 			return
 		case <-time.After(quorumInterval):
 		}
-		if g.hearsOfLeader() || g.leaderResponds(patience) || g.ctx.Err() != nil {
+		if g.hearsOfLeader() || g.leaderResponds(timeout) || g.ctx.Err() != nil {
 			continue
 		}
 		over := make(chan struct{})
 		g.outage.Store(&over)
 		g.Logger.Warn("the cluster has no quorum; requests get 503 until it is back")
-		for g.ctx.Err() == nil && !g.leaderResponds(patience) {
+		for g.ctx.Err() == nil && !g.leaderResponds(timeout) {
 			g.Logger.Debug("the cluster still has no quorum")
 		}
 		g.outage.Store(nil)
@@ -63,8 +63,8 @@ func (g *Gateway) hearsOfLeader() bool {
 }
 
 // leaderResponds waits for a leader that has a quorum. A rejection is a response.
-func (g *Gateway) leaderResponds(patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(g.ctx, patience)
+func (g *Gateway) leaderResponds(timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	defer cancel()
 	for ctx.Err() == nil { // the client's own timeout may be shorter
 		_, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)

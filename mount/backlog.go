@@ -98,7 +98,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	ctx := fs.ctx
 	if fits {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, patience)
+		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	err := h.Eventually(ctx, func() error {

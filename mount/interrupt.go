@@ -20,7 +20,7 @@ import (
 // file system, and a database takes it for a failed disk. So a request is given up only for a signal
 // that kills, whose program never sees the error. The mount looks for one after it has waited for patience.
 const (
-	patience   = time.Second
+	timeout    = time.Second
 	signalPoll = 100 * time.Millisecond
 )
 
@@ -60,7 +60,7 @@ func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) e
 	ctx, cancel := context.WithCancelCause(fs.ctx)
 	defer cancel(nil)
 	began := time.Now()
-	timer := time.AfterFunc(patience, func() {
+	timer := time.AfterFunc(timeout, func() {
 		for !givesUp(thread) {
 			if fs.outages.TimedOut(began) {
 				cancel(errTimedOut)

@@ -255,7 +255,7 @@ func (fs *fileSystem) dropFailed(f *file, offset int64, size int) {
 		return
 	}
 	f.refills.read(pages, true)
-	ctx, cancel := context.WithTimeout(fs.ctx, patience)
+	ctx, cancel := context.WithTimeout(fs.ctx, timeout)
 	defer cancel()
 	_ = fs.dropRefills(ctx, f, pages) // the drop goes on
 }

@@ -26,7 +26,7 @@ import (
 
 const (
 	restartPause = 15 * time.Second // before a NameNode that has failed is started again
-	loadPatience = time.Second      // for which a start of the NameNode holds up the rest of the server
+	loadTimeout  = time.Second      // for which a start of the NameNode holds up the rest of the server
 )
 
 // voter owns the NameNode of a server: it starts and stops it, and has it join the Raft
@@ -105,7 +105,7 @@ func (v *voter) start(ctx context.Context) error {
 	select {
 	case <-v.load.done:
 		return v.finishLoad()
-	case <-time.After(loadPatience):
+	case <-time.After(loadTimeout):
 		v.problem.Store(nil)
 		return nil
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// backupPatience is how long a NameNode may take for the first byte of a backup,
+// backupTimeout is how long a NameNode may take for the first byte of a backup,
 // behind others who want one, and for each part of it.
-const backupPatience = 90 * time.Second
+const backupTimeout = 90 * time.Second
 
 // Backup lets read take a backup of the namespace: that of the leader, with all
 // that was acknowledged before; or, when from is not empty, that of the NameNode
@@ -69,6 +69,6 @@ func (c *Client) backupOfLeader(ctx context.Context, query url.Values, read func
 }
 
 func (c *Client) backupFrom(ctx context.Context, baseURL string, request leader.Request) error {
-	request.TryTimeout = backupPatience
+	request.TryTimeout = backupTimeout
 	return c.session.Result(c.session.NameNodes.DoAt(ctx, baseURL, protocol.BackupCluster, request))
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// inspectPatience is how long a NameNode may be silent when a daemon is looked into: longer
+// inspectTimeout is how long a NameNode may be silent when a daemon is looked into: longer
 // than it waits for a DataNode itself.
-const inspectPatience = 10 * time.Second
+const inspectTimeout = 10 * time.Second
 
 // Server is a NameNode or a DataNode. The methods that take one need the grant admin, and no
 // leader. They ask a NameNode at its URL, and a DataNode through any NameNode; the error is
@@ -51,7 +51,7 @@ func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
-	request.TryTimeout += inspectPatience
+	request.TryTimeout += inspectTimeout
 	return c.session.Result(c.session.NameNodes.DoAt(ctx, d.URL, own, request))
 }
 
@@ -60,7 +60,7 @@ func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.
 func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Route, request leader.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
-	request.Args, request.TryTimeout = append([]string{id}, request.Args...), request.TryTimeout+inspectPatience
+	request.Args, request.TryTimeout = append([]string{id}, request.Args...), request.TryTimeout+inspectTimeout
 	return c.session.Result(c.session.NameNodes.Do(ctx, route, request))
 }
 

@@ -91,7 +91,7 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 
 const (
 	maxColdReads = 64                     // of batches that wait for one disk; each takes a thread and a buffer
-	coldPatience = 250 * time.Millisecond // that the chunks of a batch wait for one of them
+	coldTimeout  = 250 * time.Millisecond // that the chunks of a batch wait for one of them
 )
 
 // readCold fills in data and errs at the positions that cold names, as far as the disks answer
@@ -115,7 +115,7 @@ func (s *Store) readCold(ids []dfs.ChunkID, cold []int, limit uint32, data [][]b
 			begun++
 		}
 	}
-	for late := time.After(coldPatience); begun > 0; begun-- {
+	for late := time.After(coldTimeout); begun > 0; begun-- {
 		select {
 		case note := <-notes:
 			note()

@@ -15,7 +15,7 @@ import (
 // Unavailable when somebody else hangs.
 func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 	mine := make(chan struct{})
-	var patience *time.Timer
+	var timeout *time.Timer
 	for {
 		c.mu.Lock()
 		other, busy := c.claims[id]
@@ -26,13 +26,13 @@ func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 		if !busy {
 			break
 		}
-		if patience == nil {
-			patience = time.NewTimer(disk.WriteTimeout)
-			defer patience.Stop()
+		if timeout == nil {
+			timeout = time.NewTimer(disk.WriteTimeout)
+			defer timeout.Stop()
 		}
 		select {
 		case <-other:
-		case <-patience.C:
+		case <-timeout.C:
 			return nil, disk.Unanswered(id)
 		}
 	}

@@ -109,7 +109,7 @@ func (set *volumeSet) drop(f found, why string) {
 }
 
 // settling does something to a chunk that is not held. A disk that does not
-// answer costs the start its patience once: what is not done stays as it is.
+// answer costs the start its timeout once: what is not done stays as it is.
 func (v *volume) settling(what string, do func() error) error {
 	if !v.Responds() {
 		return &disk.NoResponse{What: what}

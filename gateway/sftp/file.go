@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	maxHead      = dfs.BlockSize // bytes of a new file that need no allowance
-	tidyPatience = 5 * time.Second
+	maxHead     = dfs.BlockSize // bytes of a new file that need no allowance
+	tidyTimeout = 5 * time.Second
 )
 
 // file is one that is open. One that exists is a draft. A new one is a plain upload for as long as it
@@ -434,7 +434,7 @@ func (f *file) release() {
 
 // withdraw removes what was stored only for the draft, unless somebody has changed it since.
 func (f *file) withdraw() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyTimeout)
 	defer cancel()
 	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
 		f.s.gateway.Logger.Warn("an abandoned upload may have left a partial file", "face", protocolName, "path", f.path, "error", err)

@@ -27,10 +27,10 @@ const (
 	minSessions         = 128
 	minHandles          = 1024
 
-	loginPatience = time.Minute // somebody may be looking for the key
-	lastPatience  = time.Minute // for the requests of a client that has gone
-	pulse         = 30 * time.Second
-	acceptPause   = 100 * time.Millisecond
+	loginTimeout = time.Minute // somebody may be looking for the key
+	lastTimeout  = time.Minute // for the requests of a client that has gone
+	pulse        = 30 * time.Second
+	acceptPause  = 100 * time.Millisecond
 
 	layoutBytes  = 128 << 20 // of memory, for the lists of chunks of open files
 	spoolBytes   = 8 << 30   // of local disk, for what is not written in order
@@ -120,7 +120,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	c := &connection{Server: s, user: s.gateway.Anonymous, remote: conn.RemoteAddr().String()}
 	c.address = admission.Address(c.remote)
 
-	late := time.AfterFunc(loginPatience, end)
+	late := time.AfterFunc(loginTimeout, end)
 	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
 	late.Stop()
 	if s.logins.Give(c.address); err != nil {
@@ -230,6 +230,6 @@ func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
 		}
 	}
 	// What has come is still served: sshfs sends its last close and leaves without the response.
-	defer time.AfterFunc(lastPatience, end).Stop()
+	defer time.AfterFunc(lastTimeout, end).Stop()
 	session.Wait()
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	maxLockSeconds  = 3600 // so long does the lock of a client that has died keep others out
-	releasePatience = 5 * time.Second
+	maxLockSeconds = 3600 // so long does the lock of a client that has died keep others out
+	releaseTimeout = 5 * time.Second
 )
 
 // tokenOf writes the number of a lock as a UUID, which is what clients expect.
@@ -174,7 +174,7 @@ func (c *request) releaseRemoved() {
 
 // release goes on when the client has gone, since nobody else would do it.
 func (c *request) release(l client.HeldLock) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releasePatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releaseTimeout)
 	defer cancel()
 	if err := c.user.Release(ctx, l.Token); err != nil {
 		c.protocol.gateway.Logger.Debug("a lock is left to expire", "path", l.Path, "error", err)

@@ -15,8 +15,8 @@ const (
 	// step is what is taken from a budget at least, so that few bytes do not ask each
 	// time.
 	step = 16 << 10 // bytes
-	// budgetPatience is how long a call waits for others to give bytes back.
-	budgetPatience = 2 * time.Second
+	// budgetTimeout is how long a call waits for others to give bytes back.
+	budgetTimeout = 2 * time.Second
 	// strictness is how much smaller a call has to be to get in when its address has
 	// more than its share.
 	strictness = 8
@@ -62,17 +62,17 @@ func (b *Budget) Open(address string) Account { return Account{budget: b, addres
 // Take takes bytes. It waits up to two seconds for them, and fails with dfs.OverLimit
 // when they cannot be had. The account holds what it has until Close all the same.
 func (a *Account) Take(ctx context.Context, bytes int64) error {
-	return a.take(ctx, bytes, budgetPatience)
+	return a.take(ctx, bytes, budgetTimeout)
 }
 
 // TryTake takes bytes without waiting.
 func (a *Account) TryTake(bytes int64) error { return a.take(context.Background(), bytes, 0) }
 
-func (a *Account) take(ctx context.Context, bytes int64, patience time.Duration) error {
+func (a *Account) take(ctx context.Context, bytes int64, timeout time.Duration) error {
 	missing := a.used + bytes - free - a.held
 	if missing > 0 {
 		missing = (missing + step - 1) / step * step
-		if err := a.budget.take(ctx, a, missing, patience); err != nil {
+		if err := a.budget.take(ctx, a, missing, timeout); err != nil {
 			return err
 		}
 		a.held += missing
@@ -114,12 +114,12 @@ func (a *Account) Close() {
 }
 
 // take waits for bytes. What can never be had is refused at once.
-func (b *Budget) take(ctx context.Context, a *Account, bytes int64, patience time.Duration) error {
-	freed, err := b.tryTake(a, bytes, patience > 0)
+func (b *Budget) take(ctx context.Context, a *Account, bytes int64, timeout time.Duration) error {
+	freed, err := b.tryTake(a, bytes, timeout > 0)
 	if freed == nil {
 		return err
 	}
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for {
 		select {

@@ -111,7 +111,7 @@ func TestBytesThatCanNeverBeHad(t *testing.T) {
 		if dfs.CodeOf(err) != dfs.OverLimit || !strings.Contains(err.Error(), "the most that one request may use") {
 			t.Error(err)
 		}
-		if time.Since(began) >= budgetPatience {
+		if time.Since(began) >= budgetTimeout {
 			t.Error("it waited for what nobody can give")
 		}
 	})
@@ -197,7 +197,7 @@ func TestMemoryIsGivenBackAfterABurst(t *testing.T) {
 		large.Close()
 		select {
 		case <-relieved:
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			t.Error("no memory was given back")
 		}
 		cancel()

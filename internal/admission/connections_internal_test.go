@@ -88,7 +88,7 @@ func (d *door) dial(t *testing.T, from string) net.Conn {
 	}
 	before := count()
 	conn := port.Dial(t, d.address)
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		t.Fatal(err)
 	}
 	virtual.Eventually(t, "the connection counts", func() bool { return count() > before })

@@ -27,13 +27,13 @@ var hurry = admission.Pace{Idle: 100 * time.Millisecond, Grace: 300 * time.Milli
 // leisure is one that no test exceeds.
 var leisure = admission.Pace{Idle: time.Hour, Grace: time.Hour, Rate: 1}
 
-const patience = virtual.Timeout
+const timeout = virtual.Timeout
 
 // serve serves with handle and returns a connection to it.
 func serve(t *testing.T, handle http.HandlerFunc) net.Conn {
 	t.Helper()
 	conn := port.Dial(t, port.Serve(t, handle).Listener.Addr().String())
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		t.Fatal(err)
 	}
 	return conn
@@ -45,7 +45,7 @@ func result(t *testing.T, results <-chan error) error {
 	select {
 	case err := <-results:
 		return err
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Fatal("nobody gave up")
 		return nil
 	}

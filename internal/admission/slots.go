@@ -58,12 +58,12 @@ func (p *Slots) Take(address string) error {
 // Wait takes a slot like Take, but waits for one up to patience. A place that becomes
 // free goes to the address that holds the fewest; of one address the first comes first.
 // Besides dfs.OverLimit, it fails with dfs.Unavailable when ctx ends.
-func (p *Slots) Wait(ctx context.Context, address string, patience time.Duration) error {
+func (p *Slots) Wait(ctx context.Context, address string, timeout time.Duration) error {
 	w, err := p.enqueue(address)
 	if w == nil {
 		return err
 	}
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-w.granted:

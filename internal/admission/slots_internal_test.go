@@ -81,7 +81,7 @@ func waitFor(t *testing.T, ctx context.Context, p *Slots, address string) <-chan
 	before := p.waiting
 	p.mu.Unlock()
 	ended := make(chan error, 1)
-	go func() { ended <- p.Wait(ctx, address, patience) }()
+	go func() { ended <- p.Wait(ctx, address, timeout) }()
 	virtual.Eventually(t, "it waits", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -148,7 +148,7 @@ func TestWaitingIsBounded(t *testing.T) {
 		for range share {
 			all = append(all, waitFor(t, ctx, p, "b"))
 		}
-		if err := p.Wait(ctx, "b", patience); dfs.CodeOf(err) != dfs.OverLimit {
+		if err := p.Wait(ctx, "b", timeout); dfs.CodeOf(err) != dfs.OverLimit {
 			t.Errorf("more of one address than may wait: %v", err)
 		}
 		cancel()

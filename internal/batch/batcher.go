@@ -27,9 +27,9 @@ type Batcher[Q, A any] struct {
 	// with a trace ID. Traces is the list that dfs.ParseTrace reads.
 	Traced func(traces string, batch []Q) []A
 
-	// Patience, if not 0, is how long a batch counts towards the limit: a slow one must not
+	// Timeout, if not 0, is how long a batch counts towards the limit: a slow one must not
 	// hold up those that could go.
-	Patience time.Duration
+	Timeout time.Duration
 	// Yield lets the goroutines that can run have a turn before each batch. It is for callers
 	// that are woken together.
 	Yield bool
@@ -195,11 +195,11 @@ func tracesOf[Q, A any](askers []*Pending[Q, A]) string {
 
 // patiently runs the work of a sender, and tells whether it still has its place afterwards.
 func (b *Batcher[Q, A]) patiently(work func()) bool {
-	if b.Patience == 0 {
+	if b.Timeout == 0 {
 		work()
 		return true
 	}
-	timer := time.AfterFunc(b.Patience, b.handOver)
+	timer := time.AfterFunc(b.Timeout, b.handOver)
 	work()
 	return timer.Stop()
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	lanePatience = 20 * time.Millisecond
+	laneTimeout = 20 * time.Millisecond
 	// laneRest is how long a server gets no batches after it has refused one as a whole.
 	laneRest = time.Second
 )
@@ -51,7 +51,7 @@ type Lane[Q, A any] struct {
 func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Result[A]) *Lane[Q, A] {
 	l := &Lane[Q, A]{send: send}
 	l.queue = Batcher[Q, frame.Result[A]]{
-		Start: crew.Start, Limit: 1, Patience: lanePatience, Yield: true,
+		Start: crew.Start, Limit: 1, Timeout: laneTimeout, Yield: true,
 		Fit:   func(waiting []Q) int { return min(len(waiting), frame.MaxItems) },
 		Carry: func(requests []Q) []frame.Result[A] { return l.Carry(crew.ctx, requests) },
 		Traced: func(traces string, requests []Q) []frame.Result[A] {

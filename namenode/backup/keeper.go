@@ -193,16 +193,16 @@ func (k *Keeper) sleep(ctx context.Context, pause time.Duration) bool {
 
 // await waits for a backup, and tells whether to go on with the next.
 func (k *Keeper) await(ctx context.Context, done <-chan error) bool {
-	patience := time.NewTimer(writeTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(writeTimeout)
+	defer timeout.Stop()
 	for {
 		select {
 		case err := <-done:
 			k.note(ctx, err)
 			return ctx.Err() == nil
-		case <-patience.C:
+		case <-timeout.C:
 			if left := writeTimeout - k.progress.idle(); left > 0 {
-				patience.Reset(left)
+				timeout.Reset(left)
 				continue
 			}
 			k.note(ctx, dfs.Errorf(dfs.Timeout, "it has made no progress for %s: the disk or the network may hang", writeTimeout))

@@ -64,7 +64,7 @@ func Serve(ctx context.Context, d Daemon, logger hclog.Logger) error {
 
 // open opens a daemon. A disk that hangs can hold up that for ever, so when ctx
 // has ended it waits no longer than patience.
-func open(ctx context.Context, d Daemon, patience time.Duration) error {
+func open(ctx context.Context, d Daemon, timeout time.Duration) error {
 	opened := make(chan error, 1)
 	go func() { opened <- d.Open(ctx) }() // ends with the process, if not before
 	select {
@@ -75,8 +75,8 @@ func open(ctx context.Context, d Daemon, patience time.Duration) error {
 	select {
 	case err := <-opened:
 		return err
-	case <-time.After(patience):
-		return fmt.Errorf("the daemon was stopped during startup, which did not finish within %s; a disk may be unresponsive", patience)
+	case <-time.After(timeout):
+		return fmt.Errorf("the daemon was stopped during startup, which did not finish within %s; a disk may be unresponsive", timeout)
 	}
 }
 
@@ -87,8 +87,8 @@ func shut(ctx context.Context, d Daemon, ended <-chan error) error {
 	defer cancel()
 	closed := make(chan error, 1)
 	go func() { closed <- d.Close(closing) }() // ends with the process, if not before
-	patience := time.NewTimer(StopTimeout + closeMargin)
-	defer patience.Stop()
+	timeout := time.NewTimer(StopTimeout + closeMargin)
+	defer timeout.Stop()
 	for {
 		select {
 		case err := <-closed:
@@ -98,9 +98,9 @@ func shut(ctx context.Context, d Daemon, ended <-chan error) error {
 			return nil
 		case fault := <-ended:
 			if fault != nil {
-				patience.Reset(faultTimeout)
+				timeout.Reset(faultTimeout)
 			}
-		case <-patience.C:
+		case <-timeout.C:
 			return fmt.Errorf("the daemon did not stop gracefully within %s; a disk may be unresponsive", StopTimeout+closeMargin)
 		}
 	}
@@ -108,8 +108,8 @@ func shut(ctx context.Context, d Daemon, ended <-chan error) error {
 
 // abandon closes what can be closed of a daemon with a fault. It does not wait
 // for the rest: a write to a disk that hangs never ends.
-func abandon(d Daemon, patience time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func abandon(d Daemon, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	closed := make(chan struct{})
 	go func() { // ends with the process, if not before
@@ -118,6 +118,6 @@ func abandon(d Daemon, patience time.Duration) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(2 * patience): // it does not keep to its time
+	case <-time.After(2 * timeout): // it does not keep to its time
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crashPatience is how long an output may take nothing before a crash no longer
+// crashTimeout is how long an output may take nothing before a crash no longer
 // waits for it.
-const crashPatience = 2 * time.Second
+const crashTimeout = 2 * time.Second
 
 // crashOutput is standard error, where the Go runtime writes why a process
 // crashes. That blocks as every write does, with all other goroutines still at
@@ -50,7 +50,7 @@ func (c *crashOutput) writing() (ended func()) {
 	c.mu.Lock()
 	round := c.round
 	c.mu.Unlock()
-	timer := time.AfterFunc(crashPatience, func() { c.lead(round, true) })
+	timer := time.AfterFunc(crashTimeout, func() { c.lead(round, true) })
 	return func() {
 		timer.Stop()
 		c.lead(round, false)

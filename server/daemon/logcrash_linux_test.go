@@ -41,7 +41,7 @@ func crash() {
 func TestCrashWaitsForNobody(t *testing.T) {
 	for _, how := range []string{"stalled", "read"} {
 		r, w := pipe(t)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, os.Args[0])
 		cmd.Env = append(os.Environ(), crashVariable+"="+how)

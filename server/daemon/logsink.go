@@ -144,13 +144,13 @@ func (s *LogSink) Dropped() uint64 {
 // Close takes no more lines and waits until those that it has are written, for
 // patience at most. What is left then is lost, and the goroutine ends as soon
 // as the output lets go of it.
-func (s *LogSink) Close(patience time.Duration) {
+func (s *LogSink) Close(timeout time.Duration) {
 	s.once.Do(func() {
 		s.mu.Lock()
 		s.closed = true
 		s.mu.Unlock()
 		close(s.closing)
-		timer := time.NewTimer(patience)
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		select {
 		case <-s.ended:

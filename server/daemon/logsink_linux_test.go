@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-const patience = 30 * time.Second // for what happens at once, on a machine that is busy
+const timeout = 30 * time.Second // for what happens at once, on a machine that is busy
 
 func openSink(t *testing.T, out io.Writer, limit int) *daemon.LogSink {
 	t.Helper()
@@ -34,7 +34,7 @@ func openSink(t *testing.T, out io.Writer, limit int) *daemon.LogSink {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.Close(patience) })
+	t.Cleanup(func() { s.Close(timeout) })
 	return s
 }
 
@@ -65,7 +65,7 @@ func TestLinesArriveInOrder(t *testing.T) {
 		want.WriteString(line)
 		write(t, s, line)
 	}
-	s.Close(patience)
+	s.Close(timeout)
 	if got := out.String(); got != want.String() {
 		t.Errorf("got %d bytes, want %d", len(got), want.Len())
 	}
@@ -89,7 +89,7 @@ func TestNobodyReads(t *testing.T) {
 	w.Close() // the Sink has a descriptor of its own
 	ended := make(chan struct{})
 	go func() {
-		s.Close(patience)
+		s.Close(timeout)
 		close(ended)
 	}()
 	next, said := 0, 0
@@ -200,7 +200,7 @@ func TestCloseIsBounded(t *testing.T) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		go io.Copy(io.Discard, r) // lets Close end, and ends with the pipe
 		t.Fatal("Close waits for a reader that stands still")
 	}
@@ -223,7 +223,7 @@ func TestSlowReader(t *testing.T) {
 		write(t, s, line)
 	}
 	w.Close()
-	go s.Close(patience)
+	go s.Close(timeout)
 	var got bytes.Buffer
 	for b := make([]byte, 1); ; {
 		if _, err := r.Read(b); err != nil {
@@ -243,7 +243,7 @@ func TestWhatLibrariesLog(t *testing.T) {
 	undo := s.TakeStandardLog()
 	log.Print("from a library")
 	undo()
-	s.Close(patience)
+	s.Close(timeout)
 	if !strings.HasSuffix(out.String(), "from a library\n") {
 		t.Errorf("got %q", out.String())
 	}
@@ -258,7 +258,7 @@ func TestJSON(t *testing.T) {
 	write(t, s, strings.Repeat("x", 200)+"\n")
 	write(t, s, `{"@message":"whole"}`+"\n")
 	write(t, s, "a \"plain\" line\n")
-	s.Close(patience)
+	s.Close(timeout)
 	want := regexp.MustCompile(`^{"@level":"warn","@message":"1 line of the log was dropped[^"]*","@timestamp":"[^"]+"}
 {"@message":"whole"}
 {"@level":"error","@message":"a \\"plain\\" line","@timestamp":"[^"]+"}

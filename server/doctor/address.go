@@ -64,7 +64,7 @@ func (e *exam) address(ctx context.Context, what, target string, managed bool) {
 
 // get sends no credentials.
 func (e *exam) get(ctx context.Context, target string, managed bool) (status int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
@@ -78,7 +78,7 @@ func (e *exam) get(ctx context.Context, target string, managed bool) (status int
 	}
 	client := &http.Client{
 		Transport: &http.Transport{
-			DialContext:       network.DialFunc(network.FromContext(ctx), &net.Dialer{Timeout: patience}),
+			DialContext:       network.DialFunc(network.FromContext(ctx), &net.Dialer{Timeout: timeout}),
 			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true, VerifyConnection: verify},
 			DisableKeepAlives: true,
 		},

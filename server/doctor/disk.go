@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	diskPatience = 30 * time.Second
-	syncs        = 9
-	slowSync     = 100 * time.Millisecond // at which every change is noticeably slow
+	diskTimeout = 30 * time.Second
+	syncs       = 9
+	slowSync    = 100 * time.Millisecond // at which every change is noticeably slow
 	// quickestTurn is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
 	quickestTurn = 2 * time.Millisecond
 	leastFree    = 128 << 20
@@ -39,8 +39,8 @@ func (e *exam) disks(ctx context.Context) {
 					e.add("disks", Warning, fmt.Sprintf("%s and %s are on the same file system, so they fail together.", other, dir), "Give a DataNode one directory on each disk.")
 				}
 				taken[device] = dir
-			case <-time.After(diskPatience):
-				e.add("disks", Failed, fmt.Sprintf("The disk of %s has not responded for %s.", dir, diskPatience), "Check `dmesg`.")
+			case <-time.After(diskTimeout):
+				e.add("disks", Failed, fmt.Sprintf("The disk of %s has not responded for %s.", dir, diskTimeout), "Check `dmesg`.")
 			case <-ctx.Done():
 				return
 			}

@@ -64,8 +64,8 @@ type Exam struct {
 	ReadDir  func(name string) ([]os.DirEntry, error) // for /sys; nil: os.ReadDir
 }
 
-// patience is for one lookup or one connection.
-const patience = 3 * time.Second
+// timeout is for one lookup or one connection.
+const timeout = 3 * time.Second
 
 // exam collects findings.
 type exam struct {

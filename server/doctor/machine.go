@@ -57,7 +57,7 @@ func (e *exam) ports(ctx context.Context, d *Daemon) {
 }
 
 func dial(ctx context.Context, address string) error {
-	connection, err := network.Dial(ctx, network.FromContext(ctx), &net.Dialer{Timeout: patience}, address)
+	connection, err := network.Dial(ctx, network.FromContext(ctx), &net.Dialer{Timeout: timeout}, address)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ type lookup struct {
 }
 
 func (e *exam) lookUp(ctx context.Context, host string) (l lookup) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if l.addresses, l.err = e.Resolver.LookupHost(ctx, host); l.err != nil {
 		return l

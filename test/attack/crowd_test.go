@@ -136,20 +136,20 @@ func everydayCall(i, k int) (method, target, body string) {
 	return "GET", "/stat?path=/", ""
 }
 
-// stallPatience is how long a client waits for a DataNode that says nothing, and
+// stallTimeout is how long a client waits for a DataNode that says nothing, and
 // a little more. After that it leaves the DataNode out.
-const stallPatience = 11 * time.Second
+const stallTimeout = 11 * time.Second
 
 // TestLiars: DataNodes that claim what honest clients have stored, and do not
 // give it.
 func TestLiars(t *testing.T) {
 	var attacks []attack
 	for _, mode := range []string{"silent", "wrong", "endless", "slow", "boastful"} {
-		patience := time.Duration(0)
+		timeout := time.Duration(0)
 		if mode == "silent" || mode == "slow" {
-			patience = stallPatience
+			timeout = stallTimeout
 		}
-		attacks = append(attacks, attack{name: mode, patience: patience, do: func(ctx context.Context, f *field, h *hostility) {
+		attacks = append(attacks, attack{name: mode, timeout: timeout, do: func(ctx context.Context, f *field, h *hostility) {
 			liar := newLiar(mode, f.cluster, h)
 			server := httptest.NewServer(liar)
 			context.AfterFunc(ctx, func() {

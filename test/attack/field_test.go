@@ -35,7 +35,7 @@ const (
 	recoveryTime  = 10 * time.Second // after which everything is as usual
 	watchInterval = 50 * time.Millisecond
 	probeInterval = 500 * time.Millisecond
-	probePatience = 5 * time.Second
+	probeTimeout  = 5 * time.Second
 	connections   = 2000 // hostile ones at a time
 
 	// What counts as usual: a little more than before the attack.
@@ -50,9 +50,9 @@ type attack struct {
 	// long attacks last twice as long as others: until the silence of a
 	// DataNode would be noticed.
 	long bool
-	// patience is how long honest calls may take because clients have to find
+	// timeout is how long honest calls may take because clients have to find
 	// something out for themselves; 0: no longer than ever.
-	patience time.Duration
+	timeout time.Duration
 	// prepare makes what the attack needs, before anything is measured; nil: nothing.
 	prepare func(*testing.T, *field)
 	// do attacks until ctx ends. It starts what it does with h and returns.
@@ -190,7 +190,7 @@ func (f *field) suffer(t *testing.T, a attack, length time.Duration) {
 		len(f.diary.moves), quantile(since(f.diary.moves, began, ended), 0.5), quantile(since(f.diary.moves, began, ended), 1))
 	t.Logf("most memory: leader %d MB, other NameNodes %d MB, DataNodes %d MB, sockets %d MB; slowest probe %s; as usual %s after the last connection; load %s",
 		w.most(f.leader)>>20, w.most(f.followers()...)>>20, w.most(f.dataNodes()...)>>20, w.buffers>>20, w.slowest().Round(time.Millisecond), recovered.Round(100*time.Millisecond), load(t))
-	f.judge(t, w, deeds, a.patience)
+	f.judge(t, w, deeds, a.timeout)
 	for _, what := range unusual {
 		t.Errorf("not as usual %s after the attack: %s", recoveryTime, what)
 	}
@@ -238,7 +238,7 @@ func (s *siege) end() {
 }
 
 // judge says what the attack must not have done.
-func (f *field) judge(t *testing.T, w *watch, during []deed, patience time.Duration) {
+func (f *field) judge(t *testing.T, w *watch, during []deed, timeout time.Duration) {
 	t.Helper()
 	w.mu.Lock()
 	for _, trouble := range w.troubles {
@@ -250,10 +250,10 @@ func (f *field) judge(t *testing.T, w *watch, during []deed, patience time.Durat
 			t.Errorf("honest clients: %s", text)
 		}
 	}
-	if len(during) < fewestCalls && !w.cut() && patience == 0 {
+	if len(during) < fewestCalls && !w.cut() && timeout == 0 {
 		t.Errorf("honest clients made only %d calls: the slowest took %s", len(during), quantile(during, 1))
 	}
-	if p99, limit := quantile(during, 0.99), max(slowest, patience); p99 > limit {
+	if p99, limit := quantile(during, 0.99), max(slowest, timeout); p99 > limit {
 		t.Errorf("1 of 100 honest calls took more than %s, which is more than %s; the slowest: %s", p99, limit, slowestDeeds(during))
 	}
 	for state := range f.diary.seen {
@@ -374,7 +374,7 @@ func statusOf(pid int, field string) (bytes int64, err error) {
 
 // fetch asks as a probe does: on a connection of its own.
 func fetch(url string) ([]byte, error) {
-	c := &http.Client{Timeout: probePatience, Transport: &http.Transport{DisableKeepAlives: true}}
+	c := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := c.Get(url)
 	if err != nil {
 		return nil, err

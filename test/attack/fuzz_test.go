@@ -27,9 +27,9 @@ import (
 )
 
 const (
-	dealers          = 6               // at a time
-	batchTime        = 2 * time.Second // after which everything is looked at
-	responsePatience = 30 * time.Second
+	dealers         = 6               // at a time
+	batchTime       = 2 * time.Second // after which everything is looked at
+	responseTimeout = 30 * time.Second
 )
 
 // TestFuzzRequests makes up requests for all routes of all daemons, with damage.
@@ -133,11 +133,11 @@ func fuzz(t *testing.T, elects bool, once func(context.Context, *field, *dealer,
 	s.end()
 	t.Logf("%d made-up inputs; %d honest calls, 99 of 100 within %s; most memory: leader %d MB, other NameNodes %d MB, DataNodes %d MB; load %s",
 		r.made(), len(during), quantile(during, 0.99), s.watch.most(f.leader)>>20, s.watch.most(f.followers()...)>>20, s.watch.most(f.dataNodes()...)>>20, load(t))
-	patience := time.Duration(0)
+	timeout := time.Duration(0)
 	if elects {
-		patience = recoveryTime
+		timeout = recoveryTime
 	}
-	f.judge(t, s.watch, during, patience)
+	f.judge(t, s.watch, during, timeout)
 	for _, what := range unusual {
 		t.Errorf("it has grown: %s", what)
 	}
@@ -313,18 +313,18 @@ func isRequest(data []byte) bool {
 // send sends a request as it is. The response is nil when there is none.
 func (f *field) send(ctx context.Context, q request, r *reports) *reply {
 	r.count(1)
-	dialer := net.Dialer{Timeout: responsePatience}
+	dialer := net.Dialer{Timeout: responseTimeout}
 	conn, err := dialer.DialContext(context.WithoutCancel(ctx), "tcp", q.to.addr)
 	if err != nil {
 		r.fail("%s: %v", q.to.id, err)
 		return nil
 	}
 	defer conn.Close()
-	patience := responsePatience
+	timeout := responseTimeout
 	if !q.proper {
-		patience = 200 * time.Millisecond // it may have to wait for more
+		timeout = 200 * time.Millisecond // it may have to wait for more
 	}
-	_ = conn.SetDeadline(time.Now().Add(patience)) // an error would be one of the write, too
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // an error would be one of the write, too
 	if _, err := conn.Write(q.bytes); err != nil && q.proper && len(q.bytes) < 16<<10 {
 		r.fail("%s hung up on a request: %v: %.300q", q.to.id, err, q.bytes)
 		return nil

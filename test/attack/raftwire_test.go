@@ -232,8 +232,8 @@ func speeches() []speech {
 
 // speak greets a Raft port, says something and stays until the other side hangs
 // up, or patience ends.
-func (h *hostility) speak(ctx context.Context, addr string, greeting, words []byte, patience time.Duration) {
-	limited, cancel := context.WithTimeout(ctx, patience)
+func (h *hostility) speak(ctx context.Context, addr string, greeting, words []byte, timeout time.Duration) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, hangUp := h.connect(limited, addr, 0)
 	if conn == nil {

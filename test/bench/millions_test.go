@@ -80,7 +80,7 @@ type millions struct {
 func newMillions(t *turn, servers int, files content) *millions {
 	c := t.servers(servers)
 	m := &millions{run: newRun(c), servers: servers, files: files, simulated: c.simulateNodes(), client: c.Client()}
-	patient, err := client.New(client.Config{NameNodes: c.urls(), Credential: c.key, Timeout: patience}) // as with --timeout
+	patient, err := client.New(client.Config{NameNodes: c.urls(), Credential: c.key, Timeout: timeout}) // as with --timeout
 	t.must(err)
 	t.Cleanup(patient.Close)
 	m.operator = admin.New(patient)

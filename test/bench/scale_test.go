@@ -20,7 +20,7 @@ import (
 const (
 	baseline   = 10 * time.Second // of load before a server is killed
 	loadedTime = 30 * time.Second // of a repair under load, at most; the rest runs without
-	patience   = 10 * time.Minute // for anything to make progress
+	timeout    = 10 * time.Minute // for anything to make progress
 	poll       = 100 * time.Millisecond
 )
 
@@ -71,8 +71,8 @@ func growNamespace(t *turn) {
 func (r *run) until(what string, done func() bool) {
 	r.t.Helper()
 	for began := time.Now(); !done(); time.Sleep(poll) {
-		if time.Since(began) > patience {
-			r.t.Fatalf("gave up waiting until %s, after %s", what, patience)
+		if time.Since(began) > timeout {
+			r.t.Fatalf("gave up waiting until %s, after %s", what, timeout)
 		}
 	}
 }
@@ -263,7 +263,7 @@ func (r *run) repair() {
 		time.Sleep(5 * poll)
 		if now := copied(); now > total {
 			last, total = time.Now(), now
-		} else if time.Since(last) > patience {
+		} else if time.Since(last) > timeout {
 			r.t.Fatalf("the repair has stopped after %.0f of %.0f replicas", total, lost)
 		}
 	}

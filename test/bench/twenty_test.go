@@ -17,7 +17,7 @@ import (
 
 // runTwenty measures what grows with the number of servers.
 func runTwenty(t *turn) {
-	c := t.start(faults.Options{Network: faults.Namespaces, Patience: patience, Servers: make([]faults.Server, 3)})
+	c := t.start(faults.Options{Network: faults.Namespaces, Timeout: timeout, Servers: make([]faults.Server, 3)})
 	r, count := newRun(c), t.size("SERVERS", 20, 5)
 	operator := admin.New(r.load.client)
 	isHealthy := func() bool {

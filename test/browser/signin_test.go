@@ -231,7 +231,7 @@ func (m *member) usesCommandLine() {
 	printed, output, err := os.Pipe()
 	m.must(err)
 	defer printed.Close()
-	m.must(printed.SetReadDeadline(time.Now().Add(2 * patience)))
+	m.must(printed.SetReadDeadline(time.Now().Add(2 * timeout)))
 	login.Stdout, login.Stderr = output, output
 	m.must(login.Start())
 	m.must(output.Close())

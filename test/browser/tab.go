@@ -26,7 +26,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-const patience = 90 * time.Second
+const timeout = 90 * time.Second
 
 // Tab is a browser with one tab. Its methods are for the goroutine of the test, and fail it.
 type Tab struct {
@@ -156,7 +156,7 @@ func must(t *testing.T, err error) {
 
 func run[T any](b *Tab, action chromedp.Action[T]) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, timeout)
 	defer cancel()
 	value, err := chromedp.Run(ctx, action)
 	b.must(err)

@@ -27,7 +27,7 @@ func newAddresses(t *testing.T, dataNodes int) *healing {
 		o.Network = faults.Namespaces
 		o.NameNodeFlags = []string{"-suspect-after", "2s", "-down-after", "4s", "-heartbeat", "500ms"}
 		o.DataNodeFlags = []string{"-heartbeat", "500ms"}
-		o.Patience = 5 * time.Second
+		o.Timeout = 5 * time.Second
 	})
 }
 

@@ -26,7 +26,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 	old := newFront(t)
 	h := newHealing(t, 3, func(o *faults.Options) {
 		o.Open = true // or no DataNode would listen to the leader that is played here
-		o.MoreNameNodes, o.Patience = []string{old.URL}, 2*time.Second
+		o.MoreNameNodes, o.Timeout = []string{old.URL}, 2*time.Second
 	})
 	h.fill(9)
 	earlier := h.term()
@@ -95,7 +95,7 @@ func respondAs(cluster dfs.ClusterID, term uint64, chunks []dfs.ChunkID, asked *
 // when the files are to have one only. It is never the good one that goes.
 func TestRottenKeepers(t *testing.T) {
 	h := newHealing(t, 4, func(o *faults.Options) {
-		o.Patience = 3 * time.Second
+		o.Timeout = 3 * time.Second
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "0")
 	})
 	h.fill(*chunksFlag / 2)
@@ -129,7 +129,7 @@ func TestSlowReaderOfDeletedFile(t *testing.T) {
 	h := newHealing(t, 3, func(o *faults.Options) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-reclaim-grace", "59s") // from a minute on, chunks are also held back for downloads
 		o.DataNodeFlags = append(o.DataNodeFlags, "-trash-keep", "0")
-		o.Patience = time.Second
+		o.Timeout = time.Second
 	})
 	h.fill(9)
 	data := randomData(h.random, 24*chunkSize)

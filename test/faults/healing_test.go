@@ -297,7 +297,7 @@ func TestFlippedBits(t *testing.T) {
 func TestAllReplicasBad(t *testing.T) {
 	h := newHealing(t, 3, func(o *faults.Options) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "1GiB", "-scrub-interval", "2s")
-		o.Patience = 2 * time.Second
+		o.Timeout = 2 * time.Second
 	})
 	h.fillWhole(9)
 	bad := h.located(h.paths[0]).Chunks[1].ID

@@ -27,15 +27,15 @@ const (
 	clientsPerWorld  = 4
 	historyPause     = 2 * time.Millisecond   // between two calls of a client
 	probePause       = 20 * time.Millisecond  // between two questions to one NameNode
-	probePatience    = 500 * time.Millisecond // so that one that wakes up is asked by somebody who began after others were answered
+	probeTimeout     = 500 * time.Millisecond // so that one that wakes up is asked by somebody who began after others were answered
 	maxProbes        = 20                     // NameNodes that are asked themselves
 	warmUp           = 2 * time.Second        // before the first fault, for the rate
 	leastRate        = 100                    // calls a second; fewer make a run void
 	leastRateShort   = 30                     // in a short run, on a machine that does other things
 	longRun          = time.Minute
-	checkPatience    = 5 * time.Minute
+	checkTimeout     = 5 * time.Minute
 	harmsPerHistory  = 6               // a longer history is slow to check
-	pausePatience    = 6 * time.Second // longer than a client waits for one answer, so that others are written to
+	pauseTimeout     = 6 * time.Second // longer than a client waits for one answer, so that others are written to
 	harmTime         = 2 * time.Second // of other harm
 	healTime         = 500 * time.Millisecond
 )
@@ -58,7 +58,7 @@ type histories struct {
 func record(t *testing.T, b *faults.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
 	t.Helper()
 	h := recordClients(t, b, random, name, only...)
-	a := newAsker(b, probePatience)
+	a := newAsker(b, probeTimeout)
 	for i, id := range b.NameNodes() {
 		seed := random.Uint64()
 		h.group.Go(func() { probe(h.ctx, a, b.URL(id), h.loads[0], clientsPerWorld+i, rand.New(rand.NewPCG(seed, 2))) })
@@ -192,7 +192,7 @@ func (h *histories) check() {
 	}
 	began := time.Now()
 	for w, load := range h.loads {
-		if err := load.Recorder.Check(checkPatience, h.b.Path(fmt.Sprintf("%s-%d.html", h.name, w))); err != nil {
+		if err := load.Recorder.Check(checkTimeout, h.b.Path(fmt.Sprintf("%s-%d.html", h.name, w))); err != nil {
 			h.t.Errorf("world %d of %s: %v", w, h.name, err)
 		}
 	}
@@ -253,7 +253,7 @@ func leaderHarms(b *faults.Bed, h *histories) map[string]func(leader string, oth
 	pause := func(leader string) {
 		h.askAtOnce(leader, nil) // leaves open connections, which answer sooner
 		b.Pause(leader)
-		time.Sleep(pausePatience)
+		time.Sleep(pauseTimeout)
 		h.askAtOnce(leader, func() { b.Continue(leader) })
 	}
 	return map[string]func(string, []string){

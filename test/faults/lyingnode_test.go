@@ -76,7 +76,7 @@ func ofChunks(lie func(*http.Response) error) func(*http.Response) error {
 func TestLyingDataNode(t *testing.T) {
 	fronts := make(map[string]*front)
 	h := newHealing(t, 3, func(o *faults.Options) {
-		o.Patience, o.Fronts = 500*time.Millisecond, make(map[string]string)
+		o.Timeout, o.Fronts = 500*time.Millisecond, make(map[string]string)
 		for i := range o.DataNodes {
 			id := fmt.Sprintf("dn%d", i+1)
 			fronts[id] = newFront(t)

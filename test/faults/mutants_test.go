@@ -20,7 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
-const mutantPatience = 10 * time.Minute
+const mutantTimeout = 10 * time.Minute
 
 var mutantsFlag = flag.String("mutants", "", "names with commas between, 'all', or 'sample' for three random ones")
 
@@ -75,11 +75,11 @@ func mustFail(t *testing.T, m mutants.Mutant) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), mutantPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), mutantTimeout)
 	defer cancel()
 	var run *exec.Cmd
 	if m.Package != "" {
-		run = exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+m.Scenario+"$", "-count", "1", "-timeout", mutantPatience.String(), "./"+m.Package)
+		run = exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+m.Scenario+"$", "-count", "1", "-timeout", mutantTimeout.String(), "./"+m.Package)
 		run.Args = append(run.Args, m.Flags...)
 		run.Dir = "../.."
 	} else {
@@ -110,7 +110,7 @@ func scenario(ctx context.Context, t *testing.T, m mutants.Mutant, overlay, dir 
 	if err := faults.Build(binary, overlay); err != nil {
 		t.Fatal(err)
 	}
-	run := exec.CommandContext(ctx, os.Args[0], "-test.run", "^"+m.Scenario+"$", "-test.v", "-test.count", "1", "-test.timeout", mutantPatience.String())
+	run := exec.CommandContext(ctx, os.Args[0], "-test.run", "^"+m.Scenario+"$", "-test.v", "-test.count", "1", "-test.timeout", mutantTimeout.String())
 	run.Args = append(run.Args, faults.Flags()...)
 	run.Args = append(run.Args, "-binary", binary, "-rounds", strconv.Itoa(m.Rounds))
 	// The directory for what a failure leaves goes with this test: the failure is wanted.

@@ -25,7 +25,7 @@ const startGap = 2 * time.Second
 func TestRestartOneByOne(t *testing.T) {
 	h := newHealing(t, 4, func(o *faults.Options) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-down-after", "20s")
-		o.Patience = 5 * time.Second
+		o.Timeout = 5 * time.Second
 	})
 	h.fillWhole(*chunksFlag)
 	for _, path := range h.paths {

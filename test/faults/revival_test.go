@@ -50,7 +50,7 @@ func newRevival(t *testing.T) *revival {
 	h := newHealing(t, 3, func(o *faults.Options) {
 		o.NameNodeFlags = []string{"-suspect-after", "3s", "-down-after", "8s", "-heartbeat", "500ms", "-reclaim-grace", "1s", "-trim-delay", "2s", "-snapshot-threshold", "200", "-snapshot-interval", "1s"}
 		o.DataNodeFlags = []string{"-heartbeat", "500ms", "-trash-keep", "1s"}
-		o.Patience = time.Second
+		o.Timeout = time.Second
 	})
 	return &revival{healing: h, l: newLedger(t, h.b)}
 }

@@ -27,7 +27,7 @@ func newBed(t *testing.T, site scenario.Site) *bed {
 	if !site.TrueDays {
 		b.settings = append(b.settings, "DFS_TEST_DAY="+day.String())
 	}
-	options := faults.Options{Network: faults.Namespaces, Patience: 2 * time.Second, Encrypted: *encryptedFlag}
+	options := faults.Options{Network: faults.Namespaces, Timeout: 2 * time.Second, Encrypted: *encryptedFlag}
 	for _, machine := range site.Machines {
 		options.Servers = append(options.Servers, b.serverOf(machine))
 	}

@@ -55,7 +55,7 @@ var serverSettings = []string{
 
 var timing = scenario.Timing{
 	DownAfter: downAfter, TrashExpiry: day, Day: day, MountTimeout: mountTimeout,
-	Patience:  150 * time.Second,
+	Timeout:   150 * time.Second,
 	Operation: 200 * time.Millisecond,
 	Absences:  []time.Duration{0, 2 * downAfter, 2 * downAfter, 2*downAfter + recodeAfter},
 }

@@ -172,8 +172,8 @@ func (d *Dir) checkInTime() error {
 	response := make(chan error, 1)
 	go func() { response <- d.Check() }() // the last one, when it hangs: it ends with the disk's response or the process
 	late := make(chan struct{})
-	patience := runclock.AfterFunc(d.Store.timeout, func() { close(late) })
-	defer patience.Stop()
+	timeout := runclock.AfterFunc(d.Store.timeout, func() { close(late) })
+	defer timeout.Stop()
 	select {
 	case err := <-response:
 		return err

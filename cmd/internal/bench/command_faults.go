@@ -14,11 +14,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// commandPatience is how long a command may take, and what it leaves running
+// commandTimeout is how long a command may take, and what it leaves running
 // may keep its output open.
 const (
-	commandPatience = time.Minute
-	outputPatience  = time.Second
+	commandTimeout = time.Minute
+	outputTimeout  = time.Second
 )
 
 // idMark stands for the node in a command of the user.
@@ -152,11 +152,11 @@ func (v *subcommands) shell(command string) func(context.Context, string) error 
 		if _, err := dfs.ParseNodeID(string(id)); err != nil { // it came from another machine, and goes to a shell
 			return err
 		}
-		ctx, cancel := context.WithTimeout(ctx, commandPatience)
+		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
 		line := strings.ReplaceAll(command, idMark, string(id))
 		run := exec.CommandContext(ctx, "sh", "-c", line)
-		run.Stdout, run.Stderr, run.WaitDelay = v.Stderr, v.Stderr, outputPatience
+		run.Stdout, run.Stderr, run.WaitDelay = v.Stderr, v.Stderr, outputTimeout
 		if err := run.Run(); err != nil {
 			return dfs.Errorf(dfs.Internal, "the command %q failed: %w", line, err)
 		}

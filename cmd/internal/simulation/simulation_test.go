@@ -26,7 +26,7 @@ var (
 // defaults are the shipped ones.
 var defaults = scenario.Timing{
 	DownAfter: 20 * time.Second, TrashExpiry: 24 * time.Hour, MountTimeout: time.Minute,
-	Patience:  4 * time.Minute,
+	Timeout:   4 * time.Minute,
 	Operation: 10 * time.Millisecond,
 	Absences:  []time.Duration{0, 7 * time.Second, 30 * time.Second, 30 * time.Second, 90 * time.Second},
 }

@@ -116,16 +116,16 @@ func (d *Disk) count(t *Task, change int) {
 // Run does a task and waits for it as long as it shows a sign of life within
 // patience. It fails with noResponse when it does not, and with Unavailable when
 // the disk is being closed; otherwise like the task.
-func (t *Task) Run(patience time.Duration, do func(*Task) error, late func()) error {
+func (t *Task) Run(timeout time.Duration, do func(*Task) error, late func()) error {
 	if !t.Begin(do, late) {
 		return ErrClosed()
 	}
-	return t.Wait(patience)
+	return t.Wait(timeout)
 }
 
 // Wait waits for a task that has begun, as run does.
-func (t *Task) Wait(patience time.Duration) error {
-	timer := time.NewTimer(patience)
+func (t *Task) Wait(timeout time.Duration) error {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for before := int64(0); ; {
 		select {
@@ -138,14 +138,14 @@ func (t *Task) Wait(patience time.Duration) error {
 			return t.GiveUp()
 		}
 		before = moves
-		timer.Reset(patience)
+		timer.Reset(timeout)
 	}
 }
 
 // Within is run for a task that shows no signs of life and leaves nothing to
 // clean up.
-func (d *Disk) Within(patience time.Duration, what string, do func() error) error {
-	return d.NewTask(what).Run(patience, func(*Task) error { return do() }, nil)
+func (d *Disk) Within(timeout time.Duration, what string, do func() error) error {
+	return d.NewTask(what).Run(timeout, func(*Task) error { return do() }, nil)
 }
 
 // OnEach does a task on each disk that answers, on all at the same time, and

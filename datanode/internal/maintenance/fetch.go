@@ -33,7 +33,7 @@ type fetcher struct {
 
 func newFetcher(config Config, store *chunkstore.Store, peers *peer.Client, metrics *metrics, log hclog.Logger) *fetcher {
 	return &fetcher{
-		self: config.Self, store: store, peers: peers, limit: config.Patience, allowed: config.Allowed, metrics: metrics, log: log.Named("fetch"),
+		self: config.Self, store: store, peers: peers, limit: config.Timeout, allowed: config.Allowed, metrics: metrics, log: log.Named("fetch"),
 		cache: config.CacheCopies, buffers: sync.Pool{New: func() any { return new([pieceSize]byte) }},
 	}
 }
@@ -84,7 +84,7 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 }
 
 func (f *fetcher) remote() peer.ChunkClient {
-	return peer.ChunkClient{Peers: f.peers, Patience: f.limit, Allowed: f.allowed}
+	return peer.ChunkClient{Peers: f.peers, Timeout: f.limit, Allowed: f.allowed}
 }
 
 func (f *fetcher) receive(ctx context.Context, source protocol.Target, want chunkstore.Info, writer *chunkstore.Writer) error {

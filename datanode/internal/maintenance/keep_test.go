@@ -113,7 +113,7 @@ func confirms(ids ...dfs.ChunkID) *http.Response {
 }
 
 func testCommands(st *chunkstore.Store, network asks) *commands {
-	config := Config{Self: "dn1", Copies: 1, Patience: time.Minute, Allowed: func(int64) time.Duration { return time.Minute }}
+	config := Config{Self: "dn1", Copies: 1, Timeout: time.Minute, Allowed: func(int64) time.Duration { return time.Minute }}
 	return New(config, st, peersOver(network), hclog.NewNullLogger()).commands
 }
 

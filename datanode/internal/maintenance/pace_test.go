@@ -61,7 +61,7 @@ func TestPaceOfRepair(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := new(slowSource)
-				config := Config{Self: "dn1", Copies: 2, RepairShare: test.share, Patience: time.Minute, Allowed: func(int64) time.Duration { return time.Minute }}
+				config := Config{Self: "dn1", Copies: 2, RepairShare: test.share, Timeout: time.Minute, Allowed: func(int64) time.Duration { return time.Minute }}
 				u := New(config, openDisks(t, test.disks...), peersOver(source), hclog.NewNullLogger())
 				if test.busy {
 					u.ServedClient(time.Hour)

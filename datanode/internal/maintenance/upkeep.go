@@ -18,10 +18,10 @@ import (
 
 // Config says whose chunks are looked after, and at what pace.
 type Config struct {
-	Self     dfs.NodeID
-	Copies   int                             // batches of commands to copy or to verify that are carried out at a time, for each disk
-	Patience time.Duration                   // with the source of a copy, for its next 128 KiB
-	Allowed  func(bytes int64) time.Duration // how long a source may take for so many, all in all
+	Self    dfs.NodeID
+	Copies  int                             // batches of commands to copy or to verify that are carried out at a time, for each disk
+	Timeout time.Duration                   // with the source of a copy, for its next 128 KiB
+	Allowed func(bytes int64) time.Duration // how long a source may take for so many, all in all
 
 	ScrubRate     int64         // bytes of chunks to read again per second; 0 paces each disk by ScrubInterval
 	ScrubInterval time.Duration // between the beginnings of two passes over a disk; 0 goes by its kind
@@ -58,7 +58,7 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 		scrubber: newScrubber(config, store, metrics, log),
 	}
 	u.commands.coder = &coder{trimmer: trimmer, confirm: u.Confirm, node: &stripe.Node{
-		Self: config.Self, Store: store, Peers: peers, Patience: config.Patience, Allowed: config.Allowed,
+		Self: config.Self, Store: store, Peers: peers, Timeout: config.Timeout, Allowed: config.Allowed,
 		Count: func(bytes int) { metrics.stripeRead.Add(float64(bytes)) },
 	}}
 	return u

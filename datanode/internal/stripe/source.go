@@ -15,16 +15,16 @@ import (
 
 // Node is a DataNode as far as stripes need it.
 type Node struct {
-	Self     dfs.NodeID
-	Store    *chunkstore.Store
-	Peers    *peer.Client
-	Patience time.Duration                   // with a holder, for its next block
-	Allowed  func(bytes int64) time.Duration // for so many, all in all
-	Count    func(bytes int)                 // is told of what was read, here or elsewhere
+	Self    dfs.NodeID
+	Store   *chunkstore.Store
+	Peers   *peer.Client
+	Timeout time.Duration                   // with a holder, for its next block
+	Allowed func(bytes int64) time.Duration // for so many, all in all
+	Count   func(bytes int)                 // is told of what was read, here or elsewhere
 }
 
 func (n *Node) remote() peer.ChunkClient {
-	return peer.ChunkClient{Peers: n.Peers, Patience: n.Patience, Allowed: n.Allowed}
+	return peer.ChunkClient{Peers: n.Peers, Timeout: n.Timeout, Allowed: n.Allowed}
 }
 
 // source reads one shard from the first of its holders that has not failed.
@@ -133,6 +133,6 @@ func (s *source) suspect(ctx context.Context) {
 		_ = s.node.Store.Verify(s.ID) // damage is quarantined and logged
 		return
 	}
-	request := peer.Request{Route: protocol.VerifyChunk, To: s.Holders[0], Target: protocol.VerifyChunk.Path(s.ID.String()), Patience: s.node.Patience}
+	request := peer.Request{Route: protocol.VerifyChunk, To: s.Holders[0], Target: protocol.VerifyChunk.Path(s.ID.String()), Timeout: s.node.Timeout}
 	_ = s.node.Peers.Ask(ctx, request, nil, nil)
 }

@@ -72,7 +72,7 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 // send makes one request. It returns nothing at all when the DataNode takes no batch.
 func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Result[A], error) {
 	to.AccessToken = items[0].accessToken
-	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
+	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Timeout: l.nodes.stall})
 	if err != nil {
 		return nil, err
 	}

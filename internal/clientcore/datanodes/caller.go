@@ -101,7 +101,7 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	// time, so that the first one can still say which of them stalled.
 	limit := d.stall + d.stall/4*time.Duration(max(0, len(targets)-shortPipeline))
 	x, err := d.peers.Begin(ctx, peer.Request{
-		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Patience: limit,
+		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Timeout: limit,
 		InProcess: d.Local.Has(targets[0]),
 	})
 	if err != nil {
@@ -215,7 +215,7 @@ func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece
 		}
 	}
 	x, err := d.peers.Begin(ctx, peer.Request{
-		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Patience: d.stall,
+		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Timeout: d.stall,
 	})
 	if err != nil {
 		return err

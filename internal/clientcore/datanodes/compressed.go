@@ -45,7 +45,7 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 
 // getStored fetches a chunk of less than limit bytes, without verifying it.
 func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.ChunkID, limit int64, received *atomic.Int64) ([]byte, error) {
-	x, err := d.peers.Begin(ctx, peer.Request{Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Patience: d.stall})
+	x, err := d.peers.Begin(ctx, peer.Request{Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Timeout: d.stall})
 	if err != nil {
 		return nil, err
 	}

@@ -19,13 +19,13 @@ const (
 	firstFetchPause   = 100 * time.Millisecond
 	longestFetchPause = 3 * time.Second
 	noticeAfter       = 2 * time.Second
-	// damagePatience bounds the patience with a chunk that no absent DataNode could give. It is long
+	// damageTimeout bounds the timeout with a chunk that no absent DataNode could give. It is long
 	// enough for the leader to notice a DataNode that has just stopped.
-	damagePatience = 30 * time.Second
+	damageTimeout = 30 * time.Second
 )
 
 // fetch fills buffer with a piece from whichever replica is good. When none is,
-// the NameNode is asked again where the chunk lies, until the patience is over:
+// the NameNode is asked again where the chunk lies, until the timeout is over:
 // a DataNode may be about to come back, or a repair about to finish. If compaction
 // has moved the bytes, it returns the version to read them from instead.
 func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (successor *Version, _ error) {
@@ -33,7 +33,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 		return nil, nil
 	}
 	started := time.Now()
-	until := started.Add(v.d.Patience)
+	until := started.Add(v.d.Timeout)
 	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
 		if next := v.successorFor(p.ID); next != nil {
 			return next, nil
@@ -46,9 +46,9 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 		if time.Now().After(until) {
 			return nil, v.unreadable(p.ID, failures)
 		}
-		if time.Since(started) >= min(noticeAfter, v.d.Patience/4) {
+		if time.Since(started) >= min(noticeAfter, v.d.Timeout/4) {
 			v.noticed.Do(func() {
-				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Patience, ""))
+				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Timeout, ""))
 			})
 		}
 		// A layout that is kept for long names chunks that compaction has replaced. No wait brings them back.
@@ -64,7 +64,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 		if err != nil {
 			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
-		if v.noteDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damagePatience {
+		if v.noteDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damageTimeout {
 			return nil, v.unreadable(p.ID, failures)
 		}
 		gone, superseded := v.isGone(p.ID)

@@ -88,19 +88,19 @@ func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page
 }
 
 // Put makes a small file in one call. Patience is that of a leader.Request.
-func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, patience time.Duration) (protocol.PutReply, error) {
+func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, timeout time.Duration) (protocol.PutReply, error) {
 	id, puts := dfs.RequestIDIn(ctx), c.puts
 	if request.Terms != nil && request.Terms.Object != nil {
 		puts = c.objectPuts
 	}
 	return ask(ctx, c, puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Request {
-		return leader.Request{RequestID: id, Body: request, Patience: patience}
+		return leader.Request{RequestID: id, Body: request, UnavailableTimeout: timeout}
 	})
 }
 
 // PutEarly is Put for a chunk that is still on its way to the DataNodes.
-func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, patience time.Duration) (reply protocol.PutReply, err error) {
-	err = c.Call(ctx, protocol.PutFile, leader.Request{Body: request, Out: &reply, Patience: patience, Early: true})
+func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, timeout time.Duration) (reply protocol.PutReply, err error) {
+	err = c.Call(ctx, protocol.PutFile, leader.Request{Body: request, Out: &reply, UnavailableTimeout: timeout, Early: true})
 	return reply, err
 }
 

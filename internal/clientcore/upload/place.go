@@ -58,7 +58,7 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 	}
 	p.skipSlow()
 	defer p.blameSlow()
-	until := time.Now().Add(u.by.Patience)
+	until := time.Now().Add(u.by.StallTimeout)
 	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
 		p.round(ctx)
 		if len(p.busy) == 0 || ctx.Err() != nil {

@@ -43,7 +43,7 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 	var reply protocol.CommitReply
 	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Request{
 		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply,
-		Patience: rescueAfter, Revise: u.reviser(chunks),
+		UnavailableTimeout: rescueAfter, Revise: u.reviser(chunks),
 	})
 	return reply, err
 }

@@ -16,13 +16,13 @@ import (
 // and never holds one while it waits long for its source. The source is in one of two states:
 //
 //   - Fast, as at first: it is read into the borrowed buffer. It becomes slow when the first piece of a
-//     chunk takes probePatience, or the rest fillPatience. What the buffer has then goes to the scratch upload.
+//     chunk takes probeTimeout, or the rest fillTimeout. What the buffer has then goes to the scratch upload.
 //   - Slow: its pieces go to the scratch upload until they make a chunk, and are then fetched back
-//     into a borrowed buffer. It becomes fast when it has given a chunk within fillPatience.
+//     into a borrowed buffer. It becomes fast when it has given a chunk within fillTimeout.
 const (
-	pieceSize     = 256 << 10 // bytes
-	probePatience = 500 * time.Millisecond
-	fillPatience  = 5 * time.Second
+	pieceSize    = 256 << 10 // bytes
+	probeTimeout = 500 * time.Millisecond
+	fillTimeout  = 5 * time.Second
 )
 
 // spooler cuts the chunks of such an upload.
@@ -55,7 +55,7 @@ func (u *Upload) cutSpooled(ctx context.Context, r io.Reader, options Options) (
 // next fills one buffer and has it sent, or finds the source slow. It returns io.EOF when nothing is left.
 func (s *spooler) next(ctx context.Context, await BufferWaiter) error {
 	if !s.slow {
-		s.slow = !s.source.await(ctx, time.After(probePatience))
+		s.slow = !s.source.await(ctx, time.After(probeTimeout))
 	}
 	if s.slow {
 		if err := s.spool(ctx); err != nil {
@@ -105,7 +105,7 @@ func (s *spooler) spool(ctx context.Context) error {
 			return err
 		}
 	}
-	s.slow = waited >= fillPatience
+	s.slow = waited >= fillTimeout
 	return nil
 }
 
@@ -121,7 +121,7 @@ func (s *spooler) fill(ctx context.Context, buffer []byte) ([]unsent, error) {
 	if err != nil {
 		return nil, err
 	}
-	late := time.After(fillPatience)
+	late := time.After(fillTimeout)
 	for n < len(buffer) && !s.source.exhausted() {
 		inTime := s.source.await(ctx, late)
 		if err := s.source.failure(ctx); err != nil {

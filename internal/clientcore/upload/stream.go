@@ -12,9 +12,9 @@ import (
 const (
 	streamPiece = 256 << 10 // bytes that are read before they are passed on
 
-	// streamPatience is how long the source may take for a chunk. A stream holds a slot on each of its
+	// streamTimeout is how long the source may take for a chunk. A stream holds a slot on each of its
 	// DataNodes, which slow sources would take from others.
-	streamPatience = 2 * time.Second
+	streamTimeout = 2 * time.Second
 )
 
 // streamLength returns the length of the chunk at a position if it is to be sent while it is read,
@@ -39,7 +39,7 @@ func (u *Upload) readStreaming(ctx context.Context, r io.Reader, buffer []byte, 
 		return readFull(ctx, r, buffer)
 	}
 	stream := u.by.Data.BeginStream(ctx, chunk.ID, buffer[:length], targets)
-	late := time.AfterFunc(streamPatience, stream.Abort)
+	late := time.AfterFunc(streamTimeout, stream.Abort)
 	for more := 0; n < len(buffer) && err == nil; {
 		more, err = readFull(ctx, r, buffer[n:min(n+streamPiece, len(buffer))])
 		n += more

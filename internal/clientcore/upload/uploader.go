@@ -21,17 +21,17 @@ const rescueAfter = 3 * time.Second
 
 // Config is what an Uploader works with.
 type Config struct {
-	Names       *namenodes.Caller
-	Data        *datanodes.Caller
-	Buffers     *datanodes.BufferPool
-	Log         hclog.Logger
-	Start       func(func()) bool // runs a function in the background, unless the client is closed
-	Parallelism int               // chunks in flight in each upload
-	Timeout     time.Duration     // of one metadata call with all its retries
-	Patience    time.Duration     // with a DataNode that is busy
-	Warm        bool              // for a program that runs for long: keep chunks in stock through pauses, and commit early
-	ChunkSize   func() int64      // of the cluster, as last heard
-	Streams     bool              // for sources on the network: send chunks while they arrive
+	Names        *namenodes.Caller
+	Data         *datanodes.Caller
+	Buffers      *datanodes.BufferPool
+	Log          hclog.Logger
+	Start        func(func()) bool // runs a function in the background, unless the client is closed
+	Parallelism  int               // chunks in flight in each upload
+	Timeout      time.Duration     // of one metadata call with all its retries
+	StallTimeout time.Duration     // with a DataNode that is busy
+	Warm         bool              // for a program that runs for long: keep chunks in stock through pauses, and commit early
+	ChunkSize    func() int64      // of the cluster, as last heard
+	Streams      bool              // for sources on the network: send chunks while they arrive
 }
 
 // Uploader is what the uploads of one client share. It is safe for concurrent use; its fields

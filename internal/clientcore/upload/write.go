@@ -22,11 +22,11 @@ func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
 	return up.callWrite(ctx, w, w.Request, leader.Request{})
 }
 
-// callWrite fills in the Body, Out and Patience of call.
+// callWrite fills in the Body, Out and StallTimeout of call.
 func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, req leader.Request) error {
 	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
 		request.Before = before
-		req.Body, req.Out, req.Patience = request, &w.Reply, rescueAfter
+		req.Body, req.Out, req.UnavailableTimeout = request, &w.Reply, rescueAfter
 		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, req)
 	}
 	if w.Around != nil {

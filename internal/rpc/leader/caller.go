@@ -72,11 +72,11 @@ type Request struct {
 	RequestID  dfs.RequestID // of a mutation; "" makes a new one
 	TryTimeout time.Duration // 0 means that of the route
 	Setting    string        // where the operator has put the address; "" means that of the Caller
-	// Patience is how long a NameNode may go on refusing with dfs.Unavailable
+	// UnavailableTimeout is how long a NameNode may go on refusing with dfs.Unavailable
 	// before the call ends with its last rejection. Such a call has changed nothing:
 	// one with a try that may have been carried out goes on. 0 means that there
 	// is no end but that of the context.
-	Patience time.Duration
+	UnavailableTimeout time.Duration
 	// Revise, unless nil, is called when a call that may have been carried out has been refused for
 	// Patience. It corrects Body in place, which is then sent under a new request ID. So it is only
 	// for a request that takes effect once under any IDs, and it must fail once that has happened.
@@ -210,12 +210,12 @@ func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
 	return max(backoff, min(now.Sub(*since)/outageShare, outagePause))
 }
 
-// endRejections tries to end a call that has been refused for its Patience.
+// endRejections tries to end a call that has been refused for its UnavailableTimeout.
 func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
 	if !t.maybe {
 		return verdict{err: t.rejection, final: true}
 	}
-	t.rejection = nil // its Patience begins anew
+	t.rejection = nil // its UnavailableTimeout begins anew
 	request := t.revisable
 	if request == nil || !c.revise(ctx, t) {
 		return verdict{}

@@ -634,26 +634,26 @@ func TestUnknownOutcome(t *testing.T) {
 // but not at once, nor while an earlier try may have been carried out.
 func TestPatience(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		const patience = 300 * time.Millisecond
+		const timeout = 300 * time.Millisecond
 		rejection := refuse(dfs.Unavailable, "too few replicas", "Retry-After", "1")
 		n := newNameNode(t, rejection)
 		follower := newNameNode(t, refuse(dfs.NotLeader, "elsewhere", protocol.HeaderLeader, n.URL))
-		request := leader.Request{Body: protocol.MkdirRequest{}, Patience: patience}
+		request := leader.Request{Body: protocol.MkdirRequest{}, UnavailableTimeout: timeout}
 		err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request)
 		if dfs.CodeOf(err) != dfs.Unavailable || err.Error() != "too few replicas" {
 			t.Errorf("got %v", err)
 		}
 
 		n.set(inTurn(rejection, respond))
-		request.Patience = time.Minute
+		request.UnavailableTimeout = time.Minute
 		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request); err != nil {
 			t.Errorf("refused once: %v", err)
 		}
 
-		// The call goes on for longer than the patience: it is given up only then.
+		// The call goes on for longer than the timeout: it is given up only then.
 		n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), rejection))
-		request.Patience = patience
-		if err := newCaller(t, n.URL).Do(within(t, 10*patience), protocol.Mkdir, request); dfs.CodeOf(err) != dfs.UnknownOutcome {
+		request.UnavailableTimeout = timeout
+		if err := newCaller(t, n.URL).Do(within(t, 10*timeout), protocol.Mkdir, request); dfs.CodeOf(err) != dfs.UnknownOutcome {
 			t.Errorf("after a lost answer: %v", err)
 		}
 	})

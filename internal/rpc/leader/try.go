@@ -24,7 +24,7 @@ import (
 
 const (
 	maxErrorResponse = 64 << 10 // bytes
-	pace             = 4 << 10  // bytes of a response that must come within the patience of a try
+	pace             = 4 << 10  // bytes of a response that must come within the timeout of a try
 )
 
 // verdict is what one try means for the call.
@@ -126,7 +126,7 @@ func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *pee
 		return verdict{err: dfs.Errorf(dfs.Timeout, "%s", failover), hint: failover.to, failedOver: true}
 	case x.Stalled():
 		c.known.silent(baseURL, time.Now())
-		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.patience())
+		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.attemptTimeout())
 		t.impatience++
 		return verdict{err: err}
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
@@ -306,7 +306,7 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Requ
 		t.revisable = new(request)
 		t.revisable.RequestID = ""
 	}
-	t.endurance = request.Patience
+	t.endurance = request.UnavailableTimeout
 	if t.endurance <= 0 {
 		t.endurance = math.MaxInt64
 	}
@@ -324,9 +324,9 @@ func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	return c.tryTimeout
 }
 
-// patience doubles with each silence, so that a leader that is slow but alive
+// attemptTimeout doubles with each silence, so that a leader that is slow but alive
 // gets to answer.
-func (t *task) patience() time.Duration {
+func (t *task) attemptTimeout() time.Duration {
 	return max(t.timeout, min(t.timeout<<min(t.impatience, 10), slowTryTimeout))
 }
 
@@ -338,7 +338,7 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	} else if t.behalf != "" {
 		target = cmp.Or(target, t.route.Pattern) + "?" + protocol.OnBehalfMark
 	}
-	x, err := peers.Begin(ctx, peer.Request{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Patience: t.patience()})
+	x, err := peers.Begin(ctx, peer.Request{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Timeout: t.attemptTimeout()})
 	if err != nil {
 		return nil, err
 	}

@@ -18,9 +18,9 @@ const PieceSize = 128 << 10
 
 // ChunkClient reads chunks as background traffic.
 type ChunkClient struct {
-	Peers    *Client
-	Patience time.Duration
-	Allowed  func(bytes int64) time.Duration // for so many bytes in all
+	Peers   *Client
+	Timeout time.Duration
+	Allowed func(bytes int64) time.Duration // for so many bytes in all
 }
 
 // ChunkDownload is a successful response whose body has yet to be read.
@@ -46,7 +46,7 @@ func RangeHeader(offset int64, length int) http.Header {
 
 // Get requests a chunk. The caller closes the download.
 func (c ChunkClient) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, header http.Header) (*ChunkDownload, error) {
-	x, err := c.Peers.Begin(ctx, Request{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Patience: c.Patience})
+	x, err := c.Peers.Begin(ctx, Request{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Timeout: c.Timeout})
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (d *ChunkDownload) Fill(data []byte) error {
 
 func (d *ChunkDownload) failure(what string, err error) error {
 	if d.exchange.Stalled() {
-		return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: the next %d bytes took longer than %s", d.id, d.from, PieceSize, d.client.Patience)
+		return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: the next %d bytes took longer than %s", d.id, d.from, PieceSize, d.client.Timeout)
 	}
 	return dfs.Errorf(dfs.Unavailable, "DataNode %s %s: %w", d.from, what, d.exchange.Failure(err))
 }

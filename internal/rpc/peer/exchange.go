@@ -23,8 +23,8 @@ type Request struct {
 	To    protocol.Target // with no ID, any daemon of the cluster at the URL is meant
 	// Target is path and query; "" for a route without wildcards and parameters.
 	Target string
-	// Patience is how long nothing may move; 0 leaves that to the context.
-	Patience time.Duration
+	// Timeout is how long nothing may move; 0 leaves that to the context.
+	Timeout time.Duration
 	// MaxResponse is how many bytes the response has at most, when the caller knows
 	// better than the route.
 	MaxResponse int64
@@ -45,8 +45,8 @@ type Request struct {
 // to Header, and give it a body.
 type Exchange struct {
 	Header http.Header
-	// Guard ends the exchange when nothing has moved for the Patience of the Request:
-	// whoever moves bytes tells it. It is nil without Patience.
+	// Guard ends the exchange when nothing has moved for the Timeout of the Request:
+	// whoever moves bytes tells it. It is nil without Timeout.
 	Guard *StallGuard
 
 	client  *Client
@@ -66,8 +66,8 @@ func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) 
 		request.To.AccessToken = c.config.Mint().AccessToken(request.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)})
 	}
 	x := &Exchange{client: c, req: request}
-	if request.Patience > 0 {
-		ctx, x.Guard = WatchStall(ctx, request.Patience)
+	if request.Timeout > 0 {
+		ctx, x.Guard = WatchStall(ctx, request.Timeout)
 	}
 	x.request, err = http.NewRequestWithContext(ctx, request.Route.Method, "/", nil)
 	if err != nil {
@@ -200,7 +200,7 @@ func (x *Exchange) End() {
 // Failure says in a few words why there was no response, or not all of one.
 func (x *Exchange) Failure(err error) error {
 	if x.Stalled() {
-		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.req.Patience)
+		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.req.Timeout)
 	}
 	if ended := x.Context().Err(); ended != nil {
 		return dfs.Errorf(dfs.Unavailable, "the transfer was canceled: %w", ended)

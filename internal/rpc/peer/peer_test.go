@@ -78,7 +78,7 @@ func TestAsk(t *testing.T) {
 	}, func(t *testing.T, c *peer.Client, baseURL string) {
 		for id, want := range map[dfs.NodeID]dfs.Code{"dn1": "", "": "", "dn2": dfs.Conflict, "refused": dfs.OverLimit, "long": dfs.Conflict} {
 			var reply protocol.StatChunksReply
-			request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: id, URL: baseURL}, Patience: time.Minute, MaxResponse: 4000}
+			request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: id, URL: baseURL}, Timeout: time.Minute, MaxResponse: 4000}
 			err := c.Ask(t.Context(), request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{3}}, &reply)
 			if want == "" && (err != nil || len(reply.Chunks) != 1 || reply.Chunks[0].Size != 7) || want != "" && dfs.CodeOf(err) != want {
 				t.Errorf("%q: %+v, %v; want %q", id, reply, err, want)
@@ -157,7 +157,7 @@ func TestBodies(t *testing.T) {
 	}, func(t *testing.T, c *peer.Client, baseURL string) {
 		for range 5 {
 			for id, want := range map[string]dfs.Code{"1": "", "full": dfs.NoSpace} {
-				x, err := c.Begin(t.Context(), peer.Request{Route: protocol.PutChunk, To: protocol.Target{URL: baseURL}, Target: protocol.PutChunk.Path(id), Patience: time.Minute})
+				x, err := c.Begin(t.Context(), peer.Request{Route: protocol.PutChunk, To: protocol.Target{URL: baseURL}, Target: protocol.PutChunk.Path(id), Timeout: time.Minute})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -193,7 +193,7 @@ func TestBodies(t *testing.T) {
 // TestStandstill: a call ends when nothing moves, however long it may take.
 func TestStandstill(t *testing.T) {
 	eachKind(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, func(t *testing.T, c *peer.Client, baseURL string) {
-		err := c.Ask(t.Context(), peer.Request{Route: protocol.VerifyChunk, To: protocol.Target{URL: baseURL}, Target: "/chunks/1/verify", Patience: 50 * time.Millisecond}, nil, nil)
+		err := c.Ask(t.Context(), peer.Request{Route: protocol.VerifyChunk, To: protocol.Target{URL: baseURL}, Target: "/chunks/1/verify", Timeout: 50 * time.Millisecond}, nil, nil)
 		if dfs.CodeOf(err) != dfs.Timeout || !strings.Contains(err.Error(), "no progress for 50ms") {
 			t.Error(err)
 		}

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const patience = virtual.Timeout
+const timeout = virtual.Timeout
 
 type roundTripper interface {
 	http.RoundTripper
@@ -229,7 +229,7 @@ func TestAnswers(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			eachKind(t, func(t *testing.T, ours bool, rt roundTripper) {
 				server := answering(t, test.response, test.hangUp)
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
 				for range 2 {
 					got := call(rt, request(t, ctx, test.method, server.url(), nil))
@@ -407,7 +407,7 @@ func TestEarlyAnswer(t *testing.T) {
 						<-over
 					})
 					defer close(over)
-					ctx, cancel := context.WithTimeout(t.Context(), patience)
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
 					defer cancel()
 					got := call(rt, request(t, ctx, "PUT", server.url(), bytes.NewReader(make([]byte, size))))
 					if got.err != nil || got.status != 507 || got.body != "full" {

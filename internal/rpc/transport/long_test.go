@@ -37,7 +37,7 @@ func TestLongBodies(t *testing.T) {
 				if c.close > 0 && !ours {
 					t.Skip("it does not read the rest")
 				}
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
 				had := make(chan int, 1) // bytes of the body that the reader has
 				server := newRawServer(t, func(conn *net.TCPConn, r *bufio.Reader) { sendParts(ctx, conn, r, c.size, c.parts, had) })

@@ -56,7 +56,7 @@ func (f *File[F]) TryTake() bool {
 // Give ends a turn.
 func (f *File[F]) Give() { <-f.lock }
 
-// WithLock runs do with the lock. A commit must not end with the caller's patience, so do is left running when
+// WithLock runs do with the lock. A commit must not end with the caller's timeout, so do is left running when
 // ctx ends, and must not use the memory of the request.
 func (f *File[F]) WithLock(ctx context.Context, do func() error) error {
 	if err := f.Take(ctx); err != nil {

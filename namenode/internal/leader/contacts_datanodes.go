@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	admissionPatience = time.Second // that a heartbeat waits for its DataNode to be dialled
-	admissionRetry    = time.Second // before a DataNode that was refused is dialled again
-	maxDials          = 64          // of DataNodes that are not let in yet, or that somebody complains of
-	maxContacts       = 1 << 13     // DataNodes that are not registered included
-	maxLooks          = 64          // contacts that are looked at, in no order, when there is no room for another
-	strangerAge       = time.Minute // after which one that is not registered and silent is forgotten
+	admissionTimeout = time.Second // that a heartbeat waits for its DataNode to be dialled
+	admissionRetry   = time.Second // before a DataNode that was refused is dialled again
+	maxDials         = 64          // of DataNodes that are not let in yet, or that somebody complains of
+	maxContacts      = 1 << 13     // DataNodes that are not registered included
+	maxLooks         = 64          // contacts that are looked at, in no order, when there is no room for another
+	strangerAge      = time.Minute // after which one that is not registered and silent is forgotten
 
 	hintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
 	hintAge   = 30 * time.Second // for which a complaint is shown
@@ -114,8 +114,8 @@ func (c *DataNodeContacts) Run() error {
 // settled that it has all of the claim, and up: what an earlier leader has let in
 // stays. The dialling goes on when the heartbeat has been answered.
 func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled bool) error {
-	patience := time.NewTimer(admissionPatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(admissionTimeout)
+	defer timeout.Stop()
 	for {
 		dialing, err := c.look(who, known, settled)
 		if dialing == nil {
@@ -125,7 +125,7 @@ func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled 
 		case <-dialing:
 			c.leaveQueue()
 			continue
-		case <-patience.C:
+		case <-timeout.C:
 		case <-ctx.Done():
 		case <-c.ctx.Done():
 		}

@@ -25,7 +25,7 @@ const (
 	// takes memory too.
 	returnDelay = 10 * time.Second
 
-	buildPatience = 2 * time.Second // then a question is answered from what is there
+	buildTimeout = 2 * time.Second // then a question is answered from what is there
 	// rebuildFactor is how many times as long as its last build took a scope waits for the next.
 	rebuildFactor = 20
 	maxDedupAge   = 10 * time.Minute // after which a miss has the scope searched for files that were moved in
@@ -115,11 +115,11 @@ func (ix *DedupIndex) current(id uint64, stale *dedupScope) *dedupScope {
 }
 
 func (ix *DedupIndex) lookUp(ctx context.Context, s *dedupScope, digest dfs.SHA256) (DedupEntry, bool) {
-	patience := time.NewTimer(time.Until(s.begun.Add(buildPatience)))
-	defer patience.Stop()
+	timeout := time.NewTimer(time.Until(s.begun.Add(buildTimeout)))
+	defer timeout.Stop()
 	select {
 	case <-s.built:
-	case <-patience.C:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 	ix.mu.Lock()

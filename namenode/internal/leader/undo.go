@@ -14,9 +14,9 @@ import (
 const (
 	undoTick        = time.Second
 	undoMemoryShare = 0.5
-	// undoPatience is how long a shortage lasts before a snapshot goes. Heartbeats and the count of garbage
+	// undoTimeout is how long a shortage lasts before a snapshot goes. Heartbeats and the count of garbage
 	// take that long to show what the last one has freed.
-	undoPatience = 5 * time.Second
+	undoTimeout = 5 * time.Second
 )
 
 // undoFreeing is how long after the sweep the space of a snapshot may take to come back.
@@ -66,7 +66,7 @@ func (u *Undo) round() {
 		_ = u.delete(names[:len(names)-keep]) // the next round tries again, as for all that follows
 	case shortage == health.LacksMemory && u.held.memoryShare(weight) > newestMemoryShare:
 		_ = u.giveWay(names, shortage)
-	case shortage != "" && began.Sub(u.shortSince) >= undoPatience:
+	case shortage != "" && began.Sub(u.shortSince) >= undoTimeout:
 		u.shortSince = began
 		_ = u.giveWay(names[:min(1, len(names))], shortage)
 	case shortage == "" && keep > 0 && (age < 0 || age >= interval) && !began.Before(u.retry):

@@ -81,7 +81,7 @@ func rejections(s *site) {
 
 	// A key that cannot see a volume must not take it for deleted.
 	s.newKey("blind", "own:/elsewhere")
-	d := s.startController("blind", "blind", patience)
+	d := s.startController("blind", "blind", timeout)
 	blind := csi.NewControllerClient(d.conn)
 	s.refused(failure(blind.DeleteVolume(s.ctx, &csi.DeleteVolumeRequest{VolumeId: "source"})), codes.PermissionDenied, s.root)
 	s.refused(failure(blind.DeleteSnapshot(s.ctx, &csi.DeleteSnapshotRequest{SnapshotId: "snap"})), codes.PermissionDenied, s.root)

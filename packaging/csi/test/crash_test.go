@@ -42,7 +42,7 @@ func (m *mortal) step(change func() error) error {
 }
 
 func (m *mortal) Lock(ctx context.Context, name string, options client.LockOptions) (lease client.Lease, err error) {
-	options.TTL = patience
+	options.TTL = timeout
 	err = m.step(func() (err error) {
 		lease, err = m.Client.Lock(ctx, name, options)
 		return err
@@ -87,7 +87,7 @@ func (m *mortal) DeleteSnapshot(ctx context.Context, dir, name string) error {
 }
 
 func (s *site) controllerClient() *client.Client {
-	c, err := client.New(client.Config{NameNodes: s.nameNodes, Credential: s.key, Timeout: patience})
+	c, err := client.New(client.Config{NameNodes: s.nameNodes, Credential: s.key, Timeout: timeout})
 	check(s.t, err)
 	s.t.Cleanup(c.Close)
 	return c

@@ -124,7 +124,7 @@ func mounterKilled(s *site) {
 // mounterRestarts: at its timeout a mounter that stops commits what is open, and after a reboot nothing is mounted unasked.
 func mounterRestarts(s *site) {
 	s.create("v", mib, nil)
-	k := s.newNodeWith("n", patience, "--stop-timeout=1s")
+	k := s.newNodeWith("n", timeout, "--stop-timeout=1s")
 	v, target := k.mount("v", capability(rwx, "commit-interval=0s"))
 	s.startPod(target, holding("open", "unsynced"))
 	s.expectFile(s.data("v")+"/open", "")
@@ -154,7 +154,7 @@ func mounterRestarts(s *site) {
 func mounterOutlastsPods(s *site) {
 	for _, stopper := range []string{"kubelet", "systemd"} {
 		s.create(stopper, mib, nil)
-		k := s.newNodeWith(stopper, patience, "--stop-timeout=1h")
+		k := s.newNodeWith(stopper, timeout, "--stop-timeout=1h")
 		v, target := k.mount(stopper, capability(rwo))
 		p := s.startPod(target, `echo ready; read; sleep 12; echo saved > state`) // longer than a mount gets to exit after unstaging
 		if stopper == "systemd" {

@@ -25,7 +25,7 @@ type kubelet struct {
 	plugin, mounter *daemon
 }
 
-func (s *site) newNode(name string) *kubelet { return s.newNodeWith(name, patience) }
+func (s *site) newNode(name string) *kubelet { return s.newNodeWith(name, timeout) }
 
 func (s *site) newNodeWith(name string, timeout time.Duration, mounterFlags ...string) *kubelet {
 	k := &kubelet{site: s, dir: s.dir + "/" + name, state: s.bed.Path(s.name + "-" + name)}

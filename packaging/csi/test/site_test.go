@@ -30,8 +30,8 @@ import (
 )
 
 const (
-	patience = 5 * time.Minute
-	mib      = 1 << 20
+	timeout = 5 * time.Minute
+	mib     = 1 << 20
 )
 
 // cluster is the servers, and the directories that all scenarios share.
@@ -87,13 +87,13 @@ type site struct {
 }
 
 func (c *cluster) newSite(t *testing.T, name string) *site {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*timeout)
 	t.Cleanup(cancel)
 	s := &site{cluster: c, t: t, ctx: ctx, name: name, root: "/k8s-" + name, dir: filepath.Join(c.kubelets, name)}
 	check(t, os.Mkdir(s.dir, 0o755))
 	s.key = s.newKey("controller", "own:"+s.root, "all-users")
 	s.newKey("node", "write:"+s.root+"/volumes", "metrics", "all-users")
-	s.controller = s.startController("controller", "controller", patience)
+	s.controller = s.startController("controller", "controller", timeout)
 	s.ControllerClient = csi.NewControllerClient(s.controller.conn)
 	return s
 }
@@ -164,7 +164,7 @@ func (d *daemon) dial() {
 	var err error
 	soon := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1, MaxDelay: 50 * time.Millisecond}
 	d.conn, err = grpc.NewClient("unix://"+d.socket, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)), grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: patience}))
+		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)), grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: timeout}))
 	check(d.site.t, err)
 	d.site.t.Cleanup(func() { check(d.site.t, d.conn.Close()) })
 }

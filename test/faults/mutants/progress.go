@@ -34,7 +34,7 @@ func ofProgress() []Mutant {
 		},
 		{
 			Name:     "crash-waits-for-the-log",
-			Edits:    []Edit{{File: "server/daemon/logcrash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
+			Edits:    []Edit{{File: "server/daemon/logcrash_linux.go", Old: "timer := time.AfterFunc(crashTimeout,", New: "timer := time.AfterFunc(1000*crashTimeout,"}},
 			Scenario: "TestCrashWaitsForNobody", Package: "server/daemon", Symptom: `stalled: it ends with signal: killed`,
 		},
 		{

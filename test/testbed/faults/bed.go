@@ -52,7 +52,7 @@ type Options struct {
 	Stand         func(id, baseURL string) // is told, before anything starts, what each front stands before: DataNodes are dialled back
 	MoreNameNodes []string                 // base URLs that DataNodes ask, too, after those of the bed
 	PipedLogs     bool                     // nodes log through pipes, whose readers can be harmed
-	Patience      time.Duration            // of clients, with a chunk that nobody can give; 0 means that of the product
+	Timeout       time.Duration            // of clients, with a chunk that nobody can give; 0 means that of the product
 	// Encrypted gives all nodes and commands the MasterKey. Their disks must be Ext4.
 	Encrypted bool
 	// Open runs the nodes without a secret, for earlier versions and for tests that speak

@@ -41,7 +41,7 @@ func (b *Bed) ClientOf(urls ...string) *client.Client {
 
 func (b *Bed) newClient(urls ...string) *client.Client {
 	b.t.Helper()
-	c, err := client.New(client.Config{NameNodes: urls, Credential: b.credential(), Patience: b.options.Patience})
+	c, err := client.New(client.Config{NameNodes: urls, Credential: b.credential(), Patience: b.options.Timeout})
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func (b *Bed) WhileSecretChanges(rotate func(following *client.Client)) {
 	if err := errors.Join(os.Symlink(filepath.Join(b.Dir(first), "secret"), file+".new"), os.Rename(file+".new", file)); err != nil {
 		b.t.Fatal(err)
 	}
-	following, err := client.New(client.Config{NameNodes: b.nameNodeURLs(), Credential: b.credential(), SecretFile: file, Patience: b.options.Patience})
+	following, err := client.New(client.Config{NameNodes: b.nameNodeURLs(), Credential: b.credential(), SecretFile: file, Patience: b.options.Timeout})
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -79,17 +79,17 @@ func (r *Recorder) Finished() []time.Time {
 // Check returns nil when the calls are linearizable. When they are not, or when
 // that could not be found out within patience, it says so, and writes a picture
 // of the history to the file at picture, if not "".
-func (r *Recorder) Check(patience time.Duration, picture string) error {
+func (r *Recorder) Check(timeout time.Duration, picture string) error {
 	r.mu.Lock()
 	calls := append([]porcupine.Operation(nil), r.calls...)
 	r.mu.Unlock()
-	result, info := porcupine.CheckOperationsVerbose(model(), calls, patience)
+	result, info := porcupine.CheckOperationsVerbose(model(), calls, timeout)
 	if result == porcupine.Ok {
 		return nil
 	}
 	seen := "the history is not linearizable"
 	if result == porcupine.Unknown {
-		seen = fmt.Sprintf("whether the history is linearizable could not be found out within %s", patience)
+		seen = fmt.Sprintf("whether the history is linearizable could not be found out within %s", timeout)
 	}
 	if picture == "" {
 		return fmt.Errorf("%s (%d calls)", seen, len(calls))

@@ -239,8 +239,8 @@ func TestPatienceIsForDisksThatAreAway(t *testing.T) {
 				b.unmount("dn1")
 				b.unmount("dn2")
 				b.await("all chunks are missing", func(s *health.Status) bool { return s.Chunks.Missing == diskBedFiles })
-				read := func(patience time.Duration) error {
-					c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Credential(), Patience: patience})
+				read := func(timeout time.Duration) error {
+					c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Credential(), Patience: timeout})
 					_, err := c.Download(t.Context(), "/0", io.Discard, client.DownloadOptions{})
 					return err
 				}

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-const snapshotPatience = 10 * time.Second // for one attempt to have all NameNodes take a snapshot
+const snapshotTimeout = 10 * time.Second // for one attempt to have all NameNodes take a snapshot
 
 // NameNode is one that runs.
 type NameNode struct{ ID, URL, MetaDir string }
@@ -42,7 +42,7 @@ func Expect(t testing.TB, c *client.Client, running func() []NameNode) {
 // the same moment, because DataNodes and members report every two seconds. Large snapshots in
 // turn have a report between them, and again in each attempt when one takes about as long.
 func snapshotTogether(t testing.TB, c *client.Client, nodes []NameNode) bool {
-	ctx, cancel := context.WithTimeout(t.Context(), snapshotPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), snapshotTimeout)
 	defer cancel()
 	// Or a snapshot from before a restart would do.
 	const path = "/same-state"

@@ -79,7 +79,7 @@ func killDuringCoding(r *run) {
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	trimmed := -1
-	for end := time.Now().Add(r.Patience / 2); time.Now().Before(end) && trimmed < 0; {
+	for end := time.Now().Add(r.Timeout / 2); time.Now().Before(end) && trimmed < 0; {
 		time.Sleep(r.Operation)
 		trimmed = slices.IndexFunc(names, func(name string) bool { return slices.ContainsFunc(chunks[name], isGone) })
 	}

@@ -35,7 +35,7 @@ type Timing struct {
 	Day          time.Duration // of lifecycle rules; 0 for a true one, in which nothing expires or is compacted
 	MountTimeout time.Duration
 
-	Patience  time.Duration   // for what the cluster must do by itself
+	Timeout   time.Duration   // for what the cluster must do by itself
 	Operation time.Duration   // that a user's call takes at most, without faults
 	Absences  []time.Duration // how long a fault may last
 }

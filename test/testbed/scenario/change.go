@@ -190,7 +190,7 @@ func (r *run) read(w route, name string) error {
 
 // verify reads files of a cluster as its operator. Each must become readable, with the right bytes.
 func (r *run) verify(c *cluster, invariant, when string, paths []string) {
-	limit := r.Patience / 3
+	limit := r.Timeout / 3
 	for _, name := range paths {
 		var got string
 		err := eventually(limit, func() (err error) {

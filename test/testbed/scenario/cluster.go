@@ -154,14 +154,14 @@ func eventually(limit time.Duration, attempt func() error) error {
 // insist repeats a step of the operator, and ends the run if it never works.
 func (c *cluster) insist(what string, attempt func() error) {
 	c.note("operator: %s", what)
-	if err := eventually(c.Patience/3, attempt); err != nil {
+	if err := eventually(c.Timeout/3, attempt); err != nil {
 		c.abort(convergence, "the operator cannot %s: %v", what, err)
 	}
 }
 
 // operate runs a command of the operator once.
 func (c *cluster) operate(args ...string) (string, error) {
-	return execute(c.bed.Command("", args...), "", c.Patience)
+	return execute(c.bed.Command("", args...), "", c.Timeout)
 }
 
 // must runs a command of the operator until it succeeds.

@@ -31,7 +31,7 @@ func (c *cluster) settleAlone() {
 func (c *cluster) converge(how string, operator func(_ *health.Status, waited time.Duration)) {
 	c.heal()
 	began := time.Now()
-	err := eventually(c.Patience, func() error {
+	err := eventually(c.Timeout, func() error {
 		c.bed.Start() // as systemd does with a server that has exited
 		var status health.Status
 		if err := c.report(&status, "status"); err != nil {

@@ -62,7 +62,7 @@ func removeDiskWithoutSpace(r *run) {
 func makeRoomForLastCopies(r *run, id, old string) {
 	const mostSpare = 1 << 30 // a drain leaves 5 % of all disks free, also of the full ones, but no more than this
 	r.note("operator: remove %s, which may hold last copies", old)
-	_ = eventually(r.Patience/3, func() error { // removeDisk reports a removal that does not end
+	_ = eventually(r.Timeout/3, func() error { // removeDisk reports a removal that does not end
 		_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
 		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(location{id, old}) {
 			r.must("admin", "disk", "add", id, r.newDiskWith(id, mostSpare+randomSpace(r.random)))
@@ -111,7 +111,7 @@ func interrupt(r *run, id string, args ...string) {
 	r.troubled = true
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { _, _ = execute(command, "", r.Patience) }) // the caller repeats it
+	running.Go(func() { _, _ = execute(command, "", r.Timeout) }) // the caller repeats it
 	pick(r.random, []func(*run, []string){kill, cutPower})(r, []string{id})
 	r.heal()
 	r.bed.WaitReady()

@@ -136,7 +136,7 @@ func cutPowerDuringMove(r *run, id, dir string) {
 		return bytes
 	}
 	before := inFiles()
-	for end := time.Now().Add(r.Patience); slices.Equal(inFiles(), before); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(r.Timeout); slices.Equal(inFiles(), before); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			r.abort(convergence, "no chunk moves to or from %s", dir)
 		}

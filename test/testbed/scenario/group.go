@@ -137,7 +137,7 @@ func (c *cluster) expectWritesWithout(gone string) {
 // expectWrite makes one attempt, which the client repeats only for errors that it takes to pass.
 func (c *cluster) expectWrite(when string) {
 	const name = "/written-meanwhile"
-	limit := c.Patience
+	limit := c.Timeout
 	if c.Simulated { // in real time, a failover also depends on the machine's load
 		limit = failover
 	}

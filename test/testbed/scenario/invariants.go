@@ -65,7 +65,7 @@ func checkProtocolsAgree(r *run) {
 		for _, p := range protocols {
 			allowed := filter(routesTo([]protocol{p}, name), func(w route) bool { return w.user.mayRead(name) })
 			for _, w := range sample(r.random, allowed, 1) {
-				err := eventually(r.Patience/3, func() error {
+				err := eventually(r.Timeout/3, func() error {
 					r.startMounts()
 					return r.read(w, name)
 				})
@@ -90,7 +90,7 @@ func checkProtocolsAgree(r *run) {
 
 func compareListing(r *run, p protocol, dir area) error {
 	var listed []string
-	err := eventually(r.Patience/3, func() (err error) {
+	err := eventually(r.Timeout/3, func() (err error) {
 		r.startMounts()
 		listed, err = p.list(r.as(alice), dir)
 		return err
@@ -207,7 +207,7 @@ func takeAway(r *run, losses int, claimant, dir string) {
 // expectService checks that all files below dir can be read, and that a new one can be written.
 func expectService(r *run, when, dir string) {
 	r.verify(r.cluster, reports, when, r.below(dir))
-	err := eventually(r.Patience/3, func() error {
+	err := eventually(r.Timeout/3, func() error {
 		if !r.apply(route{cliProtocol, alice}, putting(r.newName(cmp.Or(dir, "/users")), r.newContent())) {
 			return errors.New("writes fail")
 		}

@@ -28,17 +28,17 @@ func (m margin) atMost(limit margin) margin {
 
 // checkMargin follows a fault. The status cannot know of a loss before a DataNode has reported it, so it gets as long as df does.
 func checkMargin(r *run) {
-	if err := eventually(r.Patience/3, func() error { return r.falseMargin(anyMargin) }); err != nil {
+	if err := eventually(r.Timeout/3, func() error { return r.falseMargin(anyMargin) }); err != nil {
 		r.violate(reports, "operator", "%v", err)
 	}
 }
 
-// watchMargin checks the margin whenever the disks change, until a condition holds or the patience ends.
+// watchMargin checks the margin whenever the disks change, until a condition holds or the timeout ends.
 // No fault may be active. The status may lag behind the newest files, but not below what their policies promise.
 // It reports whether the condition holds.
 func (r *run) watchMargin(until func() bool) bool {
 	var checked holdings
-	for end := time.Now().Add(r.Patience); time.Now().Before(end); time.Sleep(pollPause) {
+	for end := time.Now().Add(r.Timeout); time.Now().Before(end); time.Sleep(pollPause) {
 		done := until()
 		if held := r.readDisks(); !maps.EqualFunc(held, checked, slices.Equal) {
 			checked = held
@@ -123,7 +123,7 @@ func (c *cluster) chunksInUse(held holdings) (used []usedChunk) {
 func (c *cluster) knownChunks(held holdings) []admin.Chunk {
 	var known map[string]admin.Chunk
 	operator := admin.New(c.library)
-	err := eventually(c.Patience/3, func() error {
+	err := eventually(c.Timeout/3, func() error {
 		known = make(map[string]admin.Chunk)
 		err := operator.Locate(c.t.Context(), "/", admin.Current, func(chunk admin.Chunk) error {
 			known[chunk.ID] = chunk

@@ -107,7 +107,7 @@ func (o object) versionURL() string { return objectURL(o.path) + "?versionId=" +
 
 // fetch gets an S3 resource as root. It repeats all but a rejection.
 func (c *cluster) fetch(target string) (response gateways.Answer, err error) {
-	_ = eventually(c.Patience/3, func() error { // err has the result
+	_ = eventually(c.Timeout/3, func() error { // err has the result
 		response, err = c.as(root).s3(http.MethodGet, target, "")
 		if isRejection(err) {
 			return nil

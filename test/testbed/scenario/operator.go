@@ -274,7 +274,7 @@ func rotateSecret(r *run) {
 		var err error
 		var rotating sync.WaitGroup
 		defer rotating.Wait() // also when the work ends the run
-		rotating.Go(func() { _, err = execute(rotate, "", r.Patience) })
+		rotating.Go(func() { _, err = execute(rotate, "", r.Timeout) })
 		r.work(18)
 		rotating.Wait()
 		if err != nil {

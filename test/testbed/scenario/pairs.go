@@ -67,7 +67,7 @@ func (r *run) operateWhileWatching(args ...string) error {
 	result := make(chan error, 1)
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { result <- errorOf(execute(command, "", r.Patience)) })
+	running.Go(func() { result <- errorOf(execute(command, "", r.Timeout)) })
 	r.watchMargin(func() bool { return len(result) > 0 })
 	return <-result
 }
@@ -185,7 +185,7 @@ func unmountTwoDisks(r *run) {
 		r.bed.Start()
 	}
 	stripes := r.stripesIn(dir)
-	err := eventually(r.Patience/2, func() error {
+	err := eventually(r.Timeout/2, func() error {
 		held := r.readDisks()
 		for _, shards := range stripes {
 			if slices.ContainsFunc(shards, func(id string) bool { return len(held[id]) == 0 }) {

@@ -53,7 +53,7 @@ func addOffsitePoint(r *run) (archive, key string) {
 	r.must("admin", "grant", string(runner), "backup-keys")
 	r.insist("add an off-site point", func() error {
 		c := r.as(runner)
-		c.limit = r.Patience
+		c.limit = r.Timeout
 		return errorOf(c.dfs("", args...))
 	})
 	return archive, key
@@ -87,7 +87,7 @@ func restoreOffsite(r *run) {
 	var err error
 	var restoring sync.WaitGroup
 	defer restoring.Wait()
-	restoring.Go(func() { _, err = execute(restore, "", r.Patience) })
+	restoring.Go(func() { _, err = execute(restore, "", r.Timeout) })
 	time.Sleep(r.upTo(10 * r.Operation))
 	victim := pick(r.random, site.bed.Servers())
 	r.note("operator: %s of the new site dies during the restore, and starts again", victim)

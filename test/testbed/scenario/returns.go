@@ -34,7 +34,7 @@ func rebootAll(off time.Duration) func(*run) {
 	return func(r *run) {
 		// A late disk may have the only replica of some garbage. The newest backup then counts as
 		// incomplete "until the next backup" (docs/runbooks/backups.md).
-		r.must("admin", "config", "set", "backup-interval", (r.Patience / 4).String())
+		r.must("admin", "config", "set", "backup-interval", (r.Timeout / 4).String())
 		r.settle()
 		r.troubled = true
 		cutPower(r, r.bed.Servers())

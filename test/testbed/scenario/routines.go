@@ -17,7 +17,7 @@ import (
 
 // expect waits for what the cluster must do by itself.
 func (c *cluster) expect(invariant, what string, holds func() bool) {
-	err := eventually(c.Patience, func() error {
+	err := eventually(c.Timeout, func() error {
 		if !holds() {
 			return fmt.Errorf("waited in vain until %s", what)
 		}
@@ -166,7 +166,7 @@ func downloadSlowly(r *run) {
 	if !r.apply(route{cliProtocol, alice}, putting(name, content)) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.t.Context(), r.Patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), r.Timeout)
 	defer cancel()
 	request, err := r.as(alice).signer().Request(ctx, http.MethodGet, objectURL(name), nil)
 	r.check(err)

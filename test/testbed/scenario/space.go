@@ -40,7 +40,7 @@ func bytesIn(dir, pattern string) (total int64) {
 }
 
 func checkSpaceReports(r *run) {
-	err := eventually(r.Patience/3, func() error {
+	err := eventually(r.Timeout/3, func() error {
 		var df struct{ Used int64 }
 		if err := r.report(&df, "df"); err != nil {
 			return err
@@ -91,7 +91,7 @@ func checkEmptyCluster(r *run) {
 	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
 	r.must(append([]string{"rm", "-r", "-f", "--permanent", "/users", "/s3"}, r.sharedDirs...)...)
 	emptyTrash(r)
-	err := eventually(2*r.Patience, func() error { // sessions, uploads and garbage run out one after the other
+	err := eventually(2*r.Timeout, func() error { // sessions, uploads and garbage run out one after the other
 		time.Sleep(r.DownAfter / 2)
 		var status health.Status
 		if err := r.report(&status, "status"); err != nil {
@@ -142,7 +142,7 @@ func checkExpiry(r *run) {
 		if r.isDatedAhead(name) {
 			continue
 		}
-		err := eventually(r.Patience, func() error {
+		err := eventually(r.Timeout, func() error {
 			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("%s does not expire; reading it: %v", name, resultOf(err))
 			}
@@ -261,7 +261,7 @@ func fillCluster(r *run) {
 	for _, name := range sample(r.random, names, (len(names)+1)/2) {
 		r.insist("delete "+name, func() error { return r.erase(name) })
 	}
-	if err := eventually(r.Patience, upload); err != nil {
+	if err := eventually(r.Timeout, upload); err != nil {
 		r.violate(convergence, dir, "half of the files of a full cluster are deleted, and writes still fail: %v", err)
 	}
 	for _, name := range names {

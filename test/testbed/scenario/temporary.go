@@ -67,7 +67,7 @@ func checkTemporaryCredentials(r *run) {
 			return
 		}
 		var err error
-		_ = eventually(r.Patience/3, func() error { // err has the result
+		_ = eventually(r.Timeout/3, func() error { // err has the result
 			c := r.as(alice)
 			c.credential = credential
 			_, err = c.s3(http.MethodPut, "/inbox/refused", "")

@@ -28,8 +28,8 @@ import (
 
 const (
 	defaultTurn = 10 * time.Minute // as long as repair waits after a graceful stop
-	// rivalPatience is how long the others get to give way. One that had won before never does.
-	rivalPatience = 10 * time.Second
+	// rivalTimeout is how long the others get to give way. One that had won before never does.
+	rivalTimeout = 10 * time.Second
 )
 
 // markedOthers returns the other DataNodes that have the turn or are in maintenance.
@@ -88,7 +88,7 @@ func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.C
 		v.ClaimedUntil = until
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rivalPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rivalTimeout)
 	defer cancel()
 	for _, n := range checked.DataNodes {
 		if !slices.Contains(v.DataNodes, n.ID) || !n.MaintenanceUntil.IsZero() { // an earlier claim or a maintenance stays
@@ -123,7 +123,7 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		current := status.Leader != "" && slices.ContainsFunc(status.DataNodes, hasMark)
 		others := v.markedOthers(&status)
 		outranked := slices.ContainsFunc(others, func(n health.DataNode) bool { return n.ID < v.DataNodes[0] })
-		late := time.Since(began) > rivalPatience
+		late := time.Since(began) > rivalTimeout
 		switch {
 		case current && len(others) == 0:
 			return until, v.check(ctx, c, &status)

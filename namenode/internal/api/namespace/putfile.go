@@ -114,8 +114,8 @@ func (n *Namespace) putFile(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-// batchPatience is how long the files of a batch wait for the DataNode of one of them.
-const batchPatience = 250 * time.Millisecond
+// batchTimeout is how long the files of a batch wait for the DataNode of one of them.
+const batchTimeout = 250 * time.Millisecond
 
 func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protocol.PutReply]) error {
 	files := make([]smallFile, len(items))
@@ -123,7 +123,7 @@ func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protoc
 		files[i] = smallFile{request: &items[i].Request, req: &items[i].Args.PutRequest}
 		files[i].Err = items[i].Identify(items[i].Args.RequestID, files[i].req)
 	}
-	asking, cancel := context.WithTimeout(c.Context(), batchPatience)
+	asking, cancel := context.WithTimeout(c.Context(), batchTimeout)
 	defer cancel()
 	n.put(c.Context(), asking, n.askNodes, files)
 	for i := range items {

@@ -245,7 +245,7 @@ func (r *rotation) drop(ctx context.Context, previous, inUse dfs.Fingerprint) (w
 // awaitRetired returns the servers whose files still have the secrets before the one in use. It
 // waits a while, because the caller's credential may have ended with them, and allow no further request.
 func (r *rotation) awaitRetired(ctx context.Context, inUse dfs.Fingerprint) (waiting []dfs.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	for {
 		waiting = r.waitingFor(func(report report) bool { return report.Added != inUse })

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	memberPatience = 3 * time.Second // for a NameNode to apply a change
-	nodePatience   = 8 * time.Second // for a DataNode to report, enrol and report again
-	nodePoll       = 20 * time.Millisecond
+	memberTimeout = 3 * time.Second // for a NameNode to apply a change
+	nodeTimeout   = 8 * time.Second // for a DataNode to report, enrol and report again
+	nodePoll      = 20 * time.Millisecond
 )
 
 // change carries a command out, and waits until the NameNodes know it that can be reached. A command
@@ -79,7 +79,7 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, memberPatience)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	target := protocol.MemberSecurity.Pattern + "?" + protocol.QueryAtLeast + "="
 	s.State.Read(func(state *fsm.State) { target += strconv.FormatUint(state.AppliedIndex(), 10) })
@@ -107,7 +107,7 @@ func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), memberPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), memberTimeout)
 	defer cancel()
 	if err := s.WaitApplied(ctx, index); err != nil {
 		return api.Reply{}, err
@@ -135,7 +135,7 @@ func (s *Security) Stamp(node dfs.NodeID, its string) string {
 // awaitNodes waits until the enrolled DataNodes that are up work by the current keyring,
 // and returns those that do not, up or not.
 func (s *Security) awaitNodes(ctx context.Context) (behind []dfs.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	_ = leader.Every(ctx, nodePoll, func() { // ends only with ctx
 		k, awaited := s.Guard.Keyring(), false

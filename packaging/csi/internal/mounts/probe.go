@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	patience = 5 * time.Second
+	timeout = 5 * time.Second
 	// aliveAttribute is an extended attribute about which a mount does not ask the cluster.
 	aliveAttribute = "security.alive"
 )
@@ -23,7 +23,7 @@ var (
 	// ErrFenced says that a mount will never work again.
 	ErrFenced = errors.New("the exclusive mount has lost its lease, or the namespace was restored")
 	// ErrSilent says that a mount has not responded in time.
-	ErrSilent = fmt.Errorf("the mount has not responded for %s", patience)
+	ErrSilent = fmt.Errorf("the mount has not responded for %s", timeout)
 )
 
 // probes are the system calls under way. One cannot be cancelled, so callers share it: a mount that
@@ -45,7 +45,7 @@ func probe(kind string, m Mount, call func() (any, error)) (any, error) {
 	select {
 	case result := <-results:
 		return result.Val, result.Err
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return nil, ErrSilent
 	}
 }
