@@ -132,7 +132,7 @@ type PutObjectOptions struct {
 	Match ObjectMatch // of the current version; without one it is ErrNoSuchKey
 	Lock  ObjectLock  // without a Mode, the bucket's default retention applies
 
-	source dfs.VersionID // see dfs.ObjectTerms
+	source dfs.VersionID // see dfs.ObjectConditions
 }
 
 // Put is Client.Upload for an object. Its ETag and its metadata are attributes.
@@ -152,13 +152,13 @@ func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options P
 // store has write make an object.
 func (b Bucket) store(key string, options PutObjectOptions, write func(name string, options UploadOptions) (UploadResult, error)) (UploadResult, error) {
 	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
-	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
-	if err := terms.Check(); err != nil { // it would spoil a batch that others share
+	conditions := &dfs.ObjectConditions{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
+	if err := conditions.Check(); err != nil { // it would spoil a batch that others share
 		return UploadResult{}, resultOf(err)
 	}
 	upload := options.UploadOptions
 	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, ""
-	upload.object = terms
+	upload.object = conditions
 	return write(b.dir, upload)
 }
 

@@ -60,7 +60,7 @@ type UploadOptions struct {
 	Describe func() (Attributes, error)
 
 	appends bool
-	object  *dfs.ObjectTerms
+	object  *dfs.ObjectConditions
 }
 
 // editing makes the options those for new content of a file.

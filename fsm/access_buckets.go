@@ -38,7 +38,7 @@ func (c *CreateBucket) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if _, err := (&Mkdir{Path: c.Path, Parents: true, Terms: &MkdirTerms{Attributes: c.Attributes}}).apply(tx); err != nil {
+	if _, err := (&Mkdir{Path: c.Path, Parents: true, Conditions: &MkdirConditions{Attributes: c.Attributes}}).apply(tx); err != nil {
 		return Result{}, err
 	}
 	dir, err := tx.tree.Directory(c.Path)

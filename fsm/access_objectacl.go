@@ -33,23 +33,23 @@ func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	return nil
 }
 
-func (tx *transaction) settleWrite(path dfs.Path, terms *dfs.Terms) error {
-	if terms == nil {
+func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) error {
+	if conditions == nil {
 		return nil
 	}
-	_, wished := terms.Attributes.Get(dfs.AttrACL)
+	_, wished := conditions.Attributes.Get(dfs.AttrACL)
 	bucket, key := path.Parent(), path.Name()
 	switch {
-	case !wished && (tx.buckets.ObjectACLs == 0 || terms.Object == nil):
+	case !wished && (tx.buckets.ObjectACLs == 0 || conditions.Object == nil):
 		return nil // a file that comes another way is the bucket owner's
-	case terms.Object != nil:
-		bucket, key = path, terms.Object.Key
+	case conditions.Object != nil:
+		bucket, key = path, conditions.Object.Key
 		path, _ = dfs.SplitKey(bucket, key)
 	}
-	if err := tx.settleACL(&terms.Attributes, path, nil); err != nil {
+	if err := tx.settleACL(&conditions.Attributes, path, nil); err != nil {
 		return err
 	}
-	return tx.demandSharing(terms.Attributes, bucket, key, nil)
+	return tx.demandSharing(conditions.Attributes, bucket, key, nil)
 }
 
 // demandSharing judges an ACL for others that comes with content. The record n is nil for a new object.

@@ -35,7 +35,7 @@ func TestADenyCoversParts(t *testing.T) {
 	p := r.path
 	const dir, part = "/s3/b/.multipart/secret", "/s3/b/.multipart/secret/1"
 	for _, name := range []string{"secret", "open"} {
-		r.must(&Mkdir{p("/s3/b/.multipart/" + name), true, &MkdirTerms{Attributes: attributes(t, dfs.AttrUploadKey, name+"/big", dfs.AttrInitiator, "drop")}})
+		r.must(&Mkdir{p("/s3/b/.multipart/" + name), true, &MkdirConditions{Attributes: attributes(t, dfs.AttrUploadKey, name+"/big", dfs.AttrInitiator, "drop")}})
 		r.must(r.empty("/s3/b/.multipart/"+name+"/1", false))
 	}
 	r.must(&TakeSnapshot{p("/s3"), "s"})
@@ -51,14 +51,14 @@ func TestADenyCoversParts(t *testing.T) {
 		drop.Context = context
 		r.opens(drop, want, part)
 	}
-	upload := r.as(bob, "", &BeginUpload{p("/out"), 1, testChunkSize, true, nil, new(dfs.Terms)}).Upload
+	upload := r.as(bob, "", &BeginUpload{p("/out"), 1, testChunkSize, true, nil, new(dfs.Conditions)}).Upload
 	for _, c := range []Command{
 		r.move(part, "/out"), r.move(dir, "/out"), r.move("/s3/b/.multipart", "/out"), &Link{Target{Path: p(part)}, p("/out")}, &Adopt{Upload: upload, Source: Target{Path: p(part)}},
 		&SetAttributes{Path: r.path(dir), Set: attributes(t, dfs.AttrUploadKey, "open/big")}, r.putWith("/s3", "b/.multipart/secret/", dfs.AttrInitiator, "bob"),
 	} {
 		r.as(bob, dfs.Forbidden, c)
 	}
-	r.as(bob, "", &Delete{Path: p(dir), Terms: &DeleteTerms{Prune: true}}) // it loses its attributes
+	r.as(bob, "", &Delete{Path: p(dir), Conditions: &DeleteConditions{Prune: true}}) // it loses its attributes
 	r.opens(bob, dfs.Forbidden, part)
 	r.as(bob, "", r.toTrash(part))
 	r.must(&SetAttributes{Path: r.path(dir), Set: attributes(t, dfs.AttrUploadKey, "open/big")})

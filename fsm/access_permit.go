@@ -52,13 +52,13 @@ func (v View) ownUpload(id dfs.UploadID) (*upload.Upload, error) {
 
 // demandUpload also looks whether the key may still make the file: the directory may have
 // been moved, or a grant revoked.
-func (v View) demandUpload(id dfs.UploadID, terms *dfs.Terms) error {
+func (v View) demandUpload(id dfs.UploadID, conditions *dfs.Conditions) error {
 	u, err := v.ownUpload(id)
 	if err != nil {
 		return err
 	}
 	if !u.Late.IsZero() {
-		return v.demandWrite(u.Late, u.Overwrite, termsOf(u, terms))
+		return v.demandWrite(u.Late, u.Overwrite, conditionsOf(u, conditions))
 	}
 	dir, there := v.state.tree.PathOf(u.Parent)
 	if !there {
@@ -71,11 +71,11 @@ func (v View) demandUpload(id dfs.UploadID, terms *dfs.Terms) error {
 }
 
 // demandWrite is demandFile with what the terms, which may be nil, touch besides.
-func (v View) demandWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) error {
-	t := orZero(terms)
+func (v View) demandWrite(path dfs.Path, overwrite bool, conditions *dfs.Conditions) error {
+	t := orZero(conditions)
 	switch {
 	case t.Object != nil:
-		return v.demandObjectWrite(path, overwrite, terms)
+		return v.demandObjectWrite(path, overwrite, conditions)
 	case t.Inode == 0 && t.Consume.IsZero() && v.ownsMultipart(path.Parent()):
 		return nil
 	}

@@ -76,7 +76,7 @@ func (r *rig) setting(setting iam.Setting, value string) *SetBucketAccess {
 
 func (r *rig) putWith(bucket, key string, pairs ...string) *PutFile {
 	put := r.empty(bucket, true)
-	put.Terms = &dfs.Terms{Object: &dfs.ObjectTerms{Key: key}, Attributes: attributes(r.t, pairs...)}
+	put.Conditions = &dfs.Conditions{Object: &dfs.ObjectConditions{Key: key}, Attributes: attributes(r.t, pairs...)}
 	return put
 }
 
@@ -200,7 +200,7 @@ func TestAnAllowGivesNoMoreThanItSays(t *testing.T) {
 	r.reads(ann, dfs.Forbidden, "secret/missing")
 	r.as(ann, "", r.putWith("/s3/b", "secret/f"))
 	appending := r.empty("/s3/b/secret/f", true)
-	appending.Terms = &dfs.Terms{Append: true}
+	appending.Conditions = &dfs.Conditions{Append: true}
 	for _, c := range []Command{
 		appending, &DeleteObject{ObjectRef: r.keyRef("open/f")}, &DeleteSnapshot{p("/s3/b/open"), "s"}, r.setting(iam.SettingPolicy, ""),
 		r.set("/s3/b/open", dfs.AttrLifecycle, "[]"), r.putWith("/s3/b", "dir/", dfs.AttrLifecycle, "[]"), &Rename{From: p("/s3/b/secret/f"), To: p("/s3/b/open/g")},
@@ -474,7 +474,7 @@ func TestWebhooksHearOfABucketThatComesOrGoes(t *testing.T) {
 			{&Copy{From: r.path("/s3/c"), To: r.path("/s3/copy"), Recursive: true, Limit: maxCopyStep}, nil}, // it has no rules
 			{&Delete{Path: r.path("/s3/c"), Recursive: true}, each("Delete c")},
 			{&Copy{From: r.path("/s3/.snapshot/s/b"), To: r.path("/s3/b"), Recursive: true, Limit: maxCopyStep}, each("Put b")},
-			{&Rename{From: r.path("/s3/copy"), To: r.path("/s3/b"), Terms: &dfs.Placing{ReplaceAll: true}}, each("Delete b")},
+			{&Rename{From: r.path("/s3/copy"), To: r.path("/s3/b"), Conditions: &dfs.Placing{ReplaceAll: true}}, each("Delete b")},
 		} {
 			r.must(&AcknowledgeEvents{Name: "hook", Through: math.MaxUint64})
 			for result := r.must(step.command); result.More; result = r.must(step.command) {
@@ -595,7 +595,7 @@ func TestAWriteWithASourceNeedsToReadIt(t *testing.T) {
 	r.must(r.setting(iam.SettingPolicy, policy("Deny k s3:GetObjectVersion b/secret/*")))
 	for key, want := range map[string]dfs.Code{"open/f": "", "secret/f": dfs.Forbidden, "open/none": dfs.NoSuchVersion} {
 		put := r.putWith("/s3/b", key)
-		put.Terms.Object.Source = dfs.NullVersion
+		put.Conditions.Object.Source = dfs.NullVersion
 		r.as(k, want, put)
 	}
 }

@@ -15,7 +15,7 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 	switch c.Op {
 	case dfs.PlanDelete:
 		_, more, _ := tx.page(c.Path, "", min(max(c.Emptied, 0), maxEmptied)) // check tells what is wrong with the path
-		command := &Delete{c.Path, c.Recursive || !more || c.Emptied > maxEmptied, &DeleteTerms{Trash: !c.Permanent}}
+		command := &Delete{c.Path, c.Recursive || !more || c.Emptied > maxEmptied, &DeleteConditions{Trash: !c.Permanent}}
 		_, err := command.check(tx)
 		return cmp.Or(v.Permit(command), unlessFileByFile(err))
 	case dfs.PlanRename:

@@ -44,7 +44,7 @@ func (v View) preflightObject(c dfs.Planned, now time.Time, release Release) err
 	}
 	slot, noBucket := v.state.tree.Locate(c.Path, c.Key)
 	if c.Action == dfs.PlanPutObject {
-		put := &PutFile{Path: c.Path, Overwrite: c.Replace, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: c.Key}}}
+		put := &PutFile{Path: c.Path, Overwrite: c.Replace, Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{Key: c.Key}}}
 		return cmp.Or(v.Permit(put), noBucket)
 	}
 	if err := cmp.Or(v.Permit(&DeleteObject{ObjectRef: ref, Release: release}), noBucket); err != nil {

@@ -41,12 +41,12 @@ func (r *rig) pairs(text string) dfs.Attributes {
 
 func (r *rig) putAs(name, pairs string) *PutFile {
 	put := r.empty(name, true)
-	put.Terms = &dfs.Terms{Attributes: r.pairs(pairs)}
+	put.Conditions = &dfs.Conditions{Attributes: r.pairs(pairs)}
 	return put
 }
 
 func (r *rig) dirAs(name, pairs string) *Mkdir {
-	return &Mkdir{Path: r.path(name), Parents: true, Terms: &MkdirTerms{Attributes: r.pairs(pairs)}}
+	return &Mkdir{Path: r.path(name), Parents: true, Conditions: &MkdirConditions{Attributes: r.pairs(pairs)}}
 }
 
 func (r *rig) setAs(name, pairs string) *SetAttributes {
@@ -121,7 +121,7 @@ func TestWhoChangesPermissions(t *testing.T) {
 			want, code = test.before, dfs.Forbidden
 		}
 		appending := r.putAs("/t1/append", test.set)
-		appending.Terms.Append = true
+		appending.Conditions.Append = true
 		for _, name := range []string{"set", "node", "write", "object", "append"} {
 			r.must(r.putAs("/t1/"+name, test.before))
 		}
@@ -151,9 +151,9 @@ func TestAReplacedFileStaysPrivate(t *testing.T) {
 
 	r.must(r.dirAs("/t1/team", "mode=770 uid=2001 gid=3001 etag=x"))
 	r.as(carol, "", r.putAs("/t1/team/f", ""))
-	r.as(carol, "", &PutFile{Path: r.path("/t1"), Overwrite: true, Replication: 1, ChunkSize: testChunkSize, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: "team/"}, Attributes: r.pairs("etag=y mode=777")}})
+	r.as(carol, "", &PutFile{Path: r.path("/t1"), Overwrite: true, Replication: 1, ChunkSize: testChunkSize, Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{Key: "team/"}, Attributes: r.pairs("etag=y mode=777")}})
 	r.as(carol, "", &DeleteObject{Bucket: r.path("/t1"), Key: "team/"})
-	r.as(carol, "", &Delete{Path: r.path("/t1/team"), Terms: &DeleteTerms{Prune: true}})
+	r.as(carol, "", &Delete{Path: r.path("/t1/team"), Conditions: &DeleteConditions{Prune: true}})
 	r.hasPairs("/t1/team", "mode=770 uid=2001 gid=3001")
 }
 
@@ -241,7 +241,7 @@ func TestAnUploadTakesNoPrivateContent(t *testing.T) {
 	bob := r.key("bob", "write:/")
 	r.must(r.putAs("/b/.multipart/u/00001", "mode=600 uid=2001"))
 	r.must(r.setAs("/b/.multipart/u", dfs.AttrUploadKey+"=k"))
-	upload := r.as(bob, "", &BeginUpload{Path: r.path("/b/mine"), Replication: 1, ChunkSize: testChunkSize, Terms: new(dfs.Terms)}).Upload
+	upload := r.as(bob, "", &BeginUpload{Path: r.path("/b/mine"), Replication: 1, ChunkSize: testChunkSize, Conditions: new(dfs.Conditions)}).Upload
 	source := Target{Path: r.path("/b/.multipart/u/00001")}
 	r.as(bob, dfs.Forbidden, &Adopt{Upload: upload, Source: source})
 	r.as(bob, dfs.Forbidden, &Write{Path: r.path("/t1/f"), Source: &source})

@@ -111,7 +111,7 @@ func TestAnUpgradeKeepsTheSnapshotsAboveHidden(t *testing.T) {
 func TestAKeyRestoresWhatAnAdminHasDeletedInItsDirectory(t *testing.T) {
 	const file = "/home/alice/sub/f"
 	remove := func(r *rig, name string) Command {
-		return &Delete{Path: r.path(name), Recursive: true, Terms: &DeleteTerms{Trash: true}}
+		return &Delete{Path: r.path(name), Recursive: true, Conditions: &DeleteConditions{Trash: true}}
 	}
 	for _, test := range []struct {
 		name, grant string // the latter of who deletes

@@ -354,7 +354,7 @@ func TestALoginBringsBackNoDirectory(t *testing.T) {
 	for _, trash := range []bool{false, true} {
 		r := workloadRig(t, MaxLevel)
 		remove := func(name string) {
-			r.must(&Delete{Path: path(t, name), Recursive: true, Terms: &DeleteTerms{Trash: trash}})
+			r.must(&Delete{Path: path(t, name), Recursive: true, Conditions: &DeleteConditions{Trash: trash}})
 			r.m = restored(t, r.m)
 		}
 		r.must(r.rule("staff", "", "write:/s3/releases"))
@@ -389,7 +389,7 @@ func TestALoginBringsBackNoDirectory(t *testing.T) {
 func TestALoginLeavesRoomForARestoreFromTheTrash(t *testing.T) {
 	r := workloadRig(t, MaxLevel)
 	r.must(&Mkdir{Path: path(t, "/s3/releases"), Parents: true})
-	r.must(&Delete{Path: path(t, "/s3/releases"), Terms: &DeleteTerms{Trash: true}})
+	r.must(&Delete{Path: path(t, "/s3/releases"), Conditions: &DeleteConditions{Trash: true}})
 	r.must(r.jobRule("review", "", "write:/s3/releases/{user}"))
 	r.must(r.job("x", "review"))
 	r.absent("/s3/releases")

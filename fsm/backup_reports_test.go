@@ -55,7 +55,7 @@ func TestScheduleFollowsItsDirectory(t *testing.T) {
 	if all := r.m.Freeze().Schedules(); len(all) != 1 || all[0].Path != r.path("/moved") || all[0].Schedule != hourly {
 		t.Errorf("after a rename: %v", all)
 	}
-	r.must(&Delete{r.path("/moved"), true, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/moved"), true, &DeleteConditions{Trash: true}})
 	if all := r.m.Freeze().Schedules(); len(all) != 0 {
 		t.Errorf("in the trash: %v", all)
 	}

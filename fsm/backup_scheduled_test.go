@@ -15,7 +15,7 @@ func TestAWriterCannotGetRidOfScheduledSnapshots(t *testing.T) {
 		for name, attempt := range map[string]func(r *rig) Command{
 			"delete one":       func(r *rig) Command { return &DeleteSnapshot{r.path("/shared/a/b"), scheduledName} },
 			"displace one":     func(r *rig) Command { return &TakeSnapshot{r.path("/shared/a/b"), "auto-20990101T000000Z"} },
-			"trash it":         func(r *rig) Command { return &Delete{r.path("/shared/a/b"), true, &DeleteTerms{Trash: true}} },
+			"trash it":         func(r *rig) Command { return &Delete{r.path("/shared/a/b"), true, &DeleteConditions{Trash: true}} },
 			"trash its parent": func(r *rig) Command { return &TrashExpendable{Path: r.path("/shared/a")} },
 			"come to own it":   func(r *rig) Command { return &Rename{From: r.path("/shared/a"), To: r.path("/scratch/a")} },
 			"replace it": func(r *rig) Command {
@@ -79,9 +79,9 @@ func TestScheduledSnapshotsAreFoundInALargeTreeAndInTheTrash(t *testing.T) {
 	for i := range maxSnapshotSearch + 1 {
 		r.must(&Mkdir{Path: r.path(fmt.Sprint("/shared/large/", i))})
 	}
-	r.as(writer, "", &Delete{r.path("/shared/trashed"), true, &DeleteTerms{Trash: true}})
+	r.as(writer, "", &Delete{r.path("/shared/trashed"), true, &DeleteConditions{Trash: true}})
 	r.raiseTo(dfs.ScheduledLevel)
-	r.as(writer, dfs.Forbidden, &Delete{r.path("/shared/large"), true, &DeleteTerms{Trash: true}})
+	r.as(writer, dfs.Forbidden, &Delete{r.path("/shared/large"), true, &DeleteConditions{Trash: true}})
 	r.as(writer, dfs.Forbidden, &EmptyTrash{[]string{r.lastTrashed()}})
 }
 

@@ -131,7 +131,7 @@ func TestWhoSeesTheSizesOfSnapshots(t *testing.T) {
 	r.must(&TakeSnapshot{r.path("/home/bob"), "bobs"})
 	r.must(&TakeSnapshot{r.path("/bin"), "trashed"})
 	r.must(&Delete{Path: r.path("/home/alice/old"), Recursive: true})
-	r.must(&Delete{r.path("/bin"), true, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/bin"), true, &DeleteConditions{Trash: true}})
 	r.purgeAll()
 	alice := r.key("alice", "write:/home/alice")
 	bob := r.key("bob", "read:/home/bob")

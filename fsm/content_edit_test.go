@@ -142,7 +142,7 @@ func (m *editModel) write(target Target, f *modelFile) {
 	rng, c := m.d.rng, &Write{Target: target}
 	var payload modelBytes
 	if m.d.chance(4) {
-		u := opened(m.must(&BeginUpload{m.path("/staged"), 2, testChunkSize, true, [][]NodeNum{{1, 2}, {1, 2}, {1, 2}}, new(dfs.Terms)}))
+		u := opened(m.must(&BeginUpload{m.path("/staged"), 2, testChunkSize, true, [][]NodeNum{{1, 2}, {1, 2}, {1, 2}}, new(dfs.Conditions)}))
 		for _, id := range u.chunks {
 			m.chunks[id] = m.fresh(1 + rng.IntN(60))
 			payload, c.Chunks = append(payload, m.chunks[id]...), append(c.Chunks, sized(id, len(m.chunks[id])))
@@ -213,8 +213,8 @@ func (m *editModel) step() {
 	f, p := m.names[name], m.path(name)
 	switch n := m.d.rng.IntN(30); {
 	case f == nil || n == 0: // an upload replaces one name, or appends under all
-		c := &PutFile{Path: p, Replication: 2, ChunkSize: testChunkSize, Overwrite: true, Terms: &dfs.Terms{Append: m.d.chance(2)}}
-		if f == nil || !c.Terms.Append {
+		c := &PutFile{Path: p, Replication: 2, ChunkSize: testChunkSize, Overwrite: true, Conditions: &dfs.Conditions{Append: m.d.chance(2)}}
+		if f == nil || !c.Conditions.Append {
 			f = new(modelFile)
 		}
 		data := m.fresh(1 + m.d.rng.IntN(60))
@@ -236,7 +236,7 @@ func (m *editModel) step() {
 			m.names[other] = f
 		}
 	case n < 17:
-		m.must(&Delete{p, false, &DeleteTerms{Trash: true}})
+		m.must(&Delete{p, false, &DeleteConditions{Trash: true}})
 		m.m.Freeze().TrashAfter("", func(item *Trashed) bool { m.trash[item.ID] = cmp.Or(m.trash[item.ID], f); return true })
 		delete(m.names, name)
 	case n < 18:
@@ -458,7 +458,7 @@ func TestAdoptionGoesByTheLayout(t *testing.T) {
 	r.must(&PutFile{Path: r.path("/f"), Replication: 2, ChunkSize: testChunkSize})
 	r.must(r.edit("/f", 10, dfs.Edit{Op: dfs.OpPut, Offset: 5, Length: 10}))
 	file := r.file("/f")
-	upload := r.must(&BeginUpload{r.path("/g"), 2, testChunkSize, true, nil, new(dfs.Terms)}).Upload
+	upload := r.must(&BeginUpload{r.path("/g"), 2, testChunkSize, true, nil, new(dfs.Conditions)}).Upload
 	adopt := &Adopt{Upload: upload, Source: Target{Path: r.path("/f")}, Version: file.Version, Count: 1}
 	r.refused(dfs.Conflict, adopt)
 

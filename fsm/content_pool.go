@@ -38,9 +38,9 @@ type PutFile struct {
 	ChunkSize   int64
 	Overwrite   bool
 	Pool        dfs.UploadID
-	Base        uint64      // not of an empty file
-	Chunk       StoredChunk // likewise
-	Terms       *dfs.Terms  // from level 4 on: in place of Base
+	Base        uint64          // not of an empty file
+	Chunk       StoredChunk     // likewise
+	Conditions  *dfs.Conditions // from level 4 on: in place of Base
 }
 
 func (c *PutFile) code(x *codec.Coder) {
@@ -52,18 +52,18 @@ func (c *PutFile) code(x *codec.Coder) {
 		x.Uint(&c.Base)
 		c.Chunk.Code(x)
 	}
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Conditions)
 }
 
-func (c *PutFile) tailLevel() uint64 { return levelOfTerms(c.Terms) }
+func (c *PutFile) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
 func (c *PutFile) permit(v View) error {
-	return v.committing(c.Terms).demandWrite(c.Path, c.Overwrite, c.Terms)
+	return v.committing(c.Conditions).demandWrite(c.Path, c.Overwrite, c.Conditions)
 }
 
 func (c *PutFile) grows() bool { return true }
 
-func (c *PutFile) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
+func (c *PutFile) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Conditions) }
 
 // A small file is an upload that begins and ends in one step.
 func (c *PutFile) apply(tx *transaction) (Result, error) { return c.put(tx, false) }
@@ -72,7 +72,7 @@ func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
 	}
-	d, err := tx.destination(c.Path, c.Overwrite, c.Terms)
+	d, err := tx.destination(c.Path, c.Overwrite, c.Conditions)
 	if err != nil {
 		return Result{}, err
 	}
@@ -100,7 +100,7 @@ func (c *PutFile) checkChunk(tx *transaction, base uint64) error {
 	if _, open := tx.store.Open.Pools.Get(c.Pool); !open || !ok || known.Upload != c.Pool {
 		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; upload the file again", c.Chunk.ID)
 	}
-	if base != c.Base && c.Terms == nil {
+	if base != c.Base && c.Conditions == nil {
 		return dfs.Errorf(dfs.Conflict, "%s was changed by someone else during the upload; look at it, then upload again", c.Path)
 	}
 	return tx.store.CheckStored(&c.Chunk, c.Replication, c.ChunkSize)

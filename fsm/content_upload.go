@@ -18,7 +18,7 @@ type BeginUpload struct {
 	ChunkSize   int64
 	Overwrite   bool
 	Targets     [][]NodeNum
-	Terms       *dfs.Terms // from level 4 on: makes it late, and is judged again by the Commit
+	Conditions  *dfs.Conditions // from level 4 on: makes it late, and is judged again by the Commit
 }
 
 func (c *BeginUpload) code(x *codec.Coder) {
@@ -27,16 +27,16 @@ func (c *BeginUpload) code(x *codec.Coder) {
 	x.Int(&c.ChunkSize)
 	x.Bool(&c.Overwrite)
 	codec.Targets(x, &c.Targets)
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Conditions)
 }
 
-func (c *BeginUpload) tailLevel() uint64 { return levelOfTerms(c.Terms) }
+func (c *BeginUpload) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
-func (c *BeginUpload) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Terms) }
+func (c *BeginUpload) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Conditions) }
 
 func (c *BeginUpload) grows() bool { return true }
 
-func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
+func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Conditions) }
 
 func (c *BeginUpload) apply(tx *transaction) (Result, error) { return c.begin(tx, false) }
 
@@ -47,7 +47,7 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 	if err := tx.store.CheckTargets(c.Targets, 0); err != nil {
 		return Result{}, err
 	}
-	d, err := tx.destination(c.Path, c.Overwrite, c.Terms)
+	d, err := tx.destination(c.Path, c.Overwrite, c.Conditions)
 	if err != nil {
 		return Result{}, err
 	}
@@ -60,8 +60,8 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
 		OwnReplication: ownReplication,
 	}
-	if c.Terms != nil {
-		u.Late, u.Object = c.Path, orZero(c.Terms.Object).Key
+	if c.Conditions != nil {
+		u.Late, u.Object = c.Path, orZero(c.Conditions.Object).Key
 	} else {
 		u.Parent, u.Base = tx.makeParents(d.Location, c.Path.Parent(), false), d.Old.Version()
 	}
@@ -115,11 +115,11 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 // those from Position on. A file with many chunks is committed by several
 // commands; the last, with Final, makes the file appear.
 type Commit struct {
-	Upload   dfs.UploadID
-	Position int
-	Chunks   []StoredChunk
-	Final    bool
-	Terms    *dfs.Terms // from level 4 on, of the final one of a late upload
+	Upload     dfs.UploadID
+	Position   int
+	Chunks     []StoredChunk
+	Final      bool
+	Conditions *dfs.Conditions // from level 4 on, of the final one of a late upload
 }
 
 func (c *Commit) code(x *codec.Coder) {
@@ -127,18 +127,20 @@ func (c *Commit) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	x.Bool(&c.Final)
 	codec.List(x, &c.Chunks, (*StoredChunk).Code)
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Conditions)
 }
 
-func (c *Commit) tailLevel() uint64 { return levelOfTerms(c.Terms) }
+func (c *Commit) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
-func (c *Commit) permit(v View) error { return v.committing(c.Terms).demandUpload(c.Upload, c.Terms) }
+func (c *Commit) permit(v View) error {
+	return v.committing(c.Conditions).demandUpload(c.Upload, c.Conditions)
+}
 
-func (c *Commit) grows() bool { return c.Terms != nil }
+func (c *Commit) grows() bool { return c.Conditions != nil }
 
 func (c *Commit) settleACL(tx *transaction) error {
 	if u, err := tx.store.Open.Get(c.Upload); err == nil && !u.Late.IsZero() {
-		return tx.settleWrite(u.Late, c.Terms)
+		return tx.settleWrite(u.Late, c.Conditions)
 	}
 	return nil
 }

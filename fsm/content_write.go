@@ -17,7 +17,7 @@ import (
 // destination is where content goes.
 type destination struct {
 	tree.Location
-	dfs.Terms
+	dfs.Conditions
 	path       string // below level 2 it can be longer than a dfs.Path
 	inPlace    bool   // Old gets the content, and stays what it is
 	unfinished bool   // see Unfinished
@@ -43,11 +43,11 @@ func orZero[T any](tail *T) (value T) {
 	return value
 }
 
-func (tx *transaction) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
-	if orZero(terms).Object != nil {
-		return tx.objectDestination(path, overwrite, terms)
+func (tx *transaction) destination(path dfs.Path, overwrite bool, conditions *dfs.Conditions) (d destination, err error) {
+	if orZero(conditions).Object != nil {
+		return tx.objectDestination(path, overwrite, conditions)
 	}
-	if d.Terms = orZero(terms); d.Inode != 0 {
+	if d.Conditions = orZero(conditions); d.Inode != 0 {
 		if _, path, err = tx.tree.Changeable(path, d.Inode); err != nil {
 			return d, err
 		}
@@ -78,19 +78,19 @@ func (tx *transaction) findConsumed(d *destination, path dfs.Path) (err error) {
 	return cmp.Or(tx.tree.CheckDiscard(d.consumed, d.Consume), tx.checkLocks(&d.If, d.Consume, true))
 }
 
-// termsOf returns the terms, which may be nil, of a command for an open upload. One that was begun
+// conditionsOf returns the terms, which may be nil, of a command for an open upload. One that was begun
 // by key goes on by that key.
-func termsOf(u *upload.Upload, terms *dfs.Terms) *dfs.Terms {
-	if terms == nil && u.Object != "" {
-		return &dfs.Terms{Object: &dfs.ObjectTerms{Key: u.Object}}
+func conditionsOf(u *upload.Upload, conditions *dfs.Conditions) *dfs.Conditions {
+	if conditions == nil && u.Object != "" {
+		return &dfs.Conditions{Object: &dfs.ObjectConditions{Key: u.Object}}
 	}
-	return terms
+	return conditions
 }
 
 // destinationOf is destination for an open upload.
-func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destination, error) {
+func (tx *transaction) destinationOf(u *upload.Upload, conditions *dfs.Conditions) (destination, error) {
 	if !u.Late.IsZero() {
-		return tx.destination(u.Late, u.Overwrite, termsOf(u, terms))
+		return tx.destination(u.Late, u.Overwrite, conditionsOf(u, conditions))
 	}
 	dir, _ := tx.tree.PathOf(u.Parent) // checkLocation looks
 	return destination{Location: tx.tree.LocationIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkLocation(u)
@@ -98,13 +98,13 @@ func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destin
 
 // destination judges a final commit, whose chunks are checked.
 func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, err error) {
-	if u.Late.IsZero() != (c.Terms == nil) {
+	if u.Late.IsZero() != (c.Conditions == nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
 	}
-	if orZero(orZero(c.Terms).Object).Key != u.Object {
+	if orZero(orZero(c.Conditions).Object).Key != u.Object {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with the key that it was begun with", c.Upload)
 	}
-	d, err = tx.destinationOf(u, c.Terms)
+	d, err = tx.destinationOf(u, c.Conditions)
 	if err != nil {
 		return d, err
 	}

@@ -22,7 +22,7 @@ func TestAnOpenFileInTheTrashNeedsWriteWhereItWasDeleted(t *testing.T) {
 		writer, f := r.key("writer", "write:/mine", "write:/theirs/lent", "read:/theirs"), r.ref("/mine/f")
 		f.Inode = r.as(writer, "", &MakeNode{At: f, Session: r.as(writer, "", &TakeLease{Seconds: 30}).ID}).ID
 		r.must(&Rename{From: r.path("/mine/f"), To: r.path(c.moved)})
-		r.must(&Delete{Path: r.path(c.deleted), Recursive: true, Terms: &DeleteTerms{Trash: true}})
+		r.must(&Delete{Path: r.path(c.deleted), Recursive: true, Conditions: &DeleteConditions{Trash: true}})
 		file := Target{r.path("/mine/f"), f.Inode}
 		if _, err := r.view(writer).File(file); err != nil {
 			t.Errorf("%+v: it cannot be read: %v", c, err)
@@ -49,7 +49,7 @@ func TestQuotasBoundADeletedOpenFile(t *testing.T) {
 			r.must(&SetQuota{r.path("/q"), dfs.Quota{Raw: 50}})
 			inode := r.must(&MakeNode{At: r.ref("/q/d/f"), Session: r.must(&TakeLease{Seconds: 30}).ID, Replication: 2}).ID
 			r.must(r.edit("/q/d/f", 0, dfs.Edit{Op: dfs.OpGrow, Offset: 1000}))
-			r.must(&Delete{Path: r.path(c.deleted), Recursive: true, Terms: &DeleteTerms{Trash: c.trash}})
+			r.must(&Delete{Path: r.path(c.deleted), Recursive: true, Conditions: &DeleteConditions{Trash: c.trash}})
 			fill := func(offset int64) *Write {
 				write := r.edit("/q/d/f", 20, dfs.Edit{Op: dfs.OpPut, Offset: offset, Length: 20})
 				write.Inode = inode

@@ -54,7 +54,7 @@ func TestRestoreBringsNoPower(t *testing.T) {
 			for to, code := range map[string]dfs.Code{"/backup/d": test.toAdd, "/shared/d": test.toWritten, "/scratch/d": "", "/scratch/e": ""} {
 				r, k := detourRig(t, level)
 				r.as(k, "", test.plant(r))
-				r.as(k, "", &Delete{r.path("/scratch/d"), true, &DeleteTerms{Trash: true}})
+				r.as(k, "", &Delete{r.path("/scratch/d"), true, &DeleteConditions{Trash: true}})
 				r.as(k, refusedFrom6(level, code), &Restore{r.lastTrashed(), r.path(to)})
 			}
 		})
@@ -69,7 +69,7 @@ func TestRestoreBringsNoSettings(t *testing.T) {
 			for dir, name := range settings {
 				r.as(k, "", r.set("/scratch/d"+dir, name, "{}"))
 			}
-			r.as(k, "", &Delete{r.path("/scratch/d"), true, &DeleteTerms{Trash: true}})
+			r.as(k, "", &Delete{r.path("/scratch/d"), true, &DeleteConditions{Trash: true}})
 			r.as(k, "", &Restore{r.lastTrashed(), r.path(to)})
 			for dir := range settings {
 				got := r.stat(to + dir).Attributes
@@ -143,7 +143,7 @@ func TestCopiesBringNoSettings(t *testing.T) {
 				t.Errorf("%s has %q, and below it %q", test.to, top, sub)
 			}
 		}
-		r.as(k, refusedFrom6(level, dfs.Forbidden), &Mkdir{Path: r.path("/backup/c"), Terms: &MkdirTerms{Attributes: r.attributes(dfs.AttrCORS, "<x/>")}})
+		r.as(k, refusedFrom6(level, dfs.Forbidden), &Mkdir{Path: r.path("/backup/c"), Conditions: &MkdirConditions{Attributes: r.attributes(dfs.AttrCORS, "<x/>")}})
 	})
 }
 

@@ -86,7 +86,7 @@ func everyCommand(t testing.TB) []Command {
 		&DeleteObject{ObjectRef{path(t, "/b"), "a//\x00", 9}, dfs.ObjectMatch{ETag: "x", Size: new(int64(0)), MTime: new(int64(-1)), Version: 3}, Release{true, true}, true, true},
 		&UpdateObject{ObjectRef{path(t, "/b"), "k", dfs.NullVersion}, attributes(t, "a", "b"), []string{"c"}, &dfs.Retention{Mode: dfs.Compliance, Until: 1}, new(false), Release{}, nil},
 		&UpdateObject{ObjectRef: ObjectRef{path(t, "/b"), "k", 0}, Remove: []string{"c"}, Match: &dfs.ObjectMatch{ETag: "x", Version: 3}},
-		&PutFile{Path: path(t, "/b"), Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: "../k", Lock: dfs.ObjectLock{Hold: true}}}},
+		&PutFile{Path: path(t, "/b"), Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{Key: "../k", Lock: dfs.ObjectLock{Hold: true}}}},
 		&AddToken{"t1", 1 << 40}, &RemoveToken{"t1"}, &MarkServers{},
 		&BeginStripe{Data: []dfs.ChunkID{9, 3, math.MaxUint64}, Parity: dfs.MaxParityShards},
 		&SealStripe{Stripe: 10, Keepers: []NodeNum{3, 1, 2}, Checksums: []dfs.Checksum{0xe3069283}},
@@ -118,7 +118,7 @@ func everyCommand(t testing.TB) []Command {
 		&ExpireTemporary{IDs: []dfs.TemporaryID{9, 1 << 63}},
 		&DisableKey{ID: "alice", Disabled: true},
 		&Delegate{path(t, "/a"), true, 1024}, &ApplyOperations{7, 2, []Operation{{OperationCreate, dfs.Ref{Dir: 3, Name: "ü", Inode: 9}, attributes(t, "mode", "644"), 5}}, nil},
-		&ApplyOperations{7, 2, []Operation{{OperationSetattr, dfs.Ref{Dir: 3, Name: "f", Inode: 9}, attributes(t, "mode", "600"), 0}}, &[]OperationTerms{{1000, 9, attributes(t, "mode", "644")}}},
+		&ApplyOperations{7, 2, []Operation{{OperationSetattr, dfs.Ref{Dir: 3, Name: "f", Inode: 9}, attributes(t, "mode", "600"), 0}}, &[]OperationConditions{{1000, 9, attributes(t, "mode", "644")}}},
 		&OpenExclusiveSession{path(t, "/a"), "host:/mnt", 30},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), storageCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t), accessCommands(t), archiveCommands(t), workloadCommands())...)
@@ -127,10 +127,10 @@ func everyCommand(t testing.TB) []Command {
 func namespaceCommands(t testing.TB) []Command {
 	a, b, set := path(t, "/d/e"), path(t, "/ü b"), attributes(t, "mode", "640", "ü", "")
 	condition := dfs.Condition{Version: math.MaxUint64, Tokens: []uint64{1, 2}, Unlocked: true}
-	terms := &dfs.Terms{If: condition, Inode: 3, Append: true, Implicit: true, Attributes: set, Consume: b}
+	conditions := &dfs.Conditions{If: condition, Inode: 3, Append: true, Implicit: true, Attributes: set, Consume: b}
 	return []Command{
-		&Mkdir{a, true, &MkdirTerms{condition, set, nil}}, &BeginUpload{Path: a, Terms: new(dfs.Terms)}, &Commit{Upload: 1, Final: true, Terms: terms},
-		&PutFile{Path: a, Terms: terms}, &Delete{a, true, &DeleteTerms{condition, true, false}}, &Rename{a, b, &dfs.Placing{If: condition, Replace: true}},
+		&Mkdir{a, true, &MkdirConditions{condition, set, nil}}, &BeginUpload{Path: a, Conditions: new(dfs.Conditions)}, &Commit{Upload: 1, Final: true, Conditions: conditions},
+		&PutFile{Path: a, Conditions: conditions}, &Delete{a, true, &DeleteConditions{condition, true, false}}, &Rename{a, b, &dfs.Placing{If: condition, Replace: true}},
 		&Adopt{1, 2, Target{a, 3}, 4, 5, MaxAdopt}, &SetAttributes{Target{a, 1}, condition, set, []string{"x"}}, &Symlink{a, "../x", true, set},
 		&Copy{a, b, dfs.Placing{ReplaceAll: true}, true, 7, maxCopyStep}, &TakeSnapshot{a, "s"}, &DeleteSnapshot{a, "s"},
 		&Restore{"01", a}, &EmptyTrash{[]string{"01", "02"}}, &SetQuota{a, dfs.Quota{Bytes: 1, Raw: 2, Files: -3}},
@@ -142,8 +142,8 @@ func anchoredCommands(t testing.TB) []Command {
 	a, set := path(t, "/d/e"), attributes(t, "mode", "640", "ü", "")
 	condition := dfs.Condition{Version: math.MaxUint64, Tokens: []uint64{1, 2}, Unlocked: true}
 	return []Command{
-		&Mkdir{a, true, &MkdirTerms{condition, set, new(uint8(2))}}, &BeginUpload{Path: a, Terms: &dfs.Terms{Anchor: 1}},
-		&Commit{Upload: 1, Final: true, Terms: &dfs.Terms{Anchor: math.MaxUint8, Implicit: true}}, &PutFile{Path: a, Terms: &dfs.Terms{Anchor: 2, Implicit: true}},
+		&Mkdir{a, true, &MkdirConditions{condition, set, new(uint8(2))}}, &BeginUpload{Path: a, Conditions: &dfs.Conditions{Anchor: 1}},
+		&Commit{Upload: 1, Final: true, Conditions: &dfs.Conditions{Anchor: math.MaxUint8, Implicit: true}}, &PutFile{Path: a, Conditions: &dfs.Conditions{Anchor: 2, Implicit: true}},
 	}
 }
 

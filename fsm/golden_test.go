@@ -178,8 +178,8 @@ func goldenState(t *testing.T, level uint64) *State {
 		return crowdedRig(t).m.Freeze()
 	case 5:
 		r := protocolsRig(t)
-		r.must(&Mkdir{r.path("/bucket/implicit/marker"), true, &MkdirTerms{Attributes: attributes(t, "etag", "0"), Anchor: new(uint8(2))}})
-		r.must(&BeginUpload{r.path("/bucket/open"), 2, testChunkSize, true, nil, &dfs.Terms{Anchor: 1}})
+		r.must(&Mkdir{r.path("/bucket/implicit/marker"), true, &MkdirConditions{Attributes: attributes(t, "etag", "0"), Anchor: new(uint8(2))}})
+		r.must(&BeginUpload{r.path("/bucket/open"), 2, testChunkSize, true, nil, &dfs.Conditions{Anchor: 1}})
 		return r.m.Freeze()
 	case 6:
 		r := protocolsRig(t)

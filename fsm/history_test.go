@@ -71,13 +71,13 @@ func (h *historian) step() {
 	case n < 5:
 		pool := h.reserve(1)
 		c := pool.put(cmp.Or(sometimes(d, 2, from), to).String(), pool.chunks[0])
-		c.Overwrite, c.Terms = true, &dfs.Terms{Append: d.chance(2)}
+		c.Overwrite, c.Conditions = true, &dfs.Conditions{Append: d.chance(2)}
 		done(c)
 		h.must(&ExpireUploads{[]ExpiredUpload{{pool.pool, math.MaxInt64}}})
 	case n < 9:
 		done(&Rename{from, to, &dfs.Placing{ReplaceAll: d.chance(3)}})
 	case n < 11:
-		done(&Delete{from, true, &DeleteTerms{Trash: d.chance(3)}})
+		done(&Delete{from, true, &DeleteConditions{Trash: d.chance(3)}})
 	case n == 11:
 		s.TrashAfter("", func(item *Trashed) bool { return !done(&Restore{item.ID, to}) && done(&EmptyTrash{[]string{item.ID}}) })
 	case n == 12:

@@ -81,23 +81,23 @@ func levelOf(n number, command Command) uint64 {
 	return kinds[n].level
 }
 
-func levelOfTail(terms, anchor bool) uint64 {
+func levelOfTail(conditions, anchor bool) uint64 {
 	switch {
 	case anchor:
 		return ProtocolsLevel
-	case terms:
+	case conditions:
 		return NamespaceLevel
 	}
 	return MinLevel
 }
 
-func levelOfTerms(terms *dfs.Terms) uint64 {
-	if object := orZero(terms).Object; object != nil && object.Source != 0 {
+func levelOfConditions(conditions *dfs.Conditions) uint64 {
+	if object := orZero(conditions).Object; object != nil && object.Source != 0 {
 		return dfs.Level012
 	} else if object != nil {
 		return ObjectsLevel
 	}
-	return levelOfTail(terms != nil, orZero(terms).Anchor != 0)
+	return levelOfTail(conditions != nil, orZero(conditions).Anchor != 0)
 }
 
 // RequestDigestLevel is the level from which entries may say what was asked.

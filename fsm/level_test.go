@@ -36,7 +36,7 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if slices.ContainsFunc(anchoredCommands(t), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
 			want = 5
 		}
-		if put, ok := c.(*PutFile); numberOf(c) > numberOf(&Unpin{}) || ok && orZero(put.Terms).Object != nil {
+		if put, ok := c.(*PutFile); numberOf(c) > numberOf(&Unpin{}) || ok && orZero(put.Conditions).Object != nil {
 			want = 6
 		}
 		if name := reflect.TypeOf(c).String(); strings.HasSuffix(name, "Stripe") || name == "*fsm.RecordContents" || name == "*fsm.ClaimChunk" {
@@ -49,7 +49,7 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if numberOf(c) > numberOf(&ApplyOperations{}) || slices.ContainsFunc(workloadCommands(), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
 			want = 9
 		}
-		if batch, ok := c.(*ApplyOperations); ok && batch.Terms != nil {
+		if batch, ok := c.(*ApplyOperations); ok && batch.Conditions != nil {
 			want = 9
 		}
 		if remove, ok := c.(*RemoveMember); ok && remove.Replaced != nil {

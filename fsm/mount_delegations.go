@@ -191,24 +191,24 @@ func (c *Delegate) apply(tx *transaction) (Result, error) {
 	return Result{ID: l.Token}, nil
 }
 
-// DelegationTerms is what can still make a change fail in a subtree that is delegated.
-type DelegationTerms struct {
+// DelegationConditions is what can still make a change fail in a subtree that is delegated.
+type DelegationConditions struct {
 	Quota     bool // one on bytes applies
 	Snapshots bool // some directory has one, and cannot be removed
 	Replay    bool // operations may have terms, and so outlast a revocation
 }
 
-// DelegationTerms returns those of a subtree that has just been delegated to the caller for writing.
-func (v View) DelegationTerms(path dfs.Path) DelegationTerms {
+// DelegationConditions returns those of a subtree that has just been delegated to the caller for writing.
+func (v View) DelegationConditions(path dfs.Path) DelegationConditions {
 	dir, err := v.state.tree.Directory(path)
 	if err != nil {
-		return DelegationTerms{}
+		return DelegationConditions{}
 	}
-	terms := DelegationTerms{Snapshots: v.state.tree.CheckDiscard(dir, path) != nil, Replay: v.state.level >= dfs.ReplayLevel}
+	conditions := DelegationConditions{Snapshots: v.state.tree.CheckDiscard(dir, path) != nil, Replay: v.state.level >= dfs.ReplayLevel}
 	for ok := true; ok; dir, ok = v.state.tree.DirectoryByID(dir.Parent) {
-		terms.Quota = terms.Quota || v.state.tree.QuotaOf(dir) != dfs.Quota{}
+		conditions.Quota = conditions.Quota || v.state.tree.QuotaOf(dir) != dfs.Quota{}
 	}
-	return terms
+	return conditions
 }
 
 // OperationKind says what an Operation does.
@@ -244,26 +244,26 @@ func (o *Operation) makes() bool { return o.Kind == OperationCreate || o.Kind ==
 // applied before, so the cluster always holds a prefix of the holder's queue. It is refused only if it changes
 // nothing. The ID of the result is how many operations of the delegation were applied in all.
 //
-// With Terms it also works after a revocation. It is then refused only if the first of its operations fails, and
+// With Conditions it also works after a revocation. It is then refused only if the first of its operations fails, and
 // the holder can give that one up by counting it in After.
 type ApplyOperations struct {
 	Delegation uint64
 	After      uint64 // how many operations come before these
 	Operations []Operation
-	Terms      *[]OperationTerms // one for each operation
+	Conditions *[]OperationConditions // one for each operation
 }
 
 func (c *ApplyOperations) code(x *codec.Coder) {
 	x.Uint(&c.Delegation)
 	x.Uint(&c.After)
 	codec.ListUpTo(x, &c.Operations, maxOperations, (*Operation).code)
-	codec.Tail(x, dfs.ReplayLevel, &c.Terms, func(x *codec.Coder, all *[]OperationTerms) {
-		codec.ListUpTo(x, all, maxOperations, (*OperationTerms).code)
+	codec.Tail(x, dfs.ReplayLevel, &c.Conditions, func(x *codec.Coder, all *[]OperationConditions) {
+		codec.ListUpTo(x, all, maxOperations, (*OperationConditions).code)
 	})
 }
 
 func (c *ApplyOperations) tailLevel() uint64 {
-	if c.Terms != nil {
+	if c.Conditions != nil {
 		return dfs.ReplayLevel
 	}
 	return MinLevel
@@ -271,7 +271,7 @@ func (c *ApplyOperations) tailLevel() uint64 {
 
 // permit leaves each operation to be authorized when its turn comes.
 func (c *ApplyOperations) permit(v View) error {
-	_, err := v.ownDelegation(c.Delegation, c.Terms != nil)
+	_, err := v.ownDelegation(c.Delegation, c.Conditions != nil)
 	return err
 }
 
@@ -290,27 +290,27 @@ func (c *ApplyOperations) settleACL(*transaction) error {
 }
 
 func (c *ApplyOperations) apply(tx *transaction) (Result, error) {
-	old, err := tx.acting.ownDelegation(c.Delegation, c.Terms != nil)
+	old, err := tx.acting.ownDelegation(c.Delegation, c.Conditions != nil)
 	if err != nil {
 		return Result{}, err
 	}
 	l := *old
 	d := &l.Delegation
-	terms := make([]OperationTerms, len(c.Operations))
+	conditions := make([]OperationConditions, len(c.Operations))
 	refusedAt := d.Applied // the count at which a failure refuses the command
-	if c.Terms != nil {
-		terms = *c.Terms
+	if c.Conditions != nil {
+		conditions = *c.Conditions
 		refusedAt = c.After
 		d.Applied = max(d.Applied, c.After)
 	}
 	if !d.Write || c.After > d.Applied {
 		return Result{}, dfs.Errorf(dfs.Invalid, "delegation %d is for reading, or lacks operations that come before these", l.Token)
 	}
-	if len(terms) != len(c.Operations) || c.After > math.MaxInt64 {
-		return Result{}, dfs.Errorf(dfs.Invalid, "%d operations have %d terms, or too many come before them", len(c.Operations), len(terms))
+	if len(conditions) != len(c.Operations) || c.After > math.MaxInt64 {
+		return Result{}, dfs.Errorf(dfs.Invalid, "%d operations have %d terms, or too many come before them", len(c.Operations), len(conditions))
 	}
 	for i := d.Applied - c.After; i < uint64(len(c.Operations)); i++ {
-		if err = tx.applyOperation(d, c.Operations[i], terms[i]); err != nil {
+		if err = tx.applyOperation(d, c.Operations[i], conditions[i]); err != nil {
 			break
 		}
 		d.Applied++
@@ -322,14 +322,14 @@ func (c *ApplyOperations) apply(tx *transaction) (Result, error) {
 	return Result{ID: d.Applied}, nil
 }
 
-func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, terms OperationTerms) error {
+func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, conditions OperationConditions) error {
 	o := &operation
 	if err := tx.checkOperation(d, o); err != nil {
 		return err
 	}
 	if !d.Revoked {
-		defer tx.backdate(o, terms.Time)()
-	} else if err := tx.checkUnchanged(o, terms); err != nil {
+		defer tx.backdate(o, conditions.Time)()
+	} else if err := tx.checkUnchanged(o, conditions); err != nil {
 		return err
 	}
 	command := tx.commandFor(o)

@@ -69,8 +69,8 @@ func TestWhatIsDelegated(t *testing.T) {
 	r.must(&SetQuota{r.path("/v/data"), dfs.Quota{Bytes: 9}})
 	ask(one, dfs.Locked, "/v", true)
 	r.must(&EndLease{ask(one, "", "/v/data/below", true)})
-	if terms := r.view(one).DelegationTerms(r.path("/v/data/below")); terms != (DelegationTerms{Quota: true}) {
-		t.Errorf("under a quota on bytes the terms are %+v", terms)
+	if conditions := r.view(one).DelegationConditions(r.path("/v/data/below")); conditions != (DelegationConditions{Quota: true}) {
+		t.Errorf("under a quota on bytes the terms are %+v", conditions)
 	}
 	r.must(&SetQuota{r.path("/v/data"), dfs.Quota{Files: 9}})
 	ask(one, dfs.Locked, "/v/data/below", true)
@@ -191,11 +191,11 @@ func (d *driver) delegations(s *State, at dfs.Path, token uint64) []Command {
 	}
 	batch := &ApplyOperations{token, held.Applied, operations, nil}
 	if s.level >= dfs.ReplayLevel && d.chance(2) {
-		terms := make([]OperationTerms, len(operations))
-		for i := range terms {
-			terms[i] = OperationTerms{Time: s.clock - d.rng.Int64N(1000), Version: ref.Inode}
+		conditions := make([]OperationConditions, len(operations))
+		for i := range conditions {
+			conditions[i] = OperationConditions{Time: s.clock - d.rng.Int64N(1000), Version: ref.Inode}
 		}
-		batch.Terms = &terms
+		batch.Conditions = &conditions
 	}
 	return []Command{&Delegate{at, d.chance(2), 4}, batch}
 }

@@ -85,12 +85,12 @@ func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
 		return changing(c.Path), true
 
 	case *PutFile:
-		return changing(s.pathsOfUpload(c.Path, c.Terms)...), true
+		return changing(s.pathsOfUpload(c.Path, c.Conditions)...), true
 	case *putFileOwn:
 		return s.footprintOf(&c.PutFile)
 	case *BeginUpload:
-		if c.Terms != nil { // it makes no parents
-			return reading(s.pathsOfUpload(c.Path, c.Terms)...), true
+		if c.Conditions != nil { // it makes no parents
+			return reading(s.pathsOfUpload(c.Path, c.Conditions)...), true
 		}
 		return changing(c.Path), true
 	case *beginUploadOwn:
@@ -278,8 +278,8 @@ func below(dir dfs.Path, relative string) dfs.Path {
 }
 
 // pathsOfUpload returns where a file may appear, and what goes when it does.
-func (s *tables) pathsOfUpload(path dfs.Path, terms *dfs.Terms) []dfs.Path {
-	t := orZero(terms)
+func (s *tables) pathsOfUpload(path dfs.Path, conditions *dfs.Conditions) []dfs.Path {
+	t := orZero(conditions)
 	if t.Object != nil {
 		return []dfs.Path{dfs.KeyPath(path, t.Object.Key), t.Consume}
 	}
@@ -294,5 +294,5 @@ func (s *tables) pathsOfCommit(c *Commit) []dfs.Path {
 	case u.Late.IsZero():
 		return s.pathsOfRefs(dfs.Ref{Dir: u.Parent, Name: u.Name})
 	}
-	return s.pathsOfUpload(u.Late, termsOf(u, c.Terms))
+	return s.pathsOfUpload(u.Late, conditionsOf(u, c.Conditions))
 }

@@ -131,11 +131,11 @@ func (c *MakeNode) byPath(s *tables, by View) (Command, dfs.Path, error) {
 	case c.Directory && c.Target != "", c.Session != 0 && (c.Directory || c.Target != ""):
 		return nil, path, dfs.Errorf(dfs.Invalid, "only a symbolic link has a target, and only a file can be pinned")
 	case c.Directory:
-		return &Mkdir{Path: path, Terms: &MkdirTerms{Attributes: c.Attributes}}, path, nil
+		return &Mkdir{Path: path, Conditions: &MkdirConditions{Attributes: c.Attributes}}, path, nil
 	case c.Target != "":
 		return &Symlink{Path: path, To: c.Target, Attributes: c.Attributes}, path, nil
 	}
-	return &PutFile{Path: path, Replication: cmp.Or(c.Replication, dfs.DefaultReplication), ChunkSize: dfs.DefaultChunkSize, Terms: &dfs.Terms{Attributes: c.Attributes}}, path, nil
+	return &PutFile{Path: path, Replication: cmp.Or(c.Replication, dfs.DefaultReplication), ChunkSize: dfs.DefaultChunkSize, Conditions: &dfs.Conditions{Attributes: c.Attributes}}, path, nil
 }
 
 func (c *MakeNode) permit(v View) error {

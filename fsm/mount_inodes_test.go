@@ -39,7 +39,7 @@ func (d *driver) mount(s *State, session uint64) Command {
 	all := []Command{
 		&MakeNode{At: to, Directory: d.chance(2)}, &MakeNode{At: to, Session: session}, &MakeNode{At: dfs.Ref{Dir: to.Dir}, Session: session},
 		&LinkName{from, to}, &RemoveName{from, d.chance(4), keep}, &MoveName{to, from, true, keep}, &MoveName{from, to, d.chance(2), keep},
-		&ChangeNode{At: from, Set: d.terms(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}, nil}, &LockFile{from, lock},
+		&ChangeNode{At: from, Set: d.conditions(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}, nil}, &LockFile{from, lock},
 	}
 	if s.level >= dfs.SavesLevel {
 		file := Target{Path: d.existing(s)}

@@ -58,7 +58,7 @@ func TestPosixACLUnderClientsThatKnowOnlyModes(t *testing.T) {
 		r, _ := detourRig(t, level)
 		upload := func(pairs ...string) Command {
 			c := r.empty("/f", true)
-			c.Terms = &dfs.Terms{Attributes: attributes(t, pairs...)}
+			c.Conditions = &dfs.Conditions{Attributes: attributes(t, pairs...)}
 			return c
 		}
 		for i, step := range []struct {

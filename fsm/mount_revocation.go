@@ -19,14 +19,14 @@ const (
 	maxBackdating = 60 * 60 * 1000
 )
 
-// OperationTerms is what the holder knew when it queued an Operation.
-type OperationTerms struct {
+// OperationConditions is what the holder knew when it queued an Operation.
+type OperationConditions struct {
 	Time     int64          // that it has shown as the time of the change, in Unix milliseconds; 0 for none
 	Version  uint64         // of the content of the file that is unlinked or gets attributes; 0 for any
 	Previous dfs.Attributes // the earlier values of the attributes that are set; one that is missing had none
 }
 
-func (t *OperationTerms) code(x *codec.Coder) {
+func (t *OperationConditions) code(x *codec.Coder) {
 	x.Int(&t.Time)
 	x.Uint(&t.Version)
 	x.Attributes(&t.Previous)
@@ -72,7 +72,7 @@ func (s *tables) footprintOfOperations(c *ApplyOperations) footprint {
 
 // checkUnchanged refuses an operation that would undo what another client has done since the revocation.
 // For a new name it is enough that it is free, and for rmdir that the directory is empty.
-func (tx *transaction) checkUnchanged(o *Operation, terms OperationTerms) error {
+func (tx *transaction) checkUnchanged(o *Operation, conditions OperationConditions) error {
 	if o.makes() {
 		return nil
 	}
@@ -80,12 +80,12 @@ func (tx *transaction) checkUnchanged(o *Operation, terms OperationTerms) error 
 	if err != nil {
 		return err
 	}
-	if terms.Version != 0 && terms.Version != f.Version() {
+	if conditions.Version != 0 && conditions.Version != f.Version() {
 		return changedByAnother(f.path)
 	}
 	for name, wanted := range o.Attributes.All() {
 		now, _ := f.Attributes().Get(name)
-		previous, _ := terms.Previous.Get(name)
+		previous, _ := conditions.Previous.Get(name)
 		if now != previous && now != wanted {
 			return changedByAnother(f.path)
 		}

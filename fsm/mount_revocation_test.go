@@ -30,12 +30,12 @@ func (q queueRig) mkdirOperation(name string, nth uint64) Operation {
 }
 
 // batch gives all operations the same terms.
-func (q queueRig) batch(after uint64, terms OperationTerms, operations ...Operation) *ApplyOperations {
-	all := make([]OperationTerms, len(operations))
+func (q queueRig) batch(after uint64, conditions OperationConditions, operations ...Operation) *ApplyOperations {
+	all := make([]OperationConditions, len(operations))
 	for i := range all {
-		all[i] = terms
+		all[i] = conditions
 	}
-	return &ApplyOperations{Delegation: q.token, After: after, Operations: operations, Terms: &all}
+	return &ApplyOperations{Delegation: q.token, After: after, Operations: operations, Conditions: &all}
 }
 
 func (q queueRig) grow(session uint64) *Write {
@@ -44,12 +44,12 @@ func (q queueRig) grow(session uint64) *Write {
 
 func TestReplayUndoesNoChangeOfAnotherClient(t *testing.T) {
 	ours := map[string]func(queueRig) Command{
-		"mkdir": func(q queueRig) Command { return q.batch(0, OperationTerms{}, q.mkdirOperation("d", 1)) },
+		"mkdir": func(q queueRig) Command { return q.batch(0, OperationConditions{}, q.mkdirOperation("d", 1)) },
 		"unlink": func(q queueRig) Command {
-			return q.batch(0, OperationTerms{Version: q.file.Inode}, Operation{Kind: OperationUnlink, At: q.file})
+			return q.batch(0, OperationConditions{Version: q.file.Inode}, Operation{Kind: OperationUnlink, At: q.file})
 		},
 		"chmod": func(q queueRig) Command {
-			return q.batch(0, OperationTerms{Version: q.file.Inode}, Operation{Kind: OperationSetattr, At: q.file, Attributes: attributes(q.t, "mode", "600")})
+			return q.batch(0, OperationConditions{Version: q.file.Inode}, Operation{Kind: OperationSetattr, At: q.file, Attributes: attributes(q.t, "mode", "600")})
 		},
 		"close": func(q queueRig) Command { return q.grow(q.token) },
 	}
@@ -88,7 +88,7 @@ func TestReplayAppliesEachOperationOnce(t *testing.T) {
 	queue := []Operation{q.mkdirOperation("before", 1), q.mkdirOperation("taken", 2), q.mkdirOperation("after", 3)}
 	send := func(want dfs.Code, after uint64) uint64 {
 		t.Helper()
-		return q.as(q.holder, want, q.batch(after, OperationTerms{}, queue[after:]...)).ID
+		return q.as(q.holder, want, q.batch(after, OperationConditions{}, queue[after:]...)).ID
 	}
 	q.must(&ExpireLease{Token: q.token})
 	q.must(&ExpireLease{Token: q.token})
@@ -96,14 +96,14 @@ func TestReplayAppliesEachOperationOnce(t *testing.T) {
 		t.Error("a revoked delegation can be renewed")
 	}
 	q.as(q.holder, dfs.Conflict, &ApplyOperations{Delegation: q.token, Operations: queue}) // of a mount that knows no terms
-	q.as(q.holder, dfs.Invalid, &ApplyOperations{Delegation: q.token, Operations: queue, Terms: &[]OperationTerms{{}}})
+	q.as(q.holder, dfs.Invalid, &ApplyOperations{Delegation: q.token, Operations: queue, Conditions: &[]OperationConditions{{}}})
 	q.mkdir("/v/data/taken")
 
 	other := q.mounting(q.key("other", "write:/v"))
 	reading := q.as(other, "", &Delegate{Dir: q.path("/v/data")}).ID
-	q.recalls(q.holder, q.batch(0, OperationTerms{}, queue...), reading)
+	q.recalls(q.holder, q.batch(0, OperationConditions{}, queue...), reading)
 	q.as(other, "", &EndLease{reading})
-	q.as(other, dfs.Conflict, q.batch(0, OperationTerms{}, queue...))
+	q.as(other, dfs.Conflict, q.batch(0, OperationConditions{}, queue...))
 
 	if first, again := send("", 0), send("", 0); first != 1 || again != 1 {
 		t.Errorf("%d and then %d operations count as applied", first, again)
@@ -129,7 +129,7 @@ func TestRevokedDelegationsAreBounded(t *testing.T) {
 		}
 		q.must(&ExpireLease{Token: q.as(q.holder, "", &Delegate{Dir: q.path("/v/data"), Write: true}).ID})
 	}
-	q.as(q.holder, dfs.Conflict, q.batch(0, OperationTerms{}, q.mkdirOperation("d", 1)))
+	q.as(q.holder, dfs.Conflict, q.batch(0, OperationConditions{}, q.mkdirOperation("d", 1)))
 
 	old := newQueueRig(t, dfs.DelegationLevel)
 	old.must(&ExpireLease{Token: old.token})
@@ -147,12 +147,12 @@ func TestQueuedOperationsKeepTheirTimes(t *testing.T) {
 	}
 	now := q.m.Freeze().clock
 	shown := now - 500
-	q.as(q.holder, "", q.batch(0, OperationTerms{Time: shown}, q.mkdirOperation("d", 1)))
+	q.as(q.holder, "", q.batch(0, OperationConditions{Time: shown}, q.mkdirOperation("d", 1)))
 	if made, above := inode("/v/data/d"), inode("/v/data"); made.Changed != shown || made.MTime.UnixMilli() != shown || above.Modified != shown {
 		t.Errorf("want %d in %+v and %+v", shown, made, above)
 	}
 	for i, wrong := range []int64{now - 2*maxBackdating, now + maxBackdating} {
-		q.as(q.holder, "", q.batch(uint64(1+i), OperationTerms{Time: wrong}, q.mkdirOperation(string(rune('x'+i)), uint64(2+i))))
+		q.as(q.holder, "", q.batch(uint64(1+i), OperationConditions{Time: wrong}, q.mkdirOperation(string(rune('x'+i)), uint64(2+i))))
 		if got := inode("/v/data").Modified; got < now || got > q.m.Freeze().clock {
 			t.Errorf("an operation that claims %d has stamped %d at %d", wrong, got, now)
 		}

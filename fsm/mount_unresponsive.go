@@ -102,25 +102,25 @@ func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
 	case *beginUploadOwn:
 		return s.mustBeUnlocked(&c.BeginUpload)
 	case *BeginUpload:
-		if orZero(c.Terms).If.Unlocked {
-			return s.pathsOfUpload(c.Path, c.Terms), false
+		if orZero(c.Conditions).If.Unlocked {
+			return s.pathsOfUpload(c.Path, c.Conditions), false
 		}
 	case *PutFile:
-		condition = orZero(c.Terms).If
+		condition = orZero(c.Conditions).If
 	case *Commit:
-		condition = orZero(c.Terms).If
+		condition = orZero(c.Conditions).If
 	case *Write:
 		condition = c.If
 	case *Mkdir:
-		condition = orZero(c.Terms).If
+		condition = orZero(c.Conditions).If
 	case *SetAttributes:
 		condition = c.If
 	case *Delete:
-		condition, deep = orZero(c.Terms).If, true
+		condition, deep = orZero(c.Conditions).If, true
 	case *TrashExpendable:
 		condition, deep = c.If, true
 	case *Rename:
-		condition, deep = orZero(c.Terms).If, true
+		condition, deep = orZero(c.Conditions).If, true
 	case *RenameWithTrash:
 		condition, deep = c.If, true
 	case *Copy:

@@ -87,7 +87,7 @@ func TestASessionLosesAFileThatAnotherEdits(t *testing.T) {
 					"acknowledge": &KeepOpen{Session: session, Acknowledge: &file.Inode},
 					"edit":        write(other),
 					"own-edit":    write(session),
-					"append":      &PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Terms: &dfs.Terms{Append: true}},
+					"append":      &PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Conditions: &dfs.Conditions{Append: true}},
 					"replace":     &PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true},
 					"lock":        &LockFile{file, dfs.FileLock{Session: session, Kind: dfs.LockExclusive}},
 					"unlock":      &LockFile{file, dfs.FileLock{Session: session, Kind: dfs.LockNone}},

@@ -15,14 +15,14 @@ import (
 // maxPurge bounds the work of one Purge.
 const maxPurge = 1 << 16
 
-// MkdirTerms are the tail of Mkdir.
-type MkdirTerms struct {
+// MkdirConditions are the tail of Mkdir.
+type MkdirConditions struct {
 	If         dfs.Condition
 	Attributes dfs.Attributes // of the directory, if it is new
-	Anchor     *uint8         // from level 5 on, as in dfs.Terms; the parents that are made below it are implicit
+	Anchor     *uint8         // from level 5 on, as in dfs.Conditions; the parents that are made below it are implicit
 }
 
-func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
+func codeMkdirConditions(x *codec.Coder, t *MkdirConditions) {
 	x.Condition(&t.If)
 	x.Attributes(&t.Attributes)
 	codec.Tail(x, ProtocolsLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
@@ -31,24 +31,26 @@ func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
 // Mkdir makes a directory; with Parents also those above it, and then a
 // directory that exists is no error.
 type Mkdir struct {
-	Path    dfs.Path
-	Parents bool
-	Terms   *MkdirTerms // from level 4 on
+	Path       dfs.Path
+	Parents    bool
+	Conditions *MkdirConditions // from level 4 on
 }
 
 func (c *Mkdir) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.Bool(&c.Parents)
-	codec.Tail(x, NamespaceLevel, &c.Terms, codeMkdirTerms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, codeMkdirConditions)
 }
 
-func (c *Mkdir) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != nil) }
+func (c *Mkdir) tailLevel() uint64 {
+	return levelOfTail(c.Conditions != nil, orZero(c.Conditions).Anchor != nil)
+}
 
 func (c *Mkdir) permit(v View) error {
 	if begins, err := v.demandMultipart(c); begins || err != nil {
 		return err
 	}
-	attributes := orZero(c.Terms).Attributes
+	attributes := orZero(c.Conditions).Attributes
 	if _, object := attributes.Get(dfs.AttrETag); object {
 		if err := v.demandTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
 			return err
@@ -64,21 +66,21 @@ func (c *Mkdir) permit(v View) error {
 func (c *Mkdir) grows() bool { return true }
 
 func (c *Mkdir) settleACL(tx *transaction) error {
-	if c.Terms == nil || !isUploadDir(c.Path) {
+	if c.Conditions == nil || !isUploadDir(c.Path) {
 		return nil
 	}
-	key, _ := c.Terms.Attributes.Get(dfs.AttrUploadKey)
-	if err := tx.settleACL(&c.Terms.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
+	key, _ := c.Conditions.Attributes.Get(dfs.AttrUploadKey)
+	if err := tx.settleACL(&c.Conditions.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
 		return err
 	}
-	return tx.demandSharing(c.Terms.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
+	return tx.demandSharing(c.Conditions.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
 }
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
-	terms := orZero(c.Terms)
+	conditions := orZero(c.Conditions)
 	at, err := tx.tree.LocationBelow(c.Path, c.Parents)
-	attributes, rejection := dfs.Attributes("").Change(terms.Attributes, nil)
-	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+	attributes, rejection := dfs.Attributes("").Change(conditions.Attributes, nil)
+	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(conditions.Anchor), len(at.Missing)-1), tx.checkCondition(&conditions.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
 	bare := !attributes.HasPermissions()
@@ -87,7 +89,7 @@ func (c *Mkdir) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 	}
-	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, terms.Anchor != nil))
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, conditions.Anchor != nil))
 	if len(at.Missing) == 0 {
 		attributes = dir.Attributes()
 	} else if bare && dir.Private() && !isUploadDir(c.Path) { // a versioned bucket had it, and it guards versions
@@ -108,14 +110,14 @@ func (tx *transaction) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
 	}
 }
 
-// DeleteTerms are the tail of Delete.
-type DeleteTerms struct {
+// DeleteConditions are the tail of Delete.
+type DeleteConditions struct {
 	If    dfs.Condition
 	Trash bool // keep it for Restore
 	Prune bool // also delete the implicit directories above it that are empty then; from level 5 on, one that is not empty becomes implicit
 }
 
-func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
+func codeDeleteConditions(x *codec.Coder, t *DeleteConditions) {
 	x.Condition(&t.If)
 	x.Bool(&t.Trash)
 	x.Bool(&t.Prune)
@@ -124,26 +126,26 @@ func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
 // Delete removes a file or a directory; a directory that is not empty only
 // when Recursive.
 type Delete struct {
-	Path      dfs.Path
-	Recursive bool
-	Terms     *DeleteTerms // from level 4 on
+	Path       dfs.Path
+	Recursive  bool
+	Conditions *DeleteConditions // from level 4 on
 }
 
 func (c *Delete) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.Bool(&c.Recursive)
-	codec.Tail(x, NamespaceLevel, &c.Terms, codeDeleteTerms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, codeDeleteConditions)
 }
 
-func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
+func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, false) }
 
 func (c *Delete) permit(v View) error {
-	terms := orZero(c.Terms)
+	conditions := orZero(c.Conditions)
 	err := v.demandUploadAction(iam.AbortMultipartUpload, c.Path)
-	if err != nil || !terms.Trash && v.ownsMultipart(c.Path) {
+	if err != nil || !conditions.Trash && v.ownsMultipart(c.Path) {
 		return err
 	}
-	if terms.Prune {
+	if conditions.Prune {
 		return cmp.Or(v.demandRemoval(c.Path), v.demandImplicit(c.Path))
 	}
 	return v.demandRemoval(c.Path)
@@ -151,22 +153,22 @@ func (c *Delete) permit(v View) error {
 
 // check finds what is to be deleted. It changes nothing.
 func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
-	terms := orZero(c.Terms)
+	conditions := orZero(c.Conditions)
 	if dir := tx.emptyFolder(c.Path); dir != nil {
-		return dir, tx.checkCondition(&terms.If, dir, c.Path, true)
+		return dir, tx.checkCondition(&conditions.If, dir, c.Path, true)
 	}
 	n, err := tx.tree.Deletable(c.Path, c.Recursive)
-	if err == nil && !terms.Trash {
+	if err == nil && !conditions.Trash {
 		err = tx.tree.CheckDiscard(n, c.Path)
 	}
-	return n, cmp.Or(err, tx.checkCondition(&terms.If, n, c.Path, true))
+	return n, cmp.Or(err, tx.checkCondition(&conditions.If, n, c.Path, true))
 }
 
 func (c *Delete) apply(tx *transaction) (Result, error) {
-	terms := orZero(c.Terms)
+	conditions := orZero(c.Conditions)
 	n, err := c.check(tx)
-	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= ProtocolsLevel {
-		return Result{}, tx.pruneLater(c.Path, &terms.If)
+	if dfs.CodeOf(err) == dfs.NotEmpty && conditions.Prune && tx.level >= ProtocolsLevel {
+		return Result{}, tx.pruneLater(c.Path, &conditions.If)
 	}
 	if err == nil && tx.emptyFolder(c.Path) != nil {
 		n, err = tx.removeFolder(c.Path)
@@ -174,9 +176,9 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	tx.remove(n, c.Path, terms.Trash)
-	for path := c.Path.Parent(); terms.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
-		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.prunable(n, path) || tx.checkLocks(&terms.If, path, false) != nil {
+	tx.remove(n, c.Path, conditions.Trash)
+	for path := c.Path.Parent(); conditions.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
+		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.prunable(n, path) || tx.checkLocks(&conditions.If, path, false) != nil {
 			break
 		}
 		tx.remove(n, path, false)
@@ -218,20 +220,20 @@ func (c *Purge) apply(tx *transaction) (Result, error) {
 	return Result{More: tx.tree.Purgeable()}, nil
 }
 
-// Rename moves a file or directory to a path that does not exist, unless Terms
+// Rename moves a file or directory to a path that does not exist, unless Conditions
 // let it replace something.
 type Rename struct {
-	From, To dfs.Path
-	Terms    *dfs.Placing // from level 4 on
+	From, To   dfs.Path
+	Conditions *dfs.Placing // from level 4 on
 }
 
 func (c *Rename) code(x *codec.Coder) {
 	x.Path(&c.From)
 	x.Path(&c.To)
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Placing)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Placing)
 }
 
-func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
+func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, false) }
 
 func (c *Rename) permit(v View) error {
 	err := cmp.Or(v.demandDeparture(c.From, c.To), v.demandRemoval(c.To))
@@ -242,7 +244,7 @@ func (c *Rename) permit(v View) error {
 }
 
 func (c *Rename) apply(tx *transaction) (Result, error) {
-	return Result{}, tx.rename(c.From, c.To, orZero(c.Terms), false)
+	return Result{}, tx.rename(c.From, c.To, orZero(c.Conditions), false)
 }
 
 // RenameWithTrash is a Rename that moves what it replaces into the trash.

@@ -10,7 +10,7 @@ import (
 func (r *rig) move(from, to string) Command { return &Rename{From: r.path(from), To: r.path(to)} }
 
 func (r *rig) toTrash(text string) Command {
-	return &Delete{r.path(text), true, &DeleteTerms{Trash: true}}
+	return &Delete{r.path(text), true, &DeleteConditions{Trash: true}}
 }
 
 func TestAWriterOwnsBucketsOnlyWhereBucketsAre(t *testing.T) {
@@ -126,7 +126,7 @@ func TestABucketIsNotChangedAsAnObject(t *testing.T) {
 				r.must(&ImportKey{ID: "k", Buckets: p("/s3"), Policy: &text})
 			}
 		}
-		folder, prune := ObjectRef{Bucket: p("/s3"), Key: "b/"}, &DeleteTerms{Prune: true}
+		folder, prune := ObjectRef{Bucket: p("/s3"), Key: "b/"}, &DeleteConditions{Prune: true}
 		r.must(r.putWith("/s3", "b/", dfs.AttrETag, "x"))
 		for name, action := range attributeActions[true] {
 			r.must(r.set("/s3/b", name, "[]"))
@@ -171,14 +171,14 @@ func TestNoTagsComeWhereTheyAreDenied(t *testing.T) {
 		key, set := "k"+tags, attributes(t, dfs.AttrTags, tags, dfs.AttrETag, "x")
 		to := "/s3/b/" + key
 		put, late := r.empty(to+"1", false), begin(p(to+"2"), 0)
-		put.Terms, late.Terms = &dfs.Terms{Attributes: set}, new(dfs.Terms)
+		put.Conditions, late.Conditions = &dfs.Conditions{Attributes: set}, new(dfs.Conditions)
 		r.must(r.putWith("/t1", "g", dfs.AttrTags, tags))
 		r.must(r.putWith("/t1", "h", dfs.AttrTags, tags))
 		r.as(writer, "", r.toTrash("/t1/h"))
 		for _, c := range []Command{
-			r.putWith("/s3/b", key, dfs.AttrTags, tags), put, &Commit{Upload: r.as(writer, "", late).Upload, Final: true, Terms: put.Terms},
-			&Mkdir{p("/s3/b/.multipart/" + key), true, &MkdirTerms{Attributes: attributes(t, dfs.AttrUploadKey, key, dfs.AttrTags, tags)}},
-			&Mkdir{p(to + "3"), false, &MkdirTerms{Attributes: set}}, &MakeNode{At: r.ref(to + "4"), Attributes: set},
+			r.putWith("/s3/b", key, dfs.AttrTags, tags), put, &Commit{Upload: r.as(writer, "", late).Upload, Final: true, Conditions: put.Conditions},
+			&Mkdir{p("/s3/b/.multipart/" + key), true, &MkdirConditions{Attributes: attributes(t, dfs.AttrUploadKey, key, dfs.AttrTags, tags)}},
+			&Mkdir{p(to + "3"), false, &MkdirConditions{Attributes: set}}, &MakeNode{At: r.ref(to + "4"), Attributes: set},
 			&Copy{From: p("/t1/g"), To: p(to + "5")}, r.move("/t1/g", to+"6"), &Restore{r.lastTrashed(), p(to + "7")},
 		} {
 			r.as(writer, want, c)

@@ -22,7 +22,7 @@ func (c *TrashExpendable) code(x *codec.Coder) {
 // unmarked returns the command that does the same without the mark.
 func (c *TrashExpendable) unmarked() Command {
 	if c.Replacement.IsZero() {
-		return &Delete{Path: c.Path, Recursive: true, Terms: &DeleteTerms{If: c.If, Trash: true}}
+		return &Delete{Path: c.Path, Recursive: true, Conditions: &DeleteConditions{If: c.If, Trash: true}}
 	}
 	return &RenameWithTrash{From: c.Replacement, To: c.Path, If: c.If, ReplaceAll: true}
 }

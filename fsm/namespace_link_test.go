@@ -12,7 +12,7 @@ func TestLinkOfAnOpenFileThatWasEmptiedFromTheTrash(t *testing.T) {
 	r := objectRig(t)
 	session, f := r.must(&TakeLease{Seconds: 30}).ID, r.ref("/f")
 	f.Inode = r.must(&MakeNode{At: f, Session: session}).ID
-	r.must(&Delete{Path: r.path("/f"), Terms: &DeleteTerms{Trash: true}})
+	r.must(&Delete{Path: r.path("/f"), Conditions: &DeleteConditions{Trash: true}})
 	r.must(&EmptyTrash{[]string{r.lastTrashed()}})
 	r.must(&LinkName{f, r.ref("/g")})
 	r.m = restored(t, r.m)

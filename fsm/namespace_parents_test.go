@@ -52,12 +52,12 @@ func TestParentsFromTheTrashAreNoMoreOpen(t *testing.T) {
 			r.mkdir("/home")
 			r.must(r.putWith("/home", "docs/f"))
 			r.give("/home/docs/f", ownedByBob)
-			r.must(&Delete{Path: r.path("/home/docs/f"), Terms: &DeleteTerms{Trash: true}})
+			r.must(&Delete{Path: r.path("/home/docs/f"), Conditions: &DeleteConditions{Trash: true}})
 			var id string
 			r.m.Freeze().tree.TrashAfter("", func(item *tree.Trashed, _ *tree.Inode) bool { id = item.ID; return true })
 			r.give("/home", privateHome) // what counts is its last state
 			r.give("/home", map[string]string{"color": "red"})
-			r.must(&Delete{Path: r.path("/home"), Recursive: true, Terms: &DeleteTerms{Trash: test.trash}})
+			r.must(&Delete{Path: r.path("/home"), Recursive: true, Conditions: &DeleteConditions{Trash: test.trash}})
 			r.purgeAndRestart()
 			r.must(&Restore{ID: id, To: r.path(test.to)})
 			r.wantAttributes("/home", test.home)
@@ -121,7 +121,7 @@ func TestTheParentsOfARestoredFileWeighTheSameAfterARestart(t *testing.T) {
 	r.nodes(2)
 	r.mkdir("/home")
 	r.write("/home/letter", 1)
-	r.must(&Delete{Path: r.path("/home/letter"), Terms: &DeleteTerms{Trash: true}})
+	r.must(&Delete{Path: r.path("/home/letter"), Conditions: &DeleteConditions{Trash: true}})
 	r.must(&Delete{Path: r.path("/home")})
 	for id := range trashOf(r.m.Freeze()) {
 		r.must(&Restore{ID: id, To: r.path("/home/letter")})

@@ -49,7 +49,7 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 			var command Command = &Copy{From: r.path(fmt.Sprint("/source/", rng.IntN(4))), To: name(), Replace: true}
 			switch rng.IntN(8) {
 			case 0, 1, 2:
-				command = &Delete{Path: name(), Terms: &DeleteTerms{Trash: true}}
+				command = &Delete{Path: name(), Conditions: &DeleteConditions{Trash: true}}
 			case 3:
 				command = &Rename{From: name(), To: name()}
 			}
@@ -112,7 +112,7 @@ func TestARestorePurgesNothing(t *testing.T) {
 		r.mkdir(dir)
 		r.must(&SetQuota{r.path(dir), dfs.Quota{Files: 1}})
 		r.as(alice, "", &Symlink{Path: r.path(dir + "/a"), To: "x"})
-		r.as(alice, "", &Delete{Path: r.path(dir + "/a"), Terms: &DeleteTerms{Trash: true}})
+		r.as(alice, "", &Delete{Path: r.path(dir + "/a"), Conditions: &DeleteConditions{Trash: true}})
 	}
 	for id, item := range trashOf(r.m.Freeze()) {
 		if strings.HasPrefix(item.Path.String(), "/elsewhere") {

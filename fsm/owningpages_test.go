@@ -74,7 +74,7 @@ func (r *rig) randomChange(rng *rand.Rand) Command {
 	case kind < 11:
 		return &Copy{From: r.path(a), To: r.path(b), Replace: true}
 	case kind == 11:
-		return &Rename{From: r.path(a), To: r.path(b), Terms: &dfs.Placing{Replace: true}}
+		return &Rename{From: r.path(a), To: r.path(b), Conditions: &dfs.Placing{Replace: true}}
 	case kind == 12:
 		return r.exchange("/d/f", "/d/g")
 	case kind == 13:
@@ -82,11 +82,11 @@ func (r *rig) randomChange(rng *rand.Rand) Command {
 	case kind == 14:
 		return &DeleteSnapshot{r.path([]string{"/d", "/s3"}[rng.IntN(2)]), "s"}
 	case kind == 15:
-		return &Delete{r.path(a), false, &DeleteTerms{Trash: rng.IntN(8) == 0}}
+		return &Delete{r.path(a), false, &DeleteConditions{Trash: rng.IntN(8) == 0}}
 	case kind == 16:
 		return r.link("/d/f", "/d/g")
 	case kind == 17:
-		return r.small(a, dfs.Terms{Inode: entry.Inode, Append: rng.IntN(2) == 0})
+		return r.small(a, dfs.Conditions{Inode: entry.Inode, Append: rng.IntN(2) == 0})
 	case kind == 18:
 		config := dfs.BucketConfig{Versioning: dfs.VersioningEnabled}
 		if rng.IntN(3) == 0 {
@@ -166,7 +166,7 @@ func TestLastRecordOfOwningPagesKeepsItsChunks(t *testing.T) {
 			r.must(r.exchange("/d/f", "/d/g"))
 		},
 		"promotion": func(r *rig) {
-			r.must(r.small("/s3/b/f", dfs.Terms{Inode: r.file("/s3/b/f").Inode}))
+			r.must(r.small("/s3/b/f", dfs.Conditions{Inode: r.file("/s3/b/f").Inode}))
 			r.must(&DeleteObject{ObjectRef: ObjectRef{r.path("/s3/b"), "f", r.currentVersion("/s3/b/f")}})
 		},
 	} {

@@ -21,12 +21,12 @@ func (r *rig) exists(text string) bool {
 
 func TestAnchors(t *testing.T) {
 	for name, write := range map[string]func(r *rig, path string, anchor uint8) Command{
-		"put": func(r *rig, path string, anchor uint8) Command { return r.small(path, dfs.Terms{Anchor: anchor}) },
+		"put": func(r *rig, path string, anchor uint8) Command { return r.small(path, dfs.Conditions{Anchor: anchor}) },
 		"commit": func(r *rig, path string, anchor uint8) Command {
-			return &Commit{Upload: r.late(path), Final: true, Terms: &dfs.Terms{Anchor: anchor}}
+			return &Commit{Upload: r.late(path), Final: true, Conditions: &dfs.Conditions{Anchor: anchor}}
 		},
 		"mkdir": func(r *rig, path string, anchor uint8) Command {
-			return &Mkdir{r.path(path), true, &MkdirTerms{Anchor: &anchor}}
+			return &Mkdir{r.path(path), true, &MkdirConditions{Anchor: &anchor}}
 		},
 	} {
 		for _, test := range []struct {
@@ -54,12 +54,12 @@ func TestDirectoryIsPrunedOnceItIsEmpty(t *testing.T) {
 	for level, r := range map[uint64]*rig{NamespaceLevel: richRig(t), ProtocolsLevel: protocolsRig(t)} {
 		r.write("/d/f", 1)
 		r.must(&SetAttributes{Path: r.path("/d"), Set: attributes(t, "etag", "0")})
-		_, err := r.apply(&Delete{r.path("/d"), false, &DeleteTerms{Prune: true}})
+		_, err := r.apply(&Delete{r.path("/d"), false, &DeleteConditions{Prune: true}})
 		later := level == ProtocolsLevel
 		if dir := r.stat("/d"); (err == nil) != later || dir.Implicit != later || (dir.Attributes == "") != later || !r.exists("/d/f") {
 			t.Errorf("level %d: %+v, %v", level, dir, err)
 		}
-		if r.must(&Delete{r.path("/d/f"), false, &DeleteTerms{Prune: true}}); r.exists("/d") == later {
+		if r.must(&Delete{r.path("/d/f"), false, &DeleteConditions{Prune: true}}); r.exists("/d") == later {
 			t.Errorf("level %d: the directory is there: %t", level, r.exists("/d"))
 		}
 	}
@@ -70,7 +70,7 @@ func TestLifecycleNeedsWrite(t *testing.T) {
 	r := protocolsRig(t)
 	adder := r.key("adder", "add:/bucket")
 	for attribute, want := range map[string]dfs.Code{"other": "", dfs.AttrLifecycle: dfs.Forbidden} {
-		command := &Mkdir{r.path("/bucket/" + attribute), false, &MkdirTerms{Attributes: attributes(t, attribute, "{}")}}
+		command := &Mkdir{r.path("/bucket/" + attribute), false, &MkdirConditions{Attributes: attributes(t, attribute, "{}")}}
 		r.as(adder, want, command)
 	}
 }

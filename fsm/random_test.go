@@ -177,12 +177,12 @@ func (d *driver) permissions() dfs.Attributes {
 	return attributes(d.t, dfs.AttrMode, d.word("700 711 2770 755"), d.word("uid gid owner-key"), d.word("1 2 k0"))
 }
 
-func (d *driver) terms(s *State, at dfs.Path) *dfs.Terms {
+func (d *driver) conditions(s *State, at dfs.Path) *dfs.Conditions {
 	e, _ := s.Stat(at)
 	if s.level >= dfs.Level012 && d.chance(4) {
-		return &dfs.Terms{Append: d.chance(2), Attributes: d.permissions()}
+		return &dfs.Conditions{Append: d.chance(2), Attributes: d.permissions()}
 	}
-	return &dfs.Terms{
+	return &dfs.Conditions{
 		If: dfs.Condition{Version: sometimes(d, 3, e.Version+d.rng.Uint64N(2)), Unlocked: d.chance(4)}, Inode: sometimes(d, 2, e.Inode), Append: d.chance(2),
 		Implicit: d.chance(2), Attributes: sometimes(d, 2, attributes(d.t, "etag", "x", "k", "v")), Consume: sometimes(d, 8, d.path(3)),
 	}
@@ -192,17 +192,17 @@ func (d *driver) terms(s *State, at dfs.Path) *dfs.Terms {
 func (d *driver) namespace(s *State) Command {
 	from, to, name := d.existing(s), d.path(4), fmt.Sprint("s", d.rng.IntN(2))
 	e, _ := s.Stat(from)
-	terms, how := d.terms(s, from), dfs.Placing{Replace: d.chance(2), ReplaceAll: d.chance(6)}
+	conditions, how := d.conditions(s, from), dfs.Placing{Replace: d.chance(2), ReplaceAll: d.chance(6)}
 	leases, trash := append(slices.Collect(s.Leases), new(lease.Lease)), ""
 	l := leases[d.rng.IntN(len(leases))]
 	s.TrashAfter("", func(item *Trashed) bool { trash = item.ID; return d.chance(2) })
 	upload, pinned := d.upload(s), append(slices.Clone(l.Pins), lease.Pin{})[0].Inode
 	u, _ := s.store.Open.Uploads.Get(upload)
 	all := []Command{
-		&Mkdir{to, true, &MkdirTerms{Attributes: terms.Attributes}}, &BeginUpload{to, 1, testChunkSize, true, d.targets(), terms},
-		&BeginUpload{from, 1, testChunkSize, true, nil, new(dfs.Terms)}, &Delete{from, true, &DeleteTerms{terms.If, d.chance(2), d.chance(2)}}, &Rename{from, to, &how},
-		&Adopt{upload, sometimes(d, 2, len(orZero(u).Sealed)), Target{from, terms.Inode}, e.Version, 0, e.Chunks},
-		&SetAttributes{Target{from, sometimes(d, 4, pinned)}, terms.If, terms.Attributes, []string{"k"}}, &Symlink{to, "a", d.chance(2), terms.Attributes},
+		&Mkdir{to, true, &MkdirConditions{Attributes: conditions.Attributes}}, &BeginUpload{to, 1, testChunkSize, true, d.targets(), conditions},
+		&BeginUpload{from, 1, testChunkSize, true, nil, new(dfs.Conditions)}, &Delete{from, true, &DeleteConditions{conditions.If, d.chance(2), d.chance(2)}}, &Rename{from, to, &how},
+		&Adopt{upload, sometimes(d, 2, len(orZero(u).Sealed)), Target{from, conditions.Inode}, e.Version, 0, e.Chunks},
+		&SetAttributes{Target{from, sometimes(d, 4, pinned)}, conditions.If, conditions.Attributes, []string{"k"}}, &Symlink{to, "a", d.chance(2), conditions.Attributes},
 		&Copy{from, to, how, true, 0, d.rng.IntN(9)}, &Copy{from, to, how, true, l.Token, 9}, &TakeSnapshot{from, name}, &DeleteSnapshot{from, name},
 		&Restore{trash, to}, &EmptyTrash{[]string{trash}}, &SetQuota{from, dfs.Quota{Bytes: d.rng.Int64N(9000), Files: d.rng.Int64N(9)}},
 		&TakeLease{lease.Lock{Path: sometimes(d, 2, to), Deep: d.chance(2)}, 9}, &RenewLease{l.Token}, &EndLease{l.Token}, &ExpireLease{Token: l.Token, Renewals: l.Renewals},
@@ -384,10 +384,10 @@ func (d *driver) commit(s *State) Command {
 		return c
 	}
 	if !u.Late.IsZero() {
-		c.Terms = d.terms(s, u.Late)
+		c.Conditions = d.conditions(s, u.Late)
 	}
 	if u.Object != "" && !d.chance(8) {
-		c.Terms = termsOf(u, nil)
+		c.Conditions = conditionsOf(u, nil)
 	}
 	if d.chance(2) {
 		c.Position = len(u.Sealed)
@@ -414,7 +414,7 @@ func (d *driver) put(s *State) Command {
 	c := &PutFile{Path: d.path(4), Replication: 1 + d.rng.IntN(3), ChunkSize: testChunkSize, Overwrite: d.chance(2)}
 	if s.level >= NamespaceLevel && d.chance(2) {
 		c.Path = d.existing(s)
-		c.Terms = d.terms(s, c.Path)
+		c.Conditions = d.conditions(s, c.Path)
 	}
 	if d.chance(4) {
 		return c

@@ -180,9 +180,9 @@ func TestRefusalsInABucketWithObjectLock(t *testing.T) {
 		return c
 	}
 	forever := r.putWith("/s3/b", "k")
-	forever.Terms.Object.Lock.Retention = dfs.Retention{Mode: dfs.Compliance, Until: r.now.AddDate(0, 0, dfs.MaxRetentionDays+1).UnixMilli()}
+	forever.Conditions.Object.Lock.Retention = dfs.Retention{Mode: dfs.Compliance, Until: r.now.AddDate(0, 0, dfs.MaxRetentionDays+1).UnixMilli()}
 	appending := r.putWith("/s3/b", "open/f")
-	appending.Terms.Append = true
+	appending.Conditions.Append = true
 	r.refusedAs(access.Caller{},
 		rejection{dfs.Invalid, "years at most", forever},
 		rejection{dfs.Invalid, "a write by key takes no", appending},
@@ -194,7 +194,7 @@ func TestRefusalsInABucketWithObjectLock(t *testing.T) {
 	)
 
 	governed := r.putWith("/s3/b", "governed")
-	governed.Terms.Object.Lock.Retention = dfs.Retention{Mode: dfs.Governance, Until: r.now.Add(time.Hour).UnixMilli()}
+	governed.Conditions.Object.Lock.Retention = dfs.Retention{Mode: dfs.Governance, Until: r.now.Add(time.Hour).UnixMilli()}
 	r.must(governed)
 	ref := r.keyRef("governed")
 	ref.Version = r.objects("/s3/b", ObjectQuery{Prefix: "governed", Versions: true}, 9)[0].VersionID

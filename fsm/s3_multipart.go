@@ -39,15 +39,15 @@ func (v View) ownsMultipart(dir dfs.Path) bool {
 // demandMultipart authorizes a Mkdir for the key that it names, if any: the later steps of an upload do
 // not repeat the headers that a policy may ask for. If it only begins an upload, it needs no more.
 func (v View) demandMultipart(c *Mkdir) (begins bool, _ error) {
-	terms := orZero(c.Terms)
-	key, _ := terms.Attributes.Get(dfs.AttrUploadKey)
+	conditions := orZero(c.Conditions)
+	key, _ := conditions.Attributes.Get(dfs.AttrUploadKey)
 	if v.state.level < ObjectsLevel || !isUploadDir(c.Path) || dfs.CheckKey(key) != nil {
 		return false, nil
 	}
 	bucket := c.Path.Parent().Parent()
 	_, missing := v.state.tree.Lookup(c.Path)
-	begins = missing != nil && orZero(terms.Anchor) == 2 && !terms.Attributes.HasSettings()
-	return begins, cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(terms.Attributes, bucket, key), v.demandImpliedByUpload(terms.Attributes, bucket, key))
+	begins = missing != nil && orZero(conditions.Anchor) == 2 && !conditions.Attributes.HasSettings()
+	return begins, cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(conditions.Attributes, bucket, key), v.demandImpliedByUpload(conditions.Attributes, bucket, key))
 }
 
 // demandUploadAction refuses what a policy denies about the multipart upload that has a directory.

@@ -21,19 +21,19 @@ func (d *driver) object(s *State) Command {
 	})
 	retention := dfs.Retention{Mode: []string{dfs.Governance, dfs.Compliance}[d.rng.IntN(2)], Until: d.now.Add(time.Duration(d.rng.IntN(3000)) * time.Second).UnixMilli()}
 	release := Release{Bypass: d.chance(3), Timely: !d.chance(4)}
-	terms := &dfs.Terms{Attributes: attributes(d.t, "etag", "x"), Object: &dfs.ObjectTerms{Key: ref.Key, Lock: sometimes(d, 2, dfs.ObjectLock{Retention: retention, Hold: d.chance(4)})}}
+	conditions := &dfs.Conditions{Attributes: attributes(d.t, "etag", "x"), Object: &dfs.ObjectConditions{Key: ref.Key, Lock: sometimes(d, 2, dfs.ObjectLock{Retention: retention, Hold: d.chance(4)})}}
 	if s.level >= dfs.Level012 && ref.Version != 0 && d.chance(4) {
-		terms.Object.Source = ref.Version
-		return &PutFile{Path: bucket, Replication: 1, ChunkSize: testChunkSize, Overwrite: true, Terms: terms}
+		conditions.Object.Source = ref.Version
+		return &PutFile{Path: bucket, Replication: 1, ChunkSize: testChunkSize, Overwrite: true, Conditions: conditions}
 	}
 	if put, ok := d.put(s).(*PutFile); ok && d.chance(3) {
-		put.Path, put.Terms, put.Overwrite = bucket, terms, true
+		put.Path, put.Conditions, put.Overwrite = bucket, conditions, true
 		return put
 	}
 	all := []Command{
 		&SetBucket{bucket, dfs.BucketConfig{Versioning: []string{dfs.VersioningEnabled, dfs.VersioningSuspended}[d.rng.IntN(2)]}},
 		&SetBucket{bucket, dfs.BucketConfig{ObjectLock: true, Default: sometimes(d, 2, dfs.DefaultRetention{Mode: retention.Mode, Days: 1})}},
-		&BeginUpload{bucket, 1, testChunkSize, true, d.targets(), terms},
+		&BeginUpload{bucket, 1, testChunkSize, true, d.targets(), conditions},
 		&DeleteObject{ObjectRef: ref, Release: release, Trash: d.chance(2), Expired: d.chance(5)}, &DeleteObject{ObjectRef: ref, Release: release},
 		&UpdateObject{ObjectRef: ref, Retention: new(sometimes(d, 2, retention)), Release: release},
 		&UpdateObject{ObjectRef: ref, Hold: new(d.chance(3))}, &UpdateObject{ObjectRef: ref, Set: attributes(d.t, []string{"etag", dfs.AttrTags}[d.rng.IntN(2)], "y")},
@@ -165,10 +165,10 @@ func TestEveryWayToALockedVersion(t *testing.T) {
 		&UpdateObject{ObjectRef: ref, Retention: new(dfs.Retention), Release: Release{true, true}},
 		&SetReplication{r.path("/top/b/d/f"), 1},
 		&SetAttributes{Path: r.path("/top/b/d/f"), Set: attributes(t, "etag", "forged")},
-		&Delete{Path: b, Recursive: true}, &Delete{r.path("/top"), true, &DeleteTerms{Trash: true}},
+		&Delete{Path: b, Recursive: true}, &Delete{r.path("/top"), true, &DeleteConditions{Trash: true}},
 		&Rename{From: r.path("/top"), To: r.path("/elsewhere")}, &RenameWithTrash{r.path("/other"), r.path("/top"), all},
 		&Copy{From: r.path("/other/f"), To: b, Placing: all},
-		&PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: testChunkSize, Terms: &dfs.Terms{Consume: r.path("/top")}},
+		&PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: testChunkSize, Conditions: &dfs.Conditions{Consume: r.path("/top")}},
 	} {
 		r.refused(dfs.Retained, c)
 	}

@@ -91,11 +91,11 @@ func (c *SetBucket) apply(tx *transaction) (Result, error) {
 }
 
 // objectDestination is destination for a write by key.
-func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
-	if terms.Inode != 0 || terms.Append || terms.Anchor != 0 || !terms.If.IsZero() {
+func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, conditions *dfs.Conditions) (d destination, err error) {
+	if conditions.Inode != 0 || conditions.Append || conditions.Anchor != 0 || !conditions.If.IsZero() {
 		return d, dfs.Errorf(dfs.Invalid, "a write by key takes no inode, append, anchor or if; its conditions are in match")
 	}
-	d.Terms = *terms
+	d.Conditions = *conditions
 	d.Implicit = true
 	ref := ObjectRef{Bucket: bucket, Key: d.Object.Key}
 	if d.slot, err = tx.tree.Locate(bucket, ref.Key); err != nil {

@@ -21,8 +21,8 @@ func objectRig(t testing.TB) *rig {
 
 // putKey makes an empty object.
 func (r *rig) putKey(bucket, key, etag string) *PutFile {
-	terms := &dfs.Terms{Attributes: attributes(r.t, "etag", etag), Object: &dfs.ObjectTerms{Key: key}}
-	return &PutFile{Path: r.path(bucket), Replication: 2, ChunkSize: testChunkSize, Overwrite: true, Terms: terms}
+	conditions := &dfs.Conditions{Attributes: attributes(r.t, "etag", etag), Object: &dfs.ObjectConditions{Key: key}}
+	return &PutFile{Path: r.path(bucket), Replication: 2, ChunkSize: testChunkSize, Overwrite: true, Conditions: conditions}
 }
 
 // objects goes through a listing in pages of a size.
@@ -154,8 +154,8 @@ func TestObjectsAgainstASortedMap(t *testing.T) {
 				r.must(&DeleteObject{ObjectRef: ObjectRef{bucket, key, id}, Trash: d.chance(2)})
 				m.remove(key, id)
 			case choice < 95 && missing == nil && !current.Marker && !current.Directory: // by path, in place or anew
-				terms := &dfs.Terms{Attributes: attributes(t, "etag", etag), Append: d.chance(2)}
-				m.add(key, etag, r.must(&PutFile{Path: r.path(current.Path), Replication: 2, ChunkSize: testChunkSize, Overwrite: true, Terms: terms}).Version)
+				conditions := &dfs.Conditions{Attributes: attributes(t, "etag", etag), Append: d.chance(2)}
+				m.add(key, etag, r.must(&PutFile{Path: r.path(current.Path), Replication: 2, ChunkSize: testChunkSize, Overwrite: true, Conditions: conditions}).Version)
 			case choice < 96:
 				r.m = restored(t, r.m)
 			}
@@ -204,7 +204,7 @@ func TestAFileMakesWayForADirectoryAndComesBack(t *testing.T) {
 	r.must(r.putKey("/b", "a", "1"))
 	r.must(r.putKey("/b", "a/../x", "2"))
 	r.wantTree("/b", "/b/a", "/b/a/~s3~..%2Fx", "/b/~s3~a")
-	r.must(&Delete{r.path("/b/a/~s3~..%2Fx"), false, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/b/a/~s3~..%2Fx"), false, &DeleteConditions{Trash: true}})
 	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { r.must(&Restore{item.ID, item.Path}); return false })
 	r.must(&DeleteObject{Bucket: r.path("/b"), Key: "a/../x"})
 	r.wantTree("/b", "/b/a")
@@ -224,13 +224,13 @@ func TestVersionsCountAndGoWithTheirBucket(t *testing.T) {
 	chunks := r.write("/b/team/f", 1)
 	r.must(r.beginOver("/b/team/f", 1).commit())
 	r.refused(dfs.OverQuota, r.putKey("/b", "team/f", "third"))
-	r.must(&Delete{r.path("/b/team/f"), false, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/b/team/f"), false, &DeleteConditions{Trash: true}})
 	if all := r.versions("/b"); len(all) != 3 || !all[0].Marker || r.m.Freeze().Held().Files != 2 {
 		t.Fatalf("%+v; held %+v", all, r.m.Freeze().Held())
 	}
 	r.must(&Delete{Path: r.path("/b/team")})
 	r.refused(dfs.NotEmpty, &Delete{Path: r.path("/b")})
-	r.must(&Delete{r.path("/b"), true, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/b"), true, &DeleteConditions{Trash: true}})
 	r.m = restored(t, r.m)
 	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { r.must(&Restore{item.ID, r.path("/again")}); return false })
 	if all := r.versions("/again"); len(all) != 3 {
@@ -310,11 +310,11 @@ func TestBucketsOfLevel5KeepTheirKeysAndETags(t *testing.T) {
 	r.must(&RaiseLevel{Level: ProtocolsLevel, Needs: "0.5.0"})
 	m := &modelBucket{keys: make(map[string][]modelVersion)}
 	for _, key := range []string{"a/b", "a.b", "~s3~a", "~s3~dir/x", "100%", "folder/"} {
-		terms := &dfs.Terms{Implicit: true, Attributes: attributes(t, "etag", key)}
+		conditions := &dfs.Conditions{Implicit: true, Attributes: attributes(t, "etag", key)}
 		if m.add(key, key, 0); strings.HasSuffix(key, "/") {
-			r.must(&Mkdir{r.path("/b/" + key), true, &MkdirTerms{Attributes: terms.Attributes}})
+			r.must(&Mkdir{r.path("/b/" + key), true, &MkdirConditions{Attributes: conditions.Attributes}})
 		} else {
-			r.must(&PutFile{Path: r.path("/b/" + key), Replication: 1, ChunkSize: testChunkSize, Terms: terms})
+			r.must(&PutFile{Path: r.path("/b/" + key), Replication: 1, ChunkSize: testChunkSize, Conditions: conditions})
 		}
 	}
 	r.refused(dfs.Conflict, r.putKey("/b", "a", "early"))
@@ -341,12 +341,12 @@ func TestGrantsJudgeKeysAndMultipartUploads(t *testing.T) {
 	r.must(&UseSecret{Fingerprint: "f1", Certificate: "c1"})
 	k := r.key("k", "write:/b/team")
 	upload := func(id, key string) *Mkdir {
-		return &Mkdir{r.path("/b/.multipart/" + id), true, &MkdirTerms{Attributes: attributes(t, dfs.AttrUploadKey, key), Anchor: new(uint8(2))}}
+		return &Mkdir{r.path("/b/.multipart/" + id), true, &MkdirConditions{Attributes: attributes(t, dfs.AttrUploadKey, key), Anchor: new(uint8(2))}}
 	}
 	pool := r.reserve(3) // of 2, 3 and 4 bytes
 	part := func(name string, i int) *PutFile {
 		put := pool.put("/b/.multipart/"+name, pool.chunks[i])
-		put.Terms = &dfs.Terms{Anchor: 1}
+		put.Conditions = &dfs.Conditions{Anchor: 1}
 		return put
 	}
 	r.as(k, "", r.putKey("/b", "team/../other", "x"))
@@ -359,9 +359,9 @@ func TestGrantsJudgeKeysAndMultipartUploads(t *testing.T) {
 	r.as(k, "", part("1/00001", 0))
 	r.as(k, dfs.OverQuota, part("1/00002", 1))
 	complete := r.putKey("/b", "team/x", "x")
-	complete.Terms.Consume = r.path("/b/.multipart/2")
+	complete.Conditions.Consume = r.path("/b/.multipart/2")
 	r.as(k, dfs.NotFound, complete)
-	complete.Terms.Consume = r.path("/b/.multipart/1")
+	complete.Conditions.Consume = r.path("/b/.multipart/1")
 	r.as(k, "", complete)
 	r.wantTree("/b", "/b/.multipart", "/b/.multipart/2", "/b/team", "/b/team/x", "/b/team/~s3~..%2Fother")
 }

@@ -49,7 +49,7 @@ func (v View) demandRelease(action string, ref *ObjectRef, n *tree.Inode) error 
 
 // committing returns the view for the step of a write that sets the lock, or leaves the object without
 // one. Other steps do not know it. The terms may be nil.
-func (v View) committing(t *dfs.Terms) View {
+func (v View) committing(t *dfs.Conditions) View {
 	if t != nil && t.Object != nil {
 		v.Rights = v.WithLock(&t.Object.Lock)
 	}
@@ -57,7 +57,7 @@ func (v View) committing(t *dfs.Terms) View {
 }
 
 // demandObjectWrite is demandWrite by key; path is the bucket.
-func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Terms) (err error) {
+func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions) (err error) {
 	if t.Object.Lock != (dfs.ObjectLock{}) {
 		v = v.committing(t)
 	}

@@ -42,7 +42,7 @@ func (tx *transaction) makePlaceholder(c *PutFile) error {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return err
 	}
-	d, err := tx.destination(c.Path, false, c.Terms)
+	d, err := tx.destination(c.Path, false, c.Conditions)
 	if err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func TestApplyPolicy(t *testing.T) {
 		"a locked version is not lowered": {func(r *rig) {
 			r.must(&SetBucket{Path: r.path("/d"), Versioning: dfs.VersioningEnabled, ObjectLock: true})
 			put := r.putKey("/d", "k", "e")
-			put.Replication, put.Terms.Object.Lock.Hold = 2, true
+			put.Replication, put.Conditions.Object.Lock.Hold = 2, true
 			r.must(put)
 			r.must(&Delete{Path: r.path("/d/k")})
 		}, "1", MatchDirectory, []int{2}},

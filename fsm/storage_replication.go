@@ -20,8 +20,8 @@ func (c *putFileOwn) apply(tx *transaction) (Result, error) { return c.put(tx, t
 // out, since the policy may change on the way into the log. An overwrite that repeats the replication
 // of the old file, as WebDAV does, chooses nothing new.
 func (s *State) WithNamedReplication(command Command) Command {
-	differs := func(path dfs.Path, terms *dfs.Terms, replication int) bool {
-		if object := orZero(terms).Object; object != nil {
+	differs := func(path dfs.Path, conditions *dfs.Conditions, replication int) bool {
+		if object := orZero(conditions).Object; object != nil {
 			path = dfs.KeyPath(path, object.Key)
 		}
 		if s.level < ReconcileLevel || path.IsZero() {
@@ -33,11 +33,11 @@ func (s *State) WithNamedReplication(command Command) Command {
 	}
 	switch c := command.(type) {
 	case *BeginUpload:
-		if differs(c.Path, c.Terms, c.Replication) {
+		if differs(c.Path, c.Conditions, c.Replication) {
 			return &beginUploadOwn{*c}
 		}
 	case *PutFile:
-		if differs(c.Path, c.Terms, c.Replication) {
+		if differs(c.Path, c.Conditions, c.Replication) {
 			return &putFileOwn{*c}
 		}
 	}

@@ -155,7 +155,7 @@ func TestPoliciesAreCheckedAndInherited(t *testing.T) {
 	r := newStripeRig(t)
 	r.must(&Mkdir{Path: r.path("/a/b/c"), Parents: true})
 	r.refused(dfs.Invalid, r.set("/a", dfs.AttrStorage, "redundancy=9+9"))
-	r.refused(dfs.Invalid, &Mkdir{r.path("/x"), false, &MkdirTerms{Attributes: r.attributes(dfs.AttrStorage, "fast")}})
+	r.refused(dfs.Invalid, &Mkdir{r.path("/x"), false, &MkdirConditions{Attributes: r.attributes(dfs.AttrStorage, "fast")}})
 	r.must(r.set("/", dfs.AttrStorage, "encode-after=1h redundancy=2"))
 	r.must(r.set("/a/b", dfs.AttrStorage, "redundancy=4+2"))
 	s := r.m.Freeze()

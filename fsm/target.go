@@ -29,7 +29,7 @@ func checkVersion(c *dfs.Condition, n *tree.Inode, path dfs.Path) error {
 	return nil
 }
 
-// checkAnchor judges dfs.Terms.Anchor for a path that lacks so many parents.
+// checkAnchor judges dfs.Conditions.Anchor for a path that lacks so many parents.
 func checkAnchor(path dfs.Path, anchor uint8, missing int) error {
 	if anchor == 0 || missing < int(anchor) {
 		return nil

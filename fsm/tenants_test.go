@@ -89,10 +89,10 @@ func (d *driver) tenantCommand(s *State) Command {
 	ref := ObjectRef{bucket, d.objectKey(), sometimes(d, 4, dfs.NullVersion)}
 	set, how := d.tenantAttributes(), dfs.Placing{Replace: d.chance(2), ReplaceAll: d.chance(6)}
 	uploadDir := path(d.t, bucket.String()+"/.multipart/u")
-	byPath := &dfs.Terms{Attributes: set, Append: d.chance(4), Consume: sometimes(d, 9, uploadDir)}
-	byKey := &dfs.Terms{Attributes: set, Consume: byPath.Consume, Object: &dfs.ObjectTerms{Key: ref.Key, Lock: dfs.ObjectLock{Hold: d.chance(9)}}}
-	put := func(at dfs.Path, terms *dfs.Terms) Command {
-		return &PutFile{Path: at, Replication: 1, ChunkSize: testChunkSize, Overwrite: !d.chance(4), Terms: terms}
+	byPath := &dfs.Conditions{Attributes: set, Append: d.chance(4), Consume: sometimes(d, 9, uploadDir)}
+	byKey := &dfs.Conditions{Attributes: set, Consume: byPath.Consume, Object: &dfs.ObjectConditions{Key: ref.Key, Lock: dfs.ObjectLock{Hold: d.chance(9)}}}
+	put := func(at dfs.Path, conditions *dfs.Conditions) Command {
+		return &PutFile{Path: at, Replication: 1, ChunkSize: testChunkSize, Overwrite: !d.chance(4), Conditions: conditions}
 	}
 	refOf := func(p dfs.Path) dfs.Ref {
 		dir, _ := s.Stat(p.Parent()) // a stale Ref is welcome
@@ -110,9 +110,9 @@ func (d *driver) tenantCommand(s *State) Command {
 		step.From, step.Job = held.Source, held.Token
 	}
 	return oneOf(d, put(to, nil), put(to, byPath), put(bucket, byKey), put(bucket, byKey), d.commit(s),
-		Command(&Mkdir{to, true, sometimes(d, 2, &MkdirTerms{Attributes: set})}),
-		Command(&Mkdir{uploadDir, true, &MkdirTerms{Attributes: attributes(d.t, dfs.AttrUploadKey, ref.Key), Anchor: new(uint8(1 + d.rng.IntN(2)))}}),
-		Command(&Delete{from, d.chance(4), sometimes(d, 2, &DeleteTerms{Trash: !d.chance(4), Prune: d.chance(2)})}),
+		Command(&Mkdir{to, true, sometimes(d, 2, &MkdirConditions{Attributes: set})}),
+		Command(&Mkdir{uploadDir, true, &MkdirConditions{Attributes: attributes(d.t, dfs.AttrUploadKey, ref.Key), Anchor: new(uint8(1 + d.rng.IntN(2)))}}),
+		Command(&Delete{from, d.chance(4), sometimes(d, 2, &DeleteConditions{Trash: !d.chance(4), Prune: d.chance(2)})}),
 		oneOf[Command](d, &BeginUpload{to, 1, testChunkSize, true, nil, sometimes(d, 2, byPath)}, &BeginUpload{bucket, 1, testChunkSize, true, nil, byKey}),
 		oneOf[Command](d, &AddChunks{Upload: d.upload(s)}, &AbortUpload{d.upload(s)}, &Adopt{d.upload(s), 0, Target{Path: from}, source.Version, 0, source.Chunks}),
 		oneOf[Command](d, &Rename{from, to, sometimes(d, 2, &how)}, &RenameWithTrash{from, to, how}),

@@ -54,7 +54,7 @@ func (v View) Upload(id dfs.UploadID) (Upload, error) {
 // Base judges the beginning of an upload without making one, and returns the version that it
 // would replace, 0 for none.
 func (v View) Base(c *BeginUpload) (uint64, error) {
-	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Terms != nil {
+	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Conditions != nil {
 		return 0, err // terms are for Apply to judge
 	}
 	return v.state.Base(c.Path, c.Overwrite)

@@ -48,7 +48,7 @@ func (x *Coder) BucketConfig(v *dfs.BucketConfig) {
 	}
 }
 
-func (x *Coder) objectTerms(v *dfs.ObjectTerms) {
+func (x *Coder) objectConditions(v *dfs.ObjectConditions) {
 	x.Key(&v.Key)
 	x.ObjectMatch(&v.Match)
 	x.ObjectLock(&v.Lock)

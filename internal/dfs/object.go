@@ -184,8 +184,8 @@ func (m ObjectMatch) Holds(attributes Attributes, version uint64, size int64, co
 		(m.MTime == nil || *m.MTime == attributes.MTime(committed).Unix()) && (m.Version == 0 || m.Version == version)
 }
 
-// ObjectTerms make a write one by key. Its path is then that of the bucket.
-type ObjectTerms struct {
+// ObjectConditions make a write one by key. Its path is then that of the bucket.
+type ObjectConditions struct {
 	Key   string      `json:"key" dfs:"required"`
 	Match ObjectMatch `json:"match,omitzero"` // of the current version, which must exist then
 	Lock  ObjectLock  `json:"lock,omitzero"`  // without a retention, the bucket's default applies
@@ -195,7 +195,7 @@ type ObjectTerms struct {
 }
 
 // Check validates the fields.
-func (t *ObjectTerms) Check() error {
+func (t *ObjectConditions) Check() error {
 	if len(t.Match.ETag) > MaxETagLength || !utf8.ValidString(t.Match.ETag) {
 		return Errorf(Invalid, "an ETag is at most %d bytes of UTF-8", MaxETagLength)
 	}
@@ -254,7 +254,7 @@ const AliasPrefix = "~s3~"
 const HeaderMTime = "x-dfs-mtime"
 
 // Target returns the path of a file that is written to path on these terms, which may be nil.
-func (t *Terms) Target(path Path) Path {
+func (t *Conditions) Target(path Path) Path {
 	if t != nil && t.Object != nil {
 		return KeyPath(path, t.Object.Key)
 	}

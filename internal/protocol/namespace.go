@@ -13,7 +13,7 @@ type MkdirRequest struct {
 	Parents    bool           `json:"parents" dfs:"nullable"`
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitzero"`
-	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Terms; the parents that are made below it are implicit
+	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Conditions; the parents that are made below it are implicit
 }
 
 // PathReply names the path that a mutation made or changed.
@@ -46,15 +46,15 @@ type ReplicationRequest struct {
 // Replication or ChunkSize takes the default. Single says that one chunk is all
 // there will be: then the response may be a chunk in stock for PUT /files.
 type CreateRequest struct {
-	Path        string       `json:"path" dfs:"required"`
-	NumChunks   int64        `json:"num_chunks" dfs:"nullable"`
-	Single      bool         `json:"single,omitempty" dfs:"nullable"`
-	Replication *int         `json:"replication,omitempty" dfs:"nullable"`
-	ChunkSize   *int64       `json:"chunk_size,omitempty" dfs:"nullable"`
-	Overwrite   bool         `json:"overwrite,omitempty" dfs:"nullable"`
-	Exclude     []dfs.NodeID `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
-	Terms       *dfs.Terms   `json:"terms,omitempty"`
-	Editing     bool         `json:"editing,omitempty"` // it is for a file that exists, so no policy changes the default replication
+	Path        string          `json:"path" dfs:"required"`
+	NumChunks   int64           `json:"num_chunks" dfs:"nullable"`
+	Single      bool            `json:"single,omitempty" dfs:"nullable"`
+	Replication *int            `json:"replication,omitempty" dfs:"nullable"`
+	ChunkSize   *int64          `json:"chunk_size,omitempty" dfs:"nullable"`
+	Overwrite   bool            `json:"overwrite,omitempty" dfs:"nullable"`
+	Exclude     []dfs.NodeID    `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
+	Conditions  *dfs.Conditions `json:"terms,omitempty"`
+	Editing     bool            `json:"editing,omitempty"` // it is for a file that exists, so no policy changes the default replication
 }
 
 // Target is a DataNode that a chunk should be written to or can be read from.
@@ -101,7 +101,7 @@ type PutRequest struct {
 	Base        uint64          `json:"base,omitempty" dfs:"nullable"`
 	Chunk       *CommittedChunk `json:"chunk,omitempty" dfs:"nullable"`
 	Claim       string          `json:"claim,omitempty"`
-	Terms       *dfs.Terms      `json:"terms,omitempty"`
+	Conditions  *dfs.Conditions `json:"terms,omitempty"`
 }
 
 // PutReply answers PUT /files.
@@ -130,9 +130,9 @@ type CommittedChunk struct {
 // file in their order. Allocated chunks that it leaves out are given up. Chunks may be
 // missing only when none was allocated.
 type CommitRequest struct {
-	Chunks []CommittedChunk `json:"chunks" dfs:"nullable,max=131072"`
-	Terms  *dfs.Terms       `json:"terms,omitempty"`
-	Adopt  []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
+	Chunks     []CommittedChunk `json:"chunks" dfs:"nullable,max=131072"`
+	Conditions *dfs.Conditions  `json:"terms,omitempty"`
+	Adopt      []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
 }
 
 // CommitReply answers a commit.

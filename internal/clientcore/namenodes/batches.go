@@ -90,7 +90,7 @@ func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page
 // Put makes a small file in one call. Patience is that of a leader.Request.
 func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, timeout time.Duration) (protocol.PutReply, error) {
 	id, puts := dfs.RequestIDIn(ctx), c.puts
-	if request.Terms != nil && request.Terms.Object != nil {
+	if request.Conditions != nil && request.Conditions.Object != nil {
 		puts = c.objectPuts
 	}
 	return ask(ctx, c, puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Request {

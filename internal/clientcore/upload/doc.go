@@ -28,7 +28,7 @@
 //   - A chunk that the commit does not name is garbage. So are all chunks of an upload that was aborted,
 //     or that has expired because its client has died.
 //   - An upload locks nothing. Of two uploads to one path, the first commit wins, and the other fails.
-//     The exception is an upload with dfs.Terms: its conditions are validated at the commit, and without
+//     The exception is an upload with dfs.Conditions: its conditions are validated at the commit, and without
 //     any the last writer wins, as S3 requires.
 //   - The upload is part of the replicated state, so it goes on at the next leader. Only a commit
 //     without a response leaves the client in doubt, and that is reported as dfs.UnknownOutcome.

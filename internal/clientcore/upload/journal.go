@@ -61,7 +61,7 @@ func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 		return nil
 	}
 	j := &journal{file: file, log: up.Log, known: make(map[int]journalLine)}
-	requested := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.terms() != nil)
+	requested := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.conditions() != nil)
 	lines := json.NewDecoder(io.LimitReader(file, maxJournal))
 	if lines.Decode(&j.head) == nil && j.head.Asked == requested {
 		for line := (journalLine{}); lines.Decode(&line) == nil && line.Chunk != nil; line = (journalLine{}) {

@@ -33,8 +33,8 @@ type Options struct {
 	Consume    string
 	Anchor     uint8
 	Describer  Describer
-	Append     bool             // the commit chooses the offset
-	Object     *dfs.ObjectTerms // the path is then that of the bucket
+	Append     bool                  // the commit chooses the offset
+	Object     *dfs.ObjectConditions // the path is then that of the bucket
 
 	Editing bool   // the chunks are for a file that exists, and no policy is to change their replication
 	Write   *Write // nil for a file of its own
@@ -74,19 +74,19 @@ func (o *Options) Prepare(clusterChunkSize int64) error {
 func (o *Options) edits() bool { return o.Append || o.Inode != 0 || o.Object != nil }
 
 // replacesPlainly tells whether the upload must fail if its path changes meanwhile, although it overwrites.
-func (o *Options) replacesPlainly() bool { return o.Overwrite && o.terms() == nil }
+func (o *Options) replacesPlainly() bool { return o.Overwrite && o.conditions() == nil }
 
-// terms returns nil for an upload that is not late.
-func (o *Options) terms() *dfs.Terms {
+// conditions returns nil for an upload that is not late.
+func (o *Options) conditions() *dfs.Conditions {
 	if !o.Late && !o.edits() && !o.Implicit && o.Anchor == 0 && o.Describer == nil && o.Consume == "" && o.Attributes == "" && o.If.IsZero() {
 		return nil
 	}
-	terms := &dfs.Terms{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes, Object: o.Object}
-	terms.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Store has returned
+	conditions := &dfs.Conditions{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes, Object: o.Object}
+	conditions.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Store has returned
 	if o.Consume != "" {
-		terms.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has seen it
+		conditions.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has seen it
 	}
-	return terms
+	return conditions
 }
 
 // fitChunkSize makes sure that a file of a known size has no more chunks than a

@@ -42,7 +42,7 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 	}
 	var reply protocol.CommitReply
 	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Request{
-		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply,
+		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Conditions: u.conditions}, Out: &reply,
 		UnavailableTimeout: rescueAfter, Revise: u.reviser(chunks),
 	})
 	return reply, err

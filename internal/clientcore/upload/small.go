@@ -123,7 +123,7 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 
 // beginSmall gets a chunk of a pool, or an upload where the storage policy needs one.
 func (u *Upload) beginSmall(ctx context.Context, options Options, stock *stock) error {
-	u.reduction = u.by.policies.at(u.terms.Target(u.path))
+	u.reduction = u.by.policies.at(u.conditions.Target(u.path))
 	if !u.needsUpload() {
 		if u.fromStock(stock) {
 			return nil
@@ -210,7 +210,7 @@ func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, c
 	if err := u.check(); err != nil {
 		return smallCommit{unsent: err}
 	}
-	request.Terms = u.terms
+	request.Conditions = u.conditions
 	c := smallCommit{began: time.Now()}
 	if chunk != nil {
 		request.Chunk, c.chunks = chunk, []protocol.CommittedChunk{*chunk}

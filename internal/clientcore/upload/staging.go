@@ -192,7 +192,7 @@ func (s *Staging) Read(offset int64) ([]byte, error) {
 // Commit ends the staging on the terms of the options. The file consists of the chunks that
 // compose returns, and those that it adopts. If keeps accepts its error, the staging stays open until Abort.
 func (s *Staging) Commit(ctx context.Context, options Options, keeps func(error) bool, compose func(context.Context, *Upload) ([]protocol.CommittedChunk, error)) (Result, error) {
-	s.u.terms, s.u.write, s.u.keeps = options.terms(), options.Write, keeps
+	s.u.conditions, s.u.write, s.u.keeps = options.conditions(), options.Write, keeps
 	result, err := s.u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return compose(ctx, s.u) })
 	if keeps(err) {
 		s.fail(err)

@@ -113,7 +113,7 @@ type Upload struct {
 	buffer      int64            // bytes that are read at once, at first
 	buffers     int              // of that size
 	lender      datanodes.Lender // of all but the first; may be nil
-	terms       *dfs.Terms
+	conditions  *dfs.Conditions
 	adopted     []protocol.Adoption
 	write       *Write           // may be nil
 	journal     *journal         // may be nil
@@ -130,7 +130,7 @@ type Upload struct {
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
-	u := &Upload{by: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(), terms: options.terms(), write: options.Write, lender: options.Borrow}
+	u := &Upload{by: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(), conditions: options.conditions(), write: options.Write, lender: options.Borrow}
 	if u.buffers = up.Parallelism + 1; options.Buffers > 0 { // one is being filled
 		u.buffers = min(u.buffers, options.Buffers)
 	}
@@ -143,8 +143,8 @@ func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
 			return err
 		}
 		attributes, err := describer.Describe()
-		u.terms = new(*u.terms) // a batch may still read the earlier ones
-		u.terms.Attributes = attributes
+		u.conditions = new(*u.conditions) // a batch may still read the earlier ones
+		u.conditions.Attributes = attributes
 		return err
 	}
 	return u
@@ -172,7 +172,7 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		Single:      single,
 		Replication: options.Replication,
 		Overwrite:   options.Overwrite,
-		Terms:       u.terms,
+		Conditions:  u.conditions,
 		Editing:     options.Editing,
 	}
 	switch {
@@ -206,7 +206,7 @@ func (u *Upload) take(allocation *protocol.Allocation, options Options, single b
 	if u.reduction = (protocol.Reduction{}); allocation.Reduction != nil {
 		u.reduction = *allocation.Reduction
 	}
-	u.by.policies.learn(u.terms.Target(u.path), allocation.Reduction)
+	u.by.policies.learn(u.conditions.Target(u.path), allocation.Reduction)
 	u.chunkSize, u.buffer = allocation.ChunkSize, allocation.ChunkSize
 	u.replication, u.minReplicas = allocation.Replication, max(1, allocation.MinReplicas)
 	u.lifetime = time.Duration(min(max(0, allocation.ExpiresIn), maxExpiry)) * time.Second

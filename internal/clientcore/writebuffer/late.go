@@ -48,8 +48,8 @@ func (b *Buffer) Late() bool {
 	return b.guarded || !b.due.IsZero() && time.Since(b.due) >= lateAfter
 }
 
-// lateTerms returns nil unless the buffer is supervised, its commit is due, and the cluster has told its time.
-func (b *Buffer) lateTerms() *protocol.Late {
+// lateConditions returns nil unless the buffer is supervised, its commit is due, and the cluster has told its time.
+func (b *Buffer) lateConditions() *protocol.Late {
 	due, known := b.c.Session.ClusterTimeAt(b.due)
 	if b.supervision == nil || b.due.IsZero() || !known {
 		return nil

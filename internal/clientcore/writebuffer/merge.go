@@ -39,9 +39,9 @@ func (b *Buffer) Merge(attributes dfs.Attributes) error {
 	err := b.prepareRetry()
 	if err == nil {
 		allLocal := b.store.sent == 0
-		err = b.sendEdits(b.sending, attributes, b.condition(), b.lateTerms())
+		err = b.sendEdits(b.sending, attributes, b.condition(), b.lateConditions())
 		if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
-			err = b.sendEdits(b.sending, attributes, b.condition(), b.lateTerms())
+			err = b.sendEdits(b.sending, attributes, b.condition(), b.lateConditions())
 		}
 	}
 	if b.appending && dfs.CodeOf(err) == dfs.UnknownOutcome { // it must not be stored twice

@@ -109,7 +109,7 @@ func (b *Buffer) unstage() error {
 func (b *Buffer) sendBatch() error {
 	edits, payload := b.edits(b.store.changes[:maxChanges], nil)
 	write := b.newWrite(edits, "")
-	write.Request.If, write.Request.Late = b.condition(), b.lateTerms()
+	write.Request.If, write.Request.Late = b.condition(), b.lateConditions()
 	options := b.uploadOptions()
 	options.Size, options.Write = payload.size, write
 	if _, err := b.c.Uploads.Store(b.sending, b.path, payload, options, b.scratch.commits); err != nil {

@@ -77,7 +77,7 @@ func samples() map[string]sample {
 	entry := protocol.Entry{Name: "b", Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024, Chunks: 1}
 	rich, first := entry, []byte{1}
 	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
-	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
+	conditions := &dfs.Conditions{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
 	edited, second := rich, []byte{2}
 	edited.Edited = protocol.Edited{ContentVersion: 6, Holes: 3, Links: 2}
 	object := protocol.Object{
@@ -95,7 +95,7 @@ func samples() map[string]sample {
 		"level-6/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Edited: edited.Edited, Chunks: []protocol.LocatedChunk{}}),
 		"level-6/change": sampleOf(&frame.Changes, frame.Change{RequestID: "request", Method: "POST", Target: "/mkdir", Body: []byte(`{"path":"/a"}`)}, []byte(`{"path":"/a"}`)),
-		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{Path: "/a", Terms: &dfs.Terms{Object: &dfs.ObjectTerms{
+		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{Path: "/a", Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{
 			Key: "b//c", Match: dfs.ObjectMatch{ETag: "e", Size: new(int64(4))}, Lock: object.Lock,
 		}}}, protocol.PutReply{Version: 7, VersionID: 8}),
 		"level-6/object": sampleOf(frame.Object.Of(first), frame.WantedObject{Path: "/a", Key: "b", VersionID: 8, Content: true}, object),
@@ -104,7 +104,7 @@ func samples() map[string]sample {
 		"level-5/tree":   sampleOf(frame.Tree.Of(first), frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(frame.Stat.Of(second), "/a/b", rich),
 		"level-4/list":   sampleOf(frame.List.Of(second), frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
-		"level-4/put":    sampleOf(&frame.Put, frame.File{Path: "/a/b", Terms: terms}, protocol.PutReply{Version: 7}),
+		"level-4/put":    sampleOf(&frame.Put, frame.File{Path: "/a/b", Conditions: conditions}, protocol.PutReply{Version: 7}),
 		"level-4/get":    sampleOf(frame.Get.Of(second), "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
 		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{ID: 300, Targets: targets, Pool: 6, Claim: "claim", Replication: 2}),
 		"level-3/chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),

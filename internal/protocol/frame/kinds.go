@@ -249,7 +249,7 @@ func codeHead(e *protocol.Entry, x *codec.Coder) {
 
 func codeFile2(f *File, x *codec.Coder) {
 	f.code(x)
-	codec.Optional(x, &f.Terms, (*codec.Coder).Terms)
+	codec.Optional(x, &f.Conditions, (*codec.Coder).Conditions)
 }
 
 func codePutReply2(r *protocol.PutReply, x *codec.Coder) {

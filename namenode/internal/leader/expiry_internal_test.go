@@ -21,7 +21,7 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 		remove := func() {
 			dir := pathOf("/d")
 			g.apply(&fsm.Mkdir{Path: dir})
-			g.apply(&fsm.Delete{Path: dir, Terms: &fsm.DeleteTerms{Trash: true}})
+			g.apply(&fsm.Delete{Path: dir, Conditions: &fsm.DeleteConditions{Trash: true}})
 		}
 		expectAfter := func(d time.Duration, want int) {
 			t.Helper()
@@ -61,7 +61,7 @@ func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
 		g.index++
 		must(g.Apply(g.index, fsm.Encode(&fsm.Purge{}, "", time.Now().AddDate(1, 0, 0))))
 		g.apply(&fsm.Mkdir{Path: pathOf("/d")})
-		g.apply(&fsm.Delete{Path: pathOf("/d"), Terms: &fsm.DeleteTerms{Trash: true}})
+		g.apply(&fsm.Delete{Path: pathOf("/d"), Conditions: &fsm.DeleteConditions{Trash: true}})
 		g.apply(&fsm.SetClock{})
 		time.Sleep(time.Minute)
 		shortened := clusterconfig.Table(nil).Set(clusterconfig.TrashExpiry, "1s", false)

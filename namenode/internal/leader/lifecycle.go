@@ -103,8 +103,8 @@ func (p *expiryPass) uploads(s *fsm.State) bool {
 		expired := func(r dfs.LifecycleRule) bool { return r.Covers(key, 0, "") && p.older(e.MTime, r.UploadDays) }
 		rule := slices.IndexFunc(p.rules, expired)
 		if path, err := dfs.ParsePath(e.Path); err == nil && isUpload && rule >= 0 {
-			terms := &fsm.DeleteTerms{If: dfs.Condition{Version: e.Version}, Prune: true}
-			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Terms: terms}, "a multipart upload", key, 0, &p.rules[rule]})
+			conditions := &fsm.DeleteConditions{If: dfs.Condition{Version: e.Version}, Prune: true}
+			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Conditions: conditions}, "a multipart upload", key, 0, &p.rules[rule]})
 		}
 	}
 	return more

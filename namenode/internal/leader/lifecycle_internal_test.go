@@ -27,11 +27,11 @@ func TestLifecycle(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 		put := func(text string) {
-			g.apply(&fsm.PutFile{Path: pathOf(text), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Implicit: true}})
+			g.apply(&fsm.PutFile{Path: pathOf(text), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Conditions: &dfs.Conditions{Implicit: true}})
 		}
 		upload := func(id, key string) {
 			attributes := must(dfs.NewAttributes(map[string]string{dfs.AttrUploadKey: key}))
-			g.apply(&fsm.Mkdir{Path: pathOf("/b/.multipart/" + id), Parents: true, Terms: &fsm.MkdirTerms{Attributes: attributes}})
+			g.apply(&fsm.Mkdir{Path: pathOf("/b/.multipart/" + id), Parents: true, Conditions: &fsm.MkdirConditions{Attributes: attributes}})
 			put("/b/.multipart/" + id + "/00001")
 		}
 		g.apply(&fsm.Mkdir{Path: pathOf("/b")})
@@ -82,8 +82,8 @@ func TestLifecycleOfVersions(t *testing.T) {
 		g.apply(&fsm.Mkdir{Path: bucket})
 		g.apply(&fsm.SetBucket{Path: bucket, Versioning: dfs.VersioningEnabled, ObjectLock: true})
 		put := func(key, tags string, lock dfs.ObjectLock) {
-			terms := &dfs.Terms{Attributes: must(dfs.NewAttributes(map[string]string{dfs.AttrTags: tags})), Object: &dfs.ObjectTerms{Key: key, Lock: lock}}
-			g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: terms})
+			conditions := &dfs.Conditions{Attributes: must(dfs.NewAttributes(map[string]string{dfs.AttrTags: tags})), Object: &dfs.ObjectConditions{Key: key, Lock: lock}}
+			g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Conditions: conditions})
 		}
 		rules := must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{
 			{Prefix: "many", NoncurrentDays: 1, NewerNoncurrentVersions: 2}, {Prefix: "lock/", NoncurrentDays: 1, ExpiredObjectDeleteMarker: true},
@@ -150,7 +150,7 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		for name := range strings.FieldsSeq("/f /g /h /dir/deep/f /a/old /a/tagged /a/restored /a/d/f") {
 			g.apply(&fsm.PutFile{Path: pathOf(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
 		}
-		g.apply(&fsm.Delete{Path: pathOf("/a/restored"), Terms: &fsm.DeleteTerms{Trash: true}})
+		g.apply(&fsm.Delete{Path: pathOf("/a/restored"), Conditions: &fsm.DeleteConditions{Trash: true}})
 		after(3 * day)
 
 		g.apply(&fsm.Rename{From: pathOf("/a"), To: pathOf("/b")}) // no key changes
@@ -231,7 +231,7 @@ func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
 	rules := s3meta.EncodeLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{{Prefix: "a", NewerNoncurrentVersions: 2}, {Days: 9}})
 	g.setAttribute("/b", dfs.AttrLifecycle, rules)
 	for _, key := range "aaaaabbbbb" {
-		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: string(key)}}})
+		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{Key: string(key)}}})
 	}
 	task := &lifecycle{group: g.group(), day: day}
 	task.round()

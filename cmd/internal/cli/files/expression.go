@@ -37,15 +37,15 @@ type parser struct {
 }
 
 // parseExpression returns a predicate that calls print for the entries that are to be printed.
-func parseExpression(ctx context.Context, c *client.Client, terms []term, print func(e *client.Entry, nul bool)) (predicate, error) {
-	if i := slices.IndexFunc(terms, term.isAction); i < 0 && len(terms) > 0 {
-		p := parser{terms, c, print}
+func parseExpression(ctx context.Context, c *client.Client, conditions []term, print func(e *client.Entry, nul bool)) (predicate, error) {
+	if i := slices.IndexFunc(conditions, term.isAction); i < 0 && len(conditions) > 0 {
+		p := parser{conditions, c, print}
 		passes, err := p.whole(ctx)
 		return both(passes, p.action("print")), err
 	} else if i < 0 {
-		terms = []term{{name: "print"}}
+		conditions = []term{{name: "print"}}
 	}
-	p := parser{terms, c, print}
+	p := parser{conditions, c, print}
 	return p.whole(ctx)
 }
 

@@ -31,16 +31,16 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
   dfs find / -type f -larger 1GiB -not -path '/archive/*'
   dfs find /docs -iname '*.tmp' -print0 | xargs -0 dfs rm -f --no-glob`,
 	}
-	var terms []term
+	var conditions []term
 	pathsBefore := 0 // the first term
 	f := command.Flags()
 	f.SortFlags = false
 	add := func(name string) func(string) error {
 		return func(value string) error {
-			if len(terms) == 0 {
+			if len(conditions) == 0 {
 				pathsBefore = f.NArg()
 			}
-			terms = append(terms, term{name, value})
+			conditions = append(conditions, term{name, value})
 			return nil
 		}
 	}
@@ -90,7 +90,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 			s.maxDepth = int64(maxDepth)
 		}
 		var err error
-		if s.expression, err = parseExpression(ctx, c, terms, s.print); err != nil {
+		if s.expression, err = parseExpression(ctx, c, conditions, s.print); err != nil {
 			return err
 		}
 		return subcommand.Each(ctx, r, orRoot(args), func(arg string) error {

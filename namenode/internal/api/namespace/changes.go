@@ -39,7 +39,7 @@ func (p *parser) names(what string, names []string) []string {
 	return names
 }
 
-func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
+func (p *parser) conditions(given *dfs.Conditions) *dfs.Conditions {
 	if given != nil && given.Object != nil {
 		p.err = cmp.Or(p.err, given.Object.Check())
 		p.request.NoteObject(given.Object.Key, 0)
@@ -47,9 +47,9 @@ func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
 	if given == nil || given.Consume.IsZero() {
 		return given
 	}
-	terms := *given
-	terms.Consume = p.path(given.Consume.String())
-	return &terms
+	conditions := *given
+	conditions.Consume = p.path(given.Consume.String())
+	return &conditions
 }
 
 // change makes the handler of a call that is one command. Without reply it answers {}.
@@ -73,7 +73,7 @@ func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply fu
 }
 
 func deleteCommand(p *parser, r *protocol.DeleteRequest) fsm.Command {
-	return &fsm.Delete{Path: p.path(r.Path), Recursive: r.Recursive, Terms: &fsm.DeleteTerms{If: r.If, Trash: !r.Permanent, Prune: r.Prune}}
+	return &fsm.Delete{Path: p.path(r.Path), Recursive: r.Recursive, Conditions: &fsm.DeleteConditions{If: r.If, Trash: !r.Permanent, Prune: r.Prune}}
 }
 
 func copyCommand(p *parser, r *protocol.CopyRequest) fsm.Command {

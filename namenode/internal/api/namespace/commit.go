@@ -192,7 +192,7 @@ func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitReques
 		}
 	}
 	own(max(done, len(stored)-commitPart))
-	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Terms: p.terms(request.Terms)}
+	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Conditions: p.conditions(request.Conditions)}
 	return parts, last, p.err
 }
 

@@ -204,7 +204,7 @@ func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes 
 			continue
 		}
 		chunk := f.req.Chunk
-		switch r := orZero(n.reductionAt(f.request, f.command.Terms.Target(f.command.Path))); {
+		switch r := orZero(n.reductionAt(f.request, f.command.Conditions.Target(f.command.Path))); {
 		case chunk.Form == "" && !knowsExtents(f.request): // a caller that knows no storage policies
 		case r.Dedup, r.Compress != (chunk.Form != ""), chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil:
 			f.chunk.stored.Nodes = nil

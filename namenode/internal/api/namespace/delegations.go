@@ -47,9 +47,9 @@ func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 	reply := protocol.Delegation{Token: result.ID, Index: result.Index, Recalled: isClosed(l.Delegations.Renew(result.ID))}
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		if r.Write {
-			terms := v.DelegationTerms(dir)
-			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, terms.Quota, terms.Snapshots
-			reply.Replay = terms.Replay
+			conditions := v.DelegationConditions(dir)
+			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, conditions.Quota, conditions.Snapshots
+			reply.Replay = conditions.Replay
 		}
 		_, err := v.OperationsApplied(result.ID)
 		return err
@@ -117,7 +117,7 @@ var operationKinds = map[string]fsm.OperationKind{
 // operationsCommand also notes the paths for the audit log.
 func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*fsm.ApplyOperations, error) {
 	command := &fsm.ApplyOperations{Delegation: r.Delegation, After: r.After}
-	var terms []fsm.OperationTerms
+	var conditions []fsm.OperationConditions
 	for _, o := range r.Operations {
 		kind, known := operationKinds[o.Kind]
 		if !known {
@@ -127,10 +127,10 @@ func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*
 			return nil, dfs.CheckName(o.At.Name)
 		}
 		command.Operations = append(command.Operations, fsm.Operation{Kind: kind, At: o.At, Attributes: o.Attributes, Session: o.Session})
-		terms = append(terms, fsm.OperationTerms{Time: o.Time, Version: o.Version, Previous: o.Previous})
+		conditions = append(conditions, fsm.OperationConditions{Time: o.Time, Version: o.Version, Previous: o.Previous})
 	}
 	if r.Replay {
-		command.Terms = &terms
+		command.Conditions = &conditions
 	}
 	return command, n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		dirs := make(map[uint64]dfs.Path)

@@ -24,10 +24,10 @@ func (n *Namespace) mkdir(c *api.Request) (api.Reply, error) {
 	}
 	command := &fsm.Mkdir{Path: path, Parents: request.Parents}
 	if request.Attributes != "" || !request.If.IsZero() {
-		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes}
+		command.Conditions = &fsm.MkdirConditions{If: request.If, Attributes: request.Attributes}
 	}
 	if request.Anchor != 0 {
-		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes, Anchor: &request.Anchor}
+		command.Conditions = &fsm.MkdirConditions{If: request.If, Attributes: request.Attributes, Anchor: &request.Anchor}
 	}
 	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
@@ -68,7 +68,7 @@ func (n *Namespace) rename(c *api.Request) (api.Reply, error) {
 	case request.Trash:
 		command = &fsm.RenameWithTrash{From: from, To: to, Placing: request.Placing}
 	case request.Replaces() || !request.If.IsZero():
-		command = &fsm.Rename{From: from, To: to, Terms: &request.Placing}
+		command = &fsm.Rename{From: from, To: to, Conditions: &request.Placing}
 	default:
 		command = &fsm.Rename{From: from, To: to}
 	}

@@ -46,11 +46,11 @@ func (n *Namespace) checkRetention(r dfs.Retention) error {
 }
 
 // checkLock is checkRetention for terms, which may be nil.
-func (n *Namespace) checkLock(terms *dfs.Terms) error {
-	if terms == nil || terms.Object == nil {
+func (n *Namespace) checkLock(conditions *dfs.Conditions) error {
+	if conditions == nil || conditions.Object == nil {
 		return nil
 	}
-	return n.checkRetention(terms.Object.Lock.Retention)
+	return n.checkRetention(conditions.Object.Lock.Retention)
 }
 
 func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command {

@@ -16,20 +16,20 @@ import (
 
 // defaultReplication returns that of an upload which names none: the one of the policy at its path.
 // Clients name none for new content of a file that has the usual one, so there it stays the usual one.
-func (n *Namespace) defaultReplication(path dfs.Path, terms *dfs.Terms) (replication int) {
+func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions) (replication int) {
 	replication = dfs.DefaultReplication
-	if path.IsZero() || terms != nil && terms.Inode != 0 {
+	if path.IsZero() || conditions != nil && conditions.Inode != 0 {
 		return replication
 	}
-	if terms != nil && terms.Object != nil {
-		path = dfs.KeyPath(path, terms.Object.Key)
+	if conditions != nil && conditions.Object != nil {
+		path = dfs.KeyPath(path, conditions.Object.Key)
 	}
 	n.State.Read(func(s *fsm.State) {
 		policy := s.PolicyAt(path)
 		if policy == nil {
 			return
 		}
-		if _, missing := s.Stat(path); missing != nil || terms == nil || !terms.Append {
+		if _, missing := s.Stat(path); missing != nil || conditions == nil || !conditions.Append {
 			replication = policy.Redundancy().Replication()
 		}
 	})

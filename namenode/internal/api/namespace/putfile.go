@@ -41,7 +41,7 @@ func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response 
 		return api.Reply{}, err != nil, err
 	}
 	allocation := n.describe(c, &fsm.Upload{
-		Path: command.Path.String(), Target: command.Terms.Target(command.Path), Replication: command.Replication, ChunkSize: command.ChunkSize,
+		Path: command.Path.String(), Target: command.Conditions.Target(command.Path), Replication: command.Replication, ChunkSize: command.ChunkSize,
 		Allocated: []fsm.Allocation{{ID: id, Targets: targets}},
 	}, nodes)
 	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.AccessTokens.Claim(c.Claimant(), pool, id)
@@ -135,14 +135,14 @@ func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protoc
 // putCommand checks what was asked for and fills in the defaults.
 func putCommand(c *api.Request, request *protocol.PutRequest) (*fsm.PutFile, error) {
 	p := parser{request: c}
-	path, terms := p.path(request.Path), p.terms(request.Terms)
+	path, conditions := p.path(request.Path), p.conditions(request.Conditions)
 	if p.err != nil {
 		return nil, p.err
 	}
 	if (request.Chunk == nil) != (request.Pool == 0) || request.Chunk == nil && request.Base != 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "a chunk needs the pool that POST /files gave with it, and an empty file has neither, nor a base")
 	}
-	command := &fsm.PutFile{Path: path, Overwrite: request.Overwrite, Pool: request.Pool, Base: request.Base, Terms: terms}
+	command := &fsm.PutFile{Path: path, Overwrite: request.Overwrite, Pool: request.Pool, Base: request.Base, Conditions: conditions}
 	var err error
 	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
 	return command, err
@@ -194,11 +194,11 @@ func (n *Namespace) responded(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.request, f.req); f.Err != nil {
 		return true
 	}
-	if f.Err = n.checkLock(f.req.Terms); f.Err != nil {
+	if f.Err = n.checkLock(f.req.Conditions); f.Err != nil {
 		return true
 	}
 	if f.req.Replication == nil {
-		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Terms)
+		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Conditions)
 	}
 	if request := f.req; request.Chunk != nil {
 		f.chunk = newPreallocated(f.request, request.Pool, request.Claim, request.Chunk, f.command.Replication, f.command.ChunkSize)

@@ -25,15 +25,15 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	}
 	n.applyChunkSize(&request)
 	command, err := beginCommand(c, &request)
-	if err := cmp.Or(err, n.checkLock(request.Terms)); err != nil {
+	if err := cmp.Or(err, n.checkLock(request.Conditions)); err != nil {
 		return api.Reply{}, err
 	}
-	fileSize, err := n.sizeToStore(c, command.Terms.Target(command.Path))
+	fileSize, err := n.sizeToStore(c, command.Conditions.Target(command.Path))
 	if err != nil {
 		return api.Reply{}, err
 	}
 	if request.Replication == nil && !request.Editing {
-		command.Replication = n.defaultReplication(command.Path, command.Terms)
+		command.Replication = n.defaultReplication(command.Path, command.Conditions)
 	}
 	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
@@ -110,7 +110,7 @@ func spaceFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 // beginCommand checks what was asked for and fills in the defaults.
 func beginCommand(c *api.Request, request *protocol.CreateRequest) (*fsm.BeginUpload, error) {
 	p := parser{request: c}
-	command := &fsm.BeginUpload{Path: p.path(request.Path), Overwrite: request.Overwrite, Terms: p.terms(request.Terms)}
+	command := &fsm.BeginUpload{Path: p.path(request.Path), Overwrite: request.Overwrite, Conditions: p.conditions(request.Conditions)}
 	var err error
 	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
 	if err = cmp.Or(p.err, err); err != nil {
@@ -315,7 +315,7 @@ func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 }
 
 func (n *Namespace) commit(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest) (fsm.Result, error) {
-	if err := n.checkLock(request.Terms); err != nil {
+	if err := n.checkLock(request.Conditions); err != nil {
 		return fsm.Result{}, err
 	}
 	last, short, err := n.sealUpload(c, id, request)

@@ -54,11 +54,11 @@ func (w *world) act() {
 	case 0, 1, 2, 3, 4, 5:
 		w.write(file().String(), 1+w.random.Int64N(5*chunkSize))
 	case 6:
-		command = &fsm.Delete{Path: file(), Terms: &fsm.DeleteTerms{Trash: w.random.IntN(2) == 0}}
+		command = &fsm.Delete{Path: file(), Conditions: &fsm.DeleteConditions{Trash: w.random.IntN(2) == 0}}
 	case 7:
 		command = &fsm.Copy{From: file(), To: file(), Replace: true}
 	case 8:
-		command = &fsm.Rename{From: file(), To: file(), Terms: &dfs.Placing{Replace: true}}
+		command = &fsm.Rename{From: file(), To: file(), Conditions: &dfs.Placing{Replace: true}}
 	case 9:
 		command = []fsm.Command{&fsm.TakeSnapshot{Path: w.path(dir()), Name: "s"}, &fsm.DeleteSnapshot{Path: w.path(dir()), Name: "s"}}[w.random.IntN(2)]
 	case 10:

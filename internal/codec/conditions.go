@@ -54,8 +54,8 @@ func (x *Coder) Condition(v *dfs.Condition) {
 	x.Bool(&v.Unlocked)
 }
 
-// Terms are dfs.Terms.
-func (x *Coder) Terms(v *dfs.Terms) {
+// Conditions are dfs.Conditions.
+func (x *Coder) Conditions(v *dfs.Conditions) {
 	x.Condition(&v.If)
 	x.Uint(&v.Inode)
 	x.Bool(&v.Append)
@@ -75,9 +75,9 @@ func (x *Coder) Terms(v *dfs.Terms) {
 	x.Attributes(&v.Attributes)
 	if x.SomePath(&v.Consume); parents&byKey != 0 {
 		if x.reads {
-			v.Object = new(dfs.ObjectTerms)
+			v.Object = new(dfs.ObjectConditions)
 		}
-		x.objectTerms(v.Object)
+		x.objectConditions(v.Object)
 		if parents&withSource != 0 {
 			x.VersionID(&v.Object.Source)
 		}
@@ -87,7 +87,7 @@ func (x *Coder) Terms(v *dfs.Terms) {
 	}
 }
 
-// byKey is the bit, above anchor and implicit, by which Terms say that they end in dfs.ObjectTerms.
+// byKey is the bit, above anchor and implicit, by which Conditions say that they end in dfs.ObjectConditions.
 const byKey = 1 << 9
 
 // withSource says that those end in their Source.

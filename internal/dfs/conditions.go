@@ -16,10 +16,10 @@ type Condition struct {
 // IsZero tells whether nothing is asked for.
 func (c Condition) IsZero() bool { return c.Version == 0 && len(c.Tokens) == 0 && !c.Unlocked }
 
-// Terms say how written content becomes a file. A write with Terms is late: its path is
+// Conditions say how written content becomes a file. A write with Conditions is late: its path is
 // resolved, and missing parents are made, by the commit. So the last writer wins, unless
 // If says otherwise.
-type Terms struct {
+type Conditions struct {
 	If Condition `json:"if,omitzero"`
 	// Inode is the file that gets the content, and keeps its identity and its attributes. It
 	// must be at the path, or pinned. With 0 a new file takes the place of what is there.
@@ -33,7 +33,7 @@ type Terms struct {
 	Anchor uint8 `json:"anchor,omitempty"`
 	// Object makes the path that of a bucket, and names the file by its key. Of the other terms
 	// only Attributes and Consume go with it.
-	Object *ObjectTerms `json:"object,omitempty"`
+	Object *ObjectConditions `json:"object,omitempty"`
 }
 
 // Placing says how a rename or a copy treats what stands at its target.

@@ -45,11 +45,11 @@ func crowdedRig(t testing.TB) *rig {
 		&SetAttributes{Path: dfs.Root, Set: attributes(t, "mode", "700")}, &Symlink{Path: r.path("/link"), To: "d"},
 		&SetQuota{r.path("/q"), dfs.Quota{Bytes: 100, Raw: 50, Files: 1}}, &Mkdir{Path: r.path("/empty")},
 		&TakeSnapshot{r.path("/d"), "s"}, &TakeSnapshot{r.path("/d"), "gone"}, &Pin{session, r.path("/d/pinned")},
-		&Delete{Path: r.path("/d/pinned")}, &Delete{Path: r.path("/d/old")}, &Delete{r.path("/d/trashed"), false, &DeleteTerms{Trash: true}},
+		&Delete{Path: r.path("/d/pinned")}, &Delete{Path: r.path("/d/old")}, &Delete{r.path("/d/trashed"), false, &DeleteConditions{Trash: true}},
 		&Rename{From: r.path("/d/e"), To: r.path("/e")}, &DeleteSnapshot{r.path("/d"), "gone"}, &Purge{1},
 		&Copy{From: r.path("/d/.snapshot/s"), To: r.path("/copy"), Recursive: true, Limit: 1},
 		&TakeLease{lease.Lock{Path: r.path("/e"), Owner: "me", Deep: true, Shared: true}, 60},
-		r.small("/implicit/f", dfs.Terms{Implicit: true}), r.small("/file", dfs.Terms{Append: true}), r.adopt(r.late("/late"), 0, "/q/f"),
+		r.small("/implicit/f", dfs.Conditions{Implicit: true}), r.small("/file", dfs.Conditions{Append: true}), r.adopt(r.late("/late"), 0, "/q/f"),
 	} {
 		if _, err := r.applyAs(dfs.RequestID(fmt.Sprint("r", r.index)), c); err != nil {
 			t.Fatal(err)
@@ -59,15 +59,15 @@ func crowdedRig(t testing.TB) *rig {
 }
 
 // small writes one chunk, over what is there.
-func (r *rig) small(text string, terms dfs.Terms) *PutFile {
+func (r *rig) small(text string, conditions dfs.Conditions) *PutFile {
 	pool := r.reserve(1)
 	c := pool.put(text, pool.chunks[0])
-	c.Overwrite, c.Terms = true, &terms
+	c.Overwrite, c.Conditions = true, &conditions
 	return c
 }
 
 func (r *rig) late(text string) dfs.UploadID {
-	return r.must(&BeginUpload{r.path(text), 2, testChunkSize, true, nil, new(dfs.Terms)}).Upload
+	return r.must(&BeginUpload{r.path(text), 2, testChunkSize, true, nil, new(dfs.Conditions)}).Upload
 }
 
 func (r *rig) adopt(upload dfs.UploadID, position int, source string) *Adopt {
@@ -135,7 +135,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	p, stale, unlocked := r.path, dfs.Condition{Version: r.stat("/file").Inode}, dfs.Condition{Unlocked: true}
 	replace, all := &dfs.Placing{Replace: true}, &dfs.Placing{ReplaceAll: true}
 	r.must(&SetAttributes{Path: p("/file"), Set: attributes(t, "a", strings.Repeat("\x01", dfs.MaxAttributeBytes-3))})
-	twice, thin := r.late("/twice"), r.small("/file", dfs.Terms{Append: true})
+	twice, thin := r.late("/twice"), r.small("/file", dfs.Conditions{Append: true})
 	thin.Replication = 1
 	r.must(r.adopt(twice, 0, "/e/f"))
 	r.must(r.adopt(twice, 2, "/e/f"))
@@ -144,28 +144,28 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		dfs.Invalid: {
 			&Copy{From: p("/e"), To: p("/e/x"), Recursive: true}, &Copy{From: p("/d/.snapshot"), To: p("/x"), Recursive: true}, &Rename{p("/e/f"), p("/e"), all},
 			&TakeSnapshot{p("/d"), "a/b"}, &SetQuota{p("/e"), dfs.Quota{Bytes: 1}}, &SetQuota{p("/e"), dfs.Quota{Files: -1}},
-			&Delete{Path: p("/d/.snapshot/s/old")}, &Mkdir{Path: p("/x/.snapshot"), Parents: true}, &Rename{p("/file"), p("/.snapshot"), nil}, r.small("/d/.snapshot/s/old", dfs.Terms{}),
-			&SetAttributes{Path: p("/link"), Remove: []string{dfs.AttrTarget}}, r.small("/x", dfs.Terms{Attributes: attributes(t, dfs.AttrTarget, "y")}),
-			&Commit{Upload: twice, Position: 4, Final: true, Terms: new(dfs.Terms)}, &Commit{Upload: twice, Final: true}, r.small("/e/x", dfs.Terms{Consume: p("/e")}),
+			&Delete{Path: p("/d/.snapshot/s/old")}, &Mkdir{Path: p("/x/.snapshot"), Parents: true}, &Rename{p("/file"), p("/.snapshot"), nil}, r.small("/d/.snapshot/s/old", dfs.Conditions{}),
+			&SetAttributes{Path: p("/link"), Remove: []string{dfs.AttrTarget}}, r.small("/x", dfs.Conditions{Attributes: attributes(t, dfs.AttrTarget, "y")}),
+			&Commit{Upload: twice, Position: 4, Final: true, Conditions: new(dfs.Conditions)}, &Commit{Upload: twice, Final: true}, r.small("/e/x", dfs.Conditions{Consume: p("/e")}),
 			&Adopt{twice, 0, Target{Path: p("/e/f")}, r.stat("/e/f").Version, 1, 2}, &TakeLease{}, &Symlink{Path: p("/x")},
 		},
 		dfs.Conflict: {
-			r.small("/file", dfs.Terms{If: stale}), r.small("/none", dfs.Terms{If: stale}), r.small("/e/f", dfs.Terms{Append: true, Inode: stale.Version}), thin,
-			&Delete{p("/file"), false, &DeleteTerms{If: stale}}, &Rename{p("/file"), p("/x"), &dfs.Placing{If: stale}}, &Copy{From: p("/file"), To: p("/x"), If: stale},
+			r.small("/file", dfs.Conditions{If: stale}), r.small("/none", dfs.Conditions{If: stale}), r.small("/e/f", dfs.Conditions{Append: true, Inode: stale.Version}), thin,
+			&Delete{p("/file"), false, &DeleteConditions{If: stale}}, &Rename{p("/file"), p("/x"), &dfs.Placing{If: stale}}, &Copy{From: p("/file"), To: p("/x"), If: stale},
 			&SetAttributes{Path: p("/file"), If: stale}, &Adopt{twice, 0, Target{Path: p("/file")}, stale.Version, 0, 1},
-			&Delete{Path: p("/d"), Recursive: true}, &Rename{p("/e"), p("/d"), replace}, r.small("/x", dfs.Terms{Consume: p("/d")}),
-			r.small("/x", dfs.Terms{If: dfs.Condition{Tokens: []uint64{999}}}), &RenewLease{999}, &Copy{From: p("/e"), To: p("/copy"), Job: slices.Collect(r.m.Freeze().Leases)[1].Token}, &Copy{From: p("/e"), To: p("/x"), Job: 999},
+			&Delete{Path: p("/d"), Recursive: true}, &Rename{p("/e"), p("/d"), replace}, r.small("/x", dfs.Conditions{Consume: p("/d")}),
+			r.small("/x", dfs.Conditions{If: dfs.Condition{Tokens: []uint64{999}}}), &RenewLease{999}, &Copy{From: p("/e"), To: p("/copy"), Job: slices.Collect(r.m.Freeze().Leases)[1].Token}, &Copy{From: p("/e"), To: p("/x"), Job: 999},
 		},
 		dfs.OverQuota: {
-			r.small("/q/new/f", dfs.Terms{}), r.small("/q/f", dfs.Terms{Append: true}), &Rename{p("/e"), p("/q/e"), nil}, &Copy{From: p("/file"), To: p("/q/x")},
+			r.small("/q/new/f", dfs.Conditions{}), r.small("/q/f", dfs.Conditions{Append: true}), &Rename{p("/e"), p("/q/e"), nil}, &Copy{From: p("/file"), To: p("/q/x")},
 			&Restore{r.lastTrashed(), p("/q/x")}, &SetReplication{p("/q/f"), 3}, &Symlink{Path: p("/q/l"), To: "x"}, begin(p("/q/x"), 1),
 		},
 		dfs.Locked: {
-			r.small("/x", dfs.Terms{If: unlocked, Consume: p("/e")}), &TakeLease{lease.Lock{Path: p("/e/f")}, 1}, &TakeLease{lease.Lock{Path: dfs.Root, Deep: true}, 1}, r.small("/e/f", dfs.Terms{If: unlocked}),
-			&Rename{p("/file"), p("/e/x"), &dfs.Placing{If: unlocked}}, &Delete{p("/e"), true, &DeleteTerms{If: unlocked}}, &Mkdir{p("/e/x"), false, &MkdirTerms{If: unlocked}},
+			r.small("/x", dfs.Conditions{If: unlocked, Consume: p("/e")}), &TakeLease{lease.Lock{Path: p("/e/f")}, 1}, &TakeLease{lease.Lock{Path: dfs.Root, Deep: true}, 1}, r.small("/e/f", dfs.Conditions{If: unlocked}),
+			&Rename{p("/file"), p("/e/x"), &dfs.Placing{If: unlocked}}, &Delete{p("/e"), true, &DeleteConditions{If: unlocked}}, &Mkdir{p("/e/x"), false, &MkdirConditions{If: unlocked}},
 		},
 		dfs.Exists:       {&TakeSnapshot{p("/d"), "s"}, &Restore{r.lastTrashed(), p("/file")}, &Copy{From: p("/e/f"), To: p("/file")}},
-		dfs.IsSymlink:    {r.small("/link/x", dfs.Terms{}), r.small("/link", dfs.Terms{Append: true}), &TakeSnapshot{p("/link"), "s"}},
+		dfs.IsSymlink:    {r.small("/link/x", dfs.Conditions{}), r.small("/link", dfs.Conditions{Append: true}), &TakeSnapshot{p("/link"), "s"}},
 		dfs.IsDirectory:  {&Rename{p("/file"), p("/empty"), replace}, &Copy{From: p("/e"), To: p("/x")}},
 		dfs.NotDirectory: {&Rename{p("/e"), p("/file"), replace}},
 		dfs.NotEmpty:     {&Rename{p("/empty"), p("/e"), replace}},
@@ -183,7 +183,7 @@ func TestEditsKeepTheIdentity(t *testing.T) {
 	old := r.write("/f", tree.MaxDirectRelease+1)
 	r.must(&SetAttributes{Path: r.path("/f"), Set: attributes(t, "etag", "x", "mode", "600")})
 	before, replacing := r.stat("/f"), r.beginOver("/f", 1)
-	made := r.must(r.small("/f", dfs.Terms{Inode: before.Inode, If: dfs.Condition{Version: before.Version}}))
+	made := r.must(r.small("/f", dfs.Conditions{Inode: before.Inode, If: dfs.Condition{Version: before.Version}}))
 	if e := r.stat("/f"); e.Inode != before.Inode || e.Version == before.Version || e.Version != made.ID || e.Chunks != 1 || e.Attributes != attributes(t, "mode", "600") {
 		t.Errorf("%+v became %+v", before, e)
 	}
@@ -201,11 +201,11 @@ func TestPartsAreAdoptedAndConsumed(t *testing.T) {
 	for _, c := range []Command{r.adopt(aborted, 0, "/b/parts/1"), &AbortUpload{aborted}, r.adopt(u, 0, "/b/parts/2"), r.adopt(u, 0, "/b/parts/1"), r.adopt(u, 2, "/b/parts/2")} {
 		r.must(c)
 	}
-	r.must(&Commit{Upload: u, Position: 3, Final: true, Terms: &dfs.Terms{Consume: r.path("/b/parts"), Implicit: true}})
+	r.must(&Commit{Upload: u, Position: 3, Final: true, Conditions: &dfs.Conditions{Consume: r.path("/b/parts"), Implicit: true}})
 	r.purgeAll()
 	r.wantRefs(1, chunks)
 	r.mkdir("/b/made") // on purpose
-	r.must(&Delete{r.path("/b/made/for/it"), false, &DeleteTerms{Prune: true}})
+	r.must(&Delete{r.path("/b/made/for/it"), false, &DeleteConditions{Prune: true}})
 	r.wantTree("/b", "/b/made")
 }
 
@@ -242,11 +242,11 @@ func TestTrashCountsForQuotas(t *testing.T) {
 	r.write("/q/sub/f", 1)
 	r.must(&SetQuota{r.path("/q"), dfs.Quota{Files: 1}})
 	r.must(&SetQuota{r.path("/q/sub"), dfs.Quota{Files: 1}}) // does not take the trash along when it goes
-	r.must(&Delete{r.path("/q/sub/f"), false, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/q/sub/f"), false, &DeleteConditions{Trash: true}})
 	r.must(&Delete{Path: r.path("/q/sub")})
 	r.refused(dfs.OverQuota, r.empty("/q/g", false))
 	r.must(&Restore{r.lastTrashed(), r.path("/q/sub/f")})
-	r.must(&Delete{r.path("/q/sub"), true, &DeleteTerms{Trash: true}})
+	r.must(&Delete{r.path("/q/sub"), true, &DeleteConditions{Trash: true}})
 	r.must(&EmptyTrash{[]string{r.lastTrashed()}})
 	r.must(r.empty("/q/g", false))
 }
@@ -254,7 +254,7 @@ func TestTrashCountsForQuotas(t *testing.T) {
 func TestGrantsOfLevel4(t *testing.T) {
 	r := crowdedRig(t)
 	p, k := r.path, r.key("k", "write:/mine", "write:/q", "write:/d/trashed", "read:/e", "add:/link", "add:/implicit")
-	upload := r.as(k, "", &BeginUpload{p("/mine/f"), 2, testChunkSize, false, nil, new(dfs.Terms)}).Upload
+	upload := r.as(k, "", &BeginUpload{p("/mine/f"), 2, testChunkSize, false, nil, new(dfs.Conditions)}).Upload
 	session, foreign := r.as(k, "", &TakeLease{Seconds: 9}).ID, slices.Collect(r.m.Freeze().Leases)
 	r.must(&Pin{foreign[0].Token, p("/file")})
 	for code, commands := range map[dfs.Code][]Command{
@@ -264,14 +264,14 @@ func TestGrantsOfLevel4(t *testing.T) {
 		},
 		dfs.Forbidden: {
 			&Copy{From: p("/q/f"), To: p("/e/x")}, &Copy{From: p("/e/f"), To: p("/implicit/f"), Replace: true}, r.empty("/link", true),
-			&PutFile{Path: p("/implicit/f"), Replication: 2, ChunkSize: testChunkSize, Terms: &dfs.Terms{Append: true}}, &Symlink{Path: p("/implicit/f"), To: "x", Overwrite: true},
-			&Commit{Upload: upload, Final: true, Terms: &dfs.Terms{Consume: p("/e")}}, &SetAttributes{Path: p("/e/f")}, &TakeSnapshot{p("/e"), "s"},
+			&PutFile{Path: p("/implicit/f"), Replication: 2, ChunkSize: testChunkSize, Conditions: &dfs.Conditions{Append: true}}, &Symlink{Path: p("/implicit/f"), To: "x", Overwrite: true},
+			&Commit{Upload: upload, Final: true, Conditions: &dfs.Conditions{Consume: p("/e")}}, &SetAttributes{Path: p("/e/f")}, &TakeSnapshot{p("/e"), "s"},
 			&SetQuota{Path: p("/q")}, &Delete{Path: p("/q"), Recursive: true}, &Rename{From: p("/q"), To: p("/mine/q")}, &TakeLease{lease.Lock{Path: p("/e/f")}, 1}, &ExpireLease{},
 		},
 		dfs.Conflict: {
-			r.small("/mine/x", dfs.Terms{Inode: r.stat("/file").Inode}), &SetAttributes{Target: Target{p("/mine"), r.stat("/d").Inode}},
+			r.small("/mine/x", dfs.Conditions{Inode: r.stat("/file").Inode}), &SetAttributes{Target: Target{p("/mine"), r.stat("/d").Inode}},
 			&EndLease{foreign[0].Token}, &RenewLease{foreign[0].Token}, &Unpin{foreign[0].Token, r.stat("/file").Inode},
-			&Copy{From: p("/e"), To: p("/mine/x"), Job: foreign[1].Token}, r.small("/mine/x", dfs.Terms{If: dfs.Condition{Tokens: []uint64{foreign[2].Token}}}),
+			&Copy{From: p("/e"), To: p("/mine/x"), Job: foreign[1].Token}, r.small("/mine/x", dfs.Conditions{If: dfs.Condition{Tokens: []uint64{foreign[2].Token}}}),
 		},
 		"": {&Copy{From: p("/e/f"), To: p("/implicit/g")}, r.adopt(upload, 0, "/e/f"), &TakeSnapshot{p("/mine"), "s"}, &TakeLease{lease.Lock{Path: p("/mine")}, 1}},
 	} {
@@ -302,7 +302,7 @@ func TestPinShowsNothingThatWasWrittenOutOfSight(t *testing.T) {
 	chunks, k := r.write("/pub/f", 1), r.key("k", "read:/pub")
 	file := Target{r.path("/pub/f"), r.as(k, "", &Pin{r.as(k, "", &TakeLease{Seconds: 1}).ID, r.path("/pub/f")}).ID}
 	r.must(&Rename{From: file.Path, To: r.path("/secret")})
-	r.must(r.small("/secret", dfs.Terms{Append: true}))
+	r.must(r.small("/secret", dfs.Conditions{Append: true}))
 	r.must(&Delete{Path: r.path("/secret")})
 	if _, err := r.view(k).File(file); err == nil {
 		t.Error("it is read; want a refusal")
