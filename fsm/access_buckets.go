@@ -56,14 +56,14 @@ func (c *CreateBucket) permit(v View) error {
 		return v.rejection(inner)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
-	err := cmp.Or(v.demand(q), v.demandImpliedByBucket(c))
+	err := cmp.Or(v.authorize(q), v.authorizeImpliedByBucket(c))
 	b := &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key()), Ownership: c.Ownership}
 	q.Right, q.Above = dfs.RightOwn, append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
 	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {
-		err = cmp.Or(err, v.demand(q))
+		err = cmp.Or(err, v.authorize(q))
 	}
 	if _, q.Action = iam.SettingOwnership.Actions(); b.ObjectACLs() { // they let each writer publish
-		err = cmp.Or(err, v.demand(q))
+		err = cmp.Or(err, v.authorize(q))
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func (c *SetBucketAccess) permit(v View) error {
 	if c.Value == "" && v.settingOf(c.Path, c.Setting) == "" {
 		right = dfs.RightWrite
 	}
-	return v.demand(v.request(action, right, c.Path, ""))
+	return v.authorize(v.request(action, right, c.Path, ""))
 }
 
 func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
@@ -200,7 +200,7 @@ func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership
 		q.Right = dfs.RightOwn
 	}
 	if value = v.settingOf(path, setting); value != "" || setting != "" && v.Denies(q) {
-		if err := v.demand(q); err != nil {
+		if err := v.authorize(q); err != nil {
 			return "", "", "", err
 		}
 	} else if _, err := v.Stat(path); err != nil {

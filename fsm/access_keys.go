@@ -49,7 +49,7 @@ func (c *AddKey) permit(v View) error {
 	if v.Anywhere(dfs.RightOwn) && !slices.Contains(c.Grants, dfs.AllUsers) {
 		return nil // access.Keys checks which grants it can give
 	}
-	return v.demandAdmin()
+	return v.authorizeAdmin()
 }
 
 func (c *AddKey) grows() bool { return true }
@@ -94,7 +94,7 @@ func (tx *transaction) checkNamesake(id dfs.KeyID) error {
 // makeWritable makes the directories in which a new key may write.
 func (tx *transaction) makeWritable(grants []dfs.Grant) {
 	for _, g := range grants {
-		if g.Right != dfs.RightRead && g != dfs.AllUsers && tx.acting.demandOpen(g.Path) == nil {
+		if g.Right != dfs.RightRead && g != dfs.AllUsers && tx.acting.authorizeOpen(g.Path) == nil {
 			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(tx) // where a file stands, the grant is for that
 		}
 	}
@@ -111,7 +111,7 @@ func (c *RenewKey) code(x *codec.Coder) {
 	codeSealed(&c.Secret, x)
 }
 
-func (c *RenewKey) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
+func (c *RenewKey) permit(v View) error { return v.state.keys.AuthorizeKey(v.Rights, c.ID) }
 
 func (c *RenewKey) apply(tx *transaction) (Result, error) {
 	if err := tx.checkSealed(c.Secret); err != nil {
@@ -149,7 +149,7 @@ type RemoveKey struct{ ID dfs.KeyID }
 
 func (c *RemoveKey) code(x *codec.Coder) { x.KeyID(&c.ID) }
 
-func (c *RemoveKey) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
+func (c *RemoveKey) permit(v View) error { return v.state.keys.AuthorizeKey(v.Rights, c.ID) }
 
 func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
@@ -173,7 +173,7 @@ func (c *DisableKey) code(x *codec.Coder) {
 	x.Bool(&c.Disabled)
 }
 
-func (c *DisableKey) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
+func (c *DisableKey) permit(v View) error { return v.state.keys.AuthorizeKey(v.Rights, c.ID) }
 
 func (c *DisableKey) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.Disable(c.ID, c.Disabled)
@@ -197,9 +197,9 @@ func (c *ChangeGrants) tailLevel() uint64 {
 
 func (c *ChangeGrants) permit(v View) error {
 	if slices.Contains(c.Given, dfs.AllUsers) {
-		return v.demandAdmin()
+		return v.authorizeAdmin()
 	}
-	return v.state.keys.DemandKey(v.Rights, c.ID)
+	return v.state.keys.AuthorizeKey(v.Rights, c.ID)
 }
 
 func (c *ChangeGrants) apply(tx *transaction) (Result, error) {

@@ -27,7 +27,7 @@ func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 			if err := tx.settleACL(attributes, path, n); err != nil {
 				return err
 			}
-			return tx.demandSharing(*attributes, path.Parent(), key, n)
+			return tx.authorizeSharing(*attributes, path.Parent(), key, n)
 		}
 	}
 	return nil
@@ -49,11 +49,11 @@ func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) er
 	if err := tx.settleACL(&conditions.Attributes, path, nil); err != nil {
 		return err
 	}
-	return tx.demandSharing(conditions.Attributes, bucket, key, nil)
+	return tx.authorizeSharing(conditions.Attributes, bucket, key, nil)
 }
 
-// demandSharing judges an ACL for others that comes with content. The record n is nil for a new object.
-func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
+// authorizeSharing judges an ACL for others that comes with content. The record n is nil for a new object.
+func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
 	text, _ := settled.Get(dfs.AttrACL)
 	writer := string(tx.acting.Key())
 	acl, err := iam.ParseACL(text)
@@ -67,7 +67,7 @@ func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, ke
 	if n == nil {
 		q.Right, q.Brings = dfs.RightAdd, iam.PutObjectACL
 	}
-	return tx.acting.demand(q)
+	return tx.acting.authorize(q)
 }
 
 // settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.

@@ -60,9 +60,9 @@ func (s *tables) denyingBelow(dir dfs.Path) (found []*iam.Bucket) {
 	return found
 }
 
-// demandOrigin keeps n, which is in the trash, from being restored out of the reach of a deny. Its old
+// authorizeOrigin keeps n, which is in the trash, from being restored out of the reach of a deny. Its old
 // path may mean something else by now, and in the trash it has lost the name that told its key.
-func (v View) demandOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) error {
+func (v View) authorizeOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) error {
 	if v.state.level < dfs.OriginsLevel {
 		return nil
 	}

@@ -211,7 +211,7 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	if samePermissions(old, next) {
 		return next, nil
 	}
-	if err := v.demandOwner(n, path, next); err != nil {
+	if err := v.authorizeOwner(n, path, next); err != nil {
 		return "", err
 	}
 	switch {
@@ -223,8 +223,8 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	return v.claim(next)
 }
 
-// demandOwner refuses other permissions for n that the caller may not give it.
-func (v View) demandOwner(n *tree.Inode, path string, next dfs.Attributes) error {
+// authorizeOwner refuses other permissions for n that the caller may not give it.
+func (v View) authorizeOwner(n *tree.Inode, path string, next dfs.Attributes) error {
 	if v.AllUsers() {
 		return nil
 	}

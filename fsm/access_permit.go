@@ -20,23 +20,23 @@ func (v View) Permit(command Command) error {
 	if c, ok := command.(userCommand); ok && !v.Admin() {
 		return c.permit(v)
 	}
-	return v.demandAdmin()
+	return v.authorizeAdmin()
 }
 
-func (v View) demandAdmin() error {
+func (v View) authorizeAdmin() error {
 	if v.Admin() {
 		return nil
 	}
 	return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant admin", v.Key())
 }
 
-// demandFile judges a file that is to appear. To replace one needs more than to add one.
-func (v View) demandFile(path dfs.Path, overwrite bool) error {
-	if err := v.Demand(dfs.RightAdd, path); err != nil || !overwrite {
+// authorizeFile judges a file that is to appear. To replace one needs more than to add one.
+func (v View) authorizeFile(path dfs.Path, overwrite bool) error {
+	if err := v.Authorize(dfs.RightAdd, path); err != nil || !overwrite {
 		return err
 	}
 	if n, err := v.state.tree.Lookup(path); err == nil && !n.Directory {
-		return v.demand(v.requestAt(iam.PutObject, dfs.RightWrite, path, n))
+		return v.authorize(v.requestAt(iam.PutObject, dfs.RightWrite, path, n))
 	}
 	return nil
 }
@@ -50,87 +50,87 @@ func (v View) ownUpload(id dfs.UploadID) (*upload.Upload, error) {
 	return u, err
 }
 
-// demandUpload also looks whether the key may still make the file: the directory may have
+// authorizeUpload also looks whether the key may still make the file: the directory may have
 // been moved, or a grant revoked.
-func (v View) demandUpload(id dfs.UploadID, conditions *dfs.Conditions) error {
+func (v View) authorizeUpload(id dfs.UploadID, conditions *dfs.Conditions) error {
 	u, err := v.ownUpload(id)
 	if err != nil {
 		return err
 	}
 	if !u.Late.IsZero() {
-		return v.demandWrite(u.Late, u.Overwrite, conditionsOf(u, conditions))
+		return v.authorizeWrite(u.Late, u.Overwrite, conditionsOf(u, conditions))
 	}
 	dir, there := v.state.tree.PathOf(u.Parent)
 	if !there {
 		return nil // no commit can succeed, and each says why
 	}
-	if path, err := dfs.ParsePath(dir + "/" + u.Name); err != nil || v.demandFile(path, u.Overwrite) != nil {
+	if path, err := dfs.ParsePath(dir + "/" + u.Name); err != nil || v.authorizeFile(path, u.Overwrite) != nil {
 		return dfs.Errorf(dfs.Forbidden, "key %s may not make %q any more: a grant was revoked, or the directory was moved", v.Key(), u.Name)
 	}
 	return nil
 }
 
-// demandWrite is demandFile with what the terms, which may be nil, touch besides.
-func (v View) demandWrite(path dfs.Path, overwrite bool, conditions *dfs.Conditions) error {
+// authorizeWrite is authorizeFile with what the terms, which may be nil, touch besides.
+func (v View) authorizeWrite(path dfs.Path, overwrite bool, conditions *dfs.Conditions) error {
 	t := orZero(conditions)
 	switch {
 	case t.Object != nil:
-		return v.demandObjectWrite(path, overwrite, conditions)
+		return v.authorizeObjectWrite(path, overwrite, conditions)
 	case t.Inode == 0 && t.Consume.IsZero() && v.ownsMultipart(path.Parent()):
 		return nil
 	}
-	err := v.demandFile(path, overwrite || t.Append)
+	err := v.authorizeFile(path, overwrite || t.Append)
 	if err == nil && t.Append && !v.Rights.May(dfs.RightWrite, path) && v.isFile(path) { // a policy allows only whole objects
-		err = v.Demand(dfs.RightWrite, path)
+		err = v.Authorize(dfs.RightWrite, path)
 	}
 	if err == nil && t.Inode != 0 {
 		_, path, err = v.find(dfs.RightWrite, Target{path, t.Inode})
 	}
 	if err == nil {
-		err = v.demandTagsAt(t.Attributes, path)
+		err = v.authorizeTagsAt(t.Attributes, path)
 	}
 	if err == nil && !t.Consume.IsZero() {
-		err = v.demandRemoval(t.Consume)
+		err = v.authorizeRemoval(t.Consume)
 	}
 	return err
 }
 
-// demandRemoval also keeps a user from getting rid of a quota or of scheduled snapshots along with its directory.
-func (v View) demandRemoval(path dfs.Path) error { return v.demandDeparture(path, dfs.Path{}) }
+// authorizeRemoval also keeps a user from getting rid of a quota or of scheduled snapshots along with its directory.
+func (v View) authorizeRemoval(path dfs.Path) error { return v.authorizeDeparture(path, dfs.Path{}) }
 
-// demandDeparture is demandRemoval for what moves to another path, or with the zero Path is deleted.
-func (v View) demandDeparture(path, to dfs.Path) error {
-	if err := v.demandDelete(path); err != nil {
+// authorizeDeparture is authorizeRemoval for what moves to another path, or with the zero Path is deleted.
+func (v View) authorizeDeparture(path, to dfs.Path) error {
+	if err := v.authorizeDelete(path); err != nil {
 		return err
 	}
 	dir, missing := v.state.tree.Directory(path)
 	if missing != nil {
 		return nil
 	}
-	rejection := v.demandScheduled(dir, path)
+	rejection := v.authorizeScheduled(dir, path)
 	if rejection != nil && !to.IsZero() && v.keepsScheduledSafe(path, to) {
 		rejection = nil
 	}
-	return cmp.Or(v.demandQuotas(dir, path), rejection)
+	return cmp.Or(v.authorizeQuotas(dir, path), rejection)
 }
 
-// demandQuotas judges the quotas that leave or reach a path along with a directory.
-func (v View) demandQuotas(dir *tree.Inode, path dfs.Path) error {
+// authorizeQuotas judges the quotas that leave or reach a path along with a directory.
+func (v View) authorizeQuotas(dir *tree.Inode, path dfs.Path) error {
 	switch {
 	case v.state.tree.QuotaOf(dir) != dfs.Quota{}:
-		return v.demandQuota(path) // whoever passes also owns all below
+		return v.authorizeQuota(path) // whoever passes also owns all below
 	case v.state.level >= GrantsLevel && !v.May(dfs.RightOwn, path) && v.state.tree.HasQuotaBelow(dir):
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: a directory in %s has a quota, or would bring one; remove that quota first, or ask for the grant own:%[2]s", v.Key(), path)
 	}
 	return nil
 }
 
-// demandQuota leaves a quota to those above the directory: its own users are whom it bounds.
-func (v View) demandQuota(path dfs.Path) error {
+// authorizeQuota leaves a quota to those above the directory: its own users are whom it bounds.
+func (v View) authorizeQuota(path dfs.Path) error {
 	if !path.IsRoot() && v.May(dfs.RightOwn, path.Parent()) {
 		return nil
 	}
-	return cmp.Or(v.Demand(dfs.RightRead, path),
+	return cmp.Or(v.Authorize(dfs.RightRead, path),
 		dfs.Errorf(dfs.Forbidden, "key %s may not change the quota of %s, or take it away with the directory; that needs own on a directory above it, or admin", v.Key(), path))
 }
 
@@ -163,8 +163,8 @@ func (v View) LostToAdmin(item *tree.Trashed) bool {
 	return v.May(dfs.RightWrite, dir) && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
 }
 
-// demandTrash refuses the items that the caller may not restore.
-func (v View) demandTrash(ids ...string) error {
+// authorizeTrash refuses the items that the caller may not restore.
+func (v View) authorizeTrash(ids ...string) error {
 	if !v.Anywhere(dfs.RightWrite) {
 		return dfs.Errorf(dfs.Forbidden, "key %s has no trash; that needs a grant to write", v.Key())
 	}
@@ -176,12 +176,12 @@ func (v View) demandTrash(ids ...string) error {
 	return nil
 }
 
-// demandLease judges a lock, or for the zero Path a session.
-func (v View) demandLease(path dfs.Path) error {
+// authorizeLease judges a lock, or for the zero Path a session.
+func (v View) authorizeLease(path dfs.Path) error {
 	switch {
 	case v.mayLockOffsite(path):
 	case !path.IsZero():
-		return v.Demand(dfs.RightWrite, path)
+		return v.Authorize(dfs.RightWrite, path)
 	case v.Key() != dfs.Anonymous && v.state.level >= dfs.PolicyEditsLevel && v.state.buckets.Policies > 0: // one may let it read
 	case v.Key() == dfs.Anonymous || !v.Anywhere(dfs.RightRead):
 		return dfs.Errorf(dfs.Forbidden, "key %s may open no session; that needs a key with a grant to read", v.Key())
@@ -189,13 +189,13 @@ func (v View) demandLease(path dfs.Path) error {
 	return nil
 }
 
-// demandRenewal lets no lease outlive the grants that it was taken with.
-func (v View) demandRenewal(token uint64) error {
+// authorizeRenewal lets no lease outlive the grants that it was taken with.
+func (v View) authorizeRenewal(token uint64) error {
 	if err := v.ownLease(token); err != nil {
 		return err
 	}
 	l, _ := v.state.leases.Get(token)
-	return v.demandLease(l.Path)
+	return v.authorizeLease(l.Path)
 }
 
 // ownLease hides the leases of other keys.

@@ -37,7 +37,7 @@ func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.
 			}
 		}
 	}
-	if closed := v.demandOpen(path); closed != nil {
+	if closed := v.authorizeOpen(path); closed != nil {
 		return &access.Request{Right: right, Path: path, Closed: closed}
 	}
 	return nil
@@ -48,15 +48,15 @@ func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.
 // neither putting nor getting is denied; but see editsByPolicy.
 func (v View) May(right dfs.Right, path dfs.Path) bool {
 	if right > dfs.RightWrite {
-		return v.Rights.May(right, path) && v.demandOpen(path) == nil
+		return v.Rights.May(right, path) && v.authorizeOpen(path) == nil
 	}
 	return v.refused(right, path, v.needsOf) == nil
 }
 
-// Demand refuses what May does not allow. It tells nothing of what the caller may not see.
-func (v View) Demand(right dfs.Right, path dfs.Path) error {
+// Authorize refuses what May does not allow. It tells nothing of what the caller may not see.
+func (v View) Authorize(right dfs.Right, path dfs.Path) error {
 	if right > dfs.RightWrite {
-		return cmp.Or(v.Rights.Demand(right, path), v.demandOpen(path))
+		return cmp.Or(v.Rights.Authorize(right, path), v.authorizeOpen(path))
 	}
 	return v.rejection(v.refused(right, path, v.needsOf))
 }
@@ -180,7 +180,7 @@ func (v View) Allows(q *access.Request) bool {
 	if allowed := !v.hidesUndo(q.Path) && allows(q) && (object == nil || allows(object)); !allowed {
 		return false
 	}
-	q.Closed = v.demandOpenFor(q)
+	q.Closed = v.authorizeOpenFor(q)
 	return q.Closed == nil
 }
 
@@ -190,7 +190,7 @@ func (v View) Denies(q *access.Request) bool {
 	return v.Rights.Denies(q) || object != nil && v.Rights.Denies(object)
 }
 
-func (v View) demand(q *access.Request) error {
+func (v View) authorize(q *access.Request) error {
 	if v.Allows(q) {
 		return nil
 	}
@@ -212,7 +212,7 @@ func (v View) rejection(q *access.Request) error {
 	if q == nil {
 		return nil
 	}
-	err := v.Rights.Demand(q.Right, q.Path)
+	err := v.Rights.Authorize(q.Right, q.Path)
 	switch {
 	case v.hidesUndo(q.Path):
 		return v.undoRejection(q.Right, q.Path)
@@ -297,7 +297,7 @@ func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 			names, onTheWay = append(names, root.Names()[len(dir.Names())]), true
 		}
 	}
-	if slices.Contains(roots, dir) && v.at(dir) != nil && v.demandOpen(dir) == nil {
+	if slices.Contains(roots, dir) && v.at(dir) != nil && v.authorizeOpen(dir) == nil {
 		onTheWay = true
 		knows := v.KnowsBucket
 		if v.operation().ListsBuckets { // as at Amazon; scripts take what is listed for their own
@@ -320,11 +320,11 @@ func (v View) shown(dir dfs.Path) bool {
 	return onTheWay || v.KnowsBucket(dir, v.state.scopesOf(dir))
 }
 
-// DemandListing is Demand for a listing of all that lies below a directory and begins with prefix.
+// AuthorizeListing is Authorize for a listing of all that lies below a directory and begins with prefix.
 // When shallow, it ends at the next slash.
-func (v View) DemandListing(dir dfs.Path, prefix string, shallow bool) error {
+func (v View) AuthorizeListing(dir dfs.Path, prefix string, shallow bool) error {
 	if isUploadDir(dir) {
-		return cmp.Or(v.demandRead(dir), v.demandUploadAction(iam.ListMultipartUploadParts, dir))
+		return cmp.Or(v.authorizeRead(dir), v.authorizeUploadAction(iam.ListMultipartUploadParts, dir))
 	}
 	return v.rejection(v.refused(dfs.RightRead, dir, func(right dfs.Right, dir dfs.Path) []need {
 		q := v.request(iam.ListBucket, right, dir, "/"+prefix)

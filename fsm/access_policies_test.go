@@ -168,7 +168,7 @@ func TestNoDetourLeadsAroundADeny(t *testing.T) {
 			attach(r, "s3:ListBucket b")
 			for _, bucket := range []string{"/", "/s3", "/s3/b", "/s3/b/secret"} {
 				r.lists(k, dfs.Forbidden, bucket, "")
-				if err := r.view(k).DemandListing(p(bucket), "", false); dfs.CodeOf(err) != dfs.Forbidden {
+				if err := r.view(k).AuthorizeListing(p(bucket), "", false); dfs.CodeOf(err) != dfs.Forbidden {
 					t.Errorf("it may walk and watch %s: %v", bucket, err)
 				}
 			}
@@ -579,7 +579,7 @@ func TestGrantsAloneAllocateNothing(t *testing.T) {
 	r := policyRig(t)
 	v, bucket, file := r.view(r.key("k", "write:/s3")), r.path("/s3/b"), r.path("/s3/b/f")
 	if n := testing.AllocsPerRun(9, func() {
-		if v.Demand(dfs.RightWrite, file) != nil || v.demandDelete(file) != nil || v.DemandListing(bucket, "", false) != nil {
+		if v.Authorize(dfs.RightWrite, file) != nil || v.authorizeDelete(file) != nil || v.AuthorizeListing(bucket, "", false) != nil {
 			t.Fatal("refused")
 		}
 	}); n > 0 {

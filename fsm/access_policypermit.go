@@ -19,8 +19,8 @@ func (v View) isFile(path dfs.Path) bool {
 	return err == nil && !n.Directory
 }
 
-// demandDelete is Demand for taking away what is at a path.
-func (v View) demandDelete(path dfs.Path) error {
+// authorizeDelete is Authorize for taking away what is at a path.
+func (v View) authorizeDelete(path dfs.Path) error {
 	v = v.upTo(allButFile)
 	return v.rejection(v.refused(dfs.RightWrite, path, v.needsOfDelete))
 }
@@ -45,15 +45,15 @@ func (v View) needsOfDelete(right dfs.Right, path dfs.Path) (needs []need) {
 	return append(needs, need{Request: v.requestTree(iam.DeleteObject, right, path, n)})
 }
 
-// demandTransfer keeps n, or for nil what is at from, from leaving the reach of a deny, and from bringing
+// authorizeTransfer keeps n, or for nil what is at from, from leaving the reach of a deny, and from bringing
 // something to where that is denied. Right is what grants must give at the target.
-func (v View) demandTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) error {
+func (v View) authorizeTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) error {
 	n = cmp.Or(n, v.at(from))
 	arrival := v.requestTree(iam.PutObject, right, to, n)
 	if n != nil && !n.Directory {
 		arrival = v.requestAt(iam.PutObject, right, to, v.at(to))
 	}
-	return cmp.Or(v.demand(v.requestTree(iam.GetObject, dfs.RightRead, from, n)), v.demand(arrival))
+	return cmp.Or(v.authorize(v.requestTree(iam.GetObject, dfs.RightRead, from, n)), v.authorize(arrival))
 }
 
 // attributeActions change an attribute of a directory or of a file. An attribute of the wrong kind
@@ -85,8 +85,8 @@ func attributeActionsOf(directory bool, set dfs.Attributes, remove []string) (ac
 	return slices.Compact(actions)
 }
 
-// demandUndenied is for attributes that come with an edit of a file. Of those, only tags need an allow.
-func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) error {
+// authorizeUndenied is for attributes that come with an edit of a file. Of those, only tags need an allow.
+func (v View) authorizeUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) error {
 	for _, action := range attributeActionsOf(n.Directory, set, nil) {
 		if action != "" {
 			q := v.requestAt(action, dfs.RightWrite, path, n)
@@ -98,8 +98,8 @@ func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) e
 	return nil
 }
 
-// demandSettings refuses to set or remove attributes of a directory where a policy denies that.
-func (v View) demandSettings(path dfs.Path, set dfs.Attributes, remove ...string) (err error) {
+// authorizeSettings refuses to set or remove attributes of a directory where a policy denies that.
+func (v View) authorizeSettings(path dfs.Path, set dfs.Attributes, remove ...string) (err error) {
 	dir := v.at(path)
 	for _, action := range attributeActionsOf(true, set, remove) {
 		switch action {
@@ -118,32 +118,32 @@ func (v View) demandSettings(path dfs.Path, set dfs.Attributes, remove ...string
 	return err
 }
 
-// demandImplicit is for a command that may make the directory at path implicit: it loses its
+// authorizeImplicit is for a command that may make the directory at path implicit: it loses its
 // attributes, and goes with the last thing in it.
-func (v View) demandImplicit(path dfs.Path) error {
+func (v View) authorizeImplicit(path dfs.Path) error {
 	dir := v.at(path)
 	if dir == nil || !dir.Directory {
 		return nil
 	}
-	return cmp.Or(v.undenied(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")), v.demandSettings(path, dir.Attributes()))
+	return cmp.Or(v.undenied(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")), v.authorizeSettings(path, dir.Attributes()))
 }
 
-// demandFolder is for a write or a delete of a key that ends in a slash. Seen from the directory
+// authorizeFolder is for a write or a delete of a key that ends in a slash. Seen from the directory
 // above, that is also the key of a bucket.
-func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) error {
+func (v View) authorizeFolder(bucket dfs.Path, key string, set dfs.Attributes) error {
 	dir, rest := dfs.SplitKey(bucket, key)
 	if rest != "" {
 		return nil
 	}
-	err := cmp.Or(v.demandImplicit(dir), v.demandSettings(dir, set))
+	err := cmp.Or(v.authorizeImplicit(dir), v.authorizeSettings(dir, set))
 	if isUploadDir(dir) && v.state.level >= dfs.OriginsLevel { // its attributes say who may read the parts
-		err = cmp.Or(err, v.Demand(dfs.RightWrite, dir))
+		err = cmp.Or(err, v.Authorize(dfs.RightWrite, dir))
 	}
 	return err
 }
 
-// demandTags judges the tags that come with an object.
-func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
+// authorizeTags judges the tags that come with an object.
+func (v View) authorizeTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
 	tags, _ := attributes.Get(dfs.AttrTags)
 	if tags == "" {
 		return nil
@@ -154,11 +154,11 @@ func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string)
 		return v.undenied(q)
 	}
 	q.Brings = iam.PutObjectTagging
-	return v.demand(q)
+	return v.authorize(q)
 }
 
-// demandTagsAt is demandTags by path. A file that replaces an alias takes over its key.
-func (v View) demandTagsAt(attributes dfs.Attributes, path dfs.Path) error {
+// authorizeTagsAt is authorizeTags by path. A file that replaces an alias takes over its key.
+func (v View) authorizeTagsAt(attributes dfs.Attributes, path dfs.Path) error {
 	if _, tagged := attributes.Get(dfs.AttrTags); !tagged {
 		return nil
 	}
@@ -166,27 +166,27 @@ func (v View) demandTagsAt(attributes dfs.Attributes, path dfs.Path) error {
 	if old := v.at(path); old != nil && !old.Directory {
 		key = v.state.tree.KeyOf(old.Parent, old)
 	}
-	return v.demandTags(attributes, path.Parent(), key)
+	return v.authorizeTags(attributes, path.Parent(), key)
 }
 
 func (v View) operation() iam.Meaning { return v.Context().Meaning() }
 
-// demandOperation refuses an S3 operation on a bucket that a policy denies, also to a caller whom the
+// authorizeOperation refuses an S3 operation on a bucket that a policy denies, also to a caller whom the
 // bucket is shown for another reason.
-func (v View) demandOperation(bucket dfs.Path) error {
+func (v View) authorizeOperation(bucket dfs.Path) error {
 	if action := v.operation().BucketRead; action != "" {
 		q := v.request(action, dfs.RightRead, bucket, "")
-		return cmp.Or(v.undenied(q), v.demandOfSession(q))
+		return cmp.Or(v.undenied(q), v.authorizeOfSession(q))
 	}
 	if v.Strict() && v.Context().Get(iam.Operation) == "HeadBucket" {
-		return v.demandOfSession(v.request(iam.ListBucket, dfs.RightRead, bucket, "/"))
+		return v.authorizeOfSession(v.request(iam.ListBucket, dfs.RightRead, bucket, "/"))
 	}
 	return nil
 }
 
-// demandObject authorizes everything that is asked for by key. The action is S3's name for it, and
+// authorizeObject authorizes everything that is asked for by key. The action is S3's name for it, and
 // n, which may be nil, the version that it is about.
-func (v View) demandObject(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) error {
+func (v View) authorizeObject(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) error {
 	q := v.objectRequest(action, right, bucket, key, n)
 	if read := v.operation().ObjectRead; read != "" && action == iam.GetObject {
 		q.Action = read
@@ -226,8 +226,8 @@ func (v View) objectRejection(q *access.Request, bucket dfs.Path) error {
 	return v.rejection(q)
 }
 
-// demandListing needs a grant on the directory of the prefix, which also holds the names that begin alike.
-func (v View) demandListing(action string, bucket dfs.Path, query tree.ObjectQuery) error {
+// authorizeListing needs a grant on the directory of the prefix, which also holds the names that begin alike.
+func (v View) authorizeListing(action string, bucket dfs.Path, query tree.ObjectQuery) error {
 	dir, _ := dfs.SplitKey(bucket, query.Prefix)
 	q := v.objectRequest(action, dfs.RightRead, bucket, query.Prefix, nil)
 	q.Path, q.Delimiter, q.Above = dir, query.Delimiter, v.state.scopesOf(originalOf(dir))

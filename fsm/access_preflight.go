@@ -37,12 +37,12 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 		if !source.Directory || !source.InSnapshot() {
 			c.Size, _ = tx.tree.Usage(source.Inode)
 		}
-		if err := v.demandTagsOf(source.Inode, c.To); err != nil {
+		if err := v.authorizeTagsOf(source.Inode, c.To); err != nil {
 			return err
 		}
 		return tx.tree.PlanGrowth(pending, c.To, c.Size, true, nil)
 	}
-	if err := v.demandPlanned(c); err != nil || c.Op != dfs.PlanPut {
+	if err := v.authorizePlanned(c); err != nil || c.Op != dfs.PlanPut {
 		return err
 	}
 	if c.Size.Raw == 0 { // the caller leaves the replication to the storage policy
@@ -62,8 +62,8 @@ func unlessFileByFile(err error) error {
 	return err
 }
 
-// demandPlanned is for the changes whose path need not exist yet.
-func (v View) demandPlanned(c dfs.Planned) (err error) {
+// authorizePlanned is for the changes whose path need not exist yet.
+func (v View) authorizePlanned(c dfs.Planned) (err error) {
 	right := dfs.RightAdd
 	switch c.Op {
 	case dfs.PlanPut:
@@ -72,7 +72,7 @@ func (v View) demandPlanned(c dfs.Planned) (err error) {
 		err = v.Permit(&Mkdir{Path: c.Path})
 	case dfs.PlanEdit:
 		right = dfs.RightWrite
-		err = v.Demand(right, c.Path)
+		err = v.Authorize(right, c.Path)
 	case dfs.PlanStage:
 		right = dfs.RightWrite
 		err = cmp.Or(v.Permit(&Rename{From: c.Path, To: c.Path}), v.undenied(v.requestAt(iam.DeleteObject, right, c.Path, v.at(c.Path))))
@@ -93,7 +93,7 @@ func (v View) demandPlanned(c dfs.Planned) (err error) {
 // FreeSpace returns what the quotas at and above a path leave free. They bound whoever may add there, so
 // it needs no right on their directories. Used is zero unless Usage would tell it.
 func (v View) FreeSpace(path dfs.Path) (dfs.FreeSpace, error) {
-	if err := v.Demand(dfs.RightRead, path); err != nil && !v.May(dfs.RightAdd, path) && !v.shown(path) {
+	if err := v.Authorize(dfs.RightRead, path); err != nil && !v.May(dfs.RightAdd, path) && !v.shown(path) {
 		return dfs.FreeSpace{}, err
 	}
 	freeSpace := v.state.tree.FreeSpaceAt(path)

@@ -73,23 +73,23 @@ func (v View) Passes(a dfs.Attributes, directory bool) bool {
 	return v.passes(a, dfs.MayRead) && (!directory || v.passes(a, dfs.MaySearch))
 }
 
-// demandInode refuses n, which is or was at a path, if it is closed to the caller.
-func (v View) demandInode(n *tree.Inode, path dfs.Path) error {
+// authorizeInode refuses n, which is or was at a path, if it is closed to the caller.
+func (v View) authorizeInode(n *tree.Inode, path dfs.Path) error {
 	if !v.guarded() || v.checks == onlyWay || v.checks == allButFile && !n.Directory || v.Passes(n.Attributes(), n.Directory) {
 		return nil
 	}
 	return dfs.ClosedError(path.String(), n.Directory, n.Attributes())
 }
 
-// demandOpen refuses a path that is closed to the caller. It names nothing below what is closed. Ask the grants
+// authorizeOpen refuses a path that is closed to the caller. It names nothing below what is closed. Ask the grants
 // first: they say whether the caller may know even that.
-func (v View) demandOpen(path dfs.Path) (err error) {
+func (v View) authorizeOpen(path dfs.Path) (err error) {
 	if !v.guarded() {
 		return nil
 	}
 	v.state.tree.PrivateOn(path, func(n *tree.Inode, length int) bool {
 		if length == lengthOf(path) {
-			err = v.demandInode(n, path)
+			err = v.authorizeInode(n, path)
 		} else if !v.passes(n.Attributes(), dfs.MaySearch) {
 			err = dfs.ClosedError(cmp.Or(path.String()[:length], "/"), true, n.Attributes())
 		}
@@ -105,20 +105,20 @@ func (v View) demandOpen(path dfs.Path) (err error) {
 // lengthOf is that of a path as tree.Tree.PrivateOn counts it.
 func lengthOf(path dfs.Path) int { return len(strings.TrimSuffix(path.String(), "/")) }
 
-// demandOpenFor is demandOpen for a request. A version or an alias is judged by its own mode.
-func (v View) demandOpenFor(q *access.Request) error {
+// authorizeOpenFor is authorizeOpen for a request. A version or an alias is judged by its own mode.
+func (v View) authorizeOpenFor(q *access.Request) error {
 	if !v.guarded() {
 		return nil
 	}
 	if q.Action == iam.DeleteObject || q.Action == iam.DeleteObjectVersion {
-		return v.upTo(allButFile).demandOpen(q.Path)
+		return v.upTo(allButFile).authorizeOpen(q.Path)
 	}
 	if q.Version == 0 {
-		return v.demandOpen(q.Path)
+		return v.authorizeOpen(q.Path)
 	}
 	var version tree.Inode
 	version.SetAttributes(*q.Object)
-	return cmp.Or(v.upTo(allButFile).demandOpen(q.Path), v.demandInode(&version, q.Path))
+	return cmp.Or(v.upTo(allButFile).authorizeOpen(q.Path), v.authorizeInode(&version, q.Path))
 }
 
 // unlisted returns the length of the path of the first directory that keeps a listing of top from reaching
@@ -247,5 +247,5 @@ func (v View) hearsPrivate(top, path dfs.Path, r *outbox.Record) bool {
 			return false
 		}
 	}
-	return v.Passes(r.Permissions, false) && v.Sees(top, path) && v.demandOpen(path) == nil
+	return v.Passes(r.Permissions, false) && v.Sees(top, path) && v.authorizeOpen(path) == nil
 }

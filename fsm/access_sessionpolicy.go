@@ -21,7 +21,7 @@ func (v View) narrowed(q *access.Request) bool {
 	return v.OutsideSession(q) && !v.Denies(q) && v.WithoutSession().Allows(q)
 }
 
-func (v View) demandOfSession(q *access.Request) error {
+func (v View) authorizeOfSession(q *access.Request) error {
 	if v.Strict() && !v.SessionPermits(q) {
 		return sessionRejection(q.Action, q.Path)
 	}
@@ -48,12 +48,12 @@ func lockOfUpload(attributes dfs.Attributes) *dfs.ObjectLock {
 	return lock
 }
 
-// demandImpliedByUpload is demandImplied for the start of a multipart upload.
-func (v View) demandImpliedByUpload(attributes dfs.Attributes, bucket dfs.Path, key string) error {
+// authorizeImpliedByUpload is authorizeImplied for the start of a multipart upload.
+func (v View) authorizeImpliedByUpload(attributes dfs.Attributes, bucket dfs.Path, key string) error {
 	if v.Strict() {
 		v.Rights = v.WithLock(lockOfUpload(attributes))
 	}
-	return v.demandImplied(attributes, bucket, key)
+	return v.authorizeImplied(attributes, bucket, key)
 }
 
 // impliedAction returns the action that an attribute of a new object or multipart upload stands for, or "".
@@ -73,8 +73,8 @@ func impliedAction(name, value string) string {
 	return ""
 }
 
-// demandImplied is for the attributes that come with an object.
-func (v View) demandImplied(attributes dfs.Attributes, bucket dfs.Path, key string) (err error) {
+// authorizeImplied is for the attributes that come with an object.
+func (v View) authorizeImplied(attributes dfs.Attributes, bucket dfs.Path, key string) (err error) {
 	if !v.Strict() {
 		return nil
 	}
@@ -85,14 +85,14 @@ func (v View) demandImplied(attributes dfs.Attributes, bucket dfs.Path, key stri
 		}
 		q := v.objectRequest(action, dfs.RightAdd, bucket, key, v.versionOf(&ObjectRef{Bucket: bucket, Key: key}))
 		q.NewTags, _ = attributes.Get(dfs.AttrTags)
-		err = cmp.Or(err, v.demandOfSession(q))
+		err = cmp.Or(err, v.authorizeOfSession(q))
 	}
 	return err
 }
 
-// demandImpliedByBucket is for the tags of a new bucket, and for its object lock. Later commands
+// authorizeImpliedByBucket is for the tags of a new bucket, and for its object lock. Later commands
 // enable that, and their rejection would leave a bucket without it.
-func (v View) demandImpliedByBucket(c *CreateBucket) (err error) {
+func (v View) authorizeImpliedByBucket(c *CreateBucket) (err error) {
 	var actions []string
 	tags, _ := c.Attributes.Get(dfs.AttrTags)
 	if tags != "" {
@@ -102,7 +102,7 @@ func (v View) demandImpliedByBucket(c *CreateBucket) (err error) {
 		actions = append(actions, iam.PutBucketVersioning, iam.PutBucketObjectLockConfiguration)
 	}
 	for _, action := range actions {
-		err = cmp.Or(err, v.demandOfSession(v.request(action, dfs.RightWrite, c.Path, "")))
+		err = cmp.Or(err, v.authorizeOfSession(v.request(action, dfs.RightWrite, c.Path, "")))
 	}
 	return err
 }

@@ -26,12 +26,12 @@ func (c *ScheduleSnapshots) code(x *codec.Coder) {
 	x.Int(&c.KeepDaily)
 }
 
-// permit leaves a schedule to those above the directory, as demandQuota does.
+// permit leaves a schedule to those above the directory, as authorizeQuota does.
 func (c *ScheduleSnapshots) permit(v View) error {
 	if v.maySchedule(c.Path) {
 		return nil
 	}
-	if err := v.Demand(dfs.RightRead, c.Path); err != nil {
+	if err := v.Authorize(dfs.RightRead, c.Path); err != nil {
 		return err
 	}
 	return dfs.Errorf(dfs.Forbidden, "key %s may not change the snapshot schedule of %s; that needs own on a directory above it, or admin", v.Key(), c.Path)
@@ -81,7 +81,7 @@ func (c *ReportOffsite) tailLevel() uint64 {
 	return MinLevel
 }
 
-func (c *ReportOffsite) permit(v View) error { return v.Demand(dfs.RightBackup, c.Path) }
+func (c *ReportOffsite) permit(v View) error { return v.Authorize(dfs.RightBackup, c.Path) }
 
 func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 	row := backups.Copy{Dir: c.Path, Target: c.Target, Seconds: c.Seconds, Point: c.Point, Taken: c.Taken}
@@ -113,7 +113,7 @@ func (c *ReportOutcome) code(x *codec.Coder) {
 	x.Uint(&c.Lease)
 }
 
-func (c *ReportOutcome) permit(v View) error { return v.Demand(dfs.RightBackup, c.Path) }
+func (c *ReportOutcome) permit(v View) error { return v.Authorize(dfs.RightBackup, c.Path) }
 
 func (c *ReportOutcome) apply(tx *transaction) (Result, error) {
 	if !utf8.ValidString(c.Problem) || strings.ContainsFunc(c.Problem, unicode.IsControl) {
@@ -150,15 +150,15 @@ func levelOfGrants(grants []dfs.Grant) uint64 {
 	return MinLevel
 }
 
-// demandSnapshot lets a key with the grant backup take and delete its own snapshots only.
-func (v View) demandSnapshot(path dfs.Path, name string) error {
+// authorizeSnapshot lets a key with the grant backup take and delete its own snapshots only.
+func (v View) authorizeSnapshot(path dfs.Path, name string) error {
 	if dfs.IsOffsiteSnapshot(name, v.Key()) && v.May(dfs.RightBackup, path) {
 		return nil
 	}
-	if err := v.Demand(dfs.RightWrite, path); err != nil {
+	if err := v.Authorize(dfs.RightWrite, path); err != nil {
 		return err
 	}
-	return v.demandSnapshotName(path, name)
+	return v.authorizeSnapshotName(path, name)
 }
 
 // mayLockOffsite tells whether a path is the lock of the caller's off-site runs. No file can have
@@ -245,7 +245,7 @@ func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, 
 
 // Schedule returns that of a directory, the zero Schedule for none.
 func (v View) Schedule(path dfs.Path) (dfs.Schedule, error) {
-	if err := v.Demand(dfs.RightRead, path); err != nil {
+	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return dfs.Schedule{}, err
 	}
 	dir, err := v.state.tree.Directory(path)
@@ -258,7 +258,7 @@ func (v View) Schedule(path dfs.Path) (dfs.Schedule, error) {
 // Quotas calls found with the quotas at and below a directory, by inode. It looks at limit quotas
 // of the cluster, from the inode from on, and returns where to go on: 0 at the end.
 func (v View) Quotas(path dfs.Path, from uint64, limit int, found func(inode uint64, quota dfs.Quota)) (next uint64, err error) {
-	if err := v.Demand(dfs.RightRead, path); err != nil {
+	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return 0, err
 	}
 	top, err := v.state.tree.Directory(path)
@@ -270,7 +270,7 @@ func (v View) Quotas(path dfs.Path, from uint64, limit int, found func(inode uin
 
 // Aliases is tree.Tree.Aliases.
 func (v View) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {
-	if err := v.Demand(dfs.RightRead, path); err != nil {
+	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return err
 	}
 	return v.state.tree.Aliases(path, after, fn)

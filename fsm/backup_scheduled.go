@@ -19,16 +19,16 @@ func (v View) maySchedule(dir dfs.Path) bool {
 	return !dir.IsRoot() && v.May(dfs.RightOwn, dir.Parent())
 }
 
-// demandSnapshotName comes after the right to write was checked.
-func (v View) demandSnapshotName(dir dfs.Path, name string) error {
+// authorizeSnapshotName comes after the right to write was checked.
+func (v View) authorizeSnapshotName(dir dfs.Path, name string) error {
 	if v.state.level < dfs.ScheduledLevel || !dfs.IsScheduledSnapshot(name) || v.maySchedule(dir) {
 		return nil
 	}
 	return dfs.Errorf(dfs.Forbidden, "key %s may not create or delete the snapshot %s of %s: such names belong to the schedule, and need own on a directory above it, or admin", v.Key(), name, dir)
 }
 
-// demandScheduled judges the removal of the directory top, which is or was at path.
-func (v View) demandScheduled(top *tree.Inode, path dfs.Path) error {
+// authorizeScheduled judges the removal of the directory top, which is or was at path.
+func (v View) authorizeScheduled(top *tree.Inode, path dfs.Path) error {
 	if v.state.level < dfs.ScheduledLevel || !top.Directory {
 		return nil
 	}

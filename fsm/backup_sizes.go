@@ -85,7 +85,7 @@ func (v View) SnapshotBytes(path dfs.Path, sizes *SnapshotSizes) (int64, []Sized
 	if err != nil {
 		return 0, nil, err
 	}
-	if err := v.Demand(dfs.RightRead, shelf); err != nil {
+	if err := v.Authorize(dfs.RightRead, shelf); err != nil {
 		return 0, nil, err
 	}
 	dir, err := v.state.tree.Directory(path)

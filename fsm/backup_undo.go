@@ -19,7 +19,7 @@ func (v View) hidesUndo(path dfs.Path) bool { return !v.Admin() && v.state.tree.
 
 // undoRejection is what the caller would get if the snapshot did not exist.
 func (v View) undoRejection(right dfs.Right, path dfs.Path) error {
-	return cmp.Or(v.Rights.Demand(right, path), dfs.Errorf(dfs.NotFound, "there is no %s", path))
+	return cmp.Or(v.Rights.Authorize(right, path), dfs.Errorf(dfs.NotFound, "there is no %s", path))
 }
 
 // listsUndo tells whether the caller's listing of a directory has the undo snapshots.

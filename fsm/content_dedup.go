@@ -56,7 +56,7 @@ func (c *ClaimChunk) permit(v View) error {
 		return err
 	}
 	witness := below(v.state.pathOfDirectory(c.Witness.Parent), c.Witness.Name)
-	if !witness.IsZero() && v.demandOpen(witness) != nil { // a match would tell what is in there
+	if !witness.IsZero() && v.authorizeOpen(witness) != nil { // a match would tell what is in there
 		return dfs.Errorf(dfs.Forbidden, "key %s may not read the file that has the chunk", v.Key())
 	}
 	return nil
@@ -179,19 +179,19 @@ func (v View) ScopeOf(id dfs.UploadID) (Scope, error) {
 	if !ok {
 		return Scope{}, nil
 	}
-	if v.DemandScope(scope) != nil {
+	if v.AuthorizeScope(scope) != nil {
 		return Scope{}, dfs.Errorf(dfs.Forbidden, "key %s may not read all of the deduplicated directory", v.Key())
 	}
 	return scope, nil
 }
 
-// DemandScope refuses a caller who gets no matches in a scope.
+// AuthorizeScope refuses a caller who gets no matches in a scope.
 // Only a grant counts, since a policy may allow some keys and not others; and no policy may deny a part.
-func (v View) DemandScope(scope Scope) error {
+func (v View) AuthorizeScope(scope Scope) error {
 	if !v.Rights.May(dfs.RightRead, scope.Path) {
 		return dfs.Errorf(dfs.Forbidden, "key %s has no grant to read %s", v.Key(), scope.Path)
 	}
-	return v.demand(v.requestTree(iam.GetObject, dfs.RightRead, scope.Path, v.at(scope.Path)))
+	return v.authorize(v.requestTree(iam.GetObject, dfs.RightRead, scope.Path, v.at(scope.Path)))
 }
 
 // Digests calls fn with the digest and the position of each chunk of a file that has a digest.

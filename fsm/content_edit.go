@@ -93,7 +93,7 @@ func (c *Write) tailLevel() uint64 {
 func (c *Write) permit(v View) error {
 	found, path, err := v.find(dfs.RightWrite, c.Target)
 	if err == nil {
-		err = v.demandUndenied(path, found.Inode, c.Attributes)
+		err = v.authorizeUndenied(path, found.Inode, c.Attributes)
 	}
 	if err == nil && c.Source != nil {
 		_, _, err = v.find(dfs.RightRead, *c.Source)

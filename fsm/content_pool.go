@@ -58,7 +58,7 @@ func (c *PutFile) code(x *codec.Coder) {
 func (c *PutFile) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
 func (c *PutFile) permit(v View) error {
-	return v.committing(c.Conditions).demandWrite(c.Path, c.Overwrite, c.Conditions)
+	return v.committing(c.Conditions).authorizeWrite(c.Path, c.Overwrite, c.Conditions)
 }
 
 func (c *PutFile) grows() bool { return true }

@@ -32,7 +32,9 @@ func (c *BeginUpload) code(x *codec.Coder) {
 
 func (c *BeginUpload) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
-func (c *BeginUpload) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Conditions) }
+func (c *BeginUpload) permit(v View) error {
+	return v.authorizeWrite(c.Path, c.Overwrite, c.Conditions)
+}
 
 func (c *BeginUpload) grows() bool { return true }
 
@@ -92,7 +94,7 @@ func (c *AddChunks) code(x *codec.Coder) {
 	codec.Targets(x, &c.Targets)
 }
 
-func (c *AddChunks) permit(v View) error { return v.demandUpload(c.Upload, nil) }
+func (c *AddChunks) permit(v View) error { return v.authorizeUpload(c.Upload, nil) }
 
 func (c *AddChunks) grows() bool { return true }
 
@@ -133,7 +135,7 @@ func (c *Commit) code(x *codec.Coder) {
 func (c *Commit) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
 func (c *Commit) permit(v View) error {
-	return v.committing(c.Conditions).demandUpload(c.Upload, c.Conditions)
+	return v.committing(c.Conditions).authorizeUpload(c.Upload, c.Conditions)
 }
 
 func (c *Commit) grows() bool { return c.Conditions != nil }

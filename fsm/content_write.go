@@ -319,7 +319,7 @@ func (c *Adopt) code(x *codec.Coder) {
 
 func (c *Adopt) permit(v View) error {
 	_, _, err := v.findReadable(c.Source)
-	return cmp.Or(v.demandUpload(c.Upload, nil), err)
+	return cmp.Or(v.authorizeUpload(c.Upload, nil), err)
 }
 
 func (c *Adopt) grows() bool { return true }

@@ -24,7 +24,7 @@ type Exported struct {
 
 // exportedSnapshot finds the snapshot at a path, if the caller may read it.
 func (v View) exportedSnapshot(path dfs.Path) (tree.Ref, *tree.Snapshot, error) {
-	if err := v.Demand(dfs.RightRead, path); err != nil {
+	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return tree.Ref{}, nil, err
 	}
 	top, err := v.state.tree.ResolveDirectory(path)
@@ -55,7 +55,7 @@ func (v View) Export(path dfs.Path, from string, fn func(Exported) bool) error {
 		if err != nil {
 			return err
 		}
-		return v.DemandListing(dir, "", true)
+		return v.AuthorizeListing(dir, "", true)
 	}
 	visit := func(name string, r tree.Ref) bool {
 		e := v.exported(r.Inode)
@@ -102,7 +102,7 @@ func (v View) exportedBucket(dir uint64) (at string, _ *dfs.ArchivedBucket, with
 	}
 	at, reachable := v.state.tree.PathOf(dir)
 	path, err := dfs.ParsePath(at)
-	if !reachable || err != nil || v.demandOpen(path) != nil || !v.Rights.May(dfs.RightRead, path) && !v.May(dfs.RightRead, path) {
+	if !reachable || err != nil || v.authorizeOpen(path) != nil || !v.Rights.May(dfs.RightRead, path) && !v.May(dfs.RightRead, path) {
 		return "", nil, dfs.Errorf(dfs.Conflict, "the bucket was moved or deleted after the snapshot")
 	}
 	archived := &dfs.ArchivedBucket{Config: config}

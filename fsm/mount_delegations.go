@@ -90,11 +90,11 @@ func (c *Delegate) code(x *codec.Coder) {
 
 // permit wants the same rights in the whole subtree, because the holder does not ask for each file.
 func (c *Delegate) permit(v View) error {
-	if err := cmp.Or(v.Rights.Demand(dfs.RightRead, c.Dir), v.demandOpen(c.Dir)); err != nil {
+	if err := cmp.Or(v.Rights.Authorize(dfs.RightRead, c.Dir), v.authorizeOpen(c.Dir)); err != nil {
 		return err
 	}
 	if c.Write {
-		if err := v.Rights.Demand(dfs.RightWrite, c.Dir); err != nil {
+		if err := v.Rights.Authorize(dfs.RightWrite, c.Dir); err != nil {
 			return err
 		}
 	}

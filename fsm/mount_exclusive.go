@@ -22,7 +22,7 @@ func (c *OpenExclusiveSession) code(x *codec.Coder) {
 	x.Small(&c.Seconds)
 }
 
-func (c *OpenExclusiveSession) permit(v View) error { return v.demandLease(c.Path) }
+func (c *OpenExclusiveSession) permit(v View) error { return v.authorizeLease(c.Path) }
 
 func (c *OpenExclusiveSession) apply(tx *transaction) (Result, error) {
 	root, err := tx.tree.Directory(c.Path)

@@ -35,7 +35,7 @@ func (s *tables) locate(by View, ref dfs.Ref) (dfs.Path, error) {
 	if ref.Dir != tree.Root && !by.Rights.May(dfs.RightRead, dir) && !granted.May(dfs.RightRead, dir) && !granted.May(dfs.RightAdd, dir) && !by.shown(dir) {
 		return dfs.Path{}, staleRef(ref.Dir)
 	}
-	if err := by.upTo(onlyWay).demandOpen(dir); err != nil {
+	if err := by.upTo(onlyWay).authorizeOpen(dir); err != nil {
 		return dfs.Path{}, err
 	}
 	if ref.Name == "" {
@@ -63,7 +63,7 @@ type found struct {
 // caller's key.
 func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err error) {
 	if f.path, err = s.locate(by, ref); err == nil {
-		if err = by.Demand(right, f.path); err == nil {
+		if err = by.Authorize(right, f.path); err == nil {
 			f.Ref, err = s.tree.Resolve(f.path)
 		}
 	}
@@ -73,7 +73,7 @@ func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err er
 	if opened := s.pinnedAt(by.Key(), ref.Inode); !opened.IsZero() {
 		n, path, missing := s.tree.Find(opened, ref.Inode)
 		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) && (!path.IsZero() || by.mayInTrash(right, n.Inode)) {
-			return f, cmp.Or(by.Demand(right, f.path), by.demandInode(n.Inode, f.path))
+			return f, cmp.Or(by.Authorize(right, f.path), by.authorizeInode(n.Inode, f.path))
 		}
 	}
 	if dfs.CodeOf(err) == dfs.Forbidden {
@@ -144,7 +144,7 @@ func (c *MakeNode) permit(v View) error {
 		return err
 	}
 	if c.At.Name == "" { // only a reader can pin it, and without a pin nothing would ever end it
-		return cmp.Or(v.Demand(dfs.RightWrite, path), v.Demand(dfs.RightRead, path))
+		return cmp.Or(v.Authorize(dfs.RightWrite, path), v.Authorize(dfs.RightRead, path))
 	}
 	if err := v.Permit(command); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (c *MakeNode) settleACL(tx *transaction) error {
 	if err := cmp.Or(err, tx.settleACL(&c.Attributes, cmp.Or(dir, dfs.Root), nil)); err != nil {
 		return err
 	}
-	return tx.demandSharing(c.Attributes, dir, c.At.Name, nil)
+	return tx.authorizeSharing(c.Attributes, dir, c.At.Name, nil)
 }
 
 func (c *MakeNode) apply(tx *transaction) (Result, error) {

@@ -23,7 +23,7 @@ func (c *TakeLease) code(x *codec.Coder) {
 	x.Small(&c.Seconds)
 }
 
-func (c *TakeLease) permit(v View) error { return v.demandLease(c.Path) }
+func (c *TakeLease) permit(v View) error { return v.authorizeLease(c.Path) }
 
 func (c *TakeLease) apply(tx *transaction) (Result, error) {
 	l := &lease.Lease{Key: tx.acting.Key(), Seconds: c.Seconds, Lock: c.Lock}
@@ -40,7 +40,7 @@ type RenewLease struct{ Token uint64 }
 
 func (c *RenewLease) code(x *codec.Coder) { x.Uint(&c.Token) }
 
-func (c *RenewLease) permit(v View) error { return v.demandRenewal(c.Token) }
+func (c *RenewLease) permit(v View) error { return v.authorizeRenewal(c.Token) }
 
 func (c *RenewLease) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.renewLease(c.Token, nil)
@@ -139,7 +139,7 @@ func (c *Pin) code(x *codec.Coder) {
 }
 
 func (c *Pin) permit(v View) error {
-	return cmp.Or(v.demandRenewal(c.Session), v.Demand(dfs.RightRead, c.Path))
+	return cmp.Or(v.authorizeRenewal(c.Session), v.Authorize(dfs.RightRead, c.Path))
 }
 
 func (c *Pin) apply(tx *transaction) (Result, error) {
@@ -165,7 +165,7 @@ func (c *Unpin) code(x *codec.Coder) {
 	x.Uint(&c.Inode)
 }
 
-func (c *Unpin) permit(v View) error { return v.demandRenewal(c.Session) }
+func (c *Unpin) permit(v View) error { return v.authorizeRenewal(c.Session) }
 
 func (c *Unpin) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.renewLease(c.Session, func(l *lease.Lease) error {

@@ -150,7 +150,7 @@ func (c *KeepOpen) code(x *codec.Coder) {
 
 func (c *KeepOpen) tailLevel() uint64 { return levelOfInodeTail(c.Acknowledge) }
 
-func (c *KeepOpen) permit(v View) error { return v.demandRenewal(c.Session) }
+func (c *KeepOpen) permit(v View) error { return v.authorizeRenewal(c.Session) }
 
 func (c *KeepOpen) apply(tx *transaction) (result Result, err error) {
 	if err := tx.ownSession(c.Session); err != nil {
@@ -193,7 +193,7 @@ func (c *LockFile) code(x *codec.Coder) {
 	x.Uint32(&c.Lock.PID)
 }
 
-func (c *LockFile) permit(v View) error { return v.demandRenewal(c.Lock.Session) }
+func (c *LockFile) permit(v View) error { return v.authorizeRenewal(c.Lock.Session) }
 
 func rightFor(kind dfs.LockKind) dfs.Right {
 	if kind == dfs.LockExclusive {
@@ -269,7 +269,7 @@ func (c *ReclaimLocks) code(x *codec.Coder) {
 	x.Uint(&c.Session)
 }
 
-func (c *ReclaimLocks) permit(v View) error { return v.demandRenewal(c.Session) }
+func (c *ReclaimLocks) permit(v View) error { return v.authorizeRenewal(c.Session) }
 
 func (c *ReclaimLocks) apply(tx *transaction) (Result, error) {
 	f, err := tx.findFile(tx.acting, dfs.RightRead, c.At)
@@ -284,7 +284,7 @@ func (c *ReclaimLocks) apply(tx *transaction) (Result, error) {
 	for i := range locks {
 		l := &locks[i]
 		l.Session = c.Session
-		if err := tx.acting.Demand(rightFor(l.Kind), f.path); err != nil {
+		if err := tx.acting.Authorize(rightFor(l.Kind), f.path); err != nil {
 			return Result{}, err
 		}
 		overwritten := l.Kind == dfs.LockExclusive && version != f.Version()

@@ -47,20 +47,20 @@ func (c *Mkdir) tailLevel() uint64 {
 }
 
 func (c *Mkdir) permit(v View) error {
-	if begins, err := v.demandMultipart(c); begins || err != nil {
+	if begins, err := v.authorizeMultipart(c); begins || err != nil {
 		return err
 	}
 	attributes := orZero(c.Conditions).Attributes
 	if _, object := attributes.Get(dfs.AttrETag); object {
-		if err := v.demandTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
+		if err := v.authorizeTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
 			return err
 		}
 	}
 	_, expires := attributes.Get(dfs.AttrLifecycle)
 	if expires && v.state.level >= ProtocolsLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
-		return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
+		return cmp.Or(v.Authorize(dfs.RightWrite, c.Path), v.authorizeSettings(c.Path, attributes))
 	}
-	return v.Demand(dfs.RightAdd, c.Path)
+	return v.Authorize(dfs.RightAdd, c.Path)
 }
 
 func (c *Mkdir) grows() bool { return true }
@@ -73,7 +73,7 @@ func (c *Mkdir) settleACL(tx *transaction) error {
 	if err := tx.settleACL(&c.Conditions.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
 		return err
 	}
-	return tx.demandSharing(c.Conditions.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
+	return tx.authorizeSharing(c.Conditions.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
 }
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
@@ -141,14 +141,14 @@ func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, fa
 
 func (c *Delete) permit(v View) error {
 	conditions := orZero(c.Conditions)
-	err := v.demandUploadAction(iam.AbortMultipartUpload, c.Path)
+	err := v.authorizeUploadAction(iam.AbortMultipartUpload, c.Path)
 	if err != nil || !conditions.Trash && v.ownsMultipart(c.Path) {
 		return err
 	}
 	if conditions.Prune {
-		return cmp.Or(v.demandRemoval(c.Path), v.demandImplicit(c.Path))
+		return cmp.Or(v.authorizeRemoval(c.Path), v.authorizeImplicit(c.Path))
 	}
-	return v.demandRemoval(c.Path)
+	return v.authorizeRemoval(c.Path)
 }
 
 // check finds what is to be deleted. It changes nothing.
@@ -189,7 +189,7 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 // prunable tells whether a directory goes with the last thing in it. A bucket with an owner or access
 // settings does not, nor one that the caller may not delete.
 func (tx *transaction) prunable(dir *tree.Inode, path dfs.Path) bool {
-	return tx.tree.Prunable(dir) && tx.buckets.Get(dir.ID) == nil && tx.acting.demandImplicit(path) == nil
+	return tx.tree.Prunable(dir) && tx.buckets.Get(dir.ID) == nil && tx.acting.authorizeImplicit(path) == nil
 }
 
 // pruneLater makes a directory implicit, so that it goes with the last thing in it.
@@ -236,11 +236,11 @@ func (c *Rename) code(x *codec.Coder) {
 func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, false) }
 
 func (c *Rename) permit(v View) error {
-	err := cmp.Or(v.demandDeparture(c.From, c.To), v.demandRemoval(c.To))
+	err := cmp.Or(v.authorizeDeparture(c.From, c.To), v.authorizeRemoval(c.To))
 	if dir, missing := v.state.tree.Directory(c.From); missing == nil && v.state.level >= GrantsLevel {
-		err = cmp.Or(err, v.demandQuotas(dir, c.To)) // it brings none to where the caller could set none
+		err = cmp.Or(err, v.authorizeQuotas(dir, c.To)) // it brings none to where the caller could set none
 	}
-	return cmp.Or(err, v.demandTransfer(nil, c.From, c.To, dfs.RightWrite))
+	return cmp.Or(err, v.authorizeTransfer(nil, c.From, c.To, dfs.RightWrite))
 }
 
 func (c *Rename) apply(tx *transaction) (Result, error) {
@@ -339,7 +339,7 @@ func (c *SetReplication) code(x *codec.Coder) {
 	x.Small(&c.Replication)
 }
 
-func (c *SetReplication) permit(v View) error { return v.Demand(dfs.RightWrite, c.Path) }
+func (c *SetReplication) permit(v View) error { return v.Authorize(dfs.RightWrite, c.Path) }
 
 func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if err := dfs.CheckReplication(c.Replication); err != nil {
@@ -394,7 +394,7 @@ func (c *SetAttributes) permit(v View) error {
 		}
 	}
 	if n.Directory {
-		if err := v.demandSettings(path, c.Set, c.Remove...); err != nil {
+		if err := v.authorizeSettings(path, c.Set, c.Remove...); err != nil {
 			return cmp.Or(edit, err)
 		}
 	}
@@ -439,7 +439,7 @@ func (c *Symlink) code(x *codec.Coder) {
 	x.Attributes(&c.Attributes)
 }
 
-func (c *Symlink) permit(v View) error { return v.demandFile(c.Path, c.Overwrite) }
+func (c *Symlink) permit(v View) error { return v.authorizeFile(c.Path, c.Overwrite) }
 
 func (c *Symlink) grows() bool { return true }
 
@@ -481,7 +481,7 @@ func (c *SetQuota) code(x *codec.Coder) {
 	x.Int(&c.Files)
 }
 
-func (c *SetQuota) permit(v View) error { return v.demandQuota(c.Path) }
+func (c *SetQuota) permit(v View) error { return v.authorizeQuota(c.Path) }
 
 func (c *SetQuota) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.SetQuota(c.Path, c.Quota)
@@ -499,7 +499,7 @@ func (c *TakeSnapshot) code(x *codec.Coder) {
 }
 
 func (c *TakeSnapshot) permit(v View) error {
-	err := v.demandSnapshot(c.Path, c.Name)
+	err := v.authorizeSnapshot(c.Path, c.Name)
 	if err == nil && c.isUndo(v.state.level) {
 		err = dfs.Errorf(dfs.Forbidden, "key %s may not create the snapshot %s of /: such names belong to undo; choose another", v.Key(), c.Name)
 	}
@@ -528,7 +528,7 @@ type DeleteSnapshot TakeSnapshot
 func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
 
 func (c *DeleteSnapshot) permit(v View) error {
-	err := v.demandSnapshot(c.Path, c.Name)
+	err := v.authorizeSnapshot(c.Path, c.Name)
 	if err == nil && c.Path.IsRoot() && v.state.tree.IsUndoSnapshot(c.Name) {
 		err = tree.NoSnapshot(c.Path, c.Name)
 	}

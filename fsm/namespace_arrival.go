@@ -22,7 +22,7 @@ func (tx *transaction) checkDisplaced(at tree.Location, file *tree.Inode, path s
 		return nil
 	}
 	key := path[1:strings.LastIndexByte(path, '/')+1] + rest
-	return tx.acting.demandObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
+	return tx.acting.authorizeObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
 }
 
 // checkMoved judges n, which is renamed or restored.
@@ -33,7 +33,7 @@ func (tx *transaction) checkMoved(n *tree.Inode, from, to dfs.Path) error {
 	case n.Linked():
 		return tx.checkAnyAttributes(n, to)
 	case n.Directory:
-		return cmp.Or(tx.acting.demandBucketsOf(n, from, to), tx.acting.demandRulesOf(n, to), tx.checkAnyAttributes(n, to))
+		return cmp.Or(tx.acting.authorizeBucketsOf(n, from, to), tx.acting.authorizeRulesOf(n, to), tx.checkAnyAttributes(n, to))
 	}
 	return tx.checkOwnAttributes(n, to)
 }
@@ -48,7 +48,7 @@ func (tx *transaction) checkLinked(n *tree.Inode, from, to dfs.Path) error {
 
 // checkOwnAttributes judges the tags and the ACL of a file as if they were set at path.
 func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
-	rejection := tx.acting.demandTagsOf(n, path)
+	rejection := tx.acting.authorizeTagsOf(n, path)
 	text, _ := n.Attributes().Get(dfs.AttrACL)
 	switch acl, err := iam.ParseACL(text); {
 	case err != nil: // it allows nothing
@@ -56,12 +56,12 @@ func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 	case acl.Public() && access.BlockOf(tx.scopesOf(path)).BlockPublicAcls:
 		return dfs.Errorf(dfs.Forbidden, "the file has a public ACL, which a public access block forbids at %s; copy it, since a copy has no ACL", path)
 	}
-	return cmp.Or(rejection, tx.demandSharing(n.Attributes(), path.Parent(), path.Name(), nil))
+	return cmp.Or(rejection, tx.authorizeSharing(n.Attributes(), path.Parent(), path.Name(), nil))
 }
 
 // checkAnyAttributes is checkOwnAttributes for a tree, or a file with several names.
 func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
-	if err := tx.acting.demandAnyTags(n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
+	if err := tx.acting.authorizeAnyTags(n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
 		return err
 	}
 	scopes := tx.scopesOf(path)
@@ -72,7 +72,7 @@ func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
 		return dfs.Errorf(dfs.Forbidden, "a directory or a hard link could bring a public ACL to %s, where a public access block forbids that; copy it, or set IgnorePublicAcls too", path)
 	}
 	writer := string(tx.acting.Key())
-	return tx.acting.demandAny(iam.PutObjectACL, n, path, func(file dfs.Attributes) bool {
+	return tx.acting.authorizeAny(iam.PutObjectACL, n, path, func(file dfs.Attributes) bool {
 		text, _ := file.Get(dfs.AttrACL)
 		acl, err := iam.ParseACL(text)
 		return err == nil && !acl.OnlyFor(writer)
@@ -84,9 +84,9 @@ func (s *tables) holdsFiles(n *tree.Inode) bool {
 	return !n.Directory || inside.Files > 0
 }
 
-// demandAny judges an action for the files of n, were n at path. A deny counts whatever they have. A caller
+// authorizeAny judges an action for the files of n, were n at path. A deny counts whatever they have. A caller
 // who is not allowed the action can bring only files that do not need it.
-func (v View) demandAny(action string, n *tree.Inode, path dfs.Path, needs func(file dfs.Attributes) bool) error {
+func (v View) authorizeAny(action string, n *tree.Inode, path dfs.Path, needs func(file dfs.Attributes) bool) error {
 	if !v.state.holdsFiles(n) {
 		return nil
 	}
@@ -101,8 +101,8 @@ func (v View) demandAny(action string, n *tree.Inode, path dfs.Path, needs func(
 	return v.rejection(q)
 }
 
-func (v View) demandAnyTags(n *tree.Inode, path dfs.Path) error {
-	return v.demandAny(iam.PutObjectTagging, n, path, func(file dfs.Attributes) bool {
+func (v View) authorizeAnyTags(n *tree.Inode, path dfs.Path) error {
+	return v.authorizeAny(iam.PutObjectTagging, n, path, func(file dfs.Attributes) bool {
 		_, tagged := file.Get(dfs.AttrTags)
 		return tagged
 	})
@@ -124,17 +124,17 @@ func (s *tables) mayHold(top *tree.Inode, matches func(file dfs.Attributes) bool
 	return false
 }
 
-// demandTagsOf is demandTags for a file or a tree that comes to a path.
-func (v View) demandTagsOf(n *tree.Inode, to dfs.Path) error {
+// authorizeTagsOf is authorizeTags for a file or a tree that comes to a path.
+func (v View) authorizeTagsOf(n *tree.Inode, to dfs.Path) error {
 	if n.Directory {
-		return v.demandAnyTags(n, to)
+		return v.authorizeAnyTags(n, to)
 	}
-	return v.demandTagsAt(n.Attributes(), to)
+	return v.authorizeTagsAt(n.Attributes(), to)
 }
 
-// demandRulesOf keeps a tree from bringing lifecycle rules to where a policy denies setting any.
-func (v View) demandRulesOf(top *tree.Inode, to dfs.Path) error {
-	rejection := v.demandSettings(to, "", dfs.AttrLifecycle)
+// authorizeRulesOf keeps a tree from bringing lifecycle rules to where a policy denies setting any.
+func (v View) authorizeRulesOf(top *tree.Inode, to dfs.Path) error {
+	rejection := v.authorizeSettings(to, "", dfs.AttrLifecycle)
 	hasRules := func(dir *tree.Inode) bool {
 		_, has := dir.Attributes().Get(dfs.AttrLifecycle)
 		return has
@@ -148,9 +148,9 @@ func (v View) demandRulesOf(top *tree.Inode, to dfs.Path) error {
 	return nil
 }
 
-// demandBucketsOf keeps a tree from bringing access settings or object lock into a directory that the
+// authorizeBucketsOf keeps a tree from bringing access settings or object lock into a directory that the
 // caller does not own.
-func (v View) demandBucketsOf(top *tree.Inode, from, to dfs.Path) error {
+func (v View) authorizeBucketsOf(top *tree.Inode, from, to dfs.Path) error {
 	if from.Parent() == to.Parent() || v.May(dfs.RightOwn, to) || !v.state.holdsAccessSettings(top) && !v.state.tree.HoldsObjectLock(top) {
 		return nil
 	}

@@ -37,9 +37,9 @@ func (c *Copy) code(x *codec.Coder) {
 }
 
 func (c *Copy) permit(v View) error {
-	err := cmp.Or(v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd))
+	err := cmp.Or(v.Authorize(dfs.RightRead, c.From), v.Authorize(dfs.RightAdd, c.To), v.authorizeTransfer(nil, c.From, c.To, dfs.RightAdd))
 	if _, missing := v.state.tree.Lookup(c.To); missing == nil && c.Replaces() {
-		err = cmp.Or(err, v.demandRemoval(c.To))
+		err = cmp.Or(err, v.authorizeRemoval(c.To))
 	}
 	if c.Job != 0 {
 		err = cmp.Or(err, v.ownLease(c.Job))
@@ -78,7 +78,7 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	if source.Directory {
 		return c.begin(tx, source)
 	}
-	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.demandTagsOf(source.Inode, c.To)); err != nil {
+	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.authorizeTagsOf(source.Inode, c.To)); err != nil {
 		return Result{}, err
 	}
 	original := *tx.copyAdapter(c)(source.Inode)
@@ -124,7 +124,7 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 	}
 	at, err := tx.locationFor(top, c.From, c.To, &c.Placing, false)
 	buckets, rejection := tx.revivals(c, job)
-	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To), rejection); err != nil {
+	if err := cmp.Or(err, tx.acting.authorizeTagsOf(top, c.To), rejection); err != nil {
 		return Result{}, err
 	}
 	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {

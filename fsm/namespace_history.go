@@ -49,7 +49,7 @@ type History struct {
 
 // History returns the last departure of a path and of each directory above it, and the newest limit of those of the names in it.
 func (v View) History(path dfs.Path, limit int) (History, error) {
-	if err := v.Demand(dfs.RightWrite, path); err != nil {
+	if err := v.Authorize(dfs.RightWrite, path); err != nil {
 		return History{}, err
 	}
 	if v.state.level < dfs.Level012 {

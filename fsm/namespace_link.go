@@ -22,14 +22,14 @@ func (c *Link) code(x *codec.Coder) {
 
 // permit asks for write on both names: through the new one, a reader could change the file.
 func (c *Link) permit(v View) error {
-	if err := v.Demand(dfs.RightWrite, c.To); err != nil {
+	if err := v.Authorize(dfs.RightWrite, c.To); err != nil {
 		return err
 	}
 	source, path, err := v.find(dfs.RightWrite, c.Source)
 	if err == nil && v.editsByPolicy(path, source.Inode) { // the new name would outlast the policy
 		q := v.requestAt(iam.PutObject, dfs.RightWrite, path, source.Inode)
 		q.GrantsOnly = true
-		return v.demand(q)
+		return v.authorize(q)
 	}
 	return err
 }

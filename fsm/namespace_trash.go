@@ -31,19 +31,19 @@ func (c *Restore) code(x *codec.Coder) {
 // permit also keeps a directory from bringing quotas or snapshots to where the caller could make none.
 func (c *Restore) permit(v View) error {
 	item, n := v.state.tree.InTrash(c.ID)
-	err := cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To))
+	err := cmp.Or(v.authorizeTrash(c.ID), v.Authorize(dfs.RightAdd, c.To))
 	switch {
 	case err != nil || item == nil:
 		return err
 	case item.Path == c.To:
-		return cmp.Or(v.demand(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n)), v.demandOrigin(item, n, c.To))
+		return cmp.Or(v.authorize(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n)), v.authorizeOrigin(item, n, c.To))
 	case n.Directory && v.state.level >= GrantsLevel:
 		if inside, _ := v.state.tree.Usage(n); inside.Snapshots > 0 && !v.May(dfs.RightWrite, c.To) {
 			return dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory has snapshots; restore it where the key may write, and copy it from there", v.Key(), c.To)
 		}
-		err = v.demandQuotas(n, c.To)
+		err = v.authorizeQuotas(n, c.To)
 	}
-	return cmp.Or(err, v.demandTransfer(n, item.Path, c.To, dfs.RightAdd), v.demandOrigin(item, n, c.To))
+	return cmp.Or(err, v.authorizeTransfer(n, item.Path, c.To, dfs.RightAdd), v.authorizeOrigin(item, n, c.To))
 }
 
 func (c *Restore) grows() bool { return true }
@@ -133,7 +133,7 @@ type EmptyTrash struct{ IDs []string }
 func (c *EmptyTrash) code(x *codec.Coder) { x.Names(&c.IDs, MaxEmpty) }
 
 func (c *EmptyTrash) permit(v View) error {
-	if err := v.demandTrash(c.IDs...); err != nil {
+	if err := v.authorizeTrash(c.IDs...); err != nil {
 		return err
 	}
 	for _, id := range c.IDs {
@@ -141,7 +141,7 @@ func (c *EmptyTrash) permit(v View) error {
 			if !v.OwnsTrashed(item) {
 				return dfs.Errorf(dfs.Forbidden, "key %s may only restore %s, since an admin has deleted it", v.Key(), item.Path)
 			}
-			if err := v.demandScheduled(n, item.Path); err != nil {
+			if err := v.authorizeScheduled(n, item.Path); err != nil {
 				return err
 			}
 		}

@@ -49,7 +49,7 @@ func (m *Machine) Listen(by access.Caller, l *Listener, since string) (heard []N
 	if err != nil {
 		return nil, "", err
 	}
-	if err := v.demandListening(l); err != nil {
+	if err := v.authorizeListening(l); err != nil {
 		return nil, "", err
 	}
 	from := m.history.End()
@@ -121,8 +121,8 @@ func (v View) listenRequestFor(l *Listener) (*access.Request, error) {
 	return v.listenRequest(l, bucket), err
 }
 
-// demandListening admits a caller who may listen, or may list all that is watched.
-func (v View) demandListening(l *Listener) error {
+// authorizeListening admits a caller who may listen, or may list all that is watched.
+func (v View) authorizeListening(l *Listener) error {
 	q, err := v.listenRequestFor(l)
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (v View) demandListening(l *Listener) error {
 	if v.Allows(q) {
 		return nil
 	}
-	err = cmp.Or(v.undenied(q), v.DemandListing(l.watched(), "", false))
+	err = cmp.Or(v.undenied(q), v.AuthorizeListing(l.watched(), "", false))
 	if dfs.CodeOf(err) == dfs.NotFound { // to a client that means a leader without this route
 		return dfs.Errorf(dfs.Forbidden, "key %s may not listen; it needs the grant read:%s, or a policy that allows %s", v.Key(), l.watched(), q.Action)
 	}

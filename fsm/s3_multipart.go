@@ -33,12 +33,12 @@ func (s *tables) uploadOf(dir dfs.Path) (bucket dfs.Path, key string) {
 func (v View) ownsMultipart(dir dfs.Path) bool {
 	bucket, key := v.state.uploadOf(dir)
 	v.checks = wholePath
-	return key != "" && dfs.CheckKey(key) == nil && v.demandOpen(dir) == nil && v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
+	return key != "" && dfs.CheckKey(key) == nil && v.authorizeOpen(dir) == nil && v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
 }
 
-// demandMultipart authorizes a Mkdir for the key that it names, if any: the later steps of an upload do
+// authorizeMultipart authorizes a Mkdir for the key that it names, if any: the later steps of an upload do
 // not repeat the headers that a policy may ask for. If it only begins an upload, it needs no more.
-func (v View) demandMultipart(c *Mkdir) (begins bool, _ error) {
+func (v View) authorizeMultipart(c *Mkdir) (begins bool, _ error) {
 	conditions := orZero(c.Conditions)
 	key, _ := conditions.Attributes.Get(dfs.AttrUploadKey)
 	if v.state.level < ObjectsLevel || !isUploadDir(c.Path) || dfs.CheckKey(key) != nil {
@@ -47,20 +47,20 @@ func (v View) demandMultipart(c *Mkdir) (begins bool, _ error) {
 	bucket := c.Path.Parent().Parent()
 	_, missing := v.state.tree.Lookup(c.Path)
 	begins = missing != nil && orZero(conditions.Anchor) == 2 && !conditions.Attributes.HasSettings()
-	return begins, cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(conditions.Attributes, bucket, key), v.demandImpliedByUpload(conditions.Attributes, bucket, key))
+	return begins, cmp.Or(v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.authorizeTags(conditions.Attributes, bucket, key), v.authorizeImpliedByUpload(conditions.Attributes, bucket, key))
 }
 
-// demandUploadAction refuses what a policy denies about the multipart upload that has a directory.
-func (v View) demandUploadAction(action string, dir dfs.Path) error {
+// authorizeUploadAction refuses what a policy denies about the multipart upload that has a directory.
+func (v View) authorizeUploadAction(action string, dir dfs.Path) error {
 	if bucket, key := v.state.uploadOf(dir); key != "" {
 		return v.undenied(v.objectRequest(action, dfs.RightRead, bucket, key, nil))
 	}
 	return nil
 }
 
-// demandRead is Demand for reading, and also shows callers their own multipart uploads.
-func (v View) demandRead(path dfs.Path) error {
-	err := v.Demand(dfs.RightRead, path)
+// authorizeRead is Authorize for reading, and also shows callers their own multipart uploads.
+func (v View) authorizeRead(path dfs.Path) error {
+	err := v.Authorize(dfs.RightRead, path)
 	if err != nil && (v.ownsMultipart(path) || v.ownsMultipart(path.Parent())) {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (v View) listedUploads(dir dfs.Path, after string, limit int) (uploads []En
 		}
 		q := v.objectRequest(v.listAction(), dfs.RightRead, bucket, key, nil)
 		q.Versions = true // what is unfinished is not published
-		if v.Allows(q) && v.demandOpen(path) == nil {
+		if v.Allows(q) && v.authorizeOpen(path) == nil {
 			uploads = append(uploads, child.Entry(path.String()))
 		}
 		return len(uploads) <= limit

@@ -71,13 +71,13 @@ func (c *SetBucket) code(x *codec.Coder) {
 
 func (c *SetBucket) permit(v View) error {
 	if c.ObjectLock {
-		return v.demandObject(iam.PutBucketObjectLockConfiguration, dfs.RightOwn, c.Path, "", nil)
+		return v.authorizeObject(iam.PutBucketObjectLockConfiguration, dfs.RightOwn, c.Path, "", nil)
 	}
 	right := dfs.RightOwn
 	if c.Versioning == dfs.VersioningEnabled { // it takes nothing away
 		right = dfs.RightWrite
 	}
-	return v.demandObject(iam.PutBucketVersioning, right, c.Path, "", nil)
+	return v.authorizeObject(iam.PutBucketVersioning, right, c.Path, "", nil)
 }
 
 func (c *SetBucket) grows() bool { return true }
@@ -193,8 +193,8 @@ func (c *DeleteObject) code(x *codec.Coder) {
 
 func (c *DeleteObject) permit(v View) error {
 	n := v.versionOf(&c.ObjectRef)
-	err := v.demandObject(c.action(iam.DeleteObject), dfs.RightWrite, c.Bucket, c.Key, n)
-	return cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n), v.demandFolder(c.Bucket, c.Key, ""))
+	err := v.authorizeObject(c.action(iam.DeleteObject), dfs.RightWrite, c.Bucket, c.Key, n)
+	return cmp.Or(err, v.authorizeBypass(&c.ObjectRef, c.Release, n), v.authorizeFolder(c.Bucket, c.Key, ""))
 }
 
 func (c *DeleteObject) apply(tx *transaction) (Result, error) {
@@ -363,7 +363,7 @@ func (c *UpdateObject) permit(v View) (err error) {
 	v.Rights = v.WithLock(&dfs.ObjectLock{Retention: orZero(c.Retention), Hold: orZero(c.Hold)})
 	n := v.versionOf(&c.ObjectRef)
 	demand := func(action string, right dfs.Right) {
-		err = cmp.Or(err, v.demandObject(action, right, c.Bucket, c.Key, n))
+		err = cmp.Or(err, v.authorizeObject(action, right, c.Bucket, c.Key, n))
 	}
 	actions := attributeActionsOf(false, c.Set, c.Remove)
 	if actions == nil && c.Retention == nil && c.Hold == nil {
@@ -380,19 +380,19 @@ func (c *UpdateObject) permit(v View) (err error) {
 			continue
 		}
 		demand(iam.PutObject, dfs.RightWrite)
-		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
+		err = cmp.Or(err, v.Authorize(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
 	}
 	if n != nil && n.Directory {
-		err = cmp.Or(err, v.demandSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set, c.Remove...))
+		err = cmp.Or(err, v.authorizeSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set, c.Remove...))
 	}
 	if c.Retention != nil {
 		demand(iam.PutObjectRetention, dfs.RightWrite)
-		err = cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n))
+		err = cmp.Or(err, v.authorizeBypass(&c.ObjectRef, c.Release, n))
 	}
 	if c.Hold != nil {
 		demand(iam.PutObjectLegalHold, dfs.RightWrite)
 		if !*c.Hold && n != nil && n.Lock().Hold {
-			err = cmp.Or(err, v.demandRelease(iam.PutObjectLegalHold, &c.ObjectRef, n))
+			err = cmp.Or(err, v.authorizeRelease(iam.PutObjectLegalHold, &c.ObjectRef, n))
 		}
 	}
 	return err

@@ -27,24 +27,24 @@ func (v View) versionOf(ref *ObjectRef) *tree.Inode {
 	return v.state.tree.Version(&slot, ref.Version)
 }
 
-// demandBypass minds the flag only where it matters: tools send it with every request.
-func (v View) demandBypass(ref *ObjectRef, release Release, n *tree.Inode) error {
+// authorizeBypass minds the flag only where it matters: tools send it with every request.
+func (v View) authorizeBypass(ref *ObjectRef, release Release, n *tree.Inode) error {
 	if !release.Bypass || n == nil || n.Lock().Mode != dfs.Governance {
 		return nil
 	}
-	return v.demandRelease(iam.BypassGovernanceRetention, ref, n)
+	return v.authorizeRelease(iam.BypassGovernanceRetention, ref, n)
 }
 
-// demandRelease is for weakening the lock of n. A bucket inside the one with object lock can deny
+// authorizeRelease is for weakening the lock of n. A bucket inside the one with object lock can deny
 // that and not allow it: its owner may be another.
-func (v View) demandRelease(action string, ref *ObjectRef, n *tree.Inode) error {
+func (v View) authorizeRelease(action string, ref *ObjectRef, n *tree.Inode) error {
 	q := v.objectRequest(action, dfs.RightOwn, ref.Bucket, ref.Key, n)
 	if v.Denies(q) {
 		return v.rejection(q)
 	}
 	_, locked := v.state.tree.BucketAround(q.Path)
 	q.Above = slices.DeleteFunc(q.Above, func(s access.Scope) bool { return !locked.Within(s.Dir) })
-	return v.demand(q)
+	return v.authorize(q)
 }
 
 // committing returns the view for the step of a write that sets the lock, or leaves the object without
@@ -56,8 +56,8 @@ func (v View) committing(t *dfs.Conditions) View {
 	return v
 }
 
-// demandObjectWrite is demandWrite by key; path is the bucket.
-func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions) (err error) {
+// authorizeObjectWrite is authorizeWrite by key; path is the bucket.
+func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions) (err error) {
 	if t.Object.Lock != (dfs.ObjectLock{}) {
 		v = v.committing(t)
 	}
@@ -67,11 +67,11 @@ func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions
 		right = dfs.RightWrite
 	}
 	demand := func(action string, right dfs.Right) {
-		err = cmp.Or(err, v.demandObject(action, right, path, t.Object.Key, slot.Current))
+		err = cmp.Or(err, v.authorizeObject(action, right, path, t.Object.Key, slot.Current))
 	}
 	demand(iam.PutObject, right)
 	if t.Object.Source != 0 {
-		err = cmp.Or(err, v.demandObject(iam.GetObjectVersion, dfs.RightRead, path, t.Object.Key, v.state.tree.Version(&slot, t.Object.Source)))
+		err = cmp.Or(err, v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, path, t.Object.Key, v.state.tree.Version(&slot, t.Object.Source)))
 	}
 	if t.Object.Lock.Mode != "" {
 		demand(iam.PutObjectRetention, dfs.RightWrite)
@@ -79,17 +79,17 @@ func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions
 	if t.Object.Lock.Hold {
 		demand(iam.PutObjectLegalHold, dfs.RightWrite)
 	}
-	err = cmp.Or(err, v.demandTags(t.Attributes, path, t.Object.Key), v.demandFolder(path, t.Object.Key, t.Attributes))
-	err = cmp.Or(err, v.demandImplied(t.Attributes, path, t.Object.Key))
+	err = cmp.Or(err, v.authorizeTags(t.Attributes, path, t.Object.Key), v.authorizeFolder(path, t.Object.Key, t.Attributes))
+	err = cmp.Or(err, v.authorizeImplied(t.Attributes, path, t.Object.Key))
 	if t.Attributes.HasSettings() {
 		at := dfs.KeyPath(path, t.Object.Key)
-		err = cmp.Or(err, v.Demand(dfs.RightWrite, at), v.demandSettings(at, t.Attributes))
+		err = cmp.Or(err, v.Authorize(dfs.RightWrite, at), v.authorizeSettings(at, t.Attributes))
 	}
 	if slot.Blocker != nil { // its path changes
-		err = cmp.Or(err, v.demandObject(iam.PutObject, dfs.RightWrite, path, v.state.tree.KeyOf(slot.Top, slot.Blocker), slot.Blocker))
+		err = cmp.Or(err, v.authorizeObject(iam.PutObject, dfs.RightWrite, path, v.state.tree.KeyOf(slot.Top, slot.Blocker), slot.Blocker))
 	}
 	if !t.Consume.IsZero() && !v.ownsMultipart(t.Consume) {
-		err = cmp.Or(err, v.demandRemoval(t.Consume))
+		err = cmp.Or(err, v.authorizeRemoval(t.Consume))
 	}
 	return err
 }
@@ -97,13 +97,13 @@ func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions
 // findReadable is find for content. By its inode it also finds a noncurrent version.
 func (v View) findReadable(t Target) (tree.Ref, dfs.Path, error) {
 	if t.Inode != 0 {
-		if n, bucket, key := v.state.tree.Noncurrent(t.Inode); n != nil && v.demandObject(iam.GetObjectVersion, dfs.RightRead, bucket, key, n) == nil {
+		if n, bucket, key := v.state.tree.Noncurrent(t.Inode); n != nil && v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, bucket, key, n) == nil {
 			return tree.Present(n), t.Path, nil
 		}
 	}
-	if v.Demand(dfs.RightRead, t.Path) != nil && (v.ownsMultipart(t.Path) || v.mayReadParts(t.Path.Parent())) {
+	if v.Authorize(dfs.RightRead, t.Path) != nil && (v.ownsMultipart(t.Path) || v.mayReadParts(t.Path.Parent())) {
 		part, err := v.state.tree.Lookup(t.Path)
-		err = cmp.Or(v.demandOpen(t.Path), err)
+		err = cmp.Or(v.authorizeOpen(t.Path), err)
 		if err == nil && t.Inode != 0 && part.ID != t.Inode {
 			err = tree.ReplacedMeanwhile(t.Path)
 		}

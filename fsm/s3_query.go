@@ -42,7 +42,7 @@ func objectOf(o tree.Object) Object {
 }
 
 // Object returns a version, or a delete marker. Its Path and Inode make a Target for its content.
-// Errors: dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion, and those of Demand.
+// Errors: dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion, and those of Authorize.
 func (v View) Object(ref ObjectRef) (Object, error) {
 	slot, err := v.state.tree.Locate(ref.Bucket, ref.Key)
 	n, latest := v.state.tree.Version(&slot, ref.Version), v.state.tree.Latest(&slot)
@@ -52,7 +52,7 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 	} else if slot.Config().Versioning != "" {
 		action = iam.GetObjectVersion
 	}
-	if err := v.demandObject(action, dfs.RightRead, ref.Bucket, ref.Key, n); err != nil {
+	if err := v.authorizeObject(action, dfs.RightRead, ref.Bucket, ref.Key, n); err != nil {
 		return Object{}, err
 	}
 	denied := func(action string) error {
@@ -106,7 +106,7 @@ func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*Ob
 	if config, _ := v.state.tree.BucketAround(bucket); q.Versions && config.Versioning != "" {
 		action = iam.ListBucketVersions
 	}
-	if err := v.demandListing(action, bucket, q); err != nil {
+	if err := v.authorizeListing(action, bucket, q); err != nil {
 		return nil, err
 	}
 	top, err := v.state.tree.Bucket(bucket)
@@ -135,10 +135,10 @@ func (s *State) ListObjects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool
 func (v View) Bucket(path dfs.Path) (dfs.BucketConfig, dfs.Path, error) {
 	v = v.upTo(onlyWay)
 	if !v.shown(path) && !v.May(dfs.RightAdd, path) {
-		if err := v.demandObject(iam.GetBucketVersioning, dfs.RightRead, path, "", nil); err != nil {
+		if err := v.authorizeObject(iam.GetBucketVersioning, dfs.RightRead, path, "", nil); err != nil {
 			return dfs.BucketConfig{}, dfs.Path{}, err
 		}
 	}
 	config, bucket := v.state.tree.BucketAround(path)
-	return config, bucket, v.demandOperation(path)
+	return config, bucket, v.authorizeOperation(path)
 }

@@ -45,7 +45,7 @@ func (c *ApplyPolicy) code(x *codec.Coder) {
 	})
 }
 
-func (c *ApplyPolicy) permit(v View) error { return v.Demand(dfs.RightWrite, c.Dir) }
+func (c *ApplyPolicy) permit(v View) error { return v.Authorize(dfs.RightWrite, c.Dir) }
 
 // grows is true because a snapshot keeps the old record of each file that changes.
 func (c *ApplyPolicy) grows() bool { return true }
@@ -189,5 +189,5 @@ func (f gapFinder) check(n *tree.Inode, wanted int) error {
 		path = cmp.Or(dfs.KeyPath(bucket, key), bucket)
 	}
 	path = cmp.Or(path, dfs.Root) // it lies too deep for a path
-	return cmp.Or(f.caller.Demand(dfs.RightWrite, path), checkProtection(n, wanted, path))
+	return cmp.Or(f.caller.Authorize(dfs.RightWrite, path), checkProtection(n, wanted, path))
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // View is a state as one caller may see and change it. Its queries are those of State, and
-// refuse as access.Rights.Demand does.
+// refuse as access.Rights.Authorize does.
 type View struct {
 	access.Rights
 	state   *State
@@ -63,7 +63,7 @@ func (v View) Base(c *BeginUpload) (uint64, error) {
 // find is tree.Tree.Find with a right on the path that is named and on the one that is meant. A
 // deleted file is judged by where the caller has pinned it, and is said to be there.
 func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
-	if err := v.Demand(right, t.Path); err != nil {
+	if err := v.Authorize(right, t.Path); err != nil {
 		return tree.Ref{}, t.Path, err
 	}
 	found, path, err := v.state.tree.Find(t.Path, t.Inode)
@@ -74,7 +74,7 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 		err = tree.ReplacedMeanwhile(t.Path)
 	}
 	if err == nil && t.Inode != 0 {
-		err = v.demandInode(found.Inode, path)
+		err = v.authorizeInode(found.Inode, path)
 	}
 	return found, path, err
 }
@@ -131,7 +131,7 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 
 // Keys is State.ListKeys. It does not descend into a closed directory.
 func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	if err := v.DemandListing(path, prefix, shallow); err != nil {
+	if err := v.AuthorizeListing(path, prefix, shallow); err != nil {
 		return err
 	}
 	if !v.guarded() {
@@ -146,7 +146,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 	if v.hidesUndo(path) {
 		return Entry{}, v.undoRejection(dfs.RightRead, path)
 	}
-	hidden := v.upTo(onlyWay).demandRead(path)
+	hidden := v.upTo(onlyWay).authorizeRead(path)
 	if dfs.ReasonOf(hidden) == dfs.Closed {
 		return Entry{}, hidden
 	}
@@ -154,7 +154,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 	if hidden == nil || v.listed(path) {
 		return v.masked(entry), err
 	}
-	if entry.Directory && v.shown(path) && v.demandOperation(path) == nil {
+	if entry.Directory && v.shown(path) && v.authorizeOperation(path) == nil {
 		entry.Attributes = ""
 		return entry, nil
 	}
@@ -189,7 +189,7 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 	}
 	names, onTheWay := v.Ways(path)
 	if !onTheWay || v.Rights.May(dfs.RightRead, path) { // what a policy hides must not look empty
-		return nil, false, v.Demand(dfs.RightRead, path)
+		return nil, false, v.Authorize(dfs.RightRead, path)
 	}
 	if _, err := v.Stat(path); err != nil {
 		return nil, false, err

@@ -215,9 +215,9 @@ func (r Rights) Anywhere(right dfs.Right) bool {
 	return r.admin || slices.ContainsFunc(r.own.grants(), there) || slices.ContainsFunc(r.public.grants(), there)
 }
 
-// Demand refuses what the caller may not do. It looks at no file, so its response tells
+// Authorize refuses what the caller may not do. It looks at no file, so its response tells
 // nothing of what is there.
-func (r Rights) Demand(right dfs.Right, path dfs.Path) error {
+func (r Rights) Authorize(right dfs.Right, path dfs.Path) error {
 	switch {
 	case r.May(right, path):
 		return nil
@@ -250,8 +250,8 @@ func (r Rights) Manages(key *Key) bool {
 	return r.admin || key != nil && r.own != nil && key.Maker == r.id
 }
 
-// DemandKey hides the keys that the caller does not manage.
-func (k *Keys) DemandKey(r Rights, id dfs.KeyID) error {
+// AuthorizeKey hides the keys that the caller does not manage.
+func (k *Keys) AuthorizeKey(r Rights, id dfs.KeyID) error {
 	if !r.Manages(k.Get(id)) {
 		return noKey(id)
 	}

@@ -58,8 +58,8 @@ func newLock(h http.Header) (client.ObjectLock, error) {
 	return lock, err
 }
 
-// demandLock refuses a bucket that has no object lock.
-func (c *request) demandLock() error {
+// authorizeLock refuses a bucket that has no object lock.
+func (c *request) authorizeLock() error {
 	config, err := c.bucket.config()
 	switch {
 	case err != nil || config.ObjectLock:
@@ -73,7 +73,7 @@ func (c *request) demandLock() error {
 // explainLock asks whether the bucket has object lock only when a request for a lock was refused.
 func (c *request) explainLock(err error) error {
 	if errors.Is(err, client.ErrInvalid) {
-		return cmp.Or(c.demandLock(), err)
+		return cmp.Or(c.authorizeLock(), err)
 	}
 	return err
 }
@@ -148,7 +148,7 @@ func (c *request) putObjectLockConfiguration(document s3xml.LockConfiguration) e
 func (c *request) lockOfVersion() (client.ObjectLock, error) {
 	o, err := c.version()
 	if err == nil && o.Lock == (client.ObjectLock{}) {
-		err = c.demandLock()
+		err = c.authorizeLock()
 	}
 	return o.Lock, err
 }

@@ -101,7 +101,7 @@ func (c *request) createUpload() error {
 		return err
 	}
 	if lock != (client.ObjectLock{}) {
-		if err := c.demandLock(); err != nil {
+		if err := c.authorizeLock(); err != nil {
 			return err
 		}
 		for _, name := range []string{modeHeader, untilHeader, holdHeader} {

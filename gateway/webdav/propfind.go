@@ -58,7 +58,7 @@ type query struct {
 
 func (c *request) propfind() error {
 	q := query{request: c}
-	if err := cmp.Or(q.parse(), c.demandVisible()); err != nil {
+	if err := cmp.Or(q.parse(), c.authorizeVisible()); err != nil {
 		return err
 	}
 	depth := strings.ToLower(cmp.Or(c.header("Depth"), "infinity"))

@@ -24,7 +24,7 @@ func (c *request) proppatch() error {
 		return err
 	}
 	p, err := parsePatch(root)
-	if err := cmp.Or(err, c.demand(), c.checkChange()); err != nil {
+	if err := cmp.Or(err, c.authorize(), c.checkChange()); err != nil {
 		return err
 	}
 	var refused, others []string

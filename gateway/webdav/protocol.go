@@ -154,23 +154,23 @@ func missing(err error) bool {
 	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
 }
 
-// demand refuses a request for what is not there.
-func (c *request) demand() error {
+// authorize refuses a request for what is not there.
+func (c *request) authorize() error {
 	if !c.exists {
 		return dfs.Errorf(dfs.NotFound, "there is no %.200q", c.Request.URL.Path)
 	}
 	return nil
 }
 
-// demandVisible also asks a stranger for a key in a directory that only leads to what is published.
+// authorizeVisible also asks a stranger for a key in a directory that only leads to what is published.
 // Clients send their password only when they are asked, and would never get to see the rest.
-func (c *request) demandVisible() error {
+func (c *request) authorizeVisible() error {
 	if c.entry.IsDir() && c.user.Name == "" && !c.protocol.gateway.Keyless() {
 		if _, err := c.user.Usage(c.Context, c.path.String()); err != nil && !errors.Is(err, client.ErrInvalid) { // as in a snapshot
 			return err
 		}
 	}
-	return c.demand()
+	return c.authorize()
 }
 
 func (c *request) header(name string) string { return c.Request.Header.Get(name) }

@@ -28,9 +28,9 @@ const (
 
 func (c *request) get() error {
 	if !c.exists && c.Request.Method == http.MethodGet {
-		return c.user.ExplainMissing(c.Context, c.path.String(), c.demand())
+		return c.user.ExplainMissing(c.Context, c.path.String(), c.authorize())
 	}
-	if err := c.demandVisible(); err != nil {
+	if err := c.authorizeVisible(); err != nil {
 		return err
 	}
 	c.Header().Set("Cache-Control", "private, no-cache")

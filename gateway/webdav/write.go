@@ -152,7 +152,7 @@ func (c *request) checkRemoval() error {
 	if whole, err := c.deep(); c.entry.IsDir() && (err != nil || !whole) {
 		return dfs.Errorf(dfs.Invalid, "a directory goes with all that is in it; leave the Depth header out")
 	}
-	return cmp.Or(c.demand(), c.checkChange())
+	return cmp.Or(c.authorize(), c.checkChange())
 }
 
 // deep reads a Depth header that may be 0 or infinity.
@@ -216,7 +216,7 @@ func (c *request) move() error {
 
 func (c *request) copy() error {
 	whole, err := c.deep()
-	if err := cmp.Or(err, c.demand(), c.checkChange()); err != nil {
+	if err := cmp.Or(err, c.authorize(), c.checkChange()); err != nil {
 		return err
 	}
 	to, how, err := c.destination()

@@ -125,7 +125,7 @@ func ofCredentials() []Mutant {
 			cut{"add-replaces", "err != nil || !overwrite", "true"},
 		),
 		in("fsm/namespace.go", "fsm", "TestWhatGrantsAllow", `want "forbidden"`,
-			cut{"add-deletes", "}\n\treturn v.demandRemoval(", "}\n\treturn v.Demand(dfs.RightAdd, "},
+			cut{"add-deletes", "}\n\treturn v.authorizeRemoval(", "}\n\treturn v.Authorize(dfs.RightAdd, "},
 		),
 		in("fsm/namespace.go", "fsm", "TestRefusalsTellNothing", "differ",
 			cut{"rename-out-of-grant", "func (c *Rename) permit(v View) error {", "func (c *Rename) permit(v View) error {\n\tc = &Rename{From: c.From, To: c.From}"},

@@ -33,7 +33,7 @@ func ofNamespace() []Mutant {
 		in("fsm/tree/change.go", "fsm", rejections, `want "over_quota"`, cut{"rename-ignores-quotas", "t.CheckSpace(freeSpace, n, n)", "error(nil)"}),
 		in("fsm/lease/table.go", "fsm", rejections, `want "locked"`, cut{"one-shared-lock-is-enough", "l.Shared && other.Shared", "other.Shared"}),
 		in("fsm/namespace_copy.go", "fsm", "TestGrantsOfLevel4", `; want "`,
-			cut{"copy-of-anything", "v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd)", "v.Demand(dfs.RightAdd, c.To)"},
+			cut{"copy-of-anything", "v.Authorize(dfs.RightRead, c.From), v.Authorize(dfs.RightAdd, c.To), v.authorizeTransfer(nil, c.From, c.To, dfs.RightAdd)", "v.Authorize(dfs.RightAdd, c.To)"},
 		),
 		in("fsm/content_write.go", "fsm", "TestGrantsOfLevel4", `; want "`,
 			cut{"adoption-of-anything", "v.findReadable(c.Source)", "v.state.tree.Find(c.Source.Path, c.Source.Inode)"},

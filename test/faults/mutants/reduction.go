@@ -14,7 +14,7 @@ func ofReduction() []Mutant {
 			cut{"claim-holds-nothing", "l.Chunks.Retain([]dfs.ChunkID{claimed})", ""},
 		),
 		in("fsm/content_dedup.go", "test/testbed/inproc", "TestDedupTellsAKeyOnlyWhatItMayRead", "was sent",
-			cut{"claim-without-read", "v.DemandScope(scope) != nil", "false"},
+			cut{"claim-without-read", "v.AuthorizeScope(scope) != nil", "false"},
 		),
 		[]Mutant{{
 			Name: "match-by-crc", Package: "test/testbed/inproc", Scenario: "TestDedupTakesNoChecksumForIdentity", Symptom: "was sent",

@@ -66,7 +66,7 @@ func (n *Namespace) getSettings(c *api.Request) (api.Reply, error) {
 func schedulesWithin(c *api.Request, v fsm.View, s *fsm.State, top dfs.Path) (shown []protocol.ScheduledDirectory, more bool) {
 	const maxPathBytes = 64 << 10
 	all := slices.DeleteFunc(s.Schedules(), func(dir fsm.ScheduledDirectory) bool {
-		return !dir.Path.Within(top) || v.Demand(dfs.RightRead, dir.Path) != nil || !v.Sees(top, dir.Path)
+		return !dir.Path.Within(top) || v.Authorize(dfs.RightRead, dir.Path) != nil || !v.Sees(top, dir.Path)
 	})
 	slices.SortFunc(all, func(a, b fsm.ScheduledDirectory) int {
 		first := a.Path.String()

@@ -45,7 +45,7 @@ func (n *Namespace) relocate(c *api.Request) (api.Reply, error) {
 	locate := n.locatorForReaders(nil)
 	var rest fsm.File
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
-		if err := v.Demand(dfs.RightRead, path); err != nil {
+		if err := v.Authorize(dfs.RightRead, path); err != nil {
 			return err
 		}
 		for _, id := range request.Chunks {

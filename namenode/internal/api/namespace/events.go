@@ -49,7 +49,7 @@ func (w *watcher) unread() (events []event.Event, err error) {
 	err = w.n.State.ReadAs(w.request.By, func(v fsm.View, s *fsm.State) (err error) {
 		events, err = s.Events().Since(w.index, event.Max)
 		w.guarded = v.Guarded()
-		return cmp.Or(v.DemandListing(w.dir, "", false), err)
+		return cmp.Or(v.AuthorizeListing(w.dir, "", false), err)
 	})
 	return events, err
 }

@@ -369,7 +369,7 @@ func (n *Namespace) concerning(c *api.Request, top uint64, all []fsm.Invalidatio
 		if err != nil {
 			return err
 		}
-		if err := v.Demand(dfs.RightRead, path); err != nil {
+		if err := v.Authorize(dfs.RightRead, path); err != nil {
 			return err
 		}
 		below, place := make(map[uint64]bool), make(map[uint64]int)

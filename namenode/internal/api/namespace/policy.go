@@ -44,7 +44,7 @@ func (n *Namespace) enterPolicy(c *api.Request, right dfs.Right, path dfs.Path) 
 	}
 	permitted := func(v fsm.View, s *fsm.State) error {
 		_, err := s.Stat(path)
-		return cmp.Or(v.Demand(right, path), err)
+		return cmp.Or(v.Authorize(right, path), err)
 	}
 	if err := n.State.Confirmed(c.Context(), func() error { return n.State.ReadAs(c.By, permitted) }); err != nil {
 		return nil, nil, nil, err
@@ -98,7 +98,7 @@ func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Pa
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup
 	if scope, ok := state.ScopeAt(path); ok {
 		view, err := state.As(c.By)
-		reply.NoMatches = err != nil || view.DemandScope(scope) != nil
+		reply.NoMatches = err != nil || view.AuthorizeScope(scope) != nil
 	}
 	for _, name := range dfs.SettingNames() {
 		setting := protocol.PolicySetting{Name: name, Value: policy.Value(name), Default: sources[name] == ""}

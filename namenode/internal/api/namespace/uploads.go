@@ -308,7 +308,7 @@ func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 	} else {
 		path = dfs.Root
 	}
-	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Demand(dfs.RightAdd, path) }) != nil {
+	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Authorize(dfs.RightAdd, path) }) != nil {
 		result.Path = ""
 	}
 	return api.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID, VersionID: result.Version})

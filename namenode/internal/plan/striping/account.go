@@ -141,7 +141,7 @@ func (a *account) note(file *fsm.File) bool {
 }
 
 // addForm notes how wide the stripe of a chunk is, or will be, if the code applies to it.
-func (a *account) addForm(c *fsm.Chunk, d demand, form dfs.Redundancy, stripe *fsm.Stripe) {
+func (a *account) addForm(c *fsm.Chunk, d wantedStorage, form dfs.Redundancy, stripe *fsm.Stripe) {
 	if stripe != nil {
 		form = stripe.Code()
 	}

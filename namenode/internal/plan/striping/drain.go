@@ -45,12 +45,12 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	leaving.Service = fsm.Draining
 	d := newDrainCheck(s.site)
 	needed := false
-	s.chunks(func(c *fsm.Chunk, demand demand) {
+	s.chunks(func(c *fsm.Chunk, wanted wantedStorage) {
 		needed = needed || slices.Contains(c.Replicas, num)
 		if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
-			s.wanted[c.ID] = demand.wanted
+			s.wanted[c.ID] = wanted.wanted
 		} else if s.hasLiveReplica(c) {
-			d.replicate([]fsm.Chunk{*c}, []int{int(demand.wanted)})
+			d.replicate([]fsm.Chunk{*c}, []int{int(wanted.wanted)})
 		}
 	}, true)
 	var narrower []*fsm.Stripe

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// demand is what the files that use a chunk ask for it.
-type demand struct {
+// wantedStorage is what the files that use a chunk ask for it.
+type wantedStorage struct {
 	after   time.Duration  // the encode-after of its code
 	code    dfs.Redundancy // the strongest that one of them lies under; zero for none
 	wanted  uint8          // the highest replication
@@ -23,7 +23,7 @@ type demand struct {
 	focusedCode bool // one that is accounted for lies under a code
 }
 
-func (d demand) with(other demand) demand {
+func (d wantedStorage) with(other wantedStorage) wantedStorage {
 	if cmp.Or(cmp.Compare(other.code.Parity, d.code.Parity), cmp.Compare(other.code.Data, d.code.Data), cmp.Compare(d.after, other.after)) > 0 {
 		d.code, d.after = other.code, other.after
 	}
@@ -63,7 +63,7 @@ type scanner struct {
 	Findings
 	account *account // nil when only work is looked for
 
-	shared   map[dfs.ChunkID]demand
+	shared   map[dfs.ChunkID]wantedStorage
 	changed  map[dfs.ChunkID]*change // by stripe
 	grouper  grouper
 	unplaced []candidate // due to be coded, and in no group for lack of room
@@ -78,8 +78,8 @@ type scanner struct {
 
 	short bool // of space, so that the default of encode-after does not apply
 
-	directory uint64 // of the last file
-	policy    demand // there
+	directory uint64        // of the last file
+	policy    wantedStorage // there
 }
 
 // Scan looks at all files and stripes. The time it takes grows with the namespace.
@@ -94,7 +94,7 @@ func Scan(v *View) *Findings {
 }
 
 func newScanner(v *View) *scanner {
-	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]demand), changed: make(map[dfs.ChunkID]*change)}
+	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]wantedStorage), changed: make(map[dfs.ChunkID]*change)}
 	s.wanted, s.movable = make(map[dfs.ChunkID]uint8), make(map[fsm.NodeNum][]move)
 	s.expired, s.recent, s.trashed = make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool)
 	s.bySpace = s.byFill()
@@ -109,9 +109,9 @@ func (s *scanner) files() {
 }
 
 // chunks visits each chunk in use once; unless all, only those that can be coded.
-func (s *scanner) chunks(visit func(*fsm.Chunk, demand), all bool) {
+func (s *scanner) chunks(visit func(*fsm.Chunk, wantedStorage), all bool) {
 	for file := range s.State.WalkDistinct {
-		d := s.demandOf(file)
+		d := s.wantedOf(file)
 		for i := range file.Contents {
 			switch c := &file.Contents[i]; {
 			case !dfs.Codable(c.Size) && !all:
@@ -134,10 +134,10 @@ func (s *scanner) chunks(visit func(*fsm.Chunk, demand), all bool) {
 	s.grouper.endFile()
 }
 
-func (s *scanner) demandOf(file *fsm.File) demand {
+func (s *scanner) wantedOf(file *fsm.File) wantedStorage {
 	if file.Under != s.directory {
 		policy, known := s.State.PolicyIn(file.Under)
-		s.directory, s.policy = file.Under, demand{known: known, after: policy.EncodeAfter()}
+		s.directory, s.policy = file.Under, wantedStorage{known: known, after: policy.EncodeAfter()}
 		if r := policy.Redundancy(); r.Coded() {
 			s.policy.code = r
 			s.policy.due = s.short && policy.EncodesEarly()
@@ -152,7 +152,7 @@ func (s *scanner) demandOf(file *fsm.File) demand {
 }
 
 // judge decides what is to become of a chunk.
-func (s *scanner) judge(c *fsm.Chunk, d demand) {
+func (s *scanner) judge(c *fsm.Chunk, d wantedStorage) {
 	target := dfs.Copies(int(d.wanted))
 	stripe := s.State.StripeOf(c.ID)
 	spread := stripe == nil && s.mustStaySpread(c, d.code)
@@ -184,7 +184,7 @@ func (s *scanner) judge(c *fsm.Chunk, d demand) {
 }
 
 // whyCopies tells why a chunk is in no stripe, or not as its policy says.
-func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause {
+func (s *scanner) whyCopies(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy) cause {
 	live, wanted := len(s.those(c.Replicas, (*node).Live)), int(d.wanted)
 	switch {
 	case live == 0:
@@ -215,7 +215,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 	return replication
 }
 
-func (s *scanner) judgeShard(c *fsm.Chunk, d demand, target dfs.Redundancy, stripe *fsm.Stripe) {
+func (s *scanner) judgeShard(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy, stripe *fsm.Stripe) {
 	code := stripe.Code()
 	if int(d.wanted) != code.Replication() {
 		s.wanted[c.ID] = d.wanted
