@@ -245,7 +245,7 @@ func (f *fakeCluster) commit(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f.commits = append(f.commits, seenCommit{r.Header.Get(protocol.HeaderRequestID), request.Chunks})
-	file, ok := f.judge(w, upload.Path, request.Chunks)
+	file, ok := f.evaluate(w, upload.Path, request.Chunks)
 	if !ok {
 		return
 	}
@@ -276,7 +276,7 @@ func (f *fakeCluster) put(w http.ResponseWriter, r *http.Request) {
 	default:
 		chunks = []protocol.CommittedChunk{*request.Chunk}
 	}
-	file, ok := f.judge(w, request.Path, chunks)
+	file, ok := f.evaluate(w, request.Path, chunks)
 	if !ok {
 		return
 	}
@@ -289,9 +289,9 @@ func (f *fakeCluster) put(w http.ResponseWriter, r *http.Request) {
 	protocol.WriteJSON(w, http.StatusOK, protocol.PutReply{Path: file.Path, Size: file.Size, Replication: 3})
 }
 
-// judge makes a file of chunks that enough nodes hold, or answers that it
+// evaluate makes a file of chunks that enough nodes hold, or answers that it
 // cannot.
-func (f *fakeCluster) judge(w http.ResponseWriter, path string, chunks []protocol.CommittedChunk) (protocol.File, bool) {
+func (f *fakeCluster) evaluate(w http.ResponseWriter, path string, chunks []protocol.CommittedChunk) (protocol.File, bool) {
 	file := protocol.File{Path: path, Type: protocol.TypeFile, Chunks: []protocol.LocatedChunk{}}
 	for _, chunk := range chunks {
 		located := protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}

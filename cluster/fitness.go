@@ -179,10 +179,10 @@ func (w *fitnessWatch) hasSuccessor() bool {
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(followers, func(s raft.Server) bool {
 		seen, reached := w.reached[s.ID]
-		return reached && needs.Grade(judged(seen.info)) > own
+		return reached && needs.Grade(evaluated(seen.info)) > own
 	})
 }
 
-func judged(info member.Info) fitness.Member {
+func evaluated(info member.Info) fitness.Member {
 	return fitness.Member{ID: string(info.ID), Full: info.Full, Facts: info.Facts}
 }

@@ -44,7 +44,7 @@ func (m *membershipChanges) mayVote(ctx context.Context, s raft.Server, applied 
 	}
 	needs := m.fitness.needs()
 	needs.Applied = max(needs.Applied, applied)
-	return needs.Lack(judged(info)) == fitness.Nothing
+	return needs.Lack(evaluated(info)) == fitness.Nothing
 }
 
 func (m *membershipChanges) promote(ctx context.Context, s raft.Server) {

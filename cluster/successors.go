@@ -58,7 +58,7 @@ func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
 // those could serve, it waits a little for any that is still applying the log, as after a start.
 func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidates []raft.Server, least fitness.Grade) ([]successor, error) {
 	for deadline := time.Now().Add(catchUpTimeout); ; {
-		successors, behind, rejection := l.judge(ctx, candidates, least)
+		successors, behind, rejection := l.evaluate(ctx, candidates, least)
 		serves := len(successors) > 0 && successors[0].grade >= fitness.Serves
 		if serves || !behind || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, fitnessPoll) != nil {
 			return successors, rejection
@@ -66,15 +66,15 @@ func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidate
 	}
 }
 
-// judge asks the candidates once. Behind says that one lacks only progress. Rejection says what those
+// evaluate asks the candidates once. Behind says that one lacks only progress. Rejection says what those
 // lack that are no successors.
-func (l *leadership) judge(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, rejection error) {
+func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, rejection error) {
 	responses := l.fitness.probe(ctx, candidates)
 	needs := l.fitness.needs()
 	var reasons []string
 	var silence error
 	for i, response := range responses {
-		id, member := candidates[i].ID, judged(response.Info)
+		id, member := candidates[i].ID, evaluated(response.Info)
 		if response.Err != nil {
 			silence = response.Err
 			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))

@@ -445,9 +445,9 @@ func TestSignOfLifeSavesUpload(t *testing.T) {
 			r := newRig(t)
 			r.nodes(2)
 			u := r.begin("/f", 1)
-			judged := r.now.UnixMilli()
+			evaluated := r.now.UnixMilli()
 			r.must(sign(u))
-			r.must(&ExpireUploads{Uploads: []ExpiredUpload{{Upload: u.id, Touched: judged}}})
+			r.must(&ExpireUploads{Uploads: []ExpiredUpload{{Upload: u.id, Touched: evaluated}}})
 			r.must(u.commit())
 		})
 	}

@@ -122,13 +122,13 @@ func (w *download) Write(p []byte) (written int, _ error) {
 		if err != nil {
 			return written, err
 		}
-		w.judge(int64(n), time.Since(began))
+		w.evaluate(int64(n), time.Since(began))
 	}
 	return written, nil
 }
 
-// judge notes that the client has taken some bytes in some time.
-func (w *download) judge(bytes int64, took time.Duration) {
+// evaluate notes that the client has taken some bytes in some time.
+func (w *download) evaluate(bytes int64, took time.Duration) {
 	w.taken += bytes
 	w.waited += took
 	if w.waited >= rateWindow || w.taken >= leanRound {

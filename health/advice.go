@@ -11,7 +11,7 @@ import (
 const addMachine = "Add a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`."
 
 // either returns the advice for a cluster of servers, or that for separate daemons.
-func (j *judge) either(servers, daemons string) string {
+func (j *evaluator) either(servers, daemons string) string {
 	if j.Servers {
 		return servers
 	}
@@ -20,7 +20,7 @@ func (j *judge) either(servers, daemons string) string {
 
 // moreMachines is the advice for a cluster that lacks machines. Those that it has and that do not
 // respond come first, also if none of their chunks is needed.
-func (j *judge) moreMachines(forDaemons string) string {
+func (j *evaluator) moreMachines(forDaemons string) string {
 	var silent []string
 	for _, n := range j.DataNodes {
 		if !n.responds() && n.Service != "drained" {
@@ -47,7 +47,7 @@ type process struct {
 	silence silence // of the NameNode on its machine
 }
 
-func (j *judge) ofDataNode(n *DataNode) process {
+func (j *evaluator) ofDataNode(n *DataNode) process {
 	p := process{role: "datanode", id: n.ID, host: hostOf(n.ID, n.URL)}
 	if n.Server != nil {
 		p.server, p.dir = n.ID, n.Server.Dir
@@ -62,7 +62,7 @@ func (j *judge) ofDataNode(n *DataNode) process {
 	return p
 }
 
-func (j *judge) ofNameNode(n *NameNode) process {
+func (j *evaluator) ofNameNode(n *NameNode) process {
 	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL), silence: j.silenceOf(n)}
 	for _, s := range j.servers {
 		switch {
@@ -79,7 +79,7 @@ func (j *judge) ofNameNode(n *NameNode) process {
 
 // runsApart tells whether a DataNode in a cluster of servers is known to be a separate daemon: it
 // describes no server, although others of its version do.
-func (j *judge) runsApart(n *DataNode) bool {
+func (j *evaluator) runsApart(n *DataNode) bool {
 	describes := func(other DataNode) bool { return other.Server != nil && other.Version == n.Version }
 	return len(n.Disks) > 0 && slices.ContainsFunc(j.DataNodes, describes)
 }

@@ -13,7 +13,7 @@ const (
 )
 
 // lostChunks is what matters most: that files cannot be read.
-func (j *judge) lostChunks() {
+func (j *evaluator) lostChunks() {
 	if j.Chunks.Missing == 0 {
 		return
 	}
@@ -32,7 +32,7 @@ func (j *judge) lostChunks() {
 	j.add(ChunksMissing, AtRisk, "", reason, advice...)
 }
 
-func (j *judge) repair() {
+func (j *evaluator) repair() {
 	c := &j.Chunks
 	if !c.Surveyed {
 		j.add(NotSurveyed, Repairing, "", "The leader is new and has not finished its first replication scan.", "Try again in a moment.")
@@ -87,7 +87,7 @@ func (j *judge) repair() {
 }
 
 // left is the end of a sentence about how long a queue will take, if that is known.
-func (j *judge) left(name string) string {
+func (j *evaluator) left(name string) string {
 	for _, q := range j.Queues {
 		if q.Name == name && q.SecondsLeft > 0 {
 			return ", for about " + Span(float64(q.SecondsLeft)) + " more"

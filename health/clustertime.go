@@ -10,7 +10,7 @@ const catchesUp = time.Hour
 
 // clusterTime reports a jump of the leader's clock, or a difference between that clock and the
 // cluster's time. Only a person can tell whether the clock is right.
-func (j *judge) clusterTime() {
+func (j *evaluator) clusterTime() {
 	advice := fmt.Sprintf("That clock says %s. If this is right, run `dfs admin accept-clock`. If not, correct the clock.", j.Time.UTC().Format("2006-01-02 15:04 UTC"))
 	if j.TimeAhead == 0 {
 		if !j.ClockJumpedFrom.IsZero() {

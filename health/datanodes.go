@@ -12,7 +12,7 @@ const usualReplication = 3
 // responds tells whether its heartbeats arrive.
 func (n *DataNode) responds() bool { return n.State != "down" && n.State != "suspect" }
 
-func (j *judge) dataNodes() {
+func (j *evaluator) dataNodes() {
 	serving := 0
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
@@ -37,7 +37,7 @@ func (j *judge) dataNodes() {
 	}
 }
 
-func (j *judge) dataNode(n *DataNode) {
+func (j *evaluator) dataNode(n *DataNode) {
 	p := j.ofDataNode(n)
 	lost := p.either(p.replaceServer(), fmt.Sprintf("If it is permanently lost, remove it with %s.", p.removal()))
 	switch {
@@ -65,7 +65,7 @@ func (j *judge) dataNode(n *DataNode) {
 	}
 }
 
-func (j *judge) maintenance(n *DataNode) {
+func (j *evaluator) maintenance(n *DataNode) {
 	if n.MaintenanceUntil.IsZero() {
 		return
 	}
@@ -138,7 +138,7 @@ func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 }
 
 // disks makes one finding of all directories of a node that have the same trouble.
-func (j *judge) disks(n *DataNode) {
+func (j *evaluator) disks(n *DataNode) {
 	p := j.ofDataNode(n)
 	for _, trouble := range diskTroubles {
 		var dirs []string
@@ -168,7 +168,7 @@ func (j *judge) disks(n *DataNode) {
 }
 
 // diskless returns the DataNodes that run, and take no chunks because their disks have failed.
-func (j *judge) diskless() (ids []string) {
+func (j *evaluator) diskless() (ids []string) {
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
 		if n.responds() && n.Reason == "broken" {
@@ -180,7 +180,7 @@ func (j *judge) diskless() (ids []string) {
 
 // loading reports a DataNode that is reading its directories. Until it has, the cluster does not
 // learn of replicas that are gone from there.
-func (j *judge) loading(n *DataNode) {
+func (j *evaluator) loading(n *DataNode) {
 	var dirs []string
 	least := 100
 	for _, d := range n.Disks {
@@ -194,7 +194,7 @@ func (j *judge) loading(n *DataNode) {
 	}
 }
 
-func (j *judge) drainingDisks(n *DataNode) {
+func (j *evaluator) drainingDisks(n *DataNode) {
 	for _, d := range n.Disks {
 		switch {
 		case !d.Draining || d.Loading || d.Fault() != "":
@@ -209,7 +209,7 @@ func (j *judge) drainingDisks(n *DataNode) {
 }
 
 // absent names the DataNodes that are down and hold something that is needed.
-func (j *judge) absent() (ids []string) {
+func (j *evaluator) absent() (ids []string) {
 	for _, n := range j.DataNodes {
 		if n.State == "down" && !n.Healed && n.Service != "drained" {
 			ids = append(ids, n.ID)

@@ -11,7 +11,7 @@ const RackDown Cause = "rack_down" // at risk: all servers of a rack are down, a
 
 // foldDeadRacks gives each dead rack one main finding. Those about its servers, and about their
 // replicas, stay for programs and alerts, marked as PartOf it. It returns the names of these servers.
-func (j *judge) foldDeadRacks() (folded []string) {
+func (j *evaluator) foldDeadRacks() (folded []string) {
 	racks := j.byRack()
 	if len(racks) < 2 || j.Leader == "" {
 		return nil
@@ -24,7 +24,7 @@ func (j *judge) foldDeadRacks() (folded []string) {
 	return folded
 }
 
-func (j *judge) isDeadRack(servers []*ServerStatus) bool {
+func (j *evaluator) isDeadRack(servers []*ServerStatus) bool {
 	planned := true
 	for _, s := range servers {
 		n := s.DataNode
@@ -37,7 +37,7 @@ func (j *judge) isDeadRack(servers []*ServerStatus) bool {
 	return !planned && (len(servers) > 1 || servers[0].DataNode.Healed && !servers[0].Votes())
 }
 
-func (j *judge) foldRack(name string, servers []*ServerStatus) (names []string) {
+func (j *evaluator) foldRack(name string, servers []*ServerStatus) (names []string) {
 	var nameNodes []string
 	votes, healed := 0, true
 	for _, s := range servers {

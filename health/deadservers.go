@@ -7,7 +7,7 @@ import (
 
 // foldDeadServers gives each dead server one main finding that says it all. Those about its other
 // roles, and about its replicas, stay for programs and alerts, marked as PartOf it.
-func (j *judge) foldDeadServers() {
+func (j *evaluator) foldDeadServers() {
 	inDeadRacks := j.foldDeadRacks()
 	for i := range j.servers {
 		s := &j.servers[i]
@@ -17,7 +17,7 @@ func (j *judge) foldDeadServers() {
 	}
 }
 
-func (j *judge) isDead(s *ServerStatus) bool {
+func (j *evaluator) isDead(s *ServerStatus) bool {
 	n := s.DataNode
 	if n == nil || n.responds() || n.Refused || n.Service == "drained" || j.ofDataNode(n).server == "" {
 		return false
@@ -25,7 +25,7 @@ func (j *judge) isDead(s *ServerStatus) bool {
 	return s.NameNode == nil || !s.NameNode.Reachable && !s.NameNode.Conflict
 }
 
-func (j *judge) fold(s *ServerStatus) {
+func (j *evaluator) fold(s *ServerStatus) {
 	alone := slices.Equal(j.absent(), []string{s.Name})
 	var main *Finding
 	for i := range j.found {
@@ -57,7 +57,7 @@ func (f *Finding) include(part *Finding, withReason bool) {
 	}
 }
 
-func (j *judge) deathOf(s *ServerStatus) string {
+func (j *evaluator) deathOf(s *ServerStatus) string {
 	reason := fmt.Sprintf("Server %s is down.", s.Name)
 	switch silence := j.silenceOf(s.NameNode); {
 	case silence.what != "":

@@ -13,7 +13,7 @@ package health
 //
 //   - status.go: the facts and the verdict, as GET /status sends them
 //   - server.go, servers.go: what a server reports, and which nodes make up each one
-//   - judge.go: the causes, and how findings become a verdict
+//   - evaluate.go: the causes, and how findings become a verdict
 //   - namenodes.go, datanodes.go, chunks.go, gateways.go: the findings about each
 //   - fitness.go: which voters count, and what the others lack
 //   - silence.go: a name that does not resolve, and a link that is cut

@@ -102,7 +102,7 @@ func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
 }
 
 // lostKeys comes early, because the next reboot destroys data that can still be saved.
-func (j *judge) lostKeys() {
+func (j *evaluator) lostKeys() {
 	var lost []string
 	for _, d := range j.Directories() {
 		if d.Encryption.KeyLost() {
@@ -119,7 +119,7 @@ func (j *judge) lostKeys() {
 }
 
 // keyProblems makes one finding of each kind for a node, about the first directory that has it.
-func (j *judge) keyProblems() {
+func (j *evaluator) keyProblems() {
 	noMaster := make(map[string]bool)
 	noCopy := make(map[string]bool)
 	for _, d := range j.Directories() {
@@ -137,7 +137,7 @@ func (j *judge) keyProblems() {
 }
 
 // encryption is silent about a cluster in which nobody uses a master key.
-func (j *judge) encryption() {
+func (j *evaluator) encryption() {
 	dirs := j.Directories()
 	wanted := slices.ContainsFunc(dirs, func(d Directory) bool { return d.Encryption.HasMasterKey || d.Encryption.Key != "" })
 	var plain, exposed []string

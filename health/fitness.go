@@ -75,8 +75,8 @@ func (s *Status) needs(stopping []string) (needs fitness.Needs) {
 	return needs
 }
 
-// judged returns a NameNode as the rule sees it. The leader reaches all that follow it.
-func (s *Status) judged(needs fitness.Needs, n *NameNode) (fitness.Needs, fitness.Member) {
+// evaluated returns a NameNode as the rule sees it. The leader reaches all that follow it.
+func (s *Status) evaluated(needs fitness.Needs, n *NameNode) (fitness.Needs, fitness.Member) {
 	if n.ID == s.Leader {
 		needs.Voters = nil
 	}
@@ -97,16 +97,16 @@ func (s *Status) lacks(needs fitness.Needs, n *NameNode) string {
 	case n.Fitness == nil && n.Lag > maxLag:
 		return fmt.Sprintf("it is %d log entries behind", n.Lag)
 	}
-	needs, member := s.judged(needs, n)
+	needs, member := s.evaluated(needs, n)
 	return needs.Explain(member)
 }
 
 func (s *Status) isFit(n *NameNode) bool { return s.lacks(s.needs(nil), n) == "" }
 
 // unfit reports what a NameNode lacks that follows the leader.
-func (j *judge) unfit(n *NameNode) {
+func (j *evaluator) unfit(n *NameNode) {
 	p := j.ofNameNode(n)
-	needs, member := j.judged(j.needs(nil), n)
+	needs, member := j.evaluated(j.needs(nil), n)
 	lack := needs.Lack(member)
 	var advice string
 	switch lack {

@@ -19,7 +19,7 @@ const (
 const expiresSoon = 14 * day
 
 // gateways judges what the running servers report. Each cause is found once for a server.
-func (j *judge) gateways() {
+func (j *evaluator) gateways() {
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
 		if n.Server != nil && n.responds() {
@@ -30,7 +30,7 @@ func (j *judge) gateways() {
 	}
 }
 
-func (j *judge) gateway(p process, gateways []Gateway) {
+func (j *evaluator) gateway(p process, gateways []Gateway) {
 	var urls []string
 	problem := ""
 	for _, g := range gateways {
@@ -47,7 +47,7 @@ func (j *judge) gateway(p process, gateways []Gateway) {
 		"Until then, send its users to another server; `dfs admin server ls` shows which serve.")
 }
 
-func (j *judge) gatewayFull(p process, turnedAway int64) {
+func (j *evaluator) gatewayFull(p process, turnedAway int64) {
 	if turnedAway <= 0 {
 		return
 	}
@@ -56,7 +56,7 @@ func (j *judge) gatewayFull(p process, turnedAway int64) {
 }
 
 // certificate judges the one that expires first.
-func (j *judge) certificate(p process, certificates []Certificate) {
+func (j *evaluator) certificate(p process, certificates []Certificate) {
 	known := slices.DeleteFunc(slices.Clone(certificates), func(c Certificate) bool { return c.NotAfter.IsZero() })
 	if len(known) == 0 {
 		return

@@ -251,7 +251,7 @@ func TestNoAdviceToDeleteChunksDuringARollback(t *testing.T) {
 
 func TestEachCauseIsTested(t *testing.T) {
 	var source []byte
-	for _, file := range []string{"judge.go", "fitness.go", "gateways.go", "outdated.go", "settings.go", "silence.go", "votes.go"} {
+	for _, file := range []string{"evaluate.go", "fitness.go", "gateways.go", "outdated.go", "settings.go", "silence.go", "votes.go"} {
 		more, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

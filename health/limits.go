@@ -41,7 +41,7 @@ type BackupLoss struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-func (j *judge) backupLoss() {
+func (j *evaluator) backupLoss() {
 	if j.BackupLoss.Chunks == 0 {
 		return
 	}
@@ -50,7 +50,7 @@ func (j *judge) backupLoss() {
 		"Take a new backup with `dfs admin backup FILE`, or wait for the next scheduled one. It stays whole while each DataNode has a fifth of its space free.")
 }
 
-func (j *judge) limits() {
+func (j *evaluator) limits() {
 	for _, l := range j.Limits {
 		if l.Max <= 0 {
 			continue
@@ -74,7 +74,7 @@ func (j *judge) limits() {
 	}
 }
 
-func (j *judge) memory(l Limit, cause Cause, state State) {
+func (j *evaluator) memory(l Limit, cause Cause, state State) {
 	if 100*l.Used >= memoryRisk*l.Max {
 		state = AtRisk
 	}
@@ -90,7 +90,7 @@ func (j *judge) memory(l Limit, cause Cause, state State) {
 }
 
 // withChunkSize adds to the advice on the namespace's memory, if larger chunks would save much of it.
-func (j *judge) withChunkSize(advice ...string) []string {
+func (j *evaluator) withChunkSize(advice ...string) []string {
 	const chunksPerName, usualChunk = 4, 4 << 20
 	chunks := int64(j.Totals.Chunks)
 	if chunks <= chunksPerName*int64(j.Totals.Names) || j.Totals.Bytes > chunks*usualChunk {
@@ -101,7 +101,7 @@ func (j *judge) withChunkSize(advice ...string) []string {
 
 // memoryBeforeDisks gives a notice if, at the present mix of files, the namespace will be full
 // while the disks have space.
-func (j *judge) memoryBeforeDisks(l Limit) {
+func (j *evaluator) memoryBeforeDisks(l Limit) {
 	used, free := float64(j.Capacity.RawUsed), float64(j.Capacity.RawFree)
 	if 100*l.Used < memoryForecast*l.Max || free == 0 {
 		return
@@ -116,7 +116,7 @@ func (j *judge) memoryBeforeDisks(l Limit) {
 	j.add(LimitNear, Healthy, l.Name, reason, j.withChunkSize("Plan more memory for the NameNodes; docs/limits.md has the sizing.")...)
 }
 
-func (j *judge) belowPolicy() {
+func (j *evaluator) belowPolicy() {
 	if j.Chunks.BelowPolicy > 0 {
 		j.add(BelowPolicy, AtRisk, "", fmt.Sprintf("Files of %s have fewer replicas than their storage policy, and there is no space for more.", Size(j.Chunks.BelowPolicy)),
 			"Delete files, or add a disk or a "+j.either("machine", "DataNode")+"; `dfs policy show DIR` shows what waits.")

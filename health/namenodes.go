@@ -26,7 +26,7 @@ const waitForLoad = "Wait: a restart would begin the load again."
 const ElectionWindow = 10 * time.Minute
 
 // voters counts the NameNodes with a vote, and names those of them that do not answer.
-func (j *judge) voters() (all int, down []*NameNode) {
+func (j *evaluator) voters() (all int, down []*NameNode) {
 	for i := range j.NameNodes {
 		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
 			all++
@@ -39,7 +39,7 @@ func (j *judge) voters() (all int, down []*NameNode) {
 }
 
 // quorum says why nobody leads.
-func (j *judge) quorum() {
+func (j *evaluator) quorum() {
 	all, down := j.voters()
 	if all == 0 {
 		j.add(NoElection, NoQuorum, "", fmt.Sprintf("NameNode %s is not in a Raft group yet.", j.AnsweredBy),
@@ -95,7 +95,7 @@ func (j *judge) quorum() {
 }
 
 // recovery is the advice to go on from the NameNode that answers.
-func (j *judge) recovery() string {
+func (j *evaluator) recovery() string {
 	own := &NameNode{ID: j.AnsweredBy}
 	if i := slices.IndexFunc(j.NameNodes, func(n NameNode) bool { return n.ID == j.AnsweredBy }); i >= 0 {
 		own = &j.NameNodes[i]
@@ -105,7 +105,7 @@ func (j *judge) recovery() string {
 		own.ID, p.host, p.systemctl("stop"), j.recoverCommand(own), p.systemctl("start"))
 }
 
-func (j *judge) recoverCommand(n *NameNode) string {
+func (j *evaluator) recoverCommand(n *NameNode) string {
 	if j.ofNameNode(n).server != "" {
 		return "runuser -u dfs -- dfs namenode recover -dir " + shellWord(path.Dir(cmp.Or(n.MetaDir, "/var/lib/dfs/meta")))
 	}
@@ -113,7 +113,7 @@ func (j *judge) recoverCommand(n *NameNode) string {
 }
 
 // spareVotes is how many more voters may fail.
-func (j *judge) spareVotes() int {
+func (j *evaluator) spareVotes() int {
 	voters, carrying := 0, 0
 	for i := range j.NameNodes {
 		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
@@ -127,7 +127,7 @@ func (j *judge) spareVotes() int {
 }
 
 // voteMargin says in a sentence how many more voters may fail.
-func (j *judge) voteMargin() string {
+func (j *evaluator) voteMargin() string {
 	if spare := j.spareVotes(); spare > 0 {
 		return fmt.Sprintf("%d more may fail.", spare)
 	}
@@ -135,7 +135,7 @@ func (j *judge) voteMargin() string {
 }
 
 // failedNameNode reports a server that runs without the NameNode that it should have.
-func (j *judge) failedNameNode(s *ServerStatus) {
+func (j *evaluator) failedNameNode(s *ServerStatus) {
 	p, subject := j.ofDataNode(s.DataNode), s.Name
 	if s.NameNode != nil {
 		subject = s.NameNode.ID
@@ -144,7 +144,7 @@ func (j *judge) failedNameNode(s *ServerStatus) {
 		fmt.Sprintf("Its chunks and gateways keep serving, and it retries by itself. If this lasts, see %s on %s, and docs/runbooks/recovery.md.", p.log(), p.host))
 }
 
-func (j *judge) nameNodes() {
+func (j *evaluator) nameNodes() {
 	explained := make(map[*NameNode]bool)
 	for i := range j.servers {
 		s := &j.servers[i]
@@ -167,7 +167,7 @@ func (j *judge) nameNodes() {
 	}
 }
 
-func (j *judge) nameNode(n *NameNode) {
+func (j *evaluator) nameNode(n *NameNode) {
 	p := j.ofNameNode(n)
 	host := p.host
 	switch {
@@ -218,7 +218,7 @@ func (j *judge) nameNode(n *NameNode) {
 	}
 }
 
-func (j *judge) backups() {
+func (j *evaluator) backups() {
 	kept := false
 	for i := range j.NameNodes {
 		n := &j.NameNodes[i]
@@ -243,7 +243,7 @@ func (j *judge) backups() {
 }
 
 // clocks takes the median of all for the right time: the leader's clock may be the wrong one.
-func (j *judge) clocks() {
+func (j *evaluator) clocks() {
 	type clock struct {
 		kind, id, url string
 		offset        float64
@@ -281,14 +281,14 @@ func (j *judge) clocks() {
 	}
 }
 
-func (j *judge) rotation() {
+func (j *evaluator) rotation() {
 	if j.Rotating && j.Servers {
 		j.add(RotationOpen, Healthy, "", "A rotation of the secret is not finished: the old secret still works, and no server can join.",
 			"Unless it is still running, finish it with `dfs admin secret rotate`.")
 	}
 }
 
-func (j *judge) versions() {
+func (j *evaluator) versions() {
 	versions := make(map[string]bool)
 	level := uint64(math.MaxUint64)
 	for _, n := range j.NameNodes {

@@ -75,7 +75,7 @@ func (c Offsite) Progress() string {
 	return Span(c.Lag) + " behind"
 }
 
-func (j *judge) offsite() {
+func (j *evaluator) offsite() {
 	for _, c := range j.Offsite {
 		subject := shellWord(c.Dir) + " " + shellWord(c.Target)
 		if c.Target == NoOffsiteTarget {
@@ -101,7 +101,7 @@ func (j *judge) offsite() {
 }
 
 // mending returns the advice to mend lost chunks from the off-site copies, if any has a restore point.
-func (j *judge) mending() []string {
+func (j *evaluator) mending() []string {
 	var commands []string
 	for _, c := range j.Offsite {
 		if c.Point != "" && len(commands) < maxMendCommands {

@@ -9,7 +9,7 @@ import (
 const VersionRefused Cause = "version_refused" // at risk: daemons are refused, because their version is too old for the others
 
 // outdated reports the daemons that are refused for their version.
-func (j *judge) outdated() {
+func (j *evaluator) outdated() {
 	var daemons []string
 	name := func(role, id, version string) {
 		daemons = append(daemons, fmt.Sprintf("%s %s (%s)", role, id, cmp.Or(version, "version unknown")))
@@ -31,7 +31,7 @@ func (j *judge) outdated() {
 }
 
 // lacksCurrentMajority tells whether outdated voters leave the others without a majority.
-func (j *judge) lacksCurrentMajority() bool {
+func (j *evaluator) lacksCurrentMajority() bool {
 	all, down := j.voters()
 	outdated := 0
 	for _, n := range j.NameNodes {

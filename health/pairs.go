@@ -3,7 +3,7 @@ package health
 import "fmt"
 
 // pairs reports the pairs of shards that are on one disk, or may be.
-func (j *judge) pairs() {
+func (j *evaluator) pairs() {
 	var unchecked []string
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]

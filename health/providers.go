@@ -12,7 +12,7 @@ type Provider struct {
 }
 
 // providers are no reason to call the cluster at risk: keys and issued credentials go on working.
-func (j *judge) providers() {
+func (j *evaluator) providers() {
 	for _, p := range j.Providers {
 		if p.Problem != "" {
 			j.add(ProviderDown, Healthy, p.Name, fmt.Sprintf("Identity provider %s does not respond as it should, so new logins may fail.", p.Name),

@@ -19,7 +19,7 @@ type Rack struct {
 }
 
 // byRack returns the servers in service by their racks.
-func (j *judge) byRack() map[string][]*ServerStatus {
+func (j *evaluator) byRack() map[string][]*ServerStatus {
 	racks := make(map[string][]*ServerStatus)
 	for i := range j.servers {
 		if s := &j.servers[i]; s.DataNode != nil && (s.DataNode.Service != "drained" || s.Votes()) {
@@ -30,7 +30,7 @@ func (j *judge) byRack() map[string][]*ServerStatus {
 }
 
 // downRacks names the racks in which no DataNode responds.
-func (j *judge) downRacks() (names []string) {
+func (j *evaluator) downRacks() (names []string) {
 	for name, servers := range j.byRack() {
 		if name != "" && !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() }) {
 			names = append(names, name)
@@ -40,7 +40,7 @@ func (j *judge) downRacks() (names []string) {
 	return names
 }
 
-func (j *judge) racks() (racks []Rack) {
+func (j *evaluator) racks() (racks []Rack) {
 	all := j.byRack()
 	if len(all) < 2 || j.Leader == "" {
 		return nil
@@ -51,7 +51,7 @@ func (j *judge) racks() (racks []Rack) {
 	return racks
 }
 
-func (j *judge) rack(name string, servers []*ServerStatus) Rack {
+func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 	rack := Rack{Name: name}
 	carrying := 0
 	for _, s := range servers {
@@ -84,7 +84,7 @@ func (j *judge) rack(name string, servers []*ServerStatus) Rack {
 
 // spreadOverRacks tells whether every chunk is known to have live replicas in two racks. Stripes
 // count as well placed also where there are too few racks for them, so of those it cannot tell.
-func (j *judge) spreadOverRacks() bool {
+func (j *evaluator) spreadOverRacks() bool {
 	c := &j.Chunks
 	complete := c.Surveyed && c.UnderReplicated+c.Misplaced+c.Draining == 0
 	return complete && j.Totals.Coded == 0 && len(j.downRacks()) == 0 && (j.Margin == nil || *j.Margin > 0)

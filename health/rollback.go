@@ -65,7 +65,7 @@ func (s *Status) witnesses() (ids []string) {
 	return ids
 }
 
-func (j *judge) rolledBack() {
+func (j *evaluator) rolledBack() {
 	survivor := j.survivor()
 	if survivor == nil {
 		j.rolledBackWithoutSurvivor()
@@ -88,7 +88,7 @@ func (j *judge) rolledBack() {
 		append([]string{advice}, j.continueFrom(survivor)...)...)
 }
 
-func (j *judge) rolledBackWithoutSurvivor() {
+func (j *evaluator) rolledBackWithoutSurvivor() {
 	witnesses := j.witnesses()
 	leader := slices.IndexFunc(j.NameNodes, func(n NameNode) bool { return n.ID == j.Leader })
 	if len(witnesses) == 0 || leader < 0 {
@@ -107,7 +107,7 @@ func (j *judge) rolledBackWithoutSurvivor() {
 }
 
 // continueFrom returns the steps that make the state of one NameNode that of the cluster.
-func (j *judge) continueFrom(source *NameNode) []string {
+func (j *evaluator) continueFrom(source *NameNode) []string {
 	var stop, rejoin []string
 	for i := range j.NameNodes {
 		n := &j.NameNodes[i]

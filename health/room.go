@@ -101,7 +101,7 @@ const (
 	LacksMemory = "memory"
 )
 
-func (j *judge) undo() {
+func (j *evaluator) undo() {
 	const reason = "No undo snapshots are taken, and the oldest are deleted, because "
 	switch j.NoUndo {
 	case LacksSpace:
@@ -111,7 +111,7 @@ func (j *judge) undo() {
 	}
 }
 
-func (j *judge) freeSpace() {
+func (j *evaluator) freeSpace() {
 	defer j.undo() // after what is worse
 	c := &j.Capacity
 	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."
@@ -131,7 +131,7 @@ func (j *judge) freeSpace() {
 	}
 }
 
-func (j *judge) silentMounts() {
+func (j *evaluator) silentMounts() {
 	for _, m := range j.SilentMounts {
 		owner := strings.ReplaceAll(m.Owner, "`", "'") // backticks mark commands
 		j.add(MountSilent, Healthy, "", fmt.Sprintf("The mount %.100q is silent, and keeps the space of deleted files that it had open.", owner),

@@ -111,7 +111,7 @@ func (s *Setting) CommandFor(value string) string {
 }
 
 // settings gives notice of each setting whose values differ.
-func (j *judge) settings() {
+func (j *evaluator) settings() {
 	for i := range j.Settings {
 		s := &j.Settings[i]
 		effect := "Until they agree " + s.Value + " applies, which deletes least."
@@ -127,7 +127,7 @@ func (j *judge) settings() {
 }
 
 // sparedSettings gives notice of each change that can still be taken back.
-func (j *judge) sparedSettings() {
+func (j *evaluator) sparedSettings() {
 	for _, s := range j.Spared {
 		left := Span(max(0, s.Until.Sub(j.Time).Seconds()))
 		reason := fmt.Sprintf("The setting %s was changed from %s to %s. What is already stored is spared for %s more.", s.Key, s.Earlier, s.Value, left)
@@ -139,7 +139,7 @@ func (j *judge) sparedSettings() {
 }
 
 // unheard gives notice of the NameNodes that may have promised to keep more than the others know of.
-func (j *judge) unheard() {
+func (j *evaluator) unheard() {
 	for i := range j.NameNodes {
 		n := &j.NameNodes[i]
 		if n.Loading || !slices.Contains(j.Unheard, n.ID) {

@@ -15,7 +15,7 @@ type silence struct {
 	advice string
 }
 
-func (j *judge) silenceOf(n *NameNode) silence {
+func (j *evaluator) silenceOf(n *NameNode) silence {
 	if n == nil || n.Reachable {
 		return silence{}
 	}
@@ -40,7 +40,7 @@ func (j *judge) silenceOf(n *NameNode) silence {
 }
 
 // unresolvedNames has one finding for all servers, because DNS mostly fails for all.
-func (j *judge) unresolvedNames() {
+func (j *evaluator) unresolvedNames() {
 	var names, servers []string
 	for _, s := range j.servers {
 		if len(s.Report.Unresolved) > 0 && s.DataNode.responds() {

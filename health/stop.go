@@ -103,7 +103,7 @@ type machineNodes struct {
 }
 
 // machines judges each machine on which something runs, by name.
-func (j *judge) machines() (machines []Machine) {
+func (j *evaluator) machines() (machines []Machine) {
 	all := make(map[string]*machineNodes)
 	of := func(p process) *machineNodes {
 		name := p.either(p.server, p.host)

@@ -24,7 +24,7 @@ type JoinFailure struct {
 }
 
 // votes reports a Raft group that is too small, and the spares that could not complete it.
-func (j *judge) votes() {
+func (j *evaluator) votes() {
 	all, down := j.voters()
 	wanted, keptOut := 0, 0
 	if j.Votes != nil {
@@ -47,7 +47,7 @@ func (j *judge) votes() {
 	}
 }
 
-func (j *judge) failedSpares(needed bool) {
+func (j *evaluator) failedSpares(needed bool) {
 	state := Healthy
 	if needed {
 		state = AtRisk
@@ -65,7 +65,7 @@ func (j *judge) failedSpares(needed bool) {
 }
 
 // keptOut names the servers that wait for an operator before they vote again, and returns how many they are.
-func (j *judge) keptOut(needed bool) (count int) {
+func (j *evaluator) keptOut(needed bool) (count int) {
 	state := Healthy
 	if needed {
 		state = AtRisk
@@ -81,7 +81,7 @@ func (j *judge) keptOut(needed bool) (count int) {
 	return count
 }
 
-func (j *judge) unwantedVotes() {
+func (j *evaluator) unwantedVotes() {
 	for i := range j.servers {
 		if s := &j.servers[i]; s.GivesUpVote() {
 			j.add(VoteUnwanted, Healthy, s.Name, fmt.Sprintf("Server %s has --voters 0, and keeps its vote until a spare server has taken it.", s.Name),

@@ -23,7 +23,7 @@ type Webhook struct {
 }
 
 // webhooks are no reason to call the cluster at risk: no file is.
-func (j *judge) webhooks() {
+func (j *evaluator) webhooks() {
 	for _, w := range j.Webhooks {
 		if age := j.Time.Sub(w.Oldest); w.Queued > 0 && age > webhookDelay {
 			j.add(WebhookBehind, Healthy, w.Name, fmt.Sprintf("Webhook %s has %s waiting, the oldest for %s.", w.Name, counted(w.Queued, "event", "events"), Span(age.Seconds())),

@@ -73,11 +73,11 @@ func (v *voter) open(ctx context.Context) error {
 	if v.load != nil {
 		v.load.first = true
 	}
-	return v.judgeStart(err)
+	return v.evaluateStart(err)
 }
 
-// judgeStart returns the failure of the first start if the server must end for it.
-func (v *voter) judgeStart(failure error) error {
+// evaluateStart returns the failure of the first start if the server must end for it.
+func (v *voter) evaluateStart(failure error) error {
 	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
 		return failure
 	}
@@ -195,7 +195,7 @@ func (v *voter) reapLoad() {
 	case err == nil, errors.Is(err, context.Canceled): // the server stops
 	case !first:
 		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
-	case v.judgeStart(err) != nil:
+	case v.evaluateStart(err) != nil:
 		v.end(err)
 	}
 }

@@ -119,7 +119,7 @@ type folderRun struct {
 }
 
 func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
-	blocked, superseded, inOlderTree := r.judge(item)
+	blocked, superseded, inOlderTree := r.evaluate(item)
 	if blocked { // it would make a plain directory in the place of the one that is in the trash
 		return nil
 	}
@@ -165,10 +165,10 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 	return nil
 }
 
-// judge tells whether a directory above an item was refused, and whether one has come back that was
+// evaluate tells whether a directory above an item was refused, and whether one has come back that was
 // deleted later. If that one has the name of the item, the item is an earlier version. inOlderTree tells
 // whether a directory above has come back that was deleted earlier.
-func (r *folderRun) judge(item client.Trashed) (blocked, superseded, inOlderTree bool) {
+func (r *folderRun) evaluate(item client.Trashed) (blocked, superseded, inOlderTree bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, dir := range append(slices.Collect(Above(item.Path)), item.Path) {

@@ -107,7 +107,7 @@ func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	}
 	if err != nil {
 		defer c.discard()
-		return nil, s.judgePacked(c, e, err)
+		return nil, s.classifyPacked(c, e, err)
 	}
 	return c, nil
 }
@@ -131,12 +131,12 @@ func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 		return c, nil
 	}
 	defer c.discard()
-	return nil, s.judgePacked(c, e, err)
+	return nil, s.classifyPacked(c, e, err)
 }
 
-// judgePacked tells what it means that a packed chunk could not be read. It
+// classifyPacked tells what it means that a packed chunk could not be read. It
 // fails with segment.ErrGone when it is to be read again, elsewhere.
-func (s *Store) judgePacked(c *Chunk, e inventory.Entry, err error) error {
+func (s *Store) classifyPacked(c *Chunk, e inventory.Entry, err error) error {
 	if now, failure := s.entry(c.ID); failure == nil && now != e {
 		return segment.ErrGone // moved, or put anew
 	}

@@ -36,7 +36,7 @@ func (c *request) checkIf() error {
 			}
 			states[l.url] = s
 		}
-		if c.judge(l.terms, s) {
+		if c.evaluate(l.terms, s) {
 			holds, lasts = true, lasts || c.lasts(l.terms, s)
 		}
 	}
@@ -72,8 +72,8 @@ func (c *request) stateOf(url string) (s state, err error) {
 	return s, err
 }
 
-// judge goes through all terms, as a token is submitted even by a list that does not hold.
-func (c *request) judge(terms []term, s state) bool {
+// evaluate goes through all terms, as a token is submitted even by a list that does not hold.
+func (c *request) evaluate(terms []term, s state) bool {
 	holds, tagged := true, false
 	for _, t := range terms {
 		matches := s.exists && t.etag == gateway.ETag(s.entry)

@@ -208,9 +208,9 @@ func readLock(r *Request, c condition) ([]string, bool) {
 
 var multipartSteps = []string{"CreateMultipartUpload", "UploadPart", "UploadPartCopy", "CompleteMultipartUpload", "AbortMultipartUpload", "ListParts"}
 
-// judgedElsewhere tells whether the request is a step of an S3 upload, and the condition is about
+// evaluatedElsewhere tells whether the request is a step of an S3 upload, and the condition is about
 // another step: the lock of its commit, or the headers that begin a multipart upload.
-func (c condition) judgedElsewhere(r *Request) bool {
+func (c condition) evaluatedElsewhere(r *Request) bool {
 	operation := r.Context.Get(Operation)
 	step := slices.Index(multipartSteps, operation)
 	switch {

@@ -166,7 +166,7 @@ func (s *statement) reaches(r *Request, all bool) bool {
 func (s *statement) holds(r *Request, ifUnknown bool) bool {
 	for _, c := range s.conditions {
 		holds, known := c.test(r)
-		if c.judgedElsewhere(r) {
+		if c.evaluatedElsewhere(r) {
 			holds = !s.deny
 		}
 		if known && !holds || !known && !ifUnknown {

@@ -190,7 +190,7 @@ func (f *field) suffer(t *testing.T, a attack, length time.Duration) {
 		len(f.diary.moves), quantile(since(f.diary.moves, began, ended), 0.5), quantile(since(f.diary.moves, began, ended), 1))
 	t.Logf("most memory: leader %d MB, other NameNodes %d MB, DataNodes %d MB, sockets %d MB; slowest probe %s; as usual %s after the last connection; load %s",
 		w.most(f.leader)>>20, w.most(f.followers()...)>>20, w.most(f.dataNodes()...)>>20, w.buffers>>20, w.slowest().Round(time.Millisecond), recovered.Round(100*time.Millisecond), load(t))
-	f.judge(t, w, deeds, a.timeout)
+	f.evaluate(t, w, deeds, a.timeout)
 	for _, what := range unusual {
 		t.Errorf("not as usual %s after the attack: %s", recoveryTime, what)
 	}
@@ -237,8 +237,8 @@ func (s *siege) end() {
 	s.work.Wait()
 }
 
-// judge says what the attack must not have done.
-func (f *field) judge(t *testing.T, w *watch, during []deed, timeout time.Duration) {
+// evaluate says what the attack must not have done.
+func (f *field) evaluate(t *testing.T, w *watch, during []deed, timeout time.Duration) {
 	t.Helper()
 	w.mu.Lock()
 	for _, trouble := range w.troubles {

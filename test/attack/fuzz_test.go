@@ -137,7 +137,7 @@ func fuzz(t *testing.T, elects bool, once func(context.Context, *field, *dealer,
 	if elects {
 		timeout = recoveryTime
 	}
-	f.judge(t, s.watch, during, timeout)
+	f.evaluate(t, s.watch, during, timeout)
 	for _, what := range unusual {
 		t.Errorf("it has grown: %s", what)
 	}

@@ -9,7 +9,7 @@
 //	connections.go  it gets one of the places for strangers
 //	greet.go        it says who it is; welcome.go, vouch.go and cluster/internal/seat decide
 //	receive.go      its messages are read, within pace.go's time
-//	judge.go        and judged, together with terms.go
+//	validate.go        and judged, together with terms.go
 //	candidates.go   a candidate counts although this node has missed its joining
 //	heartbeat.go    a heartbeat does not wait for a main loop that is busy
 //	install.go      a snapshot is received into a file first

@@ -63,7 +63,7 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 	}
 	if err != nil {
 		response.Status, response.Reason = wire.StatusInvalid, err.Error()
-	} else if response.Status, response.Reason = judge(h, me); response.Status == wire.StatusOK {
+	} else if response.Status, response.Reason = validate(h, me); response.Status == wire.StatusOK {
 		response.IsMember, response.Answers = p.view.has(h.About)
 		response.Status, response.Reason = p.slotFor(conn, h)
 	}

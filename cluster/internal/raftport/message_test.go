@@ -178,7 +178,7 @@ func FuzzMessage(f *testing.F) {
 		}
 		rc := &receiver{view: noView(), terms: newTerms()}
 		rc.view.Members = func() []raft.Server { return someConfiguration("nn1", "nn2").Servers }
-		if rc.judge(m, &sender{id: "nn1"}) != nil {
+		if rc.validate(m, &sender{id: "nn1"}) != nil {
 			return
 		}
 		if string(m.Header.ID) != "nn1" || m.Term > maxTermJump {

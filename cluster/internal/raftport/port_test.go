@@ -98,7 +98,7 @@ func TestJudge(t *testing.T) {
 		{"not ready for raft, but for questions", wire.Hello{Kind: wire.KindProbe, Cluster: clusterA, ID: "nn1"}, empty, wire.StatusOK},
 	}
 	for _, c := range cases {
-		if got, reason := judge(c.h, c.me); got != c.want || (reason == "") != (got == wire.StatusOK) {
+		if got, reason := validate(c.h, c.me); got != c.want || (reason == "") != (got == wire.StatusOK) {
 			t.Errorf("%s: status %d, %q", c.name, got, reason)
 		}
 	}
@@ -162,7 +162,7 @@ func FuzzGreet(f *testing.F) {
 			t.Fatalf("%x was answered with %+v, %v", data, w, err)
 		}
 		h, err := wire.ParseHello(body)
-		fits, _ := judgeStanding(h.Info(), me)
+		fits, _ := validateStanding(h.Info(), me)
 		meant := err == nil && fits == wire.StatusOK && h.Kind == wire.KindRaft && h.ID != "nn2" && h.Cluster == clusterA && (h.Expected == "" || h.Expected == "nn2")
 		if through != (meant && ready) || through != (w.Status == wire.StatusOK && h.Kind == wire.KindRaft) {
 			t.Fatalf("%+v was let through: %t, %+v", h, through, w)

@@ -119,7 +119,7 @@ func (c *carried) next() error {
 	if err != nil {
 		return err
 	}
-	rejection := c.judge(m, c.from)
+	rejection := c.validate(m, c.from)
 	if errors.Is(rejection, errNoMember) { // any more; others may know better, when it dials again
 		return rejection
 	}

@@ -117,7 +117,7 @@ func TestJudgeMessages(t *testing.T) {
 		case *raft.InstallSnapshotRequest:
 			m.Term, m.Snapshot = q.Term, q
 		}
-		if err := rc.judge(m, &sender{id: c.from}); dfs.CodeOf(err) != c.want {
+		if err := rc.validate(m, &sender{id: c.from}); dfs.CodeOf(err) != c.want {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && c.want == "" && q.LeaderCommitIndex > q.PrevLogEntry+uint64(len(q.Entries)) {
@@ -126,10 +126,10 @@ func TestJudgeMessages(t *testing.T) {
 	}
 	h := header("nn9")
 	heartbeat := wire.Message{Command: &raft.AppendEntriesRequest{RPCHeader: h, Term: 5}, Header: &h, Term: 5}
-	if err := rc.judge(heartbeat, &sender{id: "nn9"}); !errors.Is(err, errNoMember) {
+	if err := rc.validate(heartbeat, &sender{id: "nn9"}); !errors.Is(err, errNoMember) {
 		t.Errorf("a stranger: %v", err)
 	}
-	if err := rc.judge(heartbeat, &sender{id: "nn9", vouched: true}); err != nil {
+	if err := rc.validate(heartbeat, &sender{id: "nn9", vouched: true}); err != nil {
 		t.Errorf("one whom others know: %v", err)
 	}
 }

@@ -46,7 +46,7 @@ const (
 // Raft sees no acknowledgement of an entry before that is durable on this node. See
 // accept.
 //
-// A follower compares the content of the previous entry, not only its term. See judgeContent.
+// A follower compares the content of the previous entry, not only its term. See validateContent.
 //
 // A follower that returns gets its entries at once. See awaitReachable.
 type Transport struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// judge decides whether a dialler is welcome, whichever process it is.
-func judge(h wire.Hello, me member.Info) (wire.Status, string) {
+// validate decides whether a dialler is welcome, whichever process it is.
+func validate(h wire.Hello, me member.Info) (wire.Status, string) {
 	switch {
 	case h.Cluster != me.ClusterID && me.ClusterID != "" && (h.Cluster != "" || h.Kind == wire.KindRaft):
 		return wire.StatusWrongCluster, "this is " + string(me.ID) + " of cluster " + string(me.ClusterID)
@@ -22,12 +22,12 @@ func judge(h wire.Hello, me member.Info) (wire.Status, string) {
 	case !me.Ready:
 		return wire.StatusNotReady, string(me.ID) + " is not admitted to the Raft group yet"
 	}
-	return judgeStanding(h.Info(), me)
+	return validateStanding(h.Info(), me)
 }
 
-// judgeStanding decides whether two nodes may talk raft to each other. One
+// validateStanding decides whether two nodes may talk raft to each other. One
 // without a log is still to be told of which level and generation the group is.
-func judgeStanding(they, me member.Info) (wire.Status, string) {
+func validateStanding(they, me member.Info) (wire.Status, string) {
 	switch {
 	case me.LastIndex > 0 && !they.Levels.Contain(me.Level):
 		return wire.StatusLevel, TooOld(they, me.Level, me.Version)

@@ -81,16 +81,16 @@ func (w *voteWatch) keepMargin(voters int, down ...string) (check func()) {
 	margin := (voters-1)/2 - len(down)
 	return func() {
 		w.t.Helper()
-		judged := 0
+		evaluated := 0
 		for _, id := range w.Servers() {
 			for _, change := range membership.Changes(w.Log(id))[before[id]:] {
-				judged++
+				evaluated++
 				if len(change.Voters) < voters || change.Margin(down...) < margin {
 					w.t.Errorf("%s has made the step %s, which leaves the voters %v", id, change.Step, change.Voters)
 				}
 			}
 		}
-		if judged == 0 {
+		if evaluated == 0 {
 			w.t.Error("no log tells of a change of the Raft group")
 		}
 	}

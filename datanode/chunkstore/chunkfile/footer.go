@@ -75,7 +75,7 @@ func decodeFooter(tail []byte, length int64) (Footer, error) {
 	case string(t[:8]) != magic:
 		return Footer{}, disk.Damage("there is no footer at the end")
 	case !bytes.Equal(t[8:16], formatFields()):
-		return Footer{}, judgeFormat(tail, length)
+		return Footer{}, classifyFormat(tail, length)
 	case size < 1 || size > dfs.MaxChunkSize:
 		return Footer{}, disk.Damagef("a data size of %d bytes is not possible", size)
 	case SizeOf(int64(size)) != length:
@@ -108,9 +108,9 @@ func formatFields() []byte {
 	return binary.LittleEndian.AppendUint32(b, dfs.BlockSize)
 }
 
-// judgeFormat tells a newer format from damage: a footer whose checksum is
+// classifyFormat tells a newer format from damage: a footer whose checksum is
 // right with the fields of this format was written in this format.
-func judgeFormat(tail []byte, length int64) error {
+func classifyFormat(tail []byte, length int64) error {
 	fields := tail[len(tail)-trailerSize+8:][:8]
 	restored := bytes.Clone(tail)
 	copy(restored[len(tail)-trailerSize+8:], formatFields())

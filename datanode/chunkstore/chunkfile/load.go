@@ -105,7 +105,7 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 			content.Held = append(content.Held, info)
 			continue
 		}
-		damaged, err := c.judge(id, err)
+		damaged, err := c.classify(id, err)
 		if err != nil {
 			return content, err
 		}
@@ -116,9 +116,9 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 	return content, nil
 }
 
-// judge deals with a file that could not be examined. Only what its content
+// classify deals with a file that could not be examined. Only what its content
 // says condemns it, and an error means that the volume cannot be used now.
-func (c *Files) judge(id dfs.ChunkID, why error) (damaged bool, err error) {
+func (c *Files) classify(id dfs.ChunkID, why error) (damaged bool, err error) {
 	var bad disk.Damage
 	switch {
 	case errors.As(why, &bad):

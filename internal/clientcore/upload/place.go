@@ -110,7 +110,7 @@ func (p *placement) round(ctx context.Context) {
 			continue
 		}
 		p.stored(reply.Nodes)
-		p.judge(pipeline, reply)
+		p.evaluate(pipeline, reply)
 	}
 }
 
@@ -209,9 +209,9 @@ func (p *placement) pipeline() []protocol.Target {
 	return slices.Concat(good, bad)
 }
 
-// judge notes the first node of a pipeline that failed. Those behind it are
+// evaluate notes the first node of a pipeline that failed. Those behind it are
 // reported as well, but may be fine.
-func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply) {
+func (p *placement) evaluate(pipeline []protocol.Target, reply protocol.ChunkReply) {
 	blamed := false
 	for _, target := range pipeline {
 		for _, hop := range reply.Failed {

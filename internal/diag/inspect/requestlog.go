@@ -60,7 +60,7 @@ func (l *RequestLog) Note(route *protocol.Route, e Ended) {
 		return
 	}
 	trace := traceOf(e.Request, e.Item)
-	level, message := l.judge(route, trace != "", e.Err)
+	level, message := l.classify(route, trace != "", e.Err)
 	if level < l.logger.GetLevel() {
 		return
 	}
@@ -87,8 +87,8 @@ func (l *RequestLog) Note(route *protocol.Route, e Ended) {
 	l.logger.Log(level, message, args...)
 }
 
-// judge says how much a call matters.
-func (l *RequestLog) judge(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
+// classify says how much a call matters.
+func (l *RequestLog) classify(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
 	switch dfs.CodeOf(err) {
 	case "":
 		// The items of a batch have their own lines, and heartbeats and probes would bury all others.

@@ -73,13 +73,13 @@ func Look(dir string) (*Directory, error) {
 	case !d.Identified:
 		d.copied = backupIn(dir)
 	}
-	d.judge()
+	d.identify()
 	return d, nil
 }
 
-// judge finds the role: as the identity says it, else as its fields show, else
+// identify finds the role: as the identity says it, else as its fields show, else
 // as what lies beside it.
-func (d *Directory) judge() {
+func (d *Directory) identify() {
 	var said fields
 	if d.Identified {
 		content, err := ReadIdentity(d.path)

@@ -35,7 +35,7 @@ const (
 func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
 	k := g.Keyring()
 	caller := Caller{Mode: k.TLSIdentity.Mode, AccessTokens: k.Mint}
-	reason, err := g.judge(k, r, route, &caller)
+	reason, err := g.identify(k, r, route, &caller)
 	if code := dfs.CodeOf(err); code != dfs.Unauthenticated && code != dfs.Forbidden {
 		return caller, err
 	}
@@ -73,8 +73,8 @@ func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 	return err
 }
 
-// judge fills in who calls. The reason goes with an error.
-func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
+// identify fills in who calls. The reason goes with an error.
+func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
 	switch {
 	case caller.Mode == dfs.ModeOpen && route.Is(protocol.Private):
 		return notLocal, edge.CheckPrivate(r, g.Hosts)

@@ -388,8 +388,8 @@ func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 		return
 	}
 	k.problem = seen.Problem(k.claim.URL)
-	switch seen.judge(c.cutOff()) {
-	case isReached, notJudged:
+	switch seen.evaluate(c.cutOff()) {
+	case isReached, notEvaluated:
 		k.reached = c.running()
 	case notReached:
 		if begun.Sub(k.reached) > c.unreachableAfter {

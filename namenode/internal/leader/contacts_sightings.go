@@ -58,18 +58,18 @@ type verdict int
 const (
 	isReached verdict = iota
 	notReached
-	notJudged // it may be the leader that is cut off
+	notEvaluated // it may be the leader that is cut off
 )
 
-// judge is slower to condemn than Admits is to refuse: one who reaches the
+// evaluate is slower to condemn than Admits is to refuse: one who reaches the
 // daemon is enough. A leader that is cut off itself needs somebody who is not to
 // confirm what it sees.
-func (s *Sightings) judge(cutOff bool) verdict {
+func (s *Sightings) evaluate(cutOff bool) verdict {
 	switch {
 	case s.own == "" || len(s.reachedBy) > 0:
 		return isReached
 	case cutOff && len(s.deniedBy) == 0:
-		return notJudged
+		return notEvaluated
 	}
 	return notReached
 }

@@ -21,28 +21,28 @@ func TestSightings(t *testing.T) {
 	}
 	const nobody probe.Problem = protocol.ReachNobody
 	for _, c := range []struct {
-		own               probe.Problem
-		reached, denied   string
-		admits            bool
-		judged, whenAlone verdict // by a leader that reaches the others, and by one that is cut off
-		problem           string
+		own                  probe.Problem
+		reached, denied      string
+		admits               bool
+		evaluated, whenAlone verdict // by a leader that reaches the others, and by one that is cut off
+		problem              string
 	}{
 		{"", "", "", true, isReached, isReached, ""},
 		{"", "nn2", "", true, isReached, isReached, ""},
 		{"", "", "nn2", false, isReached, isReached, "nn2 cannot reach it at http://x"},
 		{"", "", "nn2 nn3", false, isReached, isReached, "nn2 and 1 more cannot reach it at http://x"},
 		{"", "nn3", "nn2", true, isReached, isReached, "nn2 cannot reach it at http://x"},
-		{nobody, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: nothing responds there"},
+		{nobody, "", "", false, notReached, notEvaluated, "nn1 cannot reach it at http://x: nothing responds there"},
 		{nobody, "nn2", "", false, isReached, isReached, "nn1 cannot reach it at http://x: nothing responds there"},
 		{nobody, "nn2 nn3", "", true, isReached, isReached, "nn1 cannot reach it at http://x: nothing responds there"},
 		{nobody, "nn2", "nn3", false, isReached, isReached, "nn1 cannot reach it at http://x: nothing responds there"},
 		{nobody, "", "nn2", false, notReached, notReached, "nn1 and 1 more cannot reach it at http://x: nothing responds there"},
-		{protocol.ReachAnother, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: another daemon responds there"},
-		{protocol.ReachTimeout, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: no response in time"},
+		{protocol.ReachAnother, "", "", false, notReached, notEvaluated, "nn1 cannot reach it at http://x: another daemon responds there"},
+		{protocol.ReachTimeout, "", "", false, notReached, notEvaluated, "nn1 cannot reach it at http://x: no response in time"},
 	} {
 		s := Sightings{leader: "nn1", own: c.own, reachedBy: ids(c.reached), deniedBy: ids(c.denied)}
-		if s.Admits() != c.admits || s.judge(false) != c.judged || s.judge(true) != c.whenAlone || s.Problem("http://x") != c.problem {
-			t.Errorf("%+v: admits %t, judged %d, %d when cut off, %q", s, s.Admits(), s.judge(false), s.judge(true), s.Problem("http://x"))
+		if s.Admits() != c.admits || s.evaluate(false) != c.evaluated || s.evaluate(true) != c.whenAlone || s.Problem("http://x") != c.problem {
+			t.Errorf("%+v: admits %t, judged %d, %d when cut off, %q", s, s.Admits(), s.evaluate(false), s.evaluate(true), s.Problem("http://x"))
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	tasks.Go(d.Stock.keep)
 	tasks.Go(func() error { return d.Digests.Run(d.ctx) })
 	every(tickInterval, d.tick)
-	every(d.config.HeartbeatInterval/4, d.Liveness.judge)
+	every(d.config.HeartbeatInterval/4, d.Liveness.evaluate)
 	life := uploadLife{current: d.settings().Duration(clusterconfig.UploadExpiry)}
 	every(min(life.current/10, expiryTick), func() {
 		d.uploads.expire(life.follow(d.settings().Duration(clusterconfig.UploadExpiry), d.running.Now()), d.Stock.has)
@@ -156,7 +156,7 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	every(adoptInterval, d.adopter.round)
 	every(salvageInterval, d.salvager.round)
 	every(compareInterval, d.comparer.round)
-	every(drainInterval, d.Services.judgeDrains())
+	every(drainInterval, d.Services.evaluateDrains())
 	every(reclaimInterval, d.reclaim.round)
 	every(forgetInterval, d.Services.forgetNodes())
 	every(sweepInterval, d.sweep)

@@ -114,7 +114,7 @@ func (p *expiryPass) objects(s *fsm.State) bool {
 	seen := 0
 	next, err := s.ListObjects(p.dir, fsm.ObjectQuery{Versions: true, After: p.after}, func(o fsm.Object) bool {
 		if seen++; seen <= lifecycleBatch {
-			p.judge(s, &o)
+			p.evaluate(s, &o)
 		}
 		return seen <= lifecycleBatch
 	})
@@ -140,7 +140,7 @@ func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
 	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
 }
 
-func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
+func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 	if o.Name != p.key {
 		p.endKey()
 	}

@@ -58,15 +58,15 @@ func (l *Liveness) forget(num fsm.NodeNum) {
 	delete(l.seen, num)
 }
 
-// judge is one round of the task.
-func (l *Liveness) judge() {
+// evaluate is one round of the task.
+func (l *Liveness) evaluate() {
 	var changes []fsm.NodeLiveness
 	for _, node := range l.silent() {
-		changes = append(changes, fsm.NodeLiveness{Node: node.Num, Liveness: node.judged})
-		if node.judged == fsm.Down {
+		changes = append(changes, fsm.NodeLiveness{Node: node.Num, Liveness: node.evaluated})
+		if node.evaluated == fsm.Down {
 			l.contacts.Lost(node.ID)
 		}
-		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.judged == fsm.Down)
+		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.evaluated == fsm.Down)
 	}
 	if len(changes) > 0 {
 		l.Try("liveness", &fsm.SetLiveness{Nodes: changes})
@@ -76,8 +76,8 @@ func (l *Liveness) judge() {
 // silentNode is a DataNode that the state takes for more alive than it is.
 type silentNode struct {
 	fsm.Node
-	judged  fsm.Liveness
-	silence time.Duration
+	evaluated fsm.Liveness
+	silence   time.Duration
 }
 
 func (l *Liveness) silent() (silent []silentNode) {
@@ -91,8 +91,8 @@ func (l *Liveness) silent() (silent []silentNode) {
 				l.seen[node.Num] = now
 				continue
 			}
-			if judged := l.of(now.Sub(last)); judged > node.Liveness {
-				silent = append(silent, silentNode{node, judged, now.Sub(last)})
+			if evaluated := l.of(now.Sub(last)); evaluated > node.Liveness {
+				silent = append(silent, silentNode{node, evaluated, now.Sub(last)})
 			}
 		}
 	})

@@ -90,9 +90,9 @@ func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, 
 	return node, nil
 }
 
-// judgeDrains returns the task that finds out which of the nodes that are to be
+// evaluateDrains returns the task that finds out which of the nodes that are to be
 // emptied are empty, and which of those that were are not any more.
-func (v *Services) judgeDrains() func() {
+func (v *Services) evaluateDrains() func() {
 	empty := make(map[fsm.NodeNum]time.Time) // since when
 	return func() {
 		if v.lock.take(v.ctx) != nil {

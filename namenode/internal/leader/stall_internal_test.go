@@ -23,7 +23,7 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 		"a DataNode": {DefaultConfig().SuspectAfter, func(_ *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.register("dn1")
 			f.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1}}})
-			return d.Liveness.judge, func() bool { return f.node("dn1").Liveness != fsm.Up }
+			return d.Liveness.evaluate, func() bool { return f.node("dn1").Liveness != fsm.Up }
 		}},
 		"a session": {10 * time.Second, func(_ *testing.T, f *fakeGroup, d *Leader) (func(), func() bool) {
 			f.apply(&fsm.TakeLease{Seconds: 10})
@@ -95,7 +95,7 @@ func TestWaitingHeartbeatIsNoSilence(t *testing.T) {
 		log := &slowLog{Proposer: f}
 		d := f.newLeader(t.Context(), DefaultConfig(), log, noDataNodes{})
 		go d.Reports.collect()
-		go Every(t.Context(), time.Second, d.Liveness.judge)
+		go Every(t.Context(), time.Second, d.Liveness.evaluate)
 		log.delay.Store(int64(time.Minute))
 		report := Report{Node: 1, Incarnation: 1, Seq: 1, Instance: f.node("dn1").Instance}
 		if _, err := d.Reports.Take(t.Context(), report); err != nil {

@@ -58,18 +58,18 @@ func TestNewLeaderIsPatient(t *testing.T) {
 		g.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1}}})
 		time.Sleep(time.Hour)
 		l := newLiveness(g.group(), DefaultConfig(), new(DataNodeContacts))
-		l.judge()
+		l.evaluate()
 		time.Sleep(6 * time.Second)
-		if l.judge(); g.node("dn1").Liveness != fsm.Up {
+		if l.evaluate(); g.node("dn1").Liveness != fsm.Up {
 			t.Error("it is judged by what an earlier leader saw")
 		}
 		time.Sleep(time.Millisecond)
-		if l.judge(); g.node("dn1").Liveness != fsm.Suspect {
+		if l.evaluate(); g.node("dn1").Liveness != fsm.Suspect {
 			t.Error("it is not judged at all")
 		}
 		l.forget(g.node("dn1").Num)
 		time.Sleep(time.Hour)
-		if l.judge(); g.node("dn1").Liveness != fsm.Suspect {
+		if l.evaluate(); g.node("dn1").Liveness != fsm.Suspect {
 			t.Error("whoever gets the number of a forgotten one does not begin anew")
 		}
 	})
@@ -81,12 +81,12 @@ func TestRefusedDutyIsTriedAgain(t *testing.T) {
 		g := newFakeGroup(t)
 		g.register("dn1")
 		l := newLiveness(g.group(), DefaultConfig(), new(DataNodeContacts))
-		l.judge()
+		l.evaluate()
 		time.Sleep(time.Minute)
 		g.refuse = errors.New("no majority")
-		l.judge()
+		l.evaluate()
 		g.refuse = nil
-		if l.judge(); g.node("dn1").Liveness != fsm.Down {
+		if l.evaluate(); g.node("dn1").Liveness != fsm.Down {
 			t.Error("it was not tried again")
 		}
 	})

@@ -44,7 +44,7 @@ func runDatabase(r *run) {
 	err = errors.Join(err, f.Close())
 	r.note("alice: %d synced writes into %s: %v", writes, name, resultOf(err))
 	if err != nil {
-		r.judgeError(route{mountProtocol, alice}, name, "write into "+name, err)
+		r.evaluateError(route{mountProtocol, alice}, name, "write into "+name, err)
 		r.giveUp(name)
 		return
 	}

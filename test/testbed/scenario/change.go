@@ -86,7 +86,7 @@ func (r *run) apply(w route, ch change) bool {
 	case !ch.allows(w.user):
 		r.violate(access, subject, "%s is denied and could %s", w, ch.what)
 	case err != nil:
-		r.judgeError(w, subject, ch.what, err)
+		r.evaluateError(w, subject, ch.what, err)
 		if !w.inPlace && !ch.edits && lacksSpace(err) {
 			r.rejections++
 			r.expectUnchanged(ch)
@@ -146,8 +146,8 @@ func resultOf(err error) any {
 	return err
 }
 
-// judgeError decides whether an allowed operation on files that exist may fail like this.
-func (r *run) judgeError(w route, subject, what string, err error) {
+// evaluateError decides whether an allowed operation on files that exist may fail like this.
+func (r *run) evaluateError(w route, subject, what string, err error) {
 	switch {
 	case isRejection(err):
 		r.violate(access, subject, "%s is allowed and was refused to %s: %v", w, what, err)
@@ -176,7 +176,7 @@ func (r *run) read(w route, name string) error {
 	case errors.Is(err, syscall.ESTALE) && f.accepts(absent):
 		return nil // it has expired while it was open
 	case isRejection(err), errors.Is(err, errStaleMetadata):
-		r.judgeError(w, name, "read "+name, err)
+		r.evaluateError(w, name, "read "+name, err)
 		return nil
 	case err != nil:
 		return err

@@ -33,7 +33,7 @@ func putFolder(r *run) {
 	_, err := r.as(alice).s3(http.MethodPut, objectURL(dir+"/"), "")
 	r.note("alice by S3: put the folder %s/: %v", dir, resultOf(err))
 	if err != nil {
-		r.judgeError(route{s3Protocol, alice}, dir, "put the folder "+dir, err)
+		r.evaluateError(route{s3Protocol, alice}, dir, "put the folder "+dir, err)
 	}
 }
 
@@ -43,7 +43,7 @@ func multipart(r *run) {
 		err := beginUpload(r, name)
 		r.note("alice by S3: upload the parts of %s: %v", name, resultOf(err))
 		if err != nil {
-			r.judgeError(route{s3Protocol, alice}, name, "upload parts of "+name, err)
+			r.evaluateError(route{s3Protocol, alice}, name, "upload parts of "+name, err)
 		}
 		return
 	}

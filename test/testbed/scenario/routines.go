@@ -172,7 +172,7 @@ func downloadSlowly(r *run) {
 	r.check(err)
 	response, err := r.http.Do(request)
 	if err != nil {
-		r.judgeError(route{s3Protocol, alice}, name, "download "+name, err)
+		r.evaluateError(route{s3Protocol, alice}, name, "download "+name, err)
 		return
 	}
 	defer response.Body.Close()

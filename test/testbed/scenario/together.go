@@ -48,7 +48,7 @@ func checkConcurrentCallers(r *run) {
 		}
 		possible = append(possible, contents[i])
 		if errs[i] != nil {
-			r.judgeError(w, name, "replace "+name+" beside others", errs[i])
+			r.evaluateError(w, name, "replace "+name+" beside others", errs[i])
 		}
 	}
 	if winner := slices.Index(errs, nil); winner >= 0 {

@@ -64,7 +64,7 @@ be reached by the others at its address.
 			}
 			reply := describe(group, views)
 			reply.lookAgain(ctx, c)
-			reply.judge()
+			reply.evaluate()
 			if err := printMembers(run, reply); err != nil {
 				return err
 			}
@@ -145,8 +145,8 @@ func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
 	}
 }
 
-// judge says what somebody has to look after.
-func (r *membersReply) judge() {
+// evaluate says what somebody has to look after.
+func (r *membersReply) evaluate() {
 	if !r.Leads() {
 		r.Problems = append(r.Problems, "There is no leader: an election is under way, or a majority is down.")
 	}

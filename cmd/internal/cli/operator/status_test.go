@@ -43,7 +43,7 @@ func TestJudgeMembers(t *testing.T) {
 		reply := membersReply{NodeID: "nn1", Term: 4, Leader: &admin.Address{ID: "nn1"}}
 		reply.Members = []memberRow{well("nn1"), well("nn2"), well("nn3")}
 		test.harm(&reply)
-		reply.judge()
+		reply.evaluate()
 		said := strings.Join(reply.Problems, "\n")
 		if reply.Agree != (test.problem == "") || !strings.Contains(said, test.problem) || reply.MayFail != test.mayFail {
 			t.Errorf("%s: agree %v, %d may fail, %q", test.name, reply.Agree, reply.MayFail, said)
@@ -162,7 +162,7 @@ func TestDescribeMembers(t *testing.T) {
 		"no leader":   {admin.Group{}, admin.MemberView{}, false, "1 of 1 respond"}, // nn2 has no vote
 	} {
 		reply := describe(test.group, views(test.second))
-		reply.judge()
+		reply.evaluate()
 		if reply.Agree != test.agree || !strings.Contains(verdict(reply), test.says) {
 			t.Errorf("%s: %+v, %s", name, reply, verdict(reply))
 		}

@@ -148,7 +148,7 @@ func (l *loading) load(name segmentName, last bool, moved func()) error {
 	g, d := l.g, l.g.disk
 	found, err := g.find(name, last, moved)
 	if err != nil {
-		return l.judge(name, err)
+		return l.classify(name, err)
 	}
 	seg := &segment{segmentName: name, sealed: true, length: max(found.end, headSize), indexed: found.indexed}
 	seg.long = slices.ContainsFunc(found.records, Record.long)
@@ -264,9 +264,9 @@ func (l *loading) take(seg *segment, s segmentContent, moved func()) error {
 	return nil
 }
 
-// judge deals with a segment that cannot be read. A part of a disk that cannot
+// classify deals with a segment that cannot be read. A part of a disk that cannot
 // be read condemns nothing.
-func (l *loading) judge(name segmentName, err error) error {
+func (l *loading) classify(name segmentName, err error) error {
 	d := l.g.disk
 	switch {
 	case errors.Is(err, disk.ErrNewer):

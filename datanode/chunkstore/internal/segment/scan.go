@@ -73,12 +73,12 @@ func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) 
 		}
 		at = rec.end()
 	}
-	s.judge(broken, gaps, durable, size)
+	s.classify(broken, gaps, durable, size)
 	return s, nil
 }
 
-// judge tells what was durable, and is damage, from what is torn.
-func (s *scan) judge(broken []Record, gaps []gap, durable, size int64) {
+// classify tells what was durable, and is damage, from what is torn.
+func (s *scan) classify(broken []Record, gaps []gap, durable, size int64) {
 	for _, rec := range broken {
 		switch {
 		case int64(rec.At) >= durable && rec.end() > size: // others may lie where its data should

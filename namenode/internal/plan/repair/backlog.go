@@ -164,7 +164,7 @@ func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
 	if p.Chunk, used = view.Chunk(it.id); !used || p.Chunk.Refs == 0 {
 		return p, false
 	}
-	f.judge(&p)
+	f.evaluate(&p)
 	return p, true
 }
 

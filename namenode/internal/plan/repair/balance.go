@@ -183,7 +183,7 @@ func (b *Balancer) settle(f *fleet, view *View) {
 	for id, move := range b.moves {
 		chunk, known := view.Chunk(id)
 		p := Problem{Chunk: chunk, Wanted: move.Wanted}
-		f.judge(&p)
+		f.evaluate(&p)
 		arrived := slices.Contains(p.Live, move.Target)
 		coming := slices.Contains(under[id].ongoing, move.Target)
 		if !known || chunk.Refs == 0 || arrived && len(p.Live) <= p.Wanted || !arrived && !coming {
@@ -286,7 +286,7 @@ func (p *movePlanner) untouched(problem *Problem) bool {
 	if _, busy := p.copies[chunk.ID]; busy {
 		return false
 	}
-	p.fleet.judge(problem)
+	p.fleet.evaluate(problem)
 	return problem.Kind == 0 && problem.Stripe == nil
 }
 

@@ -45,7 +45,7 @@ func (f *fleet) needsCopy(c *Copy) bool {
 		return false
 	}
 	p := Problem{Chunk: chunk, Wanted: c.Wanted}
-	f.judge(&p)
+	f.evaluate(&p)
 	switch {
 	case p.Coded():
 		return false

@@ -71,9 +71,9 @@ func massLoss(down, inService int) bool { return down >= 2 && 3*down > inService
 
 func (f *fleet) massLoss() bool { return massLoss(f.down, f.inService) }
 
-// judge finds out how the replicas of p's chunk stand and what is wrong with
+// evaluate finds out how the replicas of p's chunk stand and what is wrong with
 // them, given how many are wanted.
-func (f *fleet) judge(p *Problem) {
+func (f *fleet) evaluate(p *Problem) {
 	p.Live, p.Lost, p.Serving, p.Doomed = nil, nil, nil, nil
 	doomed := f.view.doomed(p.Chunk.ID)
 	if len(doomed) == 0 && f.allServing(p.Chunk.Replicas) {
@@ -93,7 +93,7 @@ func (f *fleet) judge(p *Problem) {
 		return
 	}
 	if p.Stripe = f.view.Stripe(p.Chunk.ID); p.Coded() {
-		f.judgeCoded(p)
+		f.evaluateCoded(p)
 	}
 }
 

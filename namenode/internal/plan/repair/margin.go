@@ -89,7 +89,7 @@ type standing struct {
 	lost          []fsm.NodeNum   // that are down, and hold a shard that has no live replica
 	crowded       bool            // to lose one rack would lose more shards than the parity makes up for
 
-	// These are set only if the stripe may have pairs; see judgePairs.
+	// These are set only if the stripe may have pairs; see evaluatePairs.
 	paired                bool // it has some, or is to get some
 	sharing               int  // shards that may share a disk with another
 	onOneDisk, overloaded []fsm.NodeNum
@@ -123,14 +123,14 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 		s.crowded = s.crowded || len(confined)-len(others) > int(stripe.Parity)
 	}
 	if f.view.Pairs.Protect(stripe) {
-		f.judgePairs(s)
+		f.evaluatePairs(s)
 	}
 	f.last = s
 	return s
 }
 
-// judgeCoded judges a chunk by the margin that its stripe gives it, not by its replicas alone.
-func (f *fleet) judgeCoded(p *Problem) {
+// evaluateCoded judges a chunk by the margin that its stripe gives it, not by its replicas alone.
+func (f *fleet) evaluateCoded(p *Problem) {
 	s := f.standingOf(p.Stripe)
 	index, parity := slices.Index(p.Stripe.Data, p.Chunk.ID), int(p.Stripe.Parity)
 	if index < 0 { // parity, which no file has

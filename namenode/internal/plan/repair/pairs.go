@@ -17,8 +17,8 @@ func (f *fleet) shardMargin(holders [][]fsm.NodeNum, index int, stripe *fsm.Stri
 	return margin
 }
 
-// judgePairs notes which DataNodes have more shards of a stripe than they can keep apart.
-func (f *fleet) judgePairs(s *standing) {
+// evaluatePairs notes which DataNodes have more shards of a stripe than they can keep apart.
+func (f *fleet) evaluatePairs(s *standing) {
 	for num, count := range plan.SoleHolders(s.live) {
 		switch {
 		case count == 1:

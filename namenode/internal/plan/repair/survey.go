@@ -206,7 +206,7 @@ func survey(view View, limit int, random *rand.Rand, backlog *Backlog) *Report {
 			s.visit(file, &file.Contents[i])
 		}
 	}
-	s.judgeShared()
+	s.evaluateShared()
 	report := s.finish()
 	if backlog == nil {
 		s.nameShared()
@@ -233,7 +233,7 @@ func (f *fleet) again(problems []Problem, view *View, keep func(*Problem) bool) 
 			continue
 		}
 		p.Chunk = chunk
-		if f.judge(&p); keep(&p) {
+		if f.evaluate(&p); keep(&p) {
 			kept = append(kept, p)
 		}
 	}
@@ -292,15 +292,15 @@ type surveyor struct {
 // all of them were seen.
 func (s *surveyor) visit(file *fsm.File, chunk *fsm.Chunk) {
 	if chunk.Refs <= 1 {
-		s.judge(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
+		s.evaluate(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
 		return
 	}
 	s.shared[chunk.ID] = max(s.shared[chunk.ID], uint8(file.Replication))
 }
 
-// judgeShared goes through the files again, now that it is known how many replicas the
+// evaluateShared goes through the files again, now that it is known how many replicas the
 // shared chunks need.
-func (s *surveyor) judgeShared() {
+func (s *surveyor) evaluateShared() {
 	if len(s.shared) == 0 {
 		return
 	}
@@ -308,7 +308,7 @@ func (s *surveyor) judgeShared() {
 		for _, chunk := range file.Contents {
 			if wanted := int(s.shared[chunk.ID]); wanted > 0 {
 				s.shared[chunk.ID] = 0
-				s.judge(Problem{Chunk: chunk, Wanted: wanted}, file.Path)
+				s.evaluate(Problem{Chunk: chunk, Wanted: wanted}, file.Path)
 			}
 		}
 	}
@@ -335,9 +335,9 @@ func (s *surveyor) nameShared() {
 	}
 }
 
-// judge decides what is wrong with the chunk of p, if anything. The file at path uses it.
-func (s *surveyor) judge(p Problem, path string) {
-	if s.fleet.judge(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
+// evaluate decides what is wrong with the chunk of p, if anything. The file at path uses it.
+func (s *surveyor) evaluate(p Problem, path string) {
+	if s.fleet.evaluate(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
 		return
 	}
 	s.count(&p)

@@ -79,7 +79,7 @@ func TestTrimConditions(t *testing.T) {
 		}
 		p := Problem{Chunk: *w.chunk(1), Wanted: 3}
 		view := s.view()
-		newFleet(&view).judge(&p)
+		newFleet(&view).evaluate(&p)
 		if !p.trimmable() && test.obstacle != BeingTrimmed {
 			continue
 		}
@@ -198,20 +198,20 @@ func TestDoomedDoesNotCount(t *testing.T) {
 	w.file(3, 1, 2, 3, 4, 5)
 	s := newSim(t, w, 1)
 	s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
-	judged := func() *Problem {
+	evaluated := func() *Problem {
 		p, view := Problem{Chunk: *w.chunk(1), Wanted: 3}, s.view()
-		newFleet(&view).judge(&p)
+		newFleet(&view).evaluate(&p)
 		return &p
 	}
-	if p := judged(); p.Kind != Over || !slices.Equal(p.Serving, nums(2, 5)) || !slices.Equal(p.Doomed, nums(1, 1)) || len(p.Live) != 5 {
+	if p := evaluated(); p.Kind != Over || !slices.Equal(p.Serving, nums(2, 5)) || !slices.Equal(p.Doomed, nums(1, 1)) || len(p.Live) != 5 {
 		t.Fatalf("%+v", p)
 	}
 	w.set(fsm.Down, 2)
-	if p := judged(); p.Kind != Over || p.trimmable() {
+	if p := evaluated(); p.Kind != Over || p.trimmable() {
 		t.Fatalf("one more may go: %+v", p)
 	}
 	w.node(3).Service = fsm.Draining
-	if p := judged(); p.Kind != Draining {
+	if p := evaluated(); p.Kind != Draining {
 		t.Fatalf("with the doomed there would be three in service: %+v", p)
 	}
 	for range 10 {
@@ -221,7 +221,7 @@ func TestDoomedDoesNotCount(t *testing.T) {
 	}
 	w.set(fsm.Down, 4) // now there is nothing too many any more, and the trim was never sent
 	s.settle()
-	if p := judged(); p.Kind != Draining || len(p.Doomed) != 0 || !slices.Equal(p.Serving, []fsm.NodeNum{1, 5}) {
+	if p := evaluated(); p.Kind != Draining || len(p.Doomed) != 0 || !slices.Equal(p.Serving, []fsm.NodeNum{1, 5}) {
 		t.Fatalf("%+v", p)
 	}
 }

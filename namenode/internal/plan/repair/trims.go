@@ -67,6 +67,6 @@ func (f *fleet) victim(t *Trim) (Problem, bool) {
 		return Problem{}, false
 	}
 	p := Problem{Chunk: chunk, Wanted: t.Wanted}
-	f.judge(&p)
+	f.evaluate(&p)
 	return p, p.Stripe == nil
 }

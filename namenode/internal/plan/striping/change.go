@@ -36,9 +36,9 @@ func (s *scanner) wish(stripe *fsm.Stripe, why motive, target dfs.Redundancy) {
 	}
 }
 
-// judgeDeleted frees the deleted chunks of a stripe: after encode-after, since more may follow, or at
+// evaluateDeleted frees the deleted chunks of a stripe: after encode-after, since more may follow, or at
 // once where space is short.
-func (s *scanner) judgeDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
+func (s *scanner) evaluateDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	if !slices.ContainsFunc(shards[:len(stripe.Data)], func(c fsm.Chunk) bool { return c.Refs == 0 }) {
 		return
 	}
@@ -76,8 +76,8 @@ func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasSpace func(*
 	return m.keepers
 }
 
-// judgePlacement finds the motives of a stripe that is not settled.
-func (s *scanner) judgePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
+// evaluatePlacement finds the motives of a stripe that is not settled.
+func (s *scanner) evaluatePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	code, copies := stripe.Code(), dfs.Copies(stripe.Code().Replication())
 	if s.eventualKeepers(shards, code.Parity, (*node).mayTake) == nil {
 		s.wish(stripe, displaced, s.widest(code, shards[len(shards)-1].Size))

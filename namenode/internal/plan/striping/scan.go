@@ -104,7 +104,7 @@ func newScanner(v *View) *scanner {
 }
 
 func (s *scanner) files() {
-	s.chunks(s.judge, s.account != nil)
+	s.chunks(s.evaluate, s.account != nil)
 	s.placeGroups(s.grouper.finish())
 }
 
@@ -151,8 +151,8 @@ func (s *scanner) wantedOf(file *fsm.File) wantedStorage {
 	return d
 }
 
-// judge decides what is to become of a chunk.
-func (s *scanner) judge(c *fsm.Chunk, d wantedStorage) {
+// evaluate decides what is to become of a chunk.
+func (s *scanner) evaluate(c *fsm.Chunk, d wantedStorage) {
 	target := dfs.Copies(int(d.wanted))
 	stripe := s.State.StripeOf(c.ID)
 	spread := stripe == nil && s.mustStaySpread(c, d.code)
@@ -168,7 +168,7 @@ func (s *scanner) judge(c *fsm.Chunk, d wantedStorage) {
 		s.account.addForm(c, d, target, stripe)
 	}
 	if stripe != nil {
-		s.judgeShard(c, d, target, stripe)
+		s.evaluateShard(c, d, target, stripe)
 		return
 	}
 	if !target.Coded() && !d.focused {
@@ -215,7 +215,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy
 	return replication
 }
 
-func (s *scanner) judgeShard(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy, stripe *fsm.Stripe) {
+func (s *scanner) evaluateShard(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy, stripe *fsm.Stripe) {
 	code := stripe.Code()
 	if int(d.wanted) != code.Replication() {
 		s.wanted[c.ID] = d.wanted
@@ -249,12 +249,12 @@ func (s *scanner) stripes() {
 		settled := stripe.Phase == fsm.Sealed && s.settled(stripe, shards)
 		switch stripe.Phase {
 		case fsm.Sealed:
-			s.judgeDeleted(stripe, shards)
+			s.evaluateDeleted(stripe, shards)
 			if !settled {
-				s.judgePlacement(stripe, shards)
+				s.evaluatePlacement(stripe, shards)
 			}
 		case fsm.Dissolving:
-			s.judgeDissolving(stripe, shards)
+			s.evaluateDissolving(stripe, shards)
 		}
 		c := s.changed[stripe.ID]
 		if c != nil {
@@ -273,8 +273,8 @@ func (s *scanner) stripes() {
 	s.admit()
 }
 
-// judgeDissolving takes a stripe back whose room has gone since it began to dissolve.
-func (s *scanner) judgeDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
+// evaluateDissolving takes a stripe back whose room has gone since it began to dissolve.
+func (s *scanner) evaluateDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	counts := s.replicasOf(stripe, shards)
 	switch {
 	case s.margin(stripe, shards) < 0, s.count((*node).working) < slices.Max(counts):

@@ -23,9 +23,9 @@ type boycott struct {
 // boycottTime is long enough for the others to elect one of their own.
 const boycottTime = 5 * time.Second
 
-// judge refuses what cannot come from the member that speaks.
-func (rc *receiver) judge(m wire.Message, from *sender) error {
-	if err := rc.judgeSender(m.Header, from); err != nil {
+// validate refuses what cannot come from the member that speaks.
+func (rc *receiver) validate(m wire.Message, from *sender) error {
+	if err := rc.validateSender(m.Header, from); err != nil {
 		return err
 	}
 	if rc.view.preserved() {
@@ -39,10 +39,10 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 	}
 	switch q := m.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		if err := rc.judgeLeader(reign{from.id, q.Term}); err != nil {
+		if err := rc.validateLeader(reign{from.id, q.Term}); err != nil {
 			return err
 		}
-		err := rc.judgeEntries(q)
+		err := rc.validateEntries(q)
 		// A deposed leader may well have other entries, which were never committed.
 		if dfs.CodeOf(err) == dfs.Conflict && q.Term >= rc.view.Term() && rc.view.Contradicted != nil {
 			rc.boycott.Store(&boycott{from.id, time.Now().Add(boycottTime), err})
@@ -51,15 +51,15 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 		return err
 	case *raft.RequestVoteRequest:
 		rc.passAsVoter(&q.RPCHeader, q.LastLogTerm, q.LastLogIndex)
-		return judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
+		return validateEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
 		rc.passAsVoter(&q.RPCHeader, q.LastLogTerm, q.LastLogIndex)
-		return judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
+		return validateEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.InstallSnapshotRequest:
-		if err := rc.judgeLeader(reign{from.id, q.Term}); err != nil {
+		if err := rc.validateLeader(reign{from.id, q.Term}); err != nil {
 			return err
 		}
-		return rc.judgeSnapshot(q)
+		return rc.validateSnapshot(q)
 	case *raft.TimeoutNowRequest:
 		if leader := rc.view.Leader(); leader != "" && leader != from.id {
 			return dfs.Errorf(dfs.Conflict, "%s cannot transfer leadership: the leader is %s", from.id, leader)
@@ -77,9 +77,9 @@ type reign struct {
 
 var errDoubted = dfs.Errorf(dfs.Unavailable, "this NameNode knows a later term, and compares its log with the leader's first")
 
-// judgeLeader keeps a doubted leader from learning of this node's later term. That would depose it before it
+// validateLeader keeps a doubted leader from learning of this node's later term. That would depose it before it
 // is asked for its log. If it was rolled back, this node could then be elected, and overwrite what it has committed.
-func (rc *receiver) judgeLeader(sender reign) error {
+func (rc *receiver) validateLeader(sender reign) error {
 	if last := rc.reign.Load(); rc.view.NewLeader != nil && (last == nil || *last != sender) {
 		rc.view.NewLeader()
 		rc.reign.Store(new(sender))
@@ -90,7 +90,7 @@ func (rc *receiver) judgeLeader(sender reign) error {
 	return nil
 }
 
-func (rc *receiver) judgeSender(h *raft.RPCHeader, from *sender) error {
+func (rc *receiver) validateSender(h *raft.RPCHeader, from *sender) error {
 	if string(h.ID) != string(from.id) {
 		return dfs.Errorf(dfs.Conflict, "%s sent a message in the name of %.80q", from.id, h.ID)
 	}
@@ -106,25 +106,25 @@ func (rc *receiver) judgeSender(h *raft.RPCHeader, from *sender) error {
 	return nil
 }
 
-// judgeEnd judges where a log is said to end.
-func judgeEnd(term, index, lastTerm uint64) error {
+// validateEnd judges where a log is said to end.
+func validateEnd(term, index, lastTerm uint64) error {
 	if lastTerm > term || index > wire.MaxIndex || (index == 0) != (lastTerm == 0) {
 		return dfs.Errorf(dfs.Invalid, "a log cannot end with entry %d of term %d in term %d", index, lastTerm, term)
 	}
 	return nil
 }
 
-// judgeEntries makes sure that raft can store the entries, and read them again:
+// validateEntries makes sure that raft can store the entries, and read them again:
 // they follow each other, are of kinds that it knows, and do not contradict what
 // is committed. It bounds the commit index as the sender should have.
-func (rc *receiver) judgeEntries(q *raft.AppendEntriesRequest) error {
+func (rc *receiver) validateEntries(q *raft.AppendEntriesRequest) error {
 	if q.Term == 0 {
 		return dfs.Errorf(dfs.Invalid, "term 0 has no leader")
 	}
-	if err := judgeEnd(q.Term, q.PrevLogEntry, q.PrevLogTerm); err != nil {
+	if err := validateEnd(q.Term, q.PrevLogEntry, q.PrevLogTerm); err != nil {
 		return err
 	}
-	if err := rc.judgeContent(q.PrevLogEntry, q.PrevLogTerm, wire.PrevChecksum(q)); err != nil {
+	if err := rc.validateContent(q.PrevLogEntry, q.PrevLogTerm, wire.PrevChecksum(q)); err != nil {
 		return err
 	}
 	bound(q)
@@ -142,14 +142,14 @@ func (rc *receiver) judgeEntries(q *raft.AppendEntriesRequest) error {
 			return dfs.Errorf(dfs.Invalid, "entry %d of term %d does not follow entry %d of term %d in term %d", e.Index, e.Term, index-1, term, q.Term)
 		}
 		term = e.Term
-		if err := rc.judgeEntry(e, committed); err != nil {
+		if err := rc.validateEntry(e, committed); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (rc *receiver) judgeEntry(e *raft.Log, committed uint64) error {
+func (rc *receiver) validateEntry(e *raft.Log, committed uint64) error {
 	switch e.Type {
 	case raft.LogCommand:
 		if err := rc.view.CheckEntry(e.Data); err != nil {
@@ -164,7 +164,7 @@ func (rc *receiver) judgeEntry(e *raft.Log, committed uint64) error {
 		return dfs.Errorf(dfs.Invalid, "entry %d is of a kind (%d) that is not known", e.Index, e.Type)
 	}
 	if e.Index <= rc.view.Last() {
-		if err := rc.judgeContent(e.Index, e.Term, wire.Checksum(e)); err != nil {
+		if err := rc.validateContent(e.Index, e.Term, wire.Checksum(e)); err != nil {
 			return err
 		}
 	}
@@ -177,9 +177,9 @@ func (rc *receiver) judgeEntry(e *raft.Log, committed uint64) error {
 	return nil
 }
 
-// judgeContent refuses a leader that has another entry under an index and term of this log. Raft would take
+// validateContent refuses a leader that has another entry under an index and term of this log. Raft would take
 // the two for equal, and append the commands of a rolled-back history to those of the true one.
-func (rc *receiver) judgeContent(index, term uint64, checksum uint32) error {
+func (rc *receiver) validateContent(index, term uint64, checksum uint32) error {
 	if checksum == 0 {
 		return nil
 	}
@@ -189,12 +189,12 @@ func (rc *receiver) judgeContent(index, term uint64, checksum uint32) error {
 	return nil
 }
 
-// judgeSnapshot judges what is said of a snapshot; its content comes later.
-func (rc *receiver) judgeSnapshot(q *raft.InstallSnapshotRequest) error {
+// validateSnapshot judges what is said of a snapshot; its content comes later.
+func (rc *receiver) validateSnapshot(q *raft.InstallSnapshotRequest) error {
 	if q.LastLogIndex == 0 || q.ConfigurationIndex > q.LastLogIndex || q.SnapshotVersion != raft.SnapshotVersionMax || q.Size == 0 {
 		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d, of version %d, with %d bytes, and members of entry %d, is invalid", q.LastLogIndex, q.SnapshotVersion, q.Size, q.ConfigurationIndex)
 	}
-	if err := judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm); err != nil {
+	if err := validateEnd(q.Term, q.LastLogIndex, q.LastLogTerm); err != nil {
 		return err
 	}
 	if last := rc.view.Last(); q.LastLogIndex > last && q.LastLogIndex-last > maxIndexJump {

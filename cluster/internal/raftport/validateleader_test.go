@@ -30,7 +30,7 @@ func TestADoubtedLeaderIsNotDeposed(t *testing.T) {
 		{reign{"nn2", 7}, false, false, 3},
 	} {
 		doubts = doubts && !step.compared
-		if err := rc.judgeLeader(step.sender); (err != nil) != step.refused || told != step.told {
+		if err := rc.validateLeader(step.sender); (err != nil) != step.refused || told != step.told {
 			t.Errorf("step %d: %v, after %d new leaders", i, err, told)
 		}
 	}
@@ -62,7 +62,7 @@ func TestATermThatIsUsedTwiceChangesNoLog(t *testing.T) {
 	} {
 		q := &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: test.index - 1, PrevLogTerm: 4, Entries: []*raft.Log{{Index: test.index, Term: test.term, Data: test.next.Data}}}
 		wire.SetPrevChecksum(q, wire.Checksum(test.previous))
-		if err := rc.judgeEntries(q); dfs.CodeOf(err) != test.want {
+		if err := rc.validateEntries(q); dfs.CodeOf(err) != test.want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -83,7 +83,7 @@ func (s State) rank() int { return slices.Index([]State{Healthy, Repairing, AtRi
 
 // Judge fills in State, Reason, Advice, Findings, Machines and Racks from the other fields.
 func (s *Status) Judge() {
-	j := &judge{Status: s, servers: s.ServerList(), found: []Finding{}}
+	j := &evaluator{Status: s, servers: s.ServerList(), found: []Finding{}}
 	j.rolledBack()
 	j.outdated()
 	if s.Leader == "" {
@@ -147,14 +147,14 @@ func (s *Status) Has(cause Cause) bool {
 	return slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Cause == cause })
 }
 
-// judge collects the findings of one status.
-type judge struct {
+// evaluator collects the findings of one status.
+type evaluator struct {
 	*Status
 	servers []ServerStatus
 	found   []Finding
 }
 
-func (j *judge) add(cause Cause, state State, subject, reason string, advice ...string) {
+func (j *evaluator) add(cause Cause, state State, subject, reason string, advice ...string) {
 	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: append([]string{}, advice...)})
 }
 
