@@ -248,9 +248,9 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		n := newNameNode(t)
 		n.set(func(n *nameNode) { n.term = 5 })
 		c := config(t, n, "dn1")
-		keeper := start(t, config(t, n, "dn2"))
+		retainedNode := start(t, config(t, n, "dn2"))
 		d := start(t, c)
-		ready(t, n, d, keeper)
+		ready(t, n, d, retainedNode)
 		data := content(1, 1000)
 		for id := range dfs.ChunkID(4) {
 			put(t, d, id+1, data, "dn2")
@@ -261,7 +261,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 			t.Helper()
 			next += 2
 			n.set(func(n *nameNode) { n.term = 4 })
-			n.command(t, "dn1", copyCommand(next-1, data, origin.target()), deleteCommand(1), trimCommand(2, data, 1, target(keeper)))
+			n.command(t, "dn1", copyCommand(next-1, data, origin.target()), deleteCommand(1), trimCommand(2, data, 1, target(retainedNode)))
 			n.set(func(n *nameNode) { n.term = 5 })
 			n.command(t, "dn1", copyCommand(next, data, origin.target()), deleteCommand(deleted)) // would be carried out later
 			n.reported(t, "dn1", next, true)
@@ -280,7 +280,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		n.heard(t, "dn1", "the restarted node", func(h heartbeat) bool { return h.Incarnation == 2 })
 		n.command(t, "dn1") // so it has read a response of the old leader
 		replay("after a restart", 4)
-		if metric(t, keeper, `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
+		if metric(t, retainedNode, `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
 			t.Error("the keeper was asked")
 		}
 	})

@@ -177,17 +177,17 @@ func TestHostileDeletions(t *testing.T) {
 			with(func(o *protocol.Command) { o.Keep = 0 }),
 			with(func(o *protocol.Command) { o.Keep = -1 }),
 			with(func(o *protocol.Command) { o.Keep = 3 }),
-			with(func(o *protocol.Command) { o.Keepers = nil }),
-			with(func(o *protocol.Command) { o.Keep, o.Keepers = 0, nil }),
-			with(func(o *protocol.Command) { o.Keepers[1] = o.Keepers[0] }),
-			with(func(o *protocol.Command) { o.Keepers[1].ID = "dn2" }), // at another address
-			with(func(o *protocol.Command) { o.Keepers[1] = target(d) }),
-			with(func(o *protocol.Command) { o.Keepers[0].ID = "" }),
-			with(func(o *protocol.Command) { o.Keepers[0].ID = "a/b" }),
+			with(func(o *protocol.Command) { o.Retained = nil }),
+			with(func(o *protocol.Command) { o.Keep, o.Retained = 0, nil }),
+			with(func(o *protocol.Command) { o.Retained[1] = o.Retained[0] }),
+			with(func(o *protocol.Command) { o.Retained[1].ID = "dn2" }), // at another address
+			with(func(o *protocol.Command) { o.Retained[1] = target(d) }),
+			with(func(o *protocol.Command) { o.Retained[0].ID = "" }),
+			with(func(o *protocol.Command) { o.Retained[0].ID = "a/b" }),
 			with(func(o *protocol.Command) {
-				o.Keepers = nil
+				o.Retained = nil
 				for i := range dfs.MaxReplication + 1 {
-					o.Keepers = append(o.Keepers, protocol.Target{ID: dfs.NodeID(fmt.Sprint("k", i)), URL: nodes[1].URL()})
+					o.Retained = append(o.Retained, protocol.Target{ID: dfs.NodeID(fmt.Sprint("k", i)), URL: nodes[1].URL()})
 				}
 			}),
 		}

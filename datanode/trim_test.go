@@ -17,14 +17,14 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-func trimCommand(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target) protocol.Command {
+func trimCommand(id dfs.ChunkID, data []byte, keep int, retained ...protocol.Target) protocol.Command {
 	return protocol.Command{
-		Kind: protocol.CommandTrim, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Keepers: keepers, Keep: keep,
+		Kind: protocol.CommandTrim, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Retained: retained, Keep: keep,
 	}
 }
 
-// newKeeper is a DataNode dn9 that answers as the test wants.
-func newKeeper(t *testing.T, serve http.HandlerFunc) protocol.Target {
+// newRetainedNode is a DataNode dn9 that answers as the test wants.
+func newRetainedNode(t *testing.T, serve http.HandlerFunc) protocol.Target {
 	t.Helper()
 	s := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request protocol.StatChunksRequest
@@ -81,58 +81,58 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := newNameNode(t)
 		d := start(t, config(t, n, "dn1"))
-		keeperConfig := config(t, n, "dn2")
-		keeper := start(t, keeperConfig)
-		ready(t, n, d, keeper)
+		schedulerConfig := config(t, n, "dn2")
+		retainedNode := start(t, schedulerConfig)
+		ready(t, n, d, retainedNode)
 		data, other := content(1, 200_000), content(2, 200_000)
-		rotten := chunkFile(keeperConfig, 2)
+		rotten := chunkFile(schedulerConfig, 2)
 		gone := nobodyListens(t)
 		const id = 7 // of what the liars are asked for
 		for name, c := range map[string]struct {
-			id     dfs.ChunkID
-			keeper protocol.Target
+			id           dfs.ChunkID
+			retainedNode protocol.Target
 		}{
-			"damaged":                   {2, target(keeper)},
-			"missing":                   {3, target(keeper)},
-			"other content":             {4, target(keeper)},
+			"damaged":                   {2, target(retainedNode)},
+			"missing":                   {3, target(retainedNode)},
+			"other content":             {4, target(retainedNode)},
 			"unreachable":               {5, protocol.Target{ID: "dn2", URL: gone}},
 			"no URL":                    {5, protocol.Target{ID: "dn2", URL: "file:///etc/passwd"}},
-			"under another name":        {6, protocol.Target{ID: "dn3", URL: keeper.URL()}},
+			"under another name":        {6, protocol.Target{ID: "dn3", URL: retainedNode.URL()}},
 			"itself under another name": {6, protocol.Target{ID: "dn3", URL: d.URL()}},
-			"answers for another chunk": {id, newKeeper(t, has(infoOf(8, data)))},
-			"another size":              {id, newKeeper(t, has(protocol.ChunkInfo{ID: id, Size: 1, CRC32C: dfs.ChecksumOf(data)}))},
-			"another checksum":          {id, newKeeper(t, has(protocol.ChunkInfo{ID: id, Size: int64(len(data))}))},
-			"nothing":                   {id, newKeeper(t, has())},
-			"twice":                     {id, newKeeper(t, has(infoOf(id, data), infoOf(id, data)))},
-			"a refusal": {id, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
+			"answers for another chunk": {id, newRetainedNode(t, has(infoOf(8, data)))},
+			"another size":              {id, newRetainedNode(t, has(protocol.ChunkInfo{ID: id, Size: 1, CRC32C: dfs.ChecksumOf(data)}))},
+			"another checksum":          {id, newRetainedNode(t, has(protocol.ChunkInfo{ID: id, Size: int64(len(data))}))},
+			"nothing":                   {id, newRetainedNode(t, has())},
+			"twice":                     {id, newRetainedNode(t, has(infoOf(id, data), infoOf(id, data)))},
+			"a refusal": {id, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) {
 				protocol.WriteError(w, dfs.Errorf(dfs.OverLimit, "too busy"))
 			})},
-			"an error page":  {id, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "<html>sorry</html>") })},
-			"an empty body":  {id, newKeeper(t, func(http.ResponseWriter, *http.Request) {})},
-			"a long answer":  {id, newKeeper(t, has(slices.Repeat([]protocol.ChunkInfo{infoOf(id, data)}, 10_000)...))},
-			"a hang-up":      {id, newKeeper(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })},
-			"another status": {id, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })},
-			"nobody": {id, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
+			"an error page":  {id, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "<html>sorry</html>") })},
+			"an empty body":  {id, newRetainedNode(t, func(http.ResponseWriter, *http.Request) {})},
+			"a long answer":  {id, newRetainedNode(t, has(slices.Repeat([]protocol.ChunkInfo{infoOf(id, data)}, 10_000)...))},
+			"a hang-up":      {id, newRetainedNode(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })},
+			"another status": {id, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })},
+			"nobody": {id, newRetainedNode(t, func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Del(protocol.HeaderNodeID)
 				has(infoOf(id, data))(w, r)
 			})},
-			"a redirect": {id, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
-				http.Redirect(w, r, keeper.URL()+"/chunks/stat", http.StatusTemporaryRedirect)
+			"a redirect": {id, newRetainedNode(t, func(w http.ResponseWriter, r *http.Request) {
+				http.Redirect(w, r, retainedNode.URL()+"/chunks/stat", http.StatusTemporaryRedirect)
 			})},
 		} {
 			put(t, d, c.id, data, "")
 			if c.id != 3 && c.id != 4 {
-				put(t, keeper, c.id, data, "")
+				put(t, retainedNode, c.id, data, "")
 			}
 			t.Log(name)
 			switch name {
 			case "damaged":
 				inproc.Flip(t, rotten, 150_000)
 			case "other content":
-				put(t, keeper, 4, other, "")
+				put(t, retainedNode, 4, other, "")
 			}
 			before := resultsOf(t, d, "trim", "failed")
-			n.command(t, "dn1", trimCommand(c.id, data, 1, c.keeper))
+			n.command(t, "dn1", trimCommand(c.id, data, 1, c.retainedNode))
 			came(t, d, "trim", "failed", before+1)
 			checkHolds(t, d, c.id, data)
 			if before == 0 && !metric(t, d, "dfs_datanode_trimmed_chunks_total 0") {
@@ -140,13 +140,13 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 			}
 		}
 		n.reported(t, "dn2", 2, false) // the damaged one was found
-		checkQuarantine(t, keeperConfig, 1)
+		checkQuarantine(t, schedulerConfig, 1)
 		n.checkCorrupt(t, "dn2", 2)
 		// An honest keeper beside such ones is enough, and one that hangs is not waited for.
-		hangs := newKeeper(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		n.command(t, "dn1", trimCommand(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(keeper)))
+		hangs := newRetainedNode(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		n.command(t, "dn1", trimCommand(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(retainedNode)))
 		n.reported(t, "dn1", 5, false)
-		checkHolds(t, keeper, 5, data)
+		checkHolds(t, retainedNode, 5, data)
 	})
 }
 
@@ -312,13 +312,13 @@ func TestConfirmations(t *testing.T) {
 			t.Errorf("too many chunks: code %q", code)
 		}
 
-		good := newKeeper(t, has(infoOf(1, data)))
+		good := newRetainedNode(t, has(infoOf(1, data)))
 		n.command(t, "dn1", trimCommand(1, data, 1, good)) // promised a moment ago
 		came(t, d, "trim", "failed", 1)
 		checkHolds(t, d, 1, data)
 
 		responseNow, asked := make(chan struct{}), make(chan struct{})
-		n.command(t, "dn1", trimCommand(4, data, 1, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
+		n.command(t, "dn1", trimCommand(4, data, 1, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) {
 			close(asked)
 			<-responseNow
 			protocol.WriteError(w, dfs.Errorf(dfs.Unavailable, "not now"))
@@ -345,7 +345,7 @@ func TestTermEndsDuringATrim(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		responseNow, asked := make(chan struct{}), make(chan struct{})
-		n.command(t, "dn1", trimCommand(1, data, 1, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
+		n.command(t, "dn1", trimCommand(1, data, 1, newRetainedNode(t, func(w http.ResponseWriter, r *http.Request) {
 			close(asked)
 			<-responseNow
 			has(infoOf(1, data))(w, r)
@@ -366,7 +366,7 @@ func TestCloseDuringTrim(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		asked := make(chan struct{})
-		n.command(t, "dn1", trimCommand(1, data, 1, newKeeper(t, func(_ http.ResponseWriter, r *http.Request) {
+		n.command(t, "dn1", trimCommand(1, data, 1, newRetainedNode(t, func(_ http.ResponseWriter, r *http.Request) {
 			close(asked)
 			<-r.Context().Done()
 		})))

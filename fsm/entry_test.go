@@ -89,7 +89,7 @@ func everyCommand(t testing.TB) []Command {
 		&PutFile{Path: path(t, "/b"), Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{Key: "../k", Lock: dfs.ObjectLock{Hold: true}}}},
 		&AddToken{"t1", 1 << 40}, &RemoveToken{"t1"}, &MarkServers{},
 		&BeginStripe{Data: []dfs.ChunkID{9, 3, math.MaxUint64}, Parity: dfs.MaxParityShards},
-		&SealStripe{Stripe: 10, Keepers: []NodeNum{3, 1, 2}, Checksums: []dfs.Checksum{0xe3069283}},
+		&SealStripe{Stripe: 10, Retained: []NodeNum{3, 1, 2}, Checksums: []dfs.Checksum{0xe3069283}},
 		&DissolveStripe{Stripe: 10},
 		examinedAs(3, 9, 500, 0),
 		examinedAs(math.MaxUint64, 9, dfs.MaxChunkSize, 7),

@@ -51,18 +51,18 @@ func (c *ReplaceStripe) apply(tx *transaction) (Result, error) {
 // those of the parity chunks.
 type SealStripe struct {
 	Stripe    dfs.ChunkID
-	Keepers   []NodeNum
+	Retained  []NodeNum
 	Checksums []dfs.Checksum
 }
 
 func (c *SealStripe) code(x *codec.Coder) {
 	x.ChunkID(&c.Stripe)
-	codec.Nodes(x, &c.Keepers)
+	codec.Nodes(x, &c.Retained)
 	codec.List(x, &c.Checksums, func(sum *dfs.Checksum, x *codec.Coder) { x.Uint32((*uint32)(sum)) })
 }
 
 func (c *SealStripe) apply(tx *transaction) (Result, error) {
-	return Result{}, tx.store.SealStripeAt(tx.now(), c.Stripe, c.Keepers, c.Checksums)
+	return Result{}, tx.store.SealStripeAt(tx.now(), c.Stripe, c.Retained, c.Checksums)
 }
 
 // DissolveStripe says that the chunks of a sealed stripe are to get their replicas back.

@@ -78,7 +78,7 @@ func TestSealStripeRefusals(t *testing.T) {
 	seal, data := r.encoded("/a", "/b")
 	r.refused(dfs.Invalid, &SealStripe{seal.Stripe, []NodeNum{1, 1, 3}, seal.Checksums})
 	r.refused(dfs.Invalid, &SealStripe{seal.Stripe, []NodeNum{1, 2}, seal.Checksums})
-	r.refused(dfs.Invalid, &SealStripe{seal.Stripe, seal.Keepers, nil})
+	r.refused(dfs.Invalid, &SealStripe{seal.Stripe, seal.Retained, nil})
 	r.refused(dfs.Conflict, &SealStripe{seal.Stripe, []NodeNum{1, 3, 2}, seal.Checksums})
 	r.refused(dfs.Conflict, &DissolveStripe{seal.Stripe})
 	r.down(3)
@@ -192,7 +192,7 @@ func TestReplaceStripe(t *testing.T) {
 	r.refused(dfs.Conflict, replace)
 	protectedBy(seal.Stripe, 2)
 	r.beat(r.disks[2].report([]dfs.ChunkID{next}, nil))
-	r.must(&SealStripe{next, seal.Keepers, seal.Checksums})
+	r.must(&SealStripe{next, seal.Retained, seal.Checksums})
 	protectedBy(next, 1)
 	if garbage, _ := r.m.Freeze().Reclaimable(); garbage != 1 {
 		t.Errorf("%d chunks are garbage; want the old parity", garbage)

@@ -163,9 +163,9 @@ func (b *backups) takeSnapshot(c *api.Request) (api.Reply, error) {
 
 // backupInterval returns the time between two backups of this NameNode, 0 while it makes none.
 func (n *NameNode) backupInterval() time.Duration {
-	if n.keeper == nil {
+	if n.backupScheduler == nil {
 		return 0
 	}
-	interval, _ := n.keeper.Schedule()
+	interval, _ := n.backupScheduler.Schedule()
 	return interval
 }

@@ -62,12 +62,12 @@ func (f *fleet) waitRepaired(lost dfs.NodeID) {
 func (f *fleet) trim(victim dfs.NodeID, o protocol.Command) {
 	f.n.t.Helper()
 	confirmed := 0
-	for _, keeper := range o.Keepers {
+	for _, keeper := range o.Retained {
 		if keeper.ID != victim && f.nodes[keeper.ID].holds(o.Chunk) {
 			confirmed++
 		}
 	}
-	if o.Keep < 1 || confirmed < o.Keep || confirmed != len(o.Keepers) || o.Size != 9 || o.CRC32C != dfs.ChecksumOf([]byte("some data")) {
+	if o.Keep < 1 || confirmed < o.Keep || confirmed != len(o.Retained) || o.Size != 9 || o.CRC32C != dfs.ChecksumOf([]byte("some data")) {
 		f.n.t.Errorf("an order to %s: %+v", victim, o)
 	}
 	f.nodes[victim].drop(o.Chunk)
@@ -248,7 +248,7 @@ func TestReturnIsTrimmed(t *testing.T) {
 		d.heartbeat.ChunkCount--
 		for id, commands := range f.waitCommands() {
 			o := commands[0]
-			if len(commands) != 1 || o.Kind != protocol.CommandTrim || o.Chunk != chunk || o.Keep != 3 || len(o.Keepers) != 3 {
+			if len(commands) != 1 || o.Kind != protocol.CommandTrim || o.Chunk != chunk || o.Keep != 3 || len(o.Retained) != 3 {
 				t.Fatalf("%+v", commands)
 			}
 			if report := f.n.fsck(); report.OverReplicated != 1 || report.Problems[0].Action != "a replica on "+string(id)+" is being removed" {

@@ -69,10 +69,10 @@ func (c *Config) backupKey() func() *agekey.Key {
 	return c.Keyring.Master
 }
 
-// freezeForKeeper fails a scheduled backup that would leave a cluster which requires encryption in plain.
-func (n *NameNode) freezeForKeeper() (*fsm.State, backup.Header, error) {
+// freezeForScheduler fails a scheduled backup that would leave a cluster which requires encryption in plain.
+func (n *NameNode) freezeForScheduler() (*fsm.State, backup.Header, error) {
 	state, header, err := n.backups.freeze()
-	if err != nil || !state.RequiresEncryption() || n.keeper.Key != nil {
+	if err != nil || !state.RequiresEncryption() || n.backupScheduler.Key != nil {
 		return state, header, err
 	}
 	if isBucket := strings.Contains(n.config.BackupDir, "://"); !isBucket && encryption.Protects(n.config.BackupDir) {
@@ -85,10 +85,10 @@ func (n *NameNode) freezeForKeeper() (*fsm.State, backup.Header, error) {
 // key, it names that one: operators delete a key when no directory shows it any more.
 func (n *NameNode) describeEncryption() health.Encryption {
 	report := n.config.Keyring.Report(n.config.MetaDir)
-	if n.keeper == nil || n.backupInterval() == 0 || report.KeyLost() {
+	if n.backupScheduler == nil || n.backupInterval() == 0 || report.KeyLost() {
 		return report
 	}
-	if previous := n.keeper.PreviousKey(); previous != "" {
+	if previous := n.backupScheduler.PreviousKey(); previous != "" {
 		report.Key = previous
 	}
 	return report

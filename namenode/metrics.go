@@ -197,7 +197,7 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	gauge(s.orphans, float64(orphans))
 	gauge(s.kept, float64(kept))
 	if s.n.backupInterval() > 0 {
-		if created, ok := s.n.keeper.Newest(); ok {
+		if created, ok := s.n.backupScheduler.Newest(); ok {
 			gauge(s.backupAge, s.n.config.Now().Sub(created).Seconds())
 		}
 	}

@@ -42,19 +42,19 @@ import (
 // NameNode is one NameNode of a group.
 type NameNode struct {
 	*self
-	metrics   *metrics
-	apiServer *api.Server
-	dataNodes *dataNodeClient
-	namespace *namespace.Namespace // set before opened is closed
-	nodes     *nodes.Table         // likewise
-	members   *nodes.Members       // likewise
-	webhooks  *webhooks.Webhooks   // likewise
-	security  *security.Security   // likewise
-	overview  *overview.Overview   // likewise
-	settings  *settings.Settings   // likewise
-	applied   *appliedSettings     // likewise
-	backups   *backups
-	keeper    *backup.Keeper // nil when none are kept
+	metrics         *metrics
+	apiServer       *api.Server
+	dataNodes       *dataNodeClient
+	namespace       *namespace.Namespace // set before opened is closed
+	nodes           *nodes.Table         // likewise
+	members         *nodes.Members       // likewise
+	webhooks        *webhooks.Webhooks   // likewise
+	security        *security.Security   // likewise
+	overview        *overview.Overview   // likewise
+	settings        *settings.Settings   // likewise
+	applied         *appliedSettings     // likewise
+	backups         *backups
+	backupScheduler *backup.Scheduler // nil when none are kept
 
 	progress   *progress
 	inspection *nodes.Inspection
@@ -123,12 +123,12 @@ func New(config Config) (*NameNode, error) {
 	n.metrics = newMetrics(n)
 	if config.BackupDir != "" {
 		own := n.member.Settings()
-		n.keeper = backup.NewKeeper(backup.KeeperConfig{
+		n.backupScheduler = backup.NewScheduler(backup.SchedulerConfig{
 			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Key: config.backupKey(),
 			Interval: own.Duration(clusterconfig.BackupInterval), Keep: int(own.Number(clusterconfig.BackupKeep)),
-			ClusterID: n.clusterToBackUp, Freeze: n.freezeForKeeper, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
+			ClusterID: n.clusterToBackUp, Freeze: n.freezeForScheduler, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
-		n.member.Backups.Scheduler = n.keeper
+		n.member.Backups.Scheduler = n.backupScheduler
 	}
 	return n, nil
 }
@@ -209,8 +209,8 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.background.Go(func() { n.followEncryption(n.ctx) })
 	n.background.Go(func() { n.settings.Run(n.ctx) })
 	n.background.Go(func() { auditLog.Run(n.ctx) })
-	if n.keeper != nil {
-		n.background.Go(func() { n.keeper.Run(n.serving) })
+	if n.backupScheduler != nil {
+		n.background.Go(func() { n.backupScheduler.Run(n.serving) })
 	}
 	n.background.Go(func() { n.apiServer.Relieve(n.ctx) })
 	n.logger.Info("NameNode started", "id", n.config.ID, "url", n.member.URL(), "raft", n.group.RaftAddr(), "meta_dir", n.config.MetaDir)

@@ -29,10 +29,10 @@ func (n *NameNode) vitals() health.NameNode {
 	own := n.member.OwnBackups()
 	v.Backup.BegunIndex, v.Backup.CompleteIndex = own.Begun, own.Complete
 	if interval := n.backupInterval(); interval > 0 {
-		v.Backup.Interval, v.Backup.Failure = interval.Seconds(), n.keeper.Failure()
+		v.Backup.Interval, v.Backup.Failure = interval.Seconds(), n.backupScheduler.Failure()
 	}
-	if n.keeper != nil {
-		v.Backup.At, _ = n.keeper.Newest()
+	if n.backupScheduler != nil {
+		v.Backup.At, _ = n.backupScheduler.Newest()
 	}
 	return v
 }

@@ -22,17 +22,17 @@ const auditLinger = 5 * time.Second
 
 // appliedSettings hands the settings of the cluster to the parts of a NameNode that work by them.
 type appliedSettings struct {
-	config *Config
-	audit  *audit.Log
-	keeper *backup.Keeper // may be nil
-	member *member.Self
+	config          *Config
+	audit           *audit.Log
+	backupScheduler *backup.Scheduler // may be nil
+	member          *member.Self
 
 	ownDownAfter string    // New has checked that it is longer than SuspectAfter
 	auditedAt    time.Time // when audit was last on; of apply alone
 }
 
 func (n *NameNode) openSettings(log *audit.Log) {
-	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper, member: n.member}
+	n.applied = &appliedSettings{config: &n.config, audit: log, backupScheduler: n.backupScheduler, member: n.member}
 	n.applied.ownDownAfter = n.member.Settings().Text(clusterconfig.DownAfter)
 	n.settings = settings.New(settings.Config{
 		Backend: n.backend(), Local: n.config.LocalSettings, Check: n.checkSetting, Apply: n.applied.apply,
@@ -82,11 +82,11 @@ func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
 	if snapshot.CaughtUp {
 		keep, auditSize = int(values.Number(clusterconfig.BackupKeep)), values.Number(clusterconfig.AuditSize)
 	}
-	if a.keeper != nil {
+	if a.backupScheduler != nil {
 		_, keepChanged, _ := values.Spared(clusterconfig.BackupKeep)
 		_, intervalChanged, _ := values.Spared(clusterconfig.BackupInterval)
-		a.keeper.Spare(slices.MaxFunc([]time.Time{keepChanged, intervalChanged}, time.Time.Compare))
-		a.keeper.SetSchedule(values.Duration(clusterconfig.BackupInterval), keep)
+		a.backupScheduler.Spare(slices.MaxFunc([]time.Time{keepChanged, intervalChanged}, time.Time.Compare))
+		a.backupScheduler.SetSchedule(values.Duration(clusterconfig.BackupInterval), keep)
 	}
 	if values.Bool(clusterconfig.Audit) {
 		a.auditedAt = time.Now()

@@ -17,26 +17,26 @@ func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent)
 		lists = append(lists, contents[i].packed, contents[i].files)
 	}
 	kept := new(inventory.Inventory)
-	var keeper found
+	var retainedNode found
 	held := false
 	for next := range merged(lists) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if held && next.id == keeper.id {
+		if held && next.id == retainedNode.id {
 			var spare found
-			keeper, spare = set.rank(keeper, next)
+			retainedNode, spare = set.rank(retainedNode, next)
 			set.volumes()[spare.Volume].addSpare(spare)
 			continue
 		}
 		if held {
-			kept.Load(keeper.id, keeper.Entry)
+			kept.Load(retainedNode.id, retainedNode.Entry)
 		}
-		keeper = next
+		retainedNode = next
 		held = true
 	}
 	if held {
-		kept.Load(keeper.id, keeper.Entry)
+		kept.Load(retainedNode.id, retainedNode.Entry)
 	}
 	return kept, nil
 }

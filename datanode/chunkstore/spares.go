@@ -127,8 +127,8 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		set.drop(spare, "it is damaged")
 		return nil
 	}
-	keeper := copies[intact]
-	if keeper == spare {
+	retainedNode := copies[intact]
+	if retainedNode == spare {
 		if err := set.chunks.add(spare.id, spare.Entry, set.disks()[spare.Volume]); err != nil {
 			return err
 		}
@@ -136,13 +136,13 @@ func (set *volumeSet) settleClaimed(spare found) error {
 			set.requestSweep(sweep{chunks: []dfs.ChunkID{spare.id}, doubtful: true})
 		}
 	}
-	keptIn := set.volumes()[keeper.Volume].Dir
+	keptIn := set.volumes()[retainedNode.Volume].Dir
 	for i, other := range copies {
 		switch {
 		case i == intact:
 		case i < intact:
 			set.drop(other, "it is damaged, and the copy in "+keptIn+" is not")
-		case other.Info(other.id) != keeper.Info(keeper.id):
+		case other.Info(other.id) != retainedNode.Info(retainedNode.id):
 			set.drop(other, "it differs from the copy in "+keptIn)
 		default:
 			set.dropCopy(other)

@@ -175,21 +175,21 @@ func (l *ChunkMap) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
 
 // SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. Keepers hold
 // its shards, and the checksums are those that the audit found for the parity.
-func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
+func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, retained []chunk.NodeNum, checksums []dfs.Checksum) error {
 	s, err := l.stripeIn(id, Encoding)
 	if err != nil {
 		return err
 	}
 	shards := s.Shards()
-	if len(keepers) != len(shards) || len(checksums) != int(s.Parity) || !now.AllowsPairs && repeats(keepers) {
+	if len(retained) != len(shards) || len(checksums) != int(s.Parity) || !now.AllowsPairs && repeats(retained) {
 		return dfs.Errorf(dfs.Invalid, "stripe %s needs a DataNode of its own for each shard, and a checksum for each parity chunk", id)
 	}
-	if most := dfs.ShardsPerNode(int(s.Parity)); mostOnOneNode(keepers) > most {
+	if most := dfs.ShardsPerNode(int(s.Parity)); mostOnOneNode(retained) > most {
 		return dfs.Errorf(dfs.Invalid, "no DataNode may keep more than %d of the shards of stripe %s", most, id)
 	}
 	for i, shard := range shards {
-		if !l.holds(keepers[i], shard) {
-			return dfs.Errorf(dfs.Conflict, "DataNode number %d is down, or has not reported chunk %s", keepers[i], shard)
+		if !l.holds(retained[i], shard) {
+			return dfs.Errorf(dfs.Conflict, "DataNode number %d is down, or has not reported chunk %s", retained[i], shard)
 		}
 	}
 	for i, shard := range shards[len(s.Data):] {
@@ -207,10 +207,10 @@ func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.Node
 	return nil
 }
 
-// mostOnOneNode returns the highest number of shards that have the same keeper.
-func mostOnOneNode(keepers []chunk.NodeNum) (most int) {
-	counts := make(map[chunk.NodeNum]int, len(keepers))
-	for _, num := range keepers {
+// mostOnOneNode returns the highest number of shards that have the same retained node.
+func mostOnOneNode(retained []chunk.NodeNum) (most int) {
+	counts := make(map[chunk.NodeNum]int, len(retained))
+	for _, num := range retained {
 		counts[num]++
 		most = max(most, counts[num])
 	}

@@ -113,7 +113,7 @@ const (
 	CommandCopy   = "copy"   // fetch Chunk from one of the sources and keep it
 	CommandVerify = "verify" // read Chunk again; quarantine it when it is damaged
 	CommandDelete = "delete" // give up Chunks: no file and no upload will ever use them
-	CommandTrim   = "trim"   // give up the replica of Chunk, if enough keepers confirm theirs
+	CommandTrim   = "trim"   // give up the replica of Chunk, if enough retained replicas confirm theirs
 
 	// CommandSalvage rebuilds Chunk, which has no good replica, from the good blocks on its Sources and in
 	// its Stripe, or from Twin.
@@ -137,20 +137,20 @@ const CommandLifetime = 10 * time.Second
 // without harm. A later heartbeat has its CommandResult.
 //
 // A trim is the only order that can take a replica from a file, so the leader's
-// word is not enough for it: just before it obeys, the DataNode asks the keepers
+// word is not enough for it: just before it obeys, the DataNode asks the retained replicas
 // itself (POST /chunks/stat with verify), and needs Keep of them to have read
 // their replica again and found it as the command says.
 type Command struct {
-	ID      uint64        `json:"id,omitempty"` // new with each delivery; 0 from a leader of level 12
-	Kind    string        `json:"kind"`
-	Chunk   dfs.ChunkID   `json:"chunk,omitempty"`
-	Size    int64         `json:"size,omitempty"`    // of the chunk, as the namespace knows it
-	CRC32C  dfs.Checksum  `json:"crc32c,omitempty"`  // likewise
-	Sources []Target      `json:"sources,omitempty"` // of a copy, best first
-	Keepers []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk; of an audit: those with a pair
-	Keep    int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
-	Chunks  []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxCommandChunks
-	Stripe  *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go
+	ID       uint64        `json:"id,omitempty"` // new with each delivery; 0 from a leader of level 12
+	Kind     string        `json:"kind"`
+	Chunk    dfs.ChunkID   `json:"chunk,omitempty"`
+	Size     int64         `json:"size,omitempty"`    // of the chunk, as the namespace knows it
+	CRC32C   dfs.Checksum  `json:"crc32c,omitempty"`  // likewise
+	Sources  []Target      `json:"sources,omitempty"` // of a copy, best first
+	Retained []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk; of an audit: those with a pair
+	Keep     int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
+	Chunks   []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxCommandChunks
+	Stripe   *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go
 
 	// Twin, of a salvage, is another chunk with the same content. Sources hold that one.
 	Twin *ChunkInfo `json:"twin,omitempty"`

@@ -35,7 +35,7 @@ type Stripe struct {
 type Shard struct {
 	ChunkInfo
 	Holders []Target `json:"holders,omitempty"`
-	// Partner, in an order, is the other shard that the keeper of this one is to keep. It may not be
+	// Partner, in an order, is the other shard that the retained replica of this one is to keep. It may not be
 	// there yet. In an order to reconstruct it may be parity of the stripe that replaces this one.
 	Partner dfs.ChunkID `json:"partner,omitempty"`
 }

@@ -41,7 +41,7 @@ func TestEncryptedBackupIsTheNewestAlsoWithoutItsKey(t *testing.T) {
 		dir, state, key := t.TempDir(), stateWith(t, 5), newMasterKey(t)
 		oldest, older := shelve(t, dir, 1), shelve(t, dir, 2)
 		_, header := written(t, state)
-		keeper := backup.NewKeeper(backup.KeeperConfig{
+		scheduler := backup.NewScheduler(backup.SchedulerConfig{
 			ID: header.NodeID, Shelf: backup.Directory(dir), Key: key, Interval: time.Second, Keep: 2, ClusterID: state.ClusterID,
 			Freeze: func() (*fsm.State, backup.Header, error) { return state, header, nil }, Now: time.Now, Failed: func() {}, Logger: hclog.NewNullLogger(),
 		})
@@ -49,7 +49,7 @@ func TestEncryptedBackupIsTheNewestAlsoWithoutItsKey(t *testing.T) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
-		running.Go(func() { keeper.Run(ctx) })
+		running.Go(func() { scheduler.Run(ctx) })
 		virtual.Eventually(t, "the oldest plain backup makes room", func() bool {
 			_, err := os.Stat(filepath.Join(dir, oldest))
 			return err != nil
@@ -107,7 +107,7 @@ func TestRotationEndsWhenTheNewKeyOpensAllKeptBackups(t *testing.T) {
 		state.Store(stateWith(t, 1))
 		_, header := written(t, state.Load())
 		dir := t.TempDir()
-		keeper := backup.NewKeeper(backup.KeeperConfig{
+		scheduler := backup.NewScheduler(backup.SchedulerConfig{
 			ID: header.NodeID, Shelf: backup.Directory(dir), Key: current.Load, Interval: time.Hour, Keep: 3, ClusterID: state.Load().ClusterID,
 			Freeze: func() (*fsm.State, backup.Header, error) { return state.Load(), header, nil }, Now: time.Now, Failed: func() {}, Logger: hclog.NewNullLogger(),
 		})
@@ -115,7 +115,7 @@ func TestRotationEndsWhenTheNewKeyOpensAllKeptBackups(t *testing.T) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
-		running.Go(func() { keeper.Run(ctx) })
+		running.Go(func() { scheduler.Run(ctx) })
 		for files := 2; files <= 3; files++ {
 			time.Sleep(time.Minute)
 			state.Store(stateWith(t, files))
@@ -130,12 +130,12 @@ func TestRotationEndsWhenTheNewKeyOpensAllKeptBackups(t *testing.T) {
 		both.Identities = slices.Concat(both.Identities, previous.Identities)
 		both.Fingerprints = slices.Concat(both.Fingerprints, previous.Fingerprints)
 		current.Store(&both)
-		if got := keeper.PreviousKey(); got != previous.Fingerprints[0] {
+		if got := scheduler.PreviousKey(); got != previous.Fingerprints[0] {
 			t.Fatalf("before any backup is rewritten, the previous key is %q", got)
 		}
 		time.Sleep(time.Minute) // no backup is due
-		if got := keeper.PreviousKey(); got != "" {
-			t.Fatalf("a backup still needs the key %s: %s", got, keeper.Failure())
+		if got := scheduler.PreviousKey(); got != "" {
+			t.Fatalf("a backup still needs the key %s: %s", got, scheduler.Failure())
 		}
 		for _, name := range names {
 			err := backup.Look(ctx, backup.WithKey(backup.Directory(dir), next), name, func(r io.Reader) error {

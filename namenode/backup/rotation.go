@@ -12,13 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// After a rotation of the master key, a Keeper encrypts its backups to the new key, so that the
+// After a rotation of the master key, a Scheduler encrypts its backups to the new key, so that the
 // previous one can be deleted. It rewrites one backup in each round, the newest first, so new
 // backups are not held up.
 
 // PreviousKey returns the fingerprint of a previous master key that a kept backup may still need,
 // or "" if none does.
-func (k *Keeper) PreviousKey() string {
+func (k *Scheduler) PreviousKey() string {
 	if k.Key == nil {
 		return ""
 	}
@@ -34,7 +34,7 @@ func (k *Keeper) PreviousKey() string {
 }
 
 // watchKey wakes Run when the first master key changes, until ctx ends.
-func (k *Keeper) watchKey(ctx context.Context) {
+func (k *Scheduler) watchKey(ctx context.Context) {
 	for last := k.Key().Fingerprints[0]; dfs.Sleep(ctx, clusterPoll) == nil; {
 		if now := k.Key().Fingerprints[0]; now != last {
 			last = now
@@ -45,7 +45,7 @@ func (k *Keeper) watchKey(ctx context.Context) {
 
 // rotateOne encrypts the newest backup that needs a previous master key to the first one. It leaves
 // alone what no restore could use: a backup that is damaged, or whose key is gone.
-func (k *Keeper) rotateOne(ctx context.Context) error {
+func (k *Scheduler) rotateOne(ctx context.Context) error {
 	if k.Key == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (k *Keeper) rotateOne(ctx context.Context) error {
 	return nil
 }
 
-func (k *Keeper) rewrite(ctx context.Context, name string) error {
+func (k *Scheduler) rewrite(ctx context.Context, name string) error {
 	return Look(ctx, k.Shelf, name, func(content io.Reader) error {
 		write := func(w io.Writer) error {
 			_, err := io.Copy(w, content)

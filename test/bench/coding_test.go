@@ -217,8 +217,8 @@ func stripeMemory(t *turn) float64 {
 	for ; ledger.NextChunk <= chunks; ledger.NextChunk++ {
 		ledger.Chunks.Set(ledger.NextChunk, chunk.Chunk{Size: dfs.DefaultChunkSize, Refs: 1})
 	}
-	keepers := []chunk.NodeNum{1, 2, 3, 4, 5, 6}
-	for _, num := range keepers {
+	retained := []chunk.NodeNum{1, 2, 3, 4, 5, 6}
+	for _, num := range retained {
 		ledger.Nodes.Rows.Set(num, new(fleet.Row))
 	}
 	before := heap()
@@ -226,10 +226,10 @@ func stripeMemory(t *turn) float64 {
 		stripe, err := ledger.BeginStripe([]dfs.ChunkID{id, id + 1, id + 2, id + 3}, 2)
 		for i, shard := range []dfs.ChunkID{id, id + 1, id + 2, id + 3, stripe, stripe + 1} {
 			c, _ := ledger.Chunks.Get(shard)
-			c.AddReplica(keepers[i])
+			c.AddReplica(retained[i])
 			ledger.Chunks.Set(shard, c)
 		}
-		if err = cmp.Or(err, ledger.SealStripeAt(storage.Moment{}, stripe, keepers, make([]dfs.Checksum, 2))); err != nil {
+		if err = cmp.Or(err, ledger.SealStripeAt(storage.Moment{}, stripe, retained, make([]dfs.Checksum, 2))); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -132,7 +132,7 @@ func TestSmallChunksAreCopiedTogether(t *testing.T) {
 }
 
 // Trims share their requests, but each needs its own confirmation and its own fence, and a
-// keeper that hangs holds up only those that need it.
+// retained replica that hangs holds up only those that need it.
 func TestEachTrimOfABatchIsConfirmed(t *testing.T) {
 	const unconfirmed, needsHanging, fenced = 5, 20, 40
 	synctest.Test(t, func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestEachTrimOfABatchIsConfirmed(t *testing.T) {
 			trims = append(trims, &trim{Command: trimOf(id), fence: func() error { return nil }})
 		}
 		both := trims[needsHanging-1]
-		both.Keepers, both.Keep = append(both.Keepers, protocol.Target{ID: "dn3", URL: "http://dn3:9000"}), 2
+		both.Retained, both.Keep = append(both.Retained, protocol.Target{ID: "dn3", URL: "http://dn3:9000"}), 2
 		trims[fenced-1].fence = func() error { return &voidError{commandRefused, "another leads"} }
 		for i, err := range o.trimmer.trim(t.Context(), trims...) {
 			id := trims[i].Chunk

@@ -25,7 +25,7 @@ const (
 	maxCopiesAtATime = 32 // however many disks there are
 	deletesAtATime   = 1  // the disk does one after the other anyway
 	trimsAtATime     = 2
-	// trimsInBatch is how many chunks keepers are asked to read within one trimBound: on a
+	// trimsInBatch is how many chunks retained replicas are asked to read within one trimBound: on a
 	// spinning disk each may cost a seek.
 	trimsInBatch = 64
 )
@@ -366,7 +366,7 @@ func checkCommand(o protocol.Command, self dfs.NodeID) error {
 	case o.Kind == protocol.CommandSalvage:
 		return checkSalvage(o)
 	case o.Kind == protocol.CommandTrim:
-		return checkKeepers(o, self)
+		return checkRetained(o, self)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ const deletedTogether = 256
 // done. A chunk that cannot be removed does not stand in the way of the others;
 // the first such failure is returned.
 //
-// Nobody is asked, and what is promised to keepers does not count: what is
+// Nobody is asked, and what is promised to retained replicas does not count: what is
 // garbage once is garbage for ever. The fence is there for the leader that errs.
 func (o *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() error) error {
 	var failure error

@@ -86,7 +86,7 @@ func checkTaken(t *testing.T, o command) {
 	case protocol.CommandCopy:
 		good = possible && len(o.Sources) > 0 && len(o.Sources) <= dfs.MaxReplication
 	case protocol.CommandTrim:
-		good = possible && o.Keep > 0 && o.Keep <= len(o.Keepers) && len(o.Keepers) <= dfs.MaxReplication && distinct(o.Keepers)
+		good = possible && o.Keep > 0 && o.Keep <= len(o.Retained) && len(o.Retained) <= dfs.MaxReplication && distinct(o.Retained)
 	}
 	if !good {
 		t.Fatalf("%+v is to be obeyed", o.Command)
@@ -137,7 +137,7 @@ func FuzzPeerAnswer(f *testing.F) {
 			return &http.Response{StatusCode: status, Status: "status", Header: header, ContentLength: length, Body: io.NopCloser(bytes.NewReader(body)), Request: r}, nil
 		})
 		other := protocol.Target{ID: "dn2", URL: "http://dn2:9000"}
-		command := protocol.Command{Chunk: want.ID, Size: want.Size, CRC32C: want.CRC32C, Sources: []protocol.Target{other}, Keepers: []protocol.Target{other}, Keep: 1}
+		command := protocol.Command{Chunk: want.ID, Size: want.Size, CRC32C: want.CRC32C, Sources: []protocol.Target{other}, Retained: []protocol.Target{other}, Keep: 1}
 		if copies {
 			checkCopy(t, st, o, command, content)
 			return

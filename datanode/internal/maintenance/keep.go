@@ -23,12 +23,12 @@ const (
 // keeps is which replicas this node is about to give up, and which it has
 // promised to keep, so that two nodes never give theirs up trusting each other.
 //
-// Whoever trims first marks its replica as going, then asks the keepers, and
+// Whoever trims first marks its replica as going, then asks the retained replicas, and
 // unmarks it when it has given the replica up or decided to keep it. Whoever is
 // asked looks for the mark first, and reads its replica then. That order alone
 // makes trimming safe, however slow messages and nodes are: take of all that
 // ever trim a chunk, and were confirmed, the one that marked last. Each of its
-// keepers was asked after that moment. If one of them were a trimmer, it had
+// retained replicas was asked after that moment. If one of them were a trimmer, it had
 // marked before; so when it was asked it was still marked, and refused, or had
 // given its replica up, and found nothing to confirm (what a disk has not yet
 // finished to remove is not held any more, either). So none of them is a

@@ -90,12 +90,12 @@ func TestPromisesAreBounded(t *testing.T) {
 	})
 }
 
-// asks is the network to keepers that answer as the test wants.
+// asks is the network to retained replicas that answer as the test wants.
 type asks func(*http.Request) (*http.Response, error)
 
 func (a asks) RoundTrip(r *http.Request) (*http.Response, error) { return a(r) }
 
-// confirms is the response of a keeper that has the chunks of store.
+// confirms is the response of a retained replica that has the chunks of store.
 func confirms(ids ...dfs.ChunkID) *http.Response {
 	var body bytes.Buffer
 	body.WriteString(`{"chunks":[`)
@@ -120,7 +120,7 @@ func testCommands(st *chunkstore.Store, network asks) *commands {
 func trimOf(id dfs.ChunkID) protocol.Command {
 	return protocol.Command{
 		Kind: protocol.CommandTrim, Chunk: id, Size: 4, CRC32C: dfs.ChecksumOf([]byte("data")),
-		Keep: 1, Keepers: []protocol.Target{{ID: "dn2", URL: "http://dn2:9000"}},
+		Keep: 1, Retained: []protocol.Target{{ID: "dn2", URL: "http://dn2:9000"}},
 	}
 }
 
@@ -170,12 +170,12 @@ func TestLongDeleteExpiresInTheMiddle(t *testing.T) {
 	})
 }
 
-// What keepers say counts for a while only, and the command must hold still when
+// What retained replicas say counts for a while only, and the command must hold still when
 // they have spoken.
 func TestAnswersOfKeepersGetOld(t *testing.T) {
 	for name, c := range map[string]struct {
 		age      time.Duration // of the command, when its turn comes
-		response time.Duration // the keeper takes
+		response time.Duration // the retained replica takes
 		fence    time.Duration // until the term has been looked up
 		metric   string
 		removed  bool

@@ -55,7 +55,7 @@ func (c *coder) separate(ctx context.Context, o protocol.Command, shard protocol
 	if holder == c.node.Self {
 		return c.node.Store.Separate(ctx, shard.ID, partner)
 	}
-	at := slices.IndexFunc(o.Keepers, func(keeper protocol.Target) bool { return keeper.ID == holder })
+	at := slices.IndexFunc(o.Retained, func(retainedNode protocol.Target) bool { return retainedNode.ID == holder })
 	if at < 0 {
 		return dfs.Errorf(dfs.Invalid, "%s holds two shards, but the command does not say how to ask it", holder)
 	}
@@ -63,7 +63,7 @@ func (c *coder) separate(ctx context.Context, o protocol.Command, shard protocol
 	ctx, cancel := context.WithTimeout(ctx, c.node.Allowed(largest))
 	defer cancel()
 	var reply protocol.StatChunksReply
-	request := peer.Request{Route: protocol.StatChunks, To: o.Keepers[at], MaxResponse: maxConfirmation}
+	request := peer.Request{Route: protocol.StatChunks, To: o.Retained[at], MaxResponse: maxConfirmation}
 	if err := c.node.Peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Partner: partner}, &reply); err != nil {
 		return dfs.Errorf(dfs.Conflict, "%s cannot put shards %s and %s on two disks: %w", holder, shard.ID, partner, err)
 	}

@@ -23,7 +23,7 @@ func pairedCommand(kind string, data []byte, holders ...dfs.NodeID) protocol.Com
 		target := protocol.Target{ID: holder, URL: "http://" + string(holder)}
 		command.Stripe.Shards = append(command.Stripe.Shards, protocol.Shard{ChunkInfo: info, Holders: []protocol.Target{target}})
 		if kind == protocol.CommandAudit {
-			command.Keepers = append(command.Keepers, target)
+			command.Retained = append(command.Retained, target)
 		}
 	}
 	return command
@@ -81,7 +81,7 @@ func TestAnAuditNeedsEachPairOnTwoDisks(t *testing.T) {
 			t.Errorf("the holders say %t: %v", apart, err)
 		}
 	}
-	command.Keepers = command.Keepers[:1]
+	command.Retained = command.Retained[:1]
 	if err := testCommands(st, holdersOf(command, true)).coder.separatePairs(t.Context(), command); dfs.CodeOf(err) != dfs.Invalid {
 		t.Errorf("a holder is not named: %v", err)
 	}

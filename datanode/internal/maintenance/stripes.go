@@ -21,7 +21,7 @@ func isAboutStripe(kind string) bool {
 }
 
 func hasPairsToAudit(o protocol.Command) bool {
-	return o.Kind == protocol.CommandAudit && len(o.Keepers) > 0
+	return o.Kind == protocol.CommandAudit && len(o.Retained) > 0
 }
 
 // coder carries out the commands about stripes.

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// trimBound is how long after the first question to its keepers a replica
+	// trimBound is how long after the first question to its retained replicas a replica
 	// may be given up; see keeps.
 	trimBound = 5 * time.Second
 
@@ -31,7 +31,7 @@ type trimmer struct {
 	store   *chunkstore.Store
 	keeps   *keeps
 	peers   *peer.Client
-	bound   time.Duration // from asking the keepers to giving the replica up
+	bound   time.Duration // from asking the retained replicas to giving the replica up
 	metrics *metrics
 	log     hclog.Logger
 }
@@ -52,14 +52,14 @@ type trim struct {
 	err        error
 }
 
-// decided tells whether enough keepers have confirmed, or too many have not.
+// decided tells whether enough retained replicas have confirmed, or too many have not.
 func (t *trim) decided() bool {
-	return t.confirmed >= t.Keep || len(t.Keepers)-len(t.rejections) < t.Keep
+	return t.confirmed >= t.Keep || len(t.Retained)-len(t.rejections) < t.Keep
 }
 
 // trim gives up the replicas of different chunks, and returns the result for each. One that
 // is not held is done. A trim fails with Conflict when the replica is not what the command says,
-// is promised to another node, or when too few keepers confirm, Timeout when they took too
+// is promised to another node, or when too few retained replicas confirm, Timeout when they took too
 // long, and like its fence, which is asked last; the replica stays then.
 func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	var marked []*trim
@@ -88,7 +88,7 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	return errs
 }
 
-// remove gives up replicas whose keepers were asked at a time, and have confirmed theirs.
+// remove gives up replicas whose retained replicas were asked at a time, and have confirmed theirs.
 func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
 	allowed := func(one *trim) bool {
 		one.err = one.fence()
@@ -125,22 +125,22 @@ func chunksOf(trims []*trim) []dfs.ChunkID {
 	return ids
 }
 
-// verdict is what a keeper has said of some trims.
+// verdict is what a retained replica has said of some trims.
 type verdict struct {
-	keeper dfs.NodeID
-	trims  []*trim
-	held   []protocol.ChunkInfo
-	err    error
+	retainedNode dfs.NodeID
+	trims        []*trim
+	held         []protocol.ChunkInfo
+	err          error
 }
 
-// confirm asks all keepers at once, and hands trims to remove as soon as enough of their keepers
+// confirm asks all retained replicas at once, and hands trims to remove as soon as enough of their retained replicas
 // have confirmed them: one that hangs holds up only the trims that need it. Those that too few
 // confirm get their error.
 func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*trim)) {
-	byKeeper, queries := make(map[protocol.Target][]*trim), 0
+	byRetainedNode, queries := make(map[protocol.Target][]*trim), 0
 	for _, one := range trims {
-		for _, keeper := range one.Keepers {
-			byKeeper[keeper] = append(byKeeper[keeper], one)
+		for _, retainedNode := range one.Retained {
+			byRetainedNode[retainedNode] = append(byRetainedNode[retainedNode], one)
 			queries++
 		}
 	}
@@ -149,11 +149,11 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 	ctx, cancel := context.WithTimeout(ctx, t.bound)
 	defer cancel() // before the wait
 	verdicts := make(chan verdict, queries)
-	for keeper, all := range byKeeper {
+	for retainedNode, all := range byRetainedNode {
 		asking.Go(func() {
 			for some := range slices.Chunk(all, protocol.MaxVerifiedChunks) {
-				held, err := t.ask(ctx, keeper, chunksOf(some))
-				verdicts <- verdict{keeper.ID, some, held, err}
+				held, err := t.ask(ctx, retainedNode, chunksOf(some))
+				verdicts <- verdict{retainedNode.ID, some, held, err}
 			}
 		})
 	}
@@ -173,28 +173,28 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 				continue
 			}
 			one.err = dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d remaining replicas had to be confirmed, and too few were (%s)",
-				one.Chunk, one.Keep, len(one.Keepers), strings.Join(one.rejections, "; "))
+				one.Chunk, one.Keep, len(one.Retained), strings.Join(one.rejections, "; "))
 		}
 		remove(confirmed)
 	}
 }
 
-// note counts what a keeper has said. It confirms only with the size and the checksum that the
+// note counts what a retained replica has said. It confirms only with the size and the checksum that the
 // namespace knows.
 func (t *trim) note(v *verdict) {
 	switch {
 	case v.err != nil:
-		t.rejections = append(t.rejections, string(v.keeper)+": "+v.err.Error())
+		t.rejections = append(t.rejections, string(v.retainedNode)+": "+v.err.Error())
 	case !slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Command))):
-		t.rejections = append(t.rejections, string(v.keeper)+": it does not confirm its replica, which is missing, damaged, different or about to go")
+		t.rejections = append(t.rejections, string(v.retainedNode)+": it does not confirm its replica, which is missing, damaged, different or about to go")
 	default:
 		t.confirmed++
 	}
 }
 
-// ask lets one keeper read its replicas again, and returns those that it found good.
-func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
-	request := peer.Request{Route: protocol.StatChunks, To: keeper, MaxResponse: maxConfirmation}
+// ask lets one retained replica read its replicas again, and returns those that it found good.
+func (t *trimmer) ask(ctx context.Context, retainedNode protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
+	request := peer.Request{Route: protocol.StatChunks, To: retainedNode, MaxResponse: maxConfirmation}
 	var reply protocol.StatChunksReply
 	if err := t.peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: ids, Verify: true}, &reply); err != nil {
 		return nil, err
@@ -205,24 +205,24 @@ func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.Chu
 	return reply.Chunks, nil
 }
 
-// checkKeepers finds out whether a command to trim can be confirmed at all: by
+// checkRetained finds out whether a command to trim can be confirmed at all: by
 // different nodes, none of them the one that is to give its replica up.
-func checkKeepers(o protocol.Command, self dfs.NodeID) error {
-	if len(o.Keepers) == 0 || len(o.Keepers) > dfs.MaxReplication {
-		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(o.Keepers), dfs.MaxReplication)
+func checkRetained(o protocol.Command, self dfs.NodeID) error {
+	if len(o.Retained) == 0 || len(o.Retained) > dfs.MaxReplication {
+		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(o.Retained), dfs.MaxReplication)
 	}
-	if o.Keep < 1 || o.Keep > len(o.Keepers) {
-		return dfs.Errorf(dfs.Invalid, "the command requires %d confirmations from %d remaining replicas; 1 to %d are allowed", o.Keep, len(o.Keepers), len(o.Keepers))
+	if o.Keep < 1 || o.Keep > len(o.Retained) {
+		return dfs.Errorf(dfs.Invalid, "the command requires %d confirmations from %d remaining replicas; 1 to %d are allowed", o.Keep, len(o.Retained), len(o.Retained))
 	}
-	for i, keeper := range o.Keepers {
-		if _, err := dfs.ParseNodeID(string(keeper.ID)); err != nil {
+	for i, retainedNode := range o.Retained {
+		if _, err := dfs.ParseNodeID(string(retainedNode.ID)); err != nil {
 			return err
 		}
-		if keeper.ID == self {
+		if retainedNode.ID == self {
 			return dfs.Errorf(dfs.Invalid, "the replica to remove is also listed as a remaining replica")
 		}
-		if slices.ContainsFunc(o.Keepers[:i], func(t protocol.Target) bool { return t.ID == keeper.ID }) {
-			return dfs.Errorf(dfs.Invalid, "%s is listed twice as a remaining replica", keeper.ID)
+		if slices.ContainsFunc(o.Retained[:i], func(t protocol.Target) bool { return t.ID == retainedNode.ID }) {
+			return dfs.Errorf(dfs.Invalid, "%s is listed twice as a remaining replica", retainedNode.ID)
 		}
 	}
 	return nil

@@ -129,7 +129,7 @@ func (u *Worker) Discard(ctx context.Context, chunks []chunkstore.Info, peers []
 	}
 	trims := make([]*trim, len(chunks))
 	for i, chunk := range chunks {
-		command := protocol.Command{Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Keepers: peers, Keep: 1}
+		command := protocol.Command{Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Retained: peers, Keep: 1}
 		trims[i] = &trim{Command: command, fence: ctx.Err}
 	}
 	for i, err := range u.commands.coder.trimmer.trim(ctx, trims...) {

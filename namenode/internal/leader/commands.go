@@ -55,7 +55,7 @@ func (d *Leader) Commands(ctx context.Context, target fsm.NodeNum, incarnation u
 	rows := plan.NodeRows(view.Nodes)
 	most := maxCommandBytes / largestCommand(rows)
 	r := &response{
-		state: d.Freeze(), at: addresses(rows), keepersOf: repair.KeepersIn(view), deleted: &d.current.DeletedReplicas,
+		state: d.Freeze(), at: addresses(rows), retainedOf: repair.RetainedIn(view), deleted: &d.current.DeletedReplicas,
 		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
 		copies: most, trims: most, stripes: maxStripeCommands,
 	}
@@ -64,10 +64,10 @@ func (d *Leader) Commands(ctx context.Context, target fsm.NodeNum, incarnation u
 
 // response builds the commands for one heartbeat.
 type response struct {
-	state     *fsm.State
-	at        addressBook
-	keepersOf func(*repair.Trim) []fsm.NodeNum
-	deleted   *atomic.Int64 // counts replicas
+	state      *fsm.State
+	at         addressBook
+	retainedOf func(*repair.Trim) []fsm.NodeNum
+	deleted    *atomic.Int64 // counts replicas
 
 	// onlyAdds is set while the state may be rolled back: what differs from it may be the only replica of the lost history.
 	onlyAdds               bool
@@ -87,8 +87,8 @@ func (r *response) build(c *commands.Command) (command protocol.Command, ok bool
 		return command, takeOne(&r.copies)
 	case *repair.Trim:
 		command = commandFor(c.Kind, &work.Chunk)
-		command.Keepers, command.Keep = r.at.of(r.keepersOf(work)), work.Wanted
-		return command, r.mayTrim && len(command.Keepers) > 0 && takeOne(&r.trims)
+		command.Retained, command.Keep = r.at.of(r.retainedOf(work)), work.Wanted
+		return command, r.mayTrim && len(command.Retained) > 0 && takeOne(&r.trims)
 	case *striping.Task:
 		if (r.mayTrimShards || len(c.Trims) == 0) && takeOne(&r.stripes) {
 			return work.Build(r.state)

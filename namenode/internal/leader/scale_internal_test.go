@@ -115,12 +115,12 @@ func (l *largeFiles) addStripe(firstNode int, chunks []fsm.StoredChunk) {
 		begin.Data = append(begin.Data, chunk.ID)
 	}
 	stripe := l.Apply(&begin).First
-	keepers := nodesFrom(firstNode, int(l.code.Data+l.code.Parity))
-	for i, node := range keepers[l.code.Data:] {
+	retained := nodesFrom(firstNode, int(l.code.Data+l.code.Parity))
+	for i, node := range retained[l.code.Data:] {
 		l.hold(node, stripe+dfs.ChunkID(i))
 	}
 	l.report()
-	l.Apply(&fsm.SealStripe{Stripe: stripe, Keepers: keepers, Checksums: make([]dfs.Checksum, l.code.Parity)})
+	l.Apply(&fsm.SealStripe{Stripe: stripe, Retained: retained, Checksums: make([]dfs.Checksum, l.code.Parity)})
 }
 
 func (l *largeFiles) growTo(chunks int) {

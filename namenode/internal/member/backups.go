@@ -10,7 +10,7 @@ import (
 
 // Backups are the namespace backups that this NameNode makes. Garbage collection holds back the chunks that they need.
 type Backups struct {
-	Scheduler *backup.Keeper // nil if this NameNode keeps no backups
+	Scheduler *backup.Scheduler // nil if this NameNode keeps no backups
 	// Begun and Sent are the log indexes of the last backup that was begun, and of the last that a client has received whole.
 	Begun, Sent atomic.Uint64
 }

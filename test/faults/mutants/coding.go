@@ -33,7 +33,7 @@ func ofStripePlans(planner string) []Mutant {
 		{
 			Name: "trim-before-seal",
 			Edits: []Edit{
-				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
+				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.retained):\n\tcase w.encoder != 0:"},
 				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
 			},
 			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `a trim lowered the margin`,
@@ -41,8 +41,8 @@ func ofStripePlans(planner string) []Mutant {
 		{
 			Name: "two-shards-on-one-node",
 			Edits: []Edit{
-				{File: planner + "/match.go", Old: "if !slices.Contains(m.keepers, num) {", New: "if m.seen[0] || !slices.Contains(m.keepers, num) {"},
-				{File: stripes, Old: "mostOnOneNode(keepers) > most", New: "mostOnOneNode(keepers) > most+1"},
+				{File: planner + "/match.go", Old: "if !slices.Contains(m.retained, num) {", New: "if m.seen[0] || !slices.Contains(m.retained, num) {"},
+				{File: stripes, Old: "mostOnOneNode(retained) > most", New: "mostOnOneNode(retained) > most+1"},
 			},
 			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `has not confirmed that the shards of`,
 		},

@@ -30,7 +30,7 @@ func ofPairs() []Mutant {
 		},
 		{
 			Name:    "audit-from-before-a-restart",
-			Edits:   []Edit{{File: planner + "/encode.go", Old: "if s.startsOf(pairKeepers(w.keepers)) != w.starts {", New: "if false {"}},
+			Edits:   []Edit{{File: planner + "/encode.go", Old: "if s.startsOf(pairRetained(w.retained)) != w.starts {", New: "if false {"}},
 			Package: planner, Scenario: "TestAuditFromBeforeARestartOfAKeeperSealsNothing", Symptom: `nobody has looked at the disks`,
 		},
 	}

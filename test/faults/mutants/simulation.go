@@ -48,7 +48,7 @@ func ofServerSimulation() []Mutant {
 		{
 			Name: "replicas-trimmed-before-the-seal",
 			Edits: []Edit{
-				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
+				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.retained):\n\tcase w.encoder != 0:"},
 				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
 				// A DataNode would refuse, because parity has no checksum before the seal.
 				{File: "datanode/internal/maintenance/stripes.go", Old: "o.Stripe.Shards {\n\t\tasking.Go(", New: "o.Stripe.Shards[:o.Stripe.Data] {\n\t\tasking.Go("},

@@ -104,7 +104,7 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 			read = command.Twin.ID
 		}
 		command.Sources = c.AccessTokens.Targets(command.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
-		command.Keepers = c.AccessTokens.Targets(command.Keepers, accesstoken.Scope{Operation: accesstoken.Stat})
+		command.Retained = c.AccessTokens.Targets(command.Retained, accesstoken.Scope{Operation: accesstoken.Stat})
 		if command.Stripe != nil {
 			signStripe(c.AccessTokens, command.Kind, command.Stripe)
 		}

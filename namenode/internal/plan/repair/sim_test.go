@@ -109,19 +109,19 @@ func (s *sim) plan() *Report {
 // told is a command as its DataNode gets it.
 type told struct {
 	protocol.Command
-	keepers []fsm.NodeNum
+	retained []fsm.NodeNum
 }
 
 func (s *sim) take(num fsm.NodeNum) (all []told) {
-	keepersOf := KeepersIn(s.view())
+	retainedOf := RetainedIn(s.view())
 	cmds := s.queue.Take(s.clock, num, s.w.node(num).Incarnation, func(c *commands.Command) (protocol.Command, bool) {
 		next := told{Kind: c.Kind}
 		switch work := c.Work.(type) {
 		case *Copy:
 			next.Chunk = work.Chunk.ID
 		case *Trim:
-			next.Chunk, next.Keep, next.keepers = work.Chunk.ID, work.Wanted, keepersOf(work)
-			if next.keepers == nil {
+			next.Chunk, next.Keep, next.retained = work.Chunk.ID, work.Wanted, retainedOf(work)
+			if next.retained == nil {
 				return next.Command, false
 			}
 		}
@@ -146,7 +146,7 @@ func (s *sim) carryOut() {
 		for _, order := range s.take(node.Num) {
 			result := protocol.CommandResult{ID: order.ID, Status: protocol.ResultDone}
 			switch {
-			case s.lossy && s.random.IntN(2) == 0, slices.Contains(order.keepers, s.refuses):
+			case s.lossy && s.random.IntN(2) == 0, slices.Contains(order.retained, s.refuses):
 				result.Status = protocol.ResultFailed
 			case order.Kind == protocol.CommandCopy:
 				s.w.put(order.Chunk, node.Num)
@@ -167,13 +167,13 @@ func (s *sim) trim(victim fsm.NodeNum, order *told) {
 	s.t.Helper()
 	held := s.w.chunk(order.Chunk).Replicas
 	confirmed := 0
-	for _, num := range order.keepers {
+	for _, num := range order.retained {
 		if slices.Contains(held, num) && num != victim && !slices.Contains(s.queue.Pending().Trimmed(order.Chunk), num) {
 			confirmed++
 		}
 	}
-	if confirmed != len(order.keepers) || confirmed < order.Keep {
-		s.t.Fatalf("of chunk %s, which %v hold, the replica on %d is to go, and %v are to keep theirs", order.Chunk, held, victim, order.keepers)
+	if confirmed != len(order.retained) || confirmed < order.Keep {
+		s.t.Fatalf("of chunk %s, which %v hold, the replica on %d is to go, and %v are to keep theirs", order.Chunk, held, victim, order.retained)
 	}
 	s.w.drop(order.Chunk, victim)
 }

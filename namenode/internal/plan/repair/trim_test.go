@@ -136,7 +136,7 @@ func TestVictim(t *testing.T) {
 		s.addTrims(got)
 		taken := slices.DeleteFunc(s.take(test.want), func(o told) bool { return o.Kind == protocol.CommandCopy })
 		others := slices.DeleteFunc(nums(1, 4), func(num fsm.NodeNum) bool { return num == test.want })
-		if len(taken) != 1 || !slices.Equal(taken[0].keepers, others) {
+		if len(taken) != 1 || !slices.Equal(taken[0].retained, others) {
 			t.Errorf("%s: %+v", test.name, taken)
 		}
 	}
@@ -192,7 +192,7 @@ func TestTrimCap(t *testing.T) {
 	}
 }
 
-// A doomed replica counts neither as wanted nor as a keeper.
+// A doomed replica counts neither as wanted nor as a retained replica.
 func TestDoomedDoesNotCount(t *testing.T) {
 	w := newWorld(6)
 	w.file(3, 1, 2, 3, 4, 5)
@@ -285,9 +285,9 @@ func TestTrimsAreKept(t *testing.T) {
 // A command is given only as long as it would be given anew.
 func TestTrimsAreGiven(t *testing.T) {
 	tests := []struct {
-		name    string
-		set     func(*world)
-		keepers []fsm.NodeNum // of the order; none: it is not given
+		name     string
+		set      func(*world)
+		retained []fsm.NodeNum // of the order; none: it is not given
 	}{
 		{"nothing happened", func(*world) {}, nums(2, 4)},
 		{"there is one more", func(w *world) { w.put(1, 5) }, nums(2, 5)},
@@ -306,12 +306,12 @@ func TestTrimsAreGiven(t *testing.T) {
 		s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
 		test.set(w)
 		taken := s.take(1)
-		var keepers []fsm.NodeNum
+		var retained []fsm.NodeNum
 		if len(taken) == 1 {
-			keepers = taken[0].keepers
+			retained = taken[0].retained
 		}
-		if !slices.Equal(keepers, test.keepers) {
-			t.Errorf("%s: keepers %v, want %v", test.name, keepers, test.keepers)
+		if !slices.Equal(retained, test.retained) {
+			t.Errorf("%s: keepers %v, want %v", test.name, retained, test.retained)
 		}
 		if waiting := s.queue.Waiting(s.clock, 1); waiting != (len(taken) == 0) {
 			t.Errorf("%s: waiting is %v", test.name, waiting)
@@ -354,8 +354,8 @@ func TestManyHolders(t *testing.T) {
 	for _, num := range nums(1, dfs.MaxReplication+3) {
 		for _, trim := range s.take(num) {
 			told++
-			if len(trim.keepers) != dfs.MaxReplication || slices.Contains(trim.keepers, num) {
-				t.Errorf("%d is to ask %v", num, trim.keepers)
+			if len(trim.retained) != dfs.MaxReplication || slices.Contains(trim.retained, num) {
+				t.Errorf("%d is to ask %v", num, trim.retained)
 			}
 		}
 	}

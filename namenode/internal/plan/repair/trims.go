@@ -37,25 +37,25 @@ func CheckTrims(view View, report *Report) commands.Check[*Trim] {
 	}
 }
 
-// KeepersIn returns, for a trim, the nodes that are to keep their replicas: all
+// RetainedIn returns, for a trim, the nodes that are to keep their replicas: all
 // others that are in service, up, and known to have it for certain. There are
 // none when nothing is to be trimmed at all, and no more than a command may name.
-func KeepersIn(view View) func(*Trim) []fsm.NodeNum {
+func RetainedIn(view View) func(*Trim) []fsm.NodeNum {
 	f := newFleet(&view)
-	return func(t *Trim) (keepers []fsm.NodeNum) {
+	return func(t *Trim) (retained []fsm.NodeNum) {
 		p, ok := f.victim(t)
 		if !ok || f.massLoss() || !slices.Contains(p.Doomed, t.Victim) {
 			return nil
 		}
 		for _, num := range p.Serving {
 			if f.node(num).Reliable() && view.Reported(num, t.Chunk.ID) {
-				keepers = append(keepers, num)
+				retained = append(retained, num)
 			}
 		}
-		if len(keepers) < t.Wanted {
+		if len(retained) < t.Wanted {
 			return nil
 		}
-		return keepers[:min(len(keepers), dfs.MaxReplication)]
+		return retained[:min(len(retained), dfs.MaxReplication)]
 	}
 }
 

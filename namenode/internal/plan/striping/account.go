@@ -225,7 +225,7 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	}
 	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity))
 	switch {
-	case m.complete() && s.cannotSeparate(m.keepers, shards):
+	case m.complete() && s.cannotSeparate(m.retained, shards):
 		return noSpace
 	case m.complete():
 		return trimming

@@ -182,11 +182,11 @@ func (s *site) mayMove(shards []fsm.Chunk, shard int, from, to *node, parity uin
 			return false
 		}
 	}
-	var keepers []*node
+	var retained []*node
 	for i, holders := range s.holders(shards, (*node).Live) {
 		if i != shard {
-			keepers = append(keepers, s.nodes[holders[0]])
+			retained = append(retained, s.nodes[holders[0]])
 		}
 	}
-	return s.apart(keepers, to, parity, s.rackLimitToKeep(shards, parity))
+	return s.apart(retained, to, parity, s.rackLimitToKeep(shards, parity))
 }

@@ -61,9 +61,9 @@ func (s *site) heldBy(shards []fsm.Chunk, pass func(*node) bool) bool {
 
 func (n *node) leaving() bool { return n.Live() && !n.Serving() }
 
-// eventualKeepers returns where the shards can be once all nodes that are expected back are there, on
+// eventualRetained returns where the shards can be once all nodes that are expected back are there, on
 // whatever racks; nil if there are too few with room.
-func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasSpace func(*node, int64) bool) []fsm.NodeNum {
+func (s *site) eventualRetained(shards []fsm.Chunk, parity uint8, hasSpace func(*node, int64) bool) []fsm.NodeNum {
 	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.Serving() }), parity, noLimit)
 	targets := func(shard int) []fsm.NodeNum {
 		nums := s.numbers(func(n *node) bool { return hasSpace(n, shards[shard].Size) })
@@ -73,13 +73,13 @@ func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasSpace func(*
 	if !m.extend(targets) {
 		return nil
 	}
-	return m.keepers
+	return m.retained
 }
 
 // evaluatePlacement finds the motives of a stripe that is not settled.
 func (s *scanner) evaluatePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	code, copies := stripe.Code(), dfs.Copies(stripe.Code().Replication())
-	if s.eventualKeepers(shards, code.Parity, (*node).mayTake) == nil {
+	if s.eventualRetained(shards, code.Parity, (*node).mayTake) == nil {
 		s.wish(stripe, displaced, s.widest(code, shards[len(shards)-1].Size))
 	} else if s.rackLimit(code.Parity) != noLimit && s.fit(code) != code {
 		s.wish(stripe, crowded, s.fit(code))

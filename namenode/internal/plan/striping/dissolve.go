@@ -176,7 +176,7 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 			}
 		case stuck && count > 0 && len(sure) >= count && !s.Partition:
 			for _, num := range s.those(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
-				tasks = append(tasks, &Task{kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
+				tasks = append(tasks, &Task{kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, retained: sure, keep: count})
 			}
 		}
 	}

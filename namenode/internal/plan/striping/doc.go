@@ -9,10 +9,10 @@
 // # The steps of a stripe
 //
 //  1. A scan of the namespace finds chunks whose policy asks for a code, and groups K of about one size.
-//  2. The planner gives each shard a DataNode, called its keeper: for a data chunk one that holds a
+//  2. The planner gives each shard a DataNode, called its retained node: for a data chunk one that holds a
 //     replica already, if possible. fsm.BeginStripe issues the IDs of the parity. The stripe is in the
 //     phase Encoding, and its parity counts for nothing.
-//  3. Keepers that lack their data chunk fetch it. Then a keeper computes the parity, and stores it.
+//  3. Keepers that lack their data chunk fetch it. Then a retained node computes the parity, and stores it.
 //  4. A DataNode that has not encoded audits the parity. It decodes a data chunk from the other data
 //     chunks and one parity chunk, which succeeds only with the right parity, and does so for each.
 //  5. fsm.SealStripe records the checksums from the audit. The stripe is Sealed, and its parity counts.
@@ -36,7 +36,7 @@
 //
 //  1. No DataNode keeps more than two shards of a stripe, and never more than M. The state machine
 //     checks that at the seal, and a DataNode before it trims.
-//  2. No stripe is sealed, and no replica trimmed, before each keeper of a pair has confirmed the pair
+//  2. No stripe is sealed, and no replica trimmed, before each retained node of a pair has confirmed the pair
 //     on two disks. The commands to audit and to trim name the partners.
 //  3. No move within a DataNode puts a pair on one disk. The DataNode asks the leader before a move.
 //  4. A pair that is on one disk anyway is reported in every heartbeat, until it is separated. A rebuild
@@ -48,10 +48,10 @@
 //   - A chunk has its replicas, or audited parity, or both. Each protection is complete before the
 //     other is given up.
 //   - A stripe's phase only advances, and no shard is garbage while its stripe exists.
-//   - The state records no keepers: any choice on distinct disks is as good. A new leader chooses again
+//   - The state records no retained nodes: any choice on distinct disks is as good. A new leader chooses again
 //     from the replicas that exist, and drops the stripes that its predecessor has left unsealed.
 //   - Safety does not rest on the planner. Apply checks every seal and drop, and a DataNode gives up a
-//     replica only after the keepers have confirmed a full set of shards to that DataNode.
+//     replica only after the retained nodes have confirmed a full set of shards to that DataNode.
 //
 // # Why the simple ways fail
 //

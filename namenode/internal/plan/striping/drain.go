@@ -97,13 +97,13 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 
 // move tells whether a stripe can keep its code.
 func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	keepers := d.eventualKeepers(shards, stripe.Parity, (*node).takes)
-	for i, keeper := range keepers {
-		if !slices.Contains(shards[i].Replicas, keeper) {
-			d.add(keeper, shards[i].Size)
+	retained := d.eventualRetained(shards, stripe.Parity, (*node).takes)
+	for i, retainedNode := range retained {
+		if !slices.Contains(shards[i].Replicas, retainedNode) {
+			d.add(retainedNode, shards[i].Size)
 		}
 	}
-	return keepers != nil
+	return retained != nil
 }
 
 // recode needs room for the result, and beside it for the replicas through which one stripe goes.

@@ -10,15 +10,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// layout is a stripe to be, with a keeper for each shard.
+// layout is a stripe to be, with a retained node for each shard.
 type layout struct {
-	shards  []fsm.Chunk
-	keepers []fsm.NodeNum
-	reserve bool // it needs the reserves of full disks
+	shards   []fsm.Chunk
+	retained []fsm.NodeNum
+	reserve  bool // it needs the reserves of full disks
 }
 
-// layOut finds keepers for data chunks, among their holders if that can be, and for their parity; nil
-// if there is no room. Freed are the chunks of which only the keepers' replicas will remain.
+// layOut finds retained nodes for data chunks, among their holders if that can be, and for their parity; nil
+// if there is no room. Freed are the chunks of which only the retained nodes' replicas will remain.
 func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chunk, random *rand.Rand) *layout {
 	sizes := make([]int64, len(data))
 	for i := range data {
@@ -40,7 +40,7 @@ func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chu
 		}
 		mayPair := s.newPairRule(codeOf(len(shards), parity), shards[len(data)].Size, reserve)
 		if m := s.matchWith(options, limit, mayPair); m.extend(targets) {
-			return &layout{shards, m.keepers, reserve}
+			return &layout{shards, m.retained, reserve}
 		}
 	}
 	return nil
@@ -75,9 +75,9 @@ func (l *layout) parity() int64 {
 
 // begin proposes a new stripe, and sets its room aside.
 func (s *step) begin(command fsm.Command, l *layout) {
-	for i, keeper := range l.keepers {
-		if !slices.Contains(l.shards[i].Replicas, keeper) {
-			s.add(keeper, l.shards[i].Size)
+	for i, retainedNode := range l.retained {
+		if !slices.Contains(l.shards[i].Replicas, retainedNode) {
+			s.add(retainedNode, l.shards[i].Size)
 		}
 	}
 	s.proposals = append(s.proposals, Proposal{command, l})
@@ -136,65 +136,65 @@ func (s *site) stillWanted(g group) bool {
 // was touched, and the next scan finds its chunks again.
 func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
 	data := len(stripe.Data)
-	lacking := s.lacking(w.keepers, shards)
+	lacking := s.lacking(w.retained, shards)
 	if w.failure != "" {
 		if s.failure == "" {
 			s.failingSince = s.now
 		}
 		s.failure = w.failure
 	}
-	if s.startsOf(pairKeepers(w.keepers)) != w.starts {
+	if s.startsOf(pairRetained(w.retained)) != w.starts {
 		w.proved = nil // while a DataNode is stopped, its chunk files may be moved to other disks
 	}
 	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
-	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // those count on other keepers
+	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // those count on other retained nodes
 	switch {
-	case w.keepers == nil, w.failure != "", len(s.those(w.keepers, (*node).Up)) < len(shards), w.encoder != 0 && lacking != nil:
+	case w.retained == nil, w.failure != "", len(s.those(w.retained, (*node).Up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
-	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairKeepers(w.keepers)) > 0):
+	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairRetained(w.retained)) > 0):
 	case w.proved != nil:
-		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Keepers: w.keepers, Checksums: w.proved})
+		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Retained: w.retained, Checksums: w.proved})
 		w.reserve = false
-		if len(pairKeepers(w.keepers)) > 0 {
-			w.audited = w.keepers
+		if len(pairRetained(w.retained)) > 0 {
+			w.audited = w.retained
 		}
-		w.keepers = nil // if the seal is refused, the stripe is dropped
+		w.retained = nil // if the seal is refused, the stripe is dropped
 	case w.encoder != 0:
-		w.starts = s.startsOf(pairKeepers(w.keepers))
+		w.starts = s.startsOf(pairRetained(w.retained))
 		if others := s.auditors(w, data); len(others) > 0 {
-			s.assign(w, shards, &Task{kind: protocol.CommandAudit, node: s.idlest(others, protocol.CommandAudit), shard: data, keepers: w.keepers})
+			s.assign(w, shards, &Task{kind: protocol.CommandAudit, node: s.idlest(others, protocol.CommandAudit), shard: data, retained: w.retained})
 		}
 	case len(lacking) > 0 && lacking[0] < data:
-		s.assign(w, shards, reconstructions(w.keepers, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
+		s.assign(w, shards, reconstructions(w.retained, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
 	case w.reserve:
 		var tasks []*Task
-		for i, keeper := range w.keepers[data:] {
-			if !slices.Contains(w.keepers[data:data+i], keeper) { // one order stores both shards of a pair
-				tasks = append(tasks, &Task{kind: protocol.CommandEncode, node: keeper, shard: data, keepers: w.keepers})
+		for i, retainedNode := range w.retained[data:] {
+			if !slices.Contains(w.retained[data:data+i], retainedNode) { // one order stores both shards of a pair
+				tasks = append(tasks, &Task{kind: protocol.CommandEncode, node: retainedNode, shard: data, retained: w.retained})
 			}
 		}
 		if s.assign(w, shards, tasks...) {
-			w.encoder = w.keepers[data]
+			w.encoder = w.retained[data]
 		}
 	default:
-		encoder := s.idlest(w.keepers, protocol.CommandEncode)
-		if s.assign(w, shards, &Task{kind: protocol.CommandEncode, node: encoder, shard: data, keepers: w.keepers}) {
+		encoder := s.idlest(w.retained, protocol.CommandEncode)
+		if s.assign(w, shards, &Task{kind: protocol.CommandEncode, node: encoder, shard: data, retained: w.retained}) {
 			w.encoder = encoder
 		}
 	}
 	return true
 }
 
-// auditors returns the keepers that have encoded nothing. If pairs leave none, it returns other nodes.
+// auditors returns the retained nodes that have encoded nothing. If pairs leave none, it returns other nodes.
 func (s *step) auditors(w *work, data int) []fsm.NodeNum {
 	encoders := []fsm.NodeNum{w.encoder}
 	if w.reserve {
-		encoders = w.keepers[data:]
+		encoders = w.retained[data:]
 	}
 	idle := func(n *node) bool { return !slices.Contains(encoders, n.Num) }
-	if keepers := s.those(w.keepers, idle); len(keepers) > 0 {
-		return keepers
+	if retained := s.those(w.retained, idle); len(retained) > 0 {
+		return retained
 	}
 	return s.numbers(func(n *node) bool { return n.working() && idle(n) })
 }
@@ -204,11 +204,11 @@ func (s *step) idlest(nums []fsm.NodeNum, kind string) fsm.NodeNum {
 	return slices.MinFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.loadOf(a).bytes[kind], s.loadOf(b).bytes[kind]) })
 }
 
-// reconstructions are the tasks that bring some shards to their keepers.
-func reconstructions(keepers []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*Task) {
+// reconstructions are the tasks that bring some shards to their retained nodes.
+func reconstructions(retained []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*Task) {
 	for _, shard := range some {
-		t := &Task{kind: protocol.CommandReconstruct, node: keepers[shard], shard: shard}
-		if partner := partnerOf(keepers, shard); partner >= 0 {
+		t := &Task{kind: protocol.CommandReconstruct, node: retained[shard], shard: shard}
+		if partner := partnerOf(retained, shard); partner >= 0 {
 			t.partner = shards[partner].ID
 		}
 		tasks = append(tasks, t)

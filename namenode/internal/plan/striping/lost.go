@@ -194,7 +194,7 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 	return true
 }
 
-// keepers returns the IDs of the snapshots that show a file, and its protocol.LostUse.KeptAs.
+// retained nodes returns the IDs of the snapshots that show a file, and its protocol.LostUse.KeptAs.
 func (p *lostPage) keepers(file *fsm.File) (snapshots []uint64, keptAs []string) {
 	found := make(map[uint64]string)
 	p.state.NoteSnapshots(file, found)

@@ -7,28 +7,28 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// matching gives each shard of a stripe a DataNode, its keeper, with no more than limit of them on one
+// matching gives each shard of a stripe a DataNode, its retained node, with no more than limit of them on one
 // rack. It is a maximum flow by augmenting paths. Shards get a DataNode of their own as far as that
 // goes, and only the others make pairs.
 type matching struct {
-	site    *site
-	limit   int
-	mayPair func(*node) bool // the node may keep two shards; nil if none may
-	options [][]fsm.NodeNum  // of each shard, the best first
-	keepers []fsm.NodeNum    // 0 for a shard without one
-	seen    []bool           // shards that one search has tried to move
-	pairing bool             // this search may take second slots
+	site     *site
+	limit    int
+	mayPair  func(*node) bool // the node may keep two shards; nil if none may
+	options  [][]fsm.NodeNum  // of each shard, the best first
+	retained []fsm.NodeNum    // 0 for a shard without one
+	seen     []bool           // shards that one search has tried to move
+	pairing  bool             // this search may take second slots
 }
 
-// match finds keepers among the holders of a stripe's shards.
+// match finds retained nodes among the holders of a stripe's shards.
 func (s *site) match(holders [][]fsm.NodeNum, parity uint8, limit int) *matching {
 	return s.matchWith(holders, limit, s.pairRule(holders, parity))
 }
 
-// matchWith finds keepers for as many shards as can have one. The last shards choose first: parity has
+// matchWith finds retained nodes for as many shards as can have one. The last shards choose first: parity has
 // the fewest choices when disks are full.
 func (s *site) matchWith(options [][]fsm.NodeNum, limit int, mayPair func(*node) bool) *matching {
-	m := &matching{site: s, limit: limit, mayPair: mayPair, options: slices.Clone(options), keepers: make([]fsm.NodeNum, len(options)), seen: make([]bool, len(options))}
+	m := &matching{site: s, limit: limit, mayPair: mayPair, options: slices.Clone(options), retained: make([]fsm.NodeNum, len(options)), seen: make([]bool, len(options))}
 	for shard := range slices.Backward(options) {
 		clear(m.seen)
 		m.place(shard)
@@ -37,11 +37,11 @@ func (s *site) matchWith(options [][]fsm.NodeNum, limit int, mayPair func(*node)
 	return m
 }
 
-// extend lets the shards that have no keeper choose among further nodes, and tells whether all have
+// extend lets the shards that have no retained node choose among further nodes, and tells whether all have
 // one then.
 func (m *matching) extend(more func(shard int) []fsm.NodeNum) bool {
-	for shard := range m.keepers {
-		if m.keepers[shard] == 0 {
+	for shard := range m.retained {
+		if m.retained[shard] == 0 {
 			m.options[shard] = slices.Concat(m.options[shard], more(shard))
 			clear(m.seen)
 			m.place(shard)
@@ -51,57 +51,57 @@ func (m *matching) extend(more func(shard int) []fsm.NodeNum) bool {
 	return m.complete()
 }
 
-func (m *matching) complete() bool { return !slices.Contains(m.keepers, 0) }
+func (m *matching) complete() bool { return !slices.Contains(m.retained, 0) }
 
-// pairUp gives second slots to the shards that have no keeper.
+// pairUp gives second slots to the shards that have no retained node.
 func (m *matching) pairUp() {
 	if m.mayPair == nil {
 		return
 	}
 	m.pairing = true
-	for shard := range slices.Backward(m.keepers) {
-		if m.keepers[shard] == 0 {
+	for shard := range slices.Backward(m.retained) {
+		if m.retained[shard] == 0 {
 			clear(m.seen)
 			m.place(shard)
 		}
 	}
 	// The search for single slots may have pushed a shard off its best node. If that stood, the trim
 	// after a move of the balancer would undo the move.
-	for shard, keeper := range m.keepers {
-		if partnerOf(m.keepers, shard) < 0 {
+	for shard, retainedNode := range m.retained {
+		if partnerOf(m.retained, shard) < 0 {
 			continue
 		}
-		m.keepers[shard] = 0
-		better := m.options[shard][:slices.Index(m.options[shard], keeper)]
+		m.retained[shard] = 0
+		better := m.options[shard][:slices.Index(m.options[shard], retainedNode)]
 		if at := slices.IndexFunc(better, m.fits); at >= 0 {
-			keeper = better[at]
+			retainedNode = better[at]
 		}
-		m.keepers[shard] = keeper
+		m.retained[shard] = retainedNode
 	}
 	m.pairing = false
 }
 
-// place finds a keeper for a shard that has none, if need be by moving others.
+// place finds a retained node for a shard that has none, if need be by moving others.
 func (m *matching) place(shard int) bool {
 	m.seen[shard] = true
 	if at := slices.IndexFunc(m.options[shard], m.fits); at >= 0 {
-		m.keepers[shard] = m.options[shard][at]
+		m.retained[shard] = m.options[shard][at]
 		return true
 	}
 	for _, num := range m.options[shard] {
 		rivals := m.onRackOf(num)
 		if !m.hasSlot(num) {
-			rivals = shardsOn(m.keepers, num)
+			rivals = shardsOn(m.retained, num)
 		}
 		for _, other := range rivals {
-			old := m.keepers[other]
+			old := m.retained[other]
 			if m.seen[other] {
 				continue
 			}
-			if m.keepers[shard], m.keepers[other] = num, 0; m.place(other) {
+			if m.retained[shard], m.retained[other] = num, 0; m.place(other) {
 				return true
 			}
-			m.keepers[shard], m.keepers[other] = 0, old
+			m.retained[shard], m.retained[other] = 0, old
 		}
 	}
 	return false
@@ -113,26 +113,26 @@ func (m *matching) fits(num fsm.NodeNum) bool {
 }
 
 func (m *matching) hasSlot(num fsm.NodeNum) bool {
-	if !slices.Contains(m.keepers, num) {
+	if !slices.Contains(m.retained, num) {
 		return true
 	}
-	return m.pairing && len(shardsOn(m.keepers, num)) < dfs.MaxShardsPerNode && m.mayPair(m.site.nodes[num])
+	return m.pairing && len(shardsOn(m.retained, num)) < dfs.MaxShardsPerNode && m.mayPair(m.site.nodes[num])
 }
 
-// onRackOf returns the shards whose keepers share a rack with a node.
+// onRackOf returns the shards whose retained nodes share a rack with a node.
 func (m *matching) onRackOf(num fsm.NodeNum) (shards []int) {
-	for shard, keeper := range m.keepers {
-		if keeper != 0 && m.site.nodes[keeper].Rack == m.site.nodes[num].Rack {
+	for shard, retainedNode := range m.retained {
+		if retainedNode != 0 && m.site.nodes[retainedNode].Rack == m.site.nodes[num].Rack {
 			shards = append(shards, shard)
 		}
 	}
 	return shards
 }
 
-// shardsOn returns the shards that have a keeper.
-func shardsOn(keepers []fsm.NodeNum, num fsm.NodeNum) (shards []int) {
-	for shard, keeper := range keepers {
-		if keeper == num {
+// shardsOn returns the shards that have a retained node.
+func shardsOn(retained []fsm.NodeNum, num fsm.NodeNum) (shards []int) {
+	for shard, retainedNode := range retained {
+		if retainedNode == num {
 			shards = append(shards, shard)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	return s.match(expected, stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity)).complete()
 }
 
-// mend gives each shard of a sealed stripe a keeper, and then has all other replicas go.
+// mend gives each shard of a sealed stripe a retained node, and then has all other replicas go.
 func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
 	if w.failure != "" || len(s.those(w.audited, (*node).Serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
 		w.audited = nil
@@ -44,7 +44,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	}
 	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity))
 	if m.complete() {
-		return s.trim(w, stripe, shards, m.keepers)
+		return s.trim(w, stripe, shards, m.retained)
 	}
 	if s.postponed(stripe, shards) || s.awaitsMaintenance(stripe, shards) {
 		return false
@@ -61,14 +61,14 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	if !m.extend(targets) { // any DataNode is better than none, on whatever rack
 		m = s.match(s.holders(shards, (*node).Serving), stripe.Parity, noLimit)
 		if m.complete() {
-			return s.trim(w, stripe, shards, m.keepers)
+			return s.trim(w, stripe, shards, m.retained)
 		}
 	}
 	if !m.extend(targets) { // a draining one too
 		m = s.matchWith(live, noLimit, s.lastPairRule(live, stripe))
 		m.extend(targets)
 	}
-	tasks := reconstructions(m.keepers, shards, s.lacking(m.keepers, shards))
+	tasks := reconstructions(m.retained, shards, s.lacking(m.retained, shards))
 	for _, t := range tasks {
 		t.urgent = s.margin(stripe, shards) <= 0
 	}
@@ -76,9 +76,9 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	return len(tasks) > 0
 }
 
-// trim has all replicas go but those of the keepers.
-func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []fsm.NodeNum) (goesOn bool) {
-	if s.Outdated || s.Partition || s.lacking(keepers, shards) != nil || !s.canConfirmPairs(keepers) {
+// trim has all replicas go but those of the retained nodes.
+func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, retained []fsm.NodeNum) (goesOn bool) {
+	if s.Outdated || s.Partition || s.lacking(retained, shards) != nil || !s.canConfirmPairs(retained) {
 		return false
 	}
 	var tasks []*Task
@@ -90,12 +90,12 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []f
 			if !s.nodes[num].Steady {
 				return w.parity > 0 && s.nodes[num].Up() && s.nodes[num].Inventoried // it will be soon; until then the parity counts as in flight
 			}
-			if num == keepers[i] {
+			if num == retained[i] {
 				continue
 			}
 			at := slices.IndexFunc(tasks, func(t *Task) bool { return t.node == num })
 			if at < 0 {
-				at, tasks = len(tasks), append(tasks, &Task{kind: protocol.CommandTrimShards, node: num, shard: len(stripe.Data), keepers: keepers})
+				at, tasks = len(tasks), append(tasks, &Task{kind: protocol.CommandTrimShards, node: num, shard: len(stripe.Data), retained: retained})
 			}
 			tasks[at].victims = append(tasks[at].victims, i)
 		}

@@ -211,8 +211,8 @@ func TestAStripeThatLosesAReplicaWaitsForNoTimeout(t *testing.T) {
 		w.tick()
 	}
 	for id, work := range w.planner.active {
-		keeper := slices.IndexFunc(w.disks, func(d *disk) bool { return d.num == work.keepers[0] })
-		delete(w.disks[keeper].chunks, w.state().StripeOf(id).Data[0])
+		retainedNode := slices.IndexFunc(w.disks, func(d *disk) bool { return d.num == work.retained[0] })
+		delete(w.disks[retainedNode].chunks, w.state().StripeOf(id).Data[0])
 	}
 	w.report()
 	for began := w.now; w.done["*fsm.SealStripe"] == 0; w.tick() {
@@ -354,25 +354,25 @@ func TestMatchingIsMaximal(t *testing.T) {
 		}
 		paired := fsm.NodeNum(random.IntN(2) * random.IntN(7)) // the nodes up to this one have two slots
 		mayPair := func(n *node) bool { return n.Num <= paired }
-		fits := func(keepers []fsm.NodeNum, num fsm.NodeNum) bool {
-			held := len(shardsOn(keepers, num))
-			return (held == 0 || held == 1 && num <= paired) && len(s.those(keepers, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
+		fits := func(retained []fsm.NodeNum, num fsm.NodeNum) bool {
+			held := len(shardsOn(retained, num))
+			return (held == 0 || held == 1 && num <= paired) && len(s.those(retained, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
 		}
-		var most func(shard int, keepers []fsm.NodeNum) int
-		most = func(shard int, keepers []fsm.NodeNum) int {
+		var most func(shard int, retained []fsm.NodeNum) int
+		most = func(shard int, retained []fsm.NodeNum) int {
 			if shard == len(options) {
-				return len(keepers)
+				return len(retained)
 			}
-			best := most(shard+1, keepers)
+			best := most(shard+1, retained)
 			for _, num := range options[shard] {
-				if fits(keepers, num) {
-					best = max(best, most(shard+1, append(slices.Clone(keepers), num)))
+				if fits(retained, num) {
+					best = max(best, most(shard+1, append(slices.Clone(retained), num)))
 				}
 			}
 			return best
 		}
 		var found []fsm.NodeNum
-		for shard, num := range s.matchWith(options, limit, mayPair).keepers {
+		for shard, num := range s.matchWith(options, limit, mayPair).retained {
 			if num != 0 && (!slices.Contains(options[shard], num) || !fits(found, num)) {
 				t.Fatalf("%v, %d on a rack: shard %d cannot go to %d beside %v", options, limit, shard, num, found)
 			} else if num != 0 {

@@ -97,21 +97,21 @@ func (s *site) narrowTo(code dfs.Redundancy, single, paired int) dfs.Redundancy 
 	return within(single)
 }
 
-// partnerOf returns the other shard that has the same keeper, -1 for none.
-func partnerOf(keepers []fsm.NodeNum, shard int) int {
-	for other, keeper := range keepers {
-		if other != shard && keeper != 0 && keeper == keepers[shard] {
+// partnerOf returns the other shard that has the same retained node, -1 for none.
+func partnerOf(retained []fsm.NodeNum, shard int) int {
+	for other, retainedNode := range retained {
+		if other != shard && retainedNode != 0 && retainedNode == retained[shard] {
 			return other
 		}
 	}
 	return -1
 }
 
-// pairKeepers returns the nodes that keep two shards.
-func pairKeepers(keepers []fsm.NodeNum) (nums []fsm.NodeNum) {
-	for shard, keeper := range keepers {
-		if partnerOf(keepers, shard) > shard {
-			nums = append(nums, keeper)
+// pairRetained returns the nodes that keep two shards.
+func pairRetained(retained []fsm.NodeNum) (nums []fsm.NodeNum) {
+	for shard, retainedNode := range retained {
+		if partnerOf(retained, shard) > shard {
+			nums = append(nums, retainedNode)
 		}
 	}
 	return nums
@@ -127,18 +127,18 @@ func (s *site) startsOf(nums []fsm.NodeNum) (sum uint64) {
 	return sum
 }
 
-// canConfirmPairs tells whether all keepers of pairs have two disks for them.
-func (s *site) canConfirmPairs(keepers []fsm.NodeNum) bool {
-	paired := pairKeepers(keepers)
+// canConfirmPairs tells whether all retained nodes of pairs have two disks for them.
+func (s *site) canConfirmPairs(retained []fsm.NodeNum) bool {
+	paired := pairRetained(retained)
 	return len(s.those(paired, (*node).hasTwoSlots)) == len(paired)
 }
 
-// cannotSeparate tells whether a keeper lacks the second disk for its pair, or the room there.
-func (s *site) cannotSeparate(keepers []fsm.NodeNum, shards []fsm.Chunk) bool {
+// cannotSeparate tells whether a retained node lacks the second disk for its pair, or the room there.
+func (s *site) cannotSeparate(retained []fsm.NodeNum, shards []fsm.Chunk) bool {
 	stuck := func(n *node) bool {
 		return s.Pairs.OnOneDisk(n.Num, shards) && !n.takesPair(shards[len(shards)-1].Size)
 	}
-	return !s.canConfirmPairs(keepers) || len(s.those(pairKeepers(keepers), stuck)) > 0
+	return !s.canConfirmPairs(retained) || len(s.those(pairRetained(retained), stuck)) > 0
 }
 
 // SpaceToEndPairs returns about how many bytes of free space are lacking for every shard to get a

@@ -55,13 +55,13 @@ type work struct {
 	leaves  fsm.NodeNum
 	leaving int64
 
-	// audited is the keepers at the seal of a stripe with pairs. Those pairs are on two disks already,
+	// audited is the retained nodes at the seal of a stripe with pairs. Those pairs are on two disks already,
 	// so the trim keeps them unless it fails.
 	audited []fsm.NodeNum
 
 	// Of a stripe that is not sealed:
 	replaces dfs.ChunkID
-	keepers  []fsm.NodeNum
+	retained []fsm.NodeNum
 	encoder  fsm.NodeNum    // 0 before it is ordered
 	proved   []dfs.Checksum // by the audit; nil before
 	starts   uint64         // see site.startsOf; when the audit was ordered
@@ -108,9 +108,9 @@ type Proposal struct {
 func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
 	switch command := proposal.Command.(type) {
 	case *fsm.BeginStripe:
-		p.active[result.First] = &work{stripe: result.First, keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
+		p.active[result.First] = &work{stripe: result.First, retained: proposal.layout.retained, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
 	case *fsm.ReplaceStripe:
-		p.active[result.First] = &work{stripe: result.First, keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, replaces: command.Stripe}
+		p.active[result.First] = &work{stripe: result.First, retained: proposal.layout.retained, reserve: proposal.layout.reserve, replaces: command.Stripe}
 	case *fsm.SealStripe:
 		p.failure = ""
 	}

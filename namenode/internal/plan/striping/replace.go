@@ -54,7 +54,7 @@ func (s *step) replace() {
 	}
 }
 
-// beingReplaced tells whether a stripe must be left alone: its replacement has chosen the keepers.
+// beingReplaced tells whether a stripe must be left alone: its replacement has chosen the retained nodes.
 func (s *step) beingReplaced(stripe *fsm.Stripe) bool {
 	return s.State.BeingReplaced(stripe.ID) || slices.Contains(s.replacing, stripe.ID)
 }

@@ -290,28 +290,28 @@ func (s *scanner) evaluateDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 // settled tells whether each shard has just one live replica, where it should be.
 func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	limit := s.rackLimitToReach(shards, stripe.Parity)
-	keepers := make([]*node, 0, len(shards))
+	retained := make([]*node, 0, len(shards))
 	for i := range shards {
 		for _, num := range shards[i].Replicas {
 			if n := s.nodes[num]; n != nil && n.Live() {
-				keepers = append(keepers, n)
+				retained = append(retained, n)
 			}
 		}
-		if len(keepers) != i+1 || !keepers[i].Serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity, limit) {
+		if len(retained) != i+1 || !retained[i].Serving() || !s.apart(retained[:i], retained[i], stripe.Parity, limit) {
 			return false
 		}
 	}
 	return true
 }
 
-// apart tells whether a node may keep a shard beside the keepers of others.
-func (s *site) apart(keepers []*node, n *node, parity uint8, limit int) bool {
+// apart tells whether a node may keep a shard beside the retained nodes of others.
+func (s *site) apart(retained []*node, n *node, parity uint8, limit int) bool {
 	onRack, onNode := 0, 0
-	for _, keeper := range keepers {
-		if keeper.Rack == n.Rack {
+	for _, retainedNode := range retained {
+		if retainedNode.Rack == n.Rack {
 			onRack++
 		}
-		if keeper == n {
+		if retainedNode == n {
 			onNode++
 		}
 	}

@@ -17,15 +17,15 @@ const (
 
 // Task is the work of a command about a stripe. It does not change once it is assigned.
 type Task struct {
-	work    *work // that waits for it
-	kind    string
-	node    fsm.NodeNum
-	shard   int           // that is reconstructed; the first parity for the others
-	victims []int         // shards that are trimmed
-	keepers []fsm.NodeNum // of each shard; nil when any holder will do
-	keep    int           // of a protocol.CommandTrim: how many holders in service must confirm
-	urgent  bool          // see protocol.Command.Urgent
-	partner dfs.ChunkID   // of the shard that is reconstructed; 0 for none
+	work     *work // that waits for it
+	kind     string
+	node     fsm.NodeNum
+	shard    int           // that is reconstructed; the first parity for the others
+	victims  []int         // shards that are trimmed
+	retained []fsm.NodeNum // of each shard; nil when any holder will do
+	keep     int           // of a protocol.CommandTrim: how many holders in service must confirm
+	urgent   bool          // see protocol.Command.Urgent
+	partner  dfs.ChunkID   // of the shard that is reconstructed; 0 for none
 
 	incarnation uint64 // of the node
 	reserve     bool   // see protocol.Command.Reserve
@@ -123,7 +123,7 @@ func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obst
 		needed = !s.State.Reported(t.node, shards[t.shard].ID)
 	case protocol.CommandEncode:
 		data := len(stripe.Data) // no encoder brings back a replica of those that was trimmed meanwhile
-		needed = s.lacking(t.keepers[data:], shards[data:]) != nil
+		needed = s.lacking(t.retained[data:], shards[data:]) != nil
 	case protocol.CommandAudit:
 		obstacle = t.prove(result, len(shards)-t.shard)
 		needed = w.proved == nil
@@ -147,7 +147,7 @@ func (t *Task) prove(result *protocol.CommandResult, parity int) (lack string) {
 	case result == nil:
 	case len(result.Parity) != parity:
 		return "the audit has not proved all parity"
-	case !result.Apart && len(pairKeepers(t.keepers)) > 0:
+	case !result.Apart && len(pairRetained(t.retained)) > 0:
 		return "the audit has not confirmed that the shards of each pair are on different disks"
 	default:
 		t.work.proved = result.Parity
@@ -168,18 +168,18 @@ func (s *step) chargeWork(w *work) {
 	if slices.ContainsFunc(w.tasks, func(t *Task) bool { return !t.trims() }) {
 		s.add(w.leaves, -w.leaving) // until its trim is charged
 	}
-	for i, keeper := range w.keepers {
+	for i, retainedNode := range w.retained {
 		charged := slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct && t.shard == i })
-		if !charged && !slices.Contains(shards[i].Replicas, keeper) {
-			s.add(keeper, shards[i].Size)
+		if !charged && !slices.Contains(shards[i].Replicas, retainedNode) {
+			s.add(retainedNode, shards[i].Size)
 		}
 	}
 }
 
-// lacking returns the shards that their keepers have not reported.
-func (s *site) lacking(keepers []fsm.NodeNum, shards []fsm.Chunk) (indexes []int) {
-	for i, keeper := range keepers {
-		if keeper != 0 && !s.State.Reported(keeper, shards[i].ID) {
+// lacking returns the shards that their retained nodes have not reported.
+func (s *site) lacking(retained []fsm.NodeNum, shards []fsm.Chunk) (indexes []int) {
+	for i, retainedNode := range retained {
+		if retainedNode != 0 && !s.State.Reported(retainedNode, shards[i].ID) {
 			indexes = append(indexes, i)
 		}
 	}
@@ -201,7 +201,7 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 	command := protocol.Command{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent, Reserve: t.reserve}
 	if t.kind == protocol.CommandTrim {
 		command.Size, command.CRC32C, command.Keep = own.Size, own.Checksum, t.keep
-		command.Keepers = targets(state, t.keepers, fsm.Up, dfs.MaxReplication)
+		command.Retained = targets(state, t.retained, fsm.Up, dfs.MaxReplication)
 		return command
 	}
 	for _, shard := range t.victims {
@@ -211,11 +211,11 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 		stripe = state.StripeOf(stripe.Replaces) // only that has parity yet
 	}
 	command.Stripe = Layout(state, stripe, fsm.Suspect)
-	for i, keeper := range t.keepers {
+	for i, retainedNode := range t.retained {
 		if t.kind != protocol.CommandEncode || i >= len(stripe.Data) {
-			command.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{keeper}, fsm.Down, 1)
+			command.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{retainedNode}, fsm.Down, 1)
 		}
-		if partner := partnerOf(t.keepers, i); partner >= 0 {
+		if partner := partnerOf(t.retained, i); partner >= 0 {
 			command.Stripe.Shards[i].Partner = shards[partner].ID
 		}
 	}
@@ -224,7 +224,7 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 		command.Stripe.Shards[at].Partner = t.partner
 	}
 	if t.kind == protocol.CommandAudit {
-		command.Keepers = targets(state, pairKeepers(t.keepers), fsm.Down, len(t.keepers))
+		command.Retained = targets(state, pairRetained(t.retained), fsm.Down, len(t.retained))
 	}
 	return command
 }

@@ -442,7 +442,7 @@ func (d *disk) store(c protocol.ChunkInfo, inReserve bool) bool {
 
 func (w *world) obey(d *disk, o protocol.Command) (ok bool) {
 	if o.Kind == protocol.CommandTrim {
-		if ok = len(slices.DeleteFunc(o.Keepers, func(t protocol.Target) bool { return w.diskOf(t).down || w.diskOf(t).chunks[o.Chunk] == 0 })) >= o.Keep; ok {
+		if ok = len(slices.DeleteFunc(o.Retained, func(t protocol.Target) bool { return w.diskOf(t).down || w.diskOf(t).chunks[o.Chunk] == 0 })) >= o.Keep; ok {
 			w.safely("a trim in a broken stripe", o.Chunk, func() { delete(d.chunks, o.Chunk) })
 		}
 		return ok

@@ -44,7 +44,7 @@ func TestKeeperOutlivesArchivedAndVanishedBackups(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, archived), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		keeper := backup.NewKeeper(backup.KeeperConfig{
+		scheduler := backup.NewScheduler(backup.SchedulerConfig{
 			ID: header.NodeID, Shelf: archiving{backup.Directory(dir), archived}, Interval: time.Minute, Keep: 1, ClusterID: state.ClusterID,
 			Freeze: func() (*fsm.State, backup.Header, error) { return state, header, nil }, Now: time.Now, Failed: func() {}, Logger: hclog.NewNullLogger(),
 		})
@@ -52,7 +52,7 @@ func TestKeeperOutlivesArchivedAndVanishedBackups(t *testing.T) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
-		running.Go(func() { keeper.Run(ctx) })
+		running.Go(func() { scheduler.Run(ctx) })
 		for range 2 { // the second is of the same state as the first
 			virtual.Eventually(t, "a backup is written", func() bool {
 				return os.Remove(filepath.Join(dir, backup.Name(state.ClusterID(), header.NodeID, state.AppliedIndex()))) == nil
@@ -147,14 +147,14 @@ func TestOldBackupStaysWhenTheNewOneFails(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		shelf := troubled{backup.Directory(dir), fault}
-		keeper := backup.NewKeeper(backup.KeeperConfig{
+		scheduler := backup.NewScheduler(backup.SchedulerConfig{
 			ID: "nn1", Shelf: shelf, Interval: time.Hour, Keep: 1, ClusterID: state.ClusterID, Freeze: freeze,
 			Now: func() time.Time { return epoch.Add(2 * time.Hour) }, Failed: cancel, Logger: hclog.NewNullLogger(),
 		})
-		keeper.Run(ctx)
+		scheduler.Run(ctx)
 		cancel()
-		if !strings.Contains(keeper.Failure(), says) || keeper.NewestIndex(state.Generation()) == state.AppliedIndex() {
-			t.Errorf("%s: the failure is %q, the newest index %d", fault, keeper.Failure(), keeper.NewestIndex(state.Generation()))
+		if !strings.Contains(scheduler.Failure(), says) || scheduler.NewestIndex(state.Generation()) == state.AppliedIndex() {
+			t.Errorf("%s: the failure is %q, the newest index %d", fault, scheduler.Failure(), scheduler.NewestIndex(state.Generation()))
 		}
 		if got, err := shelf.List(t.Context(), ""); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s: there are %q, %v", fault, got, err)
@@ -226,15 +226,15 @@ func TestABackupFromTheFutureDoesNotStopTheNext(t *testing.T) {
 	state := stateWith(t, 3)
 	_, header := written(t, state)
 	synctest.Test(t, func(t *testing.T) {
-		keeper := backup.NewKeeper(backup.KeeperConfig{
+		scheduler := backup.NewScheduler(backup.SchedulerConfig{
 			ID: header.NodeID, Shelf: backup.Directory(dir), Dir: dir, Interval: time.Hour, Keep: 3, ClusterID: state.ClusterID,
 			Freeze: func() (*fsm.State, backup.Header, error) { return state, header, nil },
 			Now:    func() time.Time { return header.Created.AddDate(-1, 0, 0) }, Failed: func() {}, Logger: hclog.NewNullLogger(),
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		keeper.Run(ctx)
-		if got := keeper.NewestIndex(state.Generation()); got != state.AppliedIndex() {
+		scheduler.Run(ctx)
+		if got := scheduler.NewestIndex(state.Generation()); got != state.AppliedIndex() {
 			t.Errorf("the newest backup is of entry %d; want %d", got, state.AppliedIndex())
 		}
 	})
@@ -246,13 +246,13 @@ func TestEarlierBackupsAreKnownWhileBackupsAreOff(t *testing.T) {
 	state := stateWith(t, 3)
 	_, header := written(t, state)
 	synctest.Test(t, func(t *testing.T) {
-		keeper := backup.NewKeeper(backup.KeeperConfig{
+		scheduler := backup.NewScheduler(backup.SchedulerConfig{
 			ID: header.NodeID, Shelf: backup.Directory(dir), Dir: dir, ClusterID: state.ClusterID, Now: time.Now, Logger: hclog.NewNullLogger(),
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		keeper.Run(ctx)
-		if _, found := keeper.Newest(); !found {
+		scheduler.Run(ctx)
+		if _, found := scheduler.Newest(); !found {
 			t.Error("the backup on the shelf is not known")
 		}
 	})

@@ -29,8 +29,8 @@ const (
 	staleRetry   = 10 * time.Second // while the NameNode is cut off, so that even a new backup is old
 )
 
-// KeeperConfig says which backups a Keeper keeps, and of what.
-type KeeperConfig struct {
+// SchedulerConfig says which backups a Scheduler keeps, and of what.
+type SchedulerConfig struct {
 	ID       dfs.NodeID // of the NameNode whose backups they are
 	Shelf    Shelf
 	Dir      string        // what the log calls the shelf
@@ -46,14 +46,14 @@ type KeeperConfig struct {
 	Logger    hclog.Logger
 }
 
-// Keeper keeps backups of one NameNode on a shelf.
-type Keeper struct {
-	KeeperConfig
+// Scheduler keeps backups of one NameNode on a shelf.
+type Scheduler struct {
+	SchedulerConfig
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
 
 	progress *progress // of Shelf
 
-	schedule    atomic.Pointer[schedule] // nil for that of KeeperConfig
+	schedule    atomic.Pointer[schedule] // nil for that of SchedulerConfig
 	spared      atomic.Int64             // in Unix milliseconds: backups up to this time are not removed; 0 for none
 	rescheduled chan struct{}            // holds a token when the next round should begin at once
 	urgent      atomic.Bool              // the next round writes a backup, however young the newest is
@@ -63,14 +63,14 @@ type Keeper struct {
 	shown   atomic.Value // failing, for others
 }
 
-// NewKeeper returns a Keeper; Run makes it work.
-func NewKeeper(config KeeperConfig) *Keeper {
+// NewScheduler returns a Scheduler; Run makes it work.
+func NewScheduler(config SchedulerConfig) *Scheduler {
 	watched := &progress{Shelf: config.Shelf}
 	config.Shelf = watched
 	if config.Key != nil {
 		config.Shelf = WithKey(config.Shelf, config.Key)
 	}
-	return &Keeper{KeeperConfig: config, progress: watched, rescheduled: make(chan struct{}, 1)}
+	return &Scheduler{SchedulerConfig: config, progress: watched, rescheduled: make(chan struct{}, 1)}
 }
 
 type schedule struct {
@@ -79,7 +79,7 @@ type schedule struct {
 }
 
 // SetSchedule changes how often backups are written, 0 for never, and how many the next one leaves.
-func (k *Keeper) SetSchedule(interval time.Duration, keep int) {
+func (k *Scheduler) SetSchedule(interval time.Duration, keep int) {
 	before := k.schedule.Swap(&schedule{interval, keep})
 	if before == nil || before.interval == interval {
 		return
@@ -88,15 +88,15 @@ func (k *Keeper) SetSchedule(interval time.Duration, keep int) {
 }
 
 // Spare keeps the backups that were made up to a time, and does not count them. The zero time spares none.
-func (k *Keeper) Spare(upTo time.Time) { k.spared.Store(dfs.MillisOf(upTo)) }
+func (k *Scheduler) Spare(upTo time.Time) { k.spared.Store(dfs.MillisOf(upTo)) }
 
 // WriteSoon has a backup written before it is due, unless backups are off.
-func (k *Keeper) WriteSoon() {
+func (k *Scheduler) WriteSoon() {
 	k.urgent.Store(true)
 	k.wake()
 }
 
-func (k *Keeper) wake() {
+func (k *Scheduler) wake() {
 	select {
 	case k.rescheduled <- struct{}{}:
 	default: // Run has yet to see the last change
@@ -104,7 +104,7 @@ func (k *Keeper) wake() {
 }
 
 // Schedule returns the interval and the number of backups that are kept.
-func (k *Keeper) Schedule() (interval time.Duration, keep int) {
+func (k *Scheduler) Schedule() (interval time.Duration, keep int) {
 	if s := k.schedule.Load(); s != nil {
 		return s.interval, s.keep
 	}
@@ -120,7 +120,7 @@ type keptBackup struct {
 
 // Newest returns of when the state in the newest good backup is, or false when
 // there is none.
-func (k *Keeper) Newest() (created time.Time, ok bool) {
+func (k *Scheduler) Newest() (created time.Time, ok bool) {
 	newest := k.newest.Load()
 	if newest == nil {
 		return time.Time{}, false
@@ -129,7 +129,7 @@ func (k *Keeper) Newest() (created time.Time, ok bool) {
 }
 
 // NewestIndex returns the log index of the newest good backup if that is of a generation, else 0.
-func (k *Keeper) NewestIndex(generation uint64) uint64 {
+func (k *Scheduler) NewestIndex(generation uint64) uint64 {
 	if newest := k.newest.Load(); newest != nil && newest.generation == generation {
 		return newest.index
 	}
@@ -137,7 +137,7 @@ func (k *Keeper) NewestIndex(generation uint64) uint64 {
 }
 
 // Run writes a backup now and then until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Scheduler) Run(ctx context.Context) {
 	if k.Key != nil {
 		var watching sync.WaitGroup
 		defer watching.Wait()
@@ -174,7 +174,7 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // sleep waits until a pause is over by either clock, or the schedule changes. It returns false
 // once ctx has ended. The monotonic clock stands still while a machine is suspended.
-func (k *Keeper) sleep(ctx context.Context, pause time.Duration) bool {
+func (k *Scheduler) sleep(ctx context.Context, pause time.Duration) bool {
 	end := time.Now().Add(pause)
 	wallEnd := k.Now().Round(0).Add(pause)
 	for {
@@ -192,7 +192,7 @@ func (k *Keeper) sleep(ctx context.Context, pause time.Duration) bool {
 }
 
 // await waits for a backup, and tells whether to go on with the next.
-func (k *Keeper) await(ctx context.Context, done <-chan error) bool {
+func (k *Scheduler) await(ctx context.Context, done <-chan error) bool {
 	timeout := time.NewTimer(writeTimeout)
 	defer timeout.Stop()
 	for {
@@ -217,7 +217,7 @@ func (k *Keeper) await(ctx context.Context, done <-chan error) bool {
 }
 
 // note logs a failure when it is another one than before.
-func (k *Keeper) note(ctx context.Context, err error) {
+func (k *Scheduler) note(ctx context.Context, err error) {
 	switch {
 	case err == nil && k.failing != "":
 		k.Logger.Info("backups succeed again", "dir", k.Dir)
@@ -233,13 +233,13 @@ func (k *Keeper) note(ctx context.Context, err error) {
 }
 
 // Failure says why the last backup failed, "" when it did not.
-func (k *Keeper) Failure() string {
+func (k *Scheduler) Failure() string {
 	failure, _ := k.shown.Load().(string)
 	return failure
 }
 
 // next returns when the next one is due.
-func (k *Keeper) next() time.Duration {
+func (k *Scheduler) next() time.Duration {
 	interval, _ := k.Schedule()
 	newest := k.newest.Load()
 	if k.failing != "" || newest == nil {
@@ -253,7 +253,7 @@ func (k *Keeper) next() time.Duration {
 
 // untilDue returns how long a backup stays young. One of a date in the future was made by a wrong
 // clock, or is judged by one, so its age is unknown and the next one is due.
-func (k *Keeper) untilDue(newest *keptBackup) time.Duration {
+func (k *Scheduler) untilDue(newest *keptBackup) time.Duration {
 	age := k.Now().Sub(newest.created)
 	if age < 0 {
 		return 0
@@ -263,7 +263,7 @@ func (k *Keeper) untilDue(newest *keptBackup) time.Duration {
 }
 
 // look returns the backups on the shelf, and finds the newest good one.
-func (k *Keeper) look(ctx context.Context) ([]keptBackup, error) {
+func (k *Scheduler) look(ctx context.Context) ([]keptBackup, error) {
 	kept, err := k.own(ctx)
 	if err != nil {
 		return nil, err
@@ -280,7 +280,7 @@ func (k *Keeper) look(ctx context.Context) ([]keptBackup, error) {
 
 // write writes a backup, unless the newest is young or says the same, and
 // removes the oldest.
-func (k *Keeper) write(ctx context.Context) error {
+func (k *Scheduler) write(ctx context.Context) error {
 	kept, err := k.look(ctx)
 	if err != nil {
 		return err
@@ -335,7 +335,7 @@ func verify(r io.Reader) error {
 
 // own returns the backups of this NameNode, the oldest first, and removes what is left of
 // one that was not finished.
-func (k *Keeper) own(ctx context.Context) ([]keptBackup, error) {
+func (k *Scheduler) own(ctx context.Context) ([]keptBackup, error) {
 	prefix := ownPrefix(k.ClusterID(), k.ID)
 	names, err := k.Shelf.List(ctx, prefix)
 	if err != nil {
@@ -407,7 +407,7 @@ func newestGood(ctx context.Context, shelf Shelf, kept []keptBackup) (*keptBacku
 }
 
 // prune removes the oldest backups beyond Keep, and never the one called spare.
-func (k *Keeper) prune(ctx context.Context, kept []keptBackup, spare string) error {
+func (k *Scheduler) prune(ctx context.Context, kept []keptBackup, spare string) error {
 	sortBackups(kept)
 	_, keep := k.Schedule()
 	if upTo := k.spared.Load(); upTo != 0 {
