@@ -99,7 +99,7 @@ func (f *formation) formWithPeers(ctx context.Context) error {
 			return f.bootstrap(f.cfg.Peers)
 		}
 		if time.Since(logged) >= surveyLogEvery {
-			f.logger.Info("waiting for the other NameNodes", "silent", found.silent, "empty", found.empty, "settling", found.settling)
+			f.logger.Info("waiting for the other NameNodes", "silent", found.unresponsive, "empty", found.empty, "settling", found.settling)
 			logged = time.Now()
 		}
 		if dfs.Sleep(ctx, surveyInterval) != nil {
@@ -110,10 +110,10 @@ func (f *formation) formWithPeers(ctx context.Context) error {
 
 // roll is what a node with an empty directory learned from its peers.
 type roll struct {
-	cluster  dfs.ClusterID // to which at least one of them belongs
-	empty    int           // have nothing but, at most, the first log entry that all of them bootstrap
-	settling int           // have a log but do not know their cluster yet: they will soon
-	silent   []dfs.NodeID
+	cluster      dfs.ClusterID // to which at least one of them belongs
+	empty        int           // have nothing but, at most, the first log entry that all of them bootstrap
+	settling     int           // have a log but do not know their cluster yet: they will soon
+	unresponsive []dfs.NodeID
 }
 
 // mayBootstrap tells whether there cannot be a group yet. Silent peers are
@@ -123,10 +123,10 @@ func (r roll) mayBootstrap(timeoutOver bool) bool {
 	switch {
 	case r.cluster != "" || r.settling > 0:
 		return false
-	case len(r.silent) == 0:
+	case len(r.unresponsive) == 0:
 		return true
 	}
-	return timeoutOver && r.empty+1 > (r.empty+1+len(r.silent))/2
+	return timeoutOver && r.empty+1 > (r.empty+1+len(r.unresponsive))/2
 }
 
 func (f *formation) callRoll(ctx context.Context) (roll, error) {
@@ -139,7 +139,7 @@ func (f *formation) callRoll(ctx context.Context) (roll, error) {
 		switch {
 		case response.Err != nil:
 			f.port.NoteRejection(string(others[i].Address), response.Err)
-			found.silent = append(found.silent, dfs.NodeID(others[i].ID))
+			found.unresponsive = append(found.unresponsive, dfs.NodeID(others[i].ID))
 		case info.ClusterID != "" && found.cluster != "" && info.ClusterID != found.cluster:
 			return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)
 		case info.ClusterID != "":

@@ -88,11 +88,11 @@ func TestMayBootstrap(t *testing.T) {
 		{"all empty", roll{empty: 2}, true, true},
 		{"a group exists", roll{cluster: clusterA, empty: 1}, false, false},
 		{"one has a log and may remember a group", roll{settling: 1, empty: 1}, false, false},
-		{"one silent", roll{empty: 1, silent: []dfs.NodeID{"c"}}, false, true},
-		{"both silent", roll{silent: []dfs.NodeID{"b", "c"}}, false, false},
-		{"three of five", roll{empty: 2, silent: []dfs.NodeID{"d", "e"}}, false, true},
-		{"two of five", roll{empty: 1, silent: []dfs.NodeID{"c", "d", "e"}}, false, false},
-		{"two of four", roll{empty: 1, silent: []dfs.NodeID{"c", "d"}}, false, false},
+		{"one silent", roll{empty: 1, unresponsive: []dfs.NodeID{"c"}}, false, true},
+		{"both silent", roll{unresponsive: []dfs.NodeID{"b", "c"}}, false, false},
+		{"three of five", roll{empty: 2, unresponsive: []dfs.NodeID{"d", "e"}}, false, true},
+		{"two of five", roll{empty: 1, unresponsive: []dfs.NodeID{"c", "d", "e"}}, false, false},
+		{"two of four", roll{empty: 1, unresponsive: []dfs.NodeID{"c", "d"}}, false, false},
 	}
 	for _, c := range cases {
 		if now, later := c.found.mayBootstrap(false), c.found.mayBootstrap(true); now != c.now || later != c.afterAWait {

@@ -249,18 +249,18 @@ func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, r
 // checkRemaining refuses to remove id when too few of the other voters answer.
 func (m *membershipChanges) checkRemaining(ctx context.Context, id dfs.NodeID) error {
 	others := m.state.otherVoters(raft.ServerID(id))
-	var silent []string
+	var unresponsive []string
 	for i, response := range m.port.ProbeAll(ctx, others) {
 		if response.Err != nil {
-			silent = append(silent, string(others[i].ID))
+			unresponsive = append(unresponsive, string(others[i].ID))
 		}
 	}
 	voters := len(others)
 	if id != m.state.id {
 		voters++ // this node stays, and can be reached
 	}
-	if reachable := voters - len(silent); reachable <= voters/2 {
-		return dfs.Errorf(dfs.Conflict, "%s is not removed: without it only %d of %d voters can be reached, fewer than a majority; first bring back %s", id, reachable, voters, strings.Join(silent, ", "))
+	if reachable := voters - len(unresponsive); reachable <= voters/2 {
+		return dfs.Errorf(dfs.Conflict, "%s is not removed: without it only %d of %d voters can be reached, fewer than a majority; first bring back %s", id, reachable, voters, strings.Join(unresponsive, ", "))
 	}
 	return nil
 }

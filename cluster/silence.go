@@ -24,9 +24,9 @@ const (
 	leaderGrace   = 400 * time.Millisecond // a follower's grace begins later, and an election follows it
 )
 
-// staysSilent waits until this process has run for grace, and tells whether contact has
+// staysUnresponsive waits until this process has run for grace, and tells whether contact has
 // not changed from last by then. It returns false when ctx ends.
-func staysSilent(ctx context.Context, grace time.Duration, last time.Time, contact func() time.Time) bool {
+func staysUnresponsive(ctx context.Context, grace time.Duration, last time.Time, contact func() time.Time) bool {
 	clock := runclock.New(graceTick)
 	for began := clock.Tick(); clock.Tick().Sub(began) < grace; {
 		if !contact().Equal(last) || dfs.Sleep(ctx, graceTick) != nil {
@@ -53,7 +53,7 @@ func (l *leaderLease) keepLease(ctx context.Context) {
 	for wait := l.length; dfs.Sleep(ctx, wait) == nil; {
 		last := contact()
 		wait = l.length - time.Since(last)
-		if wait > 0 || !staysSilent(ctx, leaderGrace, last, contact) {
+		if wait > 0 || !staysUnresponsive(ctx, leaderGrace, last, contact) {
 			continue
 		}
 		if term := termLed(l.raft); term != 0 {
@@ -93,7 +93,7 @@ func (t *graceTransport) leaderIsGone() bool {
 	last := t.LeaderContact()
 	t.lock <- struct{}{}
 	defer func() { <-t.lock }()
-	if last.IsZero() || last.Equal(t.givenUp) || staysSilent(t.ctx, followerGrace, last, t.LeaderContact) {
+	if last.IsZero() || last.Equal(t.givenUp) || staysUnresponsive(t.ctx, followerGrace, last, t.LeaderContact) {
 		t.givenUp = last
 		return true
 	}

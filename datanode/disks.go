@@ -68,7 +68,7 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskReply, error) {
 	status, removed, err := s.store.Dir(ctx, dir)
 	reply := protocol.DiskReply{Dir: dir, Kind: string(status.Kind), State: protocol.DiskInService, Chunks: status.Chunks, Bytes: status.Used}
-	reply.InDoubt = status.Obstacle == disk.Silent || !s.losses.isUpToDate()
+	reply.InDoubt = status.Obstacle == disk.Unresponsive || !s.losses.isUpToDate()
 	switch {
 	case removed:
 		reply.State = protocol.DiskRemoved

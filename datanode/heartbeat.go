@@ -247,7 +247,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	reason, obstacle := h.store.Obstacle()
 	request.Unwritable, request.Reason = obstacle != nil, string(reason)
 	if !request.Unwritable && h.standing.standstill() != nil {
-		request.Unwritable, request.Reason = true, string(disk.Silent)
+		request.Unwritable, request.Reason = true, string(disk.Unresponsive)
 	}
 	if !request.Unwritable && !h.standing.isAccepted() { // it refuses chunks until the response has arrived
 		request.Unwritable, request.Reason, request.Starting = true, string(disk.Reading), true

@@ -59,13 +59,13 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		return boolean(store.Writable() == nil)
 	})
 	gauge("dfs_datanode_volumes_silent", "Data directories whose disk does not respond.", func() float64 {
-		silent := 0
+		unresponsive := 0
 		for _, v := range store.Volumes() {
-			if v.Obstacle == disk.Silent {
-				silent++
+			if v.Obstacle == disk.Unresponsive {
+				unresponsive++
 			}
 		}
-		return float64(silent)
+		return float64(unresponsive)
 	})
 	registry.MustRegister(newVolumeCollector(store), prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "dfs_datanode_quarantined_total", Help: "Replicas that were found damaged, by any check, and put into quarantine.",

@@ -56,7 +56,7 @@ func (g *Gateway) hearsOfLeader() bool {
 	defer cancel()
 	group, err := admin.New(g.Own.Client).Leader(ctx)
 	if err != nil {
-		return !isSilence(err)
+		return !isUnresponsive(err)
 	}
 	g.noteEncryption(group)
 	return group.Leader != nil
@@ -68,7 +68,7 @@ func (g *Gateway) leaderResponds(timeout time.Duration) bool {
 	defer cancel()
 	for ctx.Err() == nil { // the client's own timeout may be shorter
 		_, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
-		if !isSilence(err) {
+		if !isUnresponsive(err) {
 			return true
 		}
 		time.Sleep(retryPause)
@@ -76,7 +76,7 @@ func (g *Gateway) leaderResponds(timeout time.Duration) bool {
 	return false
 }
 
-func isSilence(err error) bool {
+func isUnresponsive(err error) bool {
 	code := dfs.CodeOf(err)
 	return code == dfs.Unavailable || code == dfs.Timeout || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }

@@ -21,17 +21,17 @@ func (j *evaluator) either(servers, daemons string) string {
 // moreMachines is the advice for a cluster that lacks machines. Those that it has and that do not
 // respond come first, also if none of their chunks is needed.
 func (j *evaluator) moreMachines(forDaemons string) string {
-	var silent []string
+	var unresponsive []string
 	for _, n := range j.DataNodes {
 		if !n.responds() && n.Service != "drained" {
-			silent = append(silent, n.ID)
+			unresponsive = append(unresponsive, n.ID)
 		}
 	}
-	if len(silent) == 0 {
+	if len(unresponsive) == 0 {
 		return j.either(addMachine, forDaemons)
 	}
-	slices.SortFunc(silent, compareNames)
-	return fmt.Sprintf("Bring back %s, or add %s.", listed(silent),
+	slices.SortFunc(unresponsive, compareNames)
+	return fmt.Sprintf("Bring back %s, or add %s.", listed(unresponsive),
 		j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode with `dfs datanode` on another machine"))
 }
 

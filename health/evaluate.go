@@ -95,7 +95,7 @@ func (s *Status) Judge() {
 		j.dataNodes()
 		j.gateways()
 		j.freeSpace()
-		j.silentMounts()
+		j.unresponsiveMounts()
 		j.limits()
 		j.repair()
 		j.pairs()

@@ -35,7 +35,7 @@ func (s *Status) survivor() (best *NameNode) {
 
 // undecided returns the voters that do not respond, if their logs could reverse what survivor says:
 // those that report a conflict are no majority, and would be one with these.
-func (s *Status) undecided() (silent []string) {
+func (s *Status) undecided() (unresponsive []string) {
 	voters, conflicts := 0, 0
 	for i := range s.NameNodes {
 		n := &s.NameNodes[i]
@@ -46,13 +46,13 @@ func (s *Status) undecided() (silent []string) {
 		if n.Conflict {
 			conflicts++
 		} else if !n.Reachable {
-			silent = append(silent, n.ID)
+			unresponsive = append(unresponsive, n.ID)
 		}
 	}
-	if 2*conflicts > voters || 2*(conflicts+len(silent)) <= voters {
+	if 2*conflicts > voters || 2*(conflicts+len(unresponsive)) <= voters {
 		return nil
 	}
-	return silent
+	return unresponsive
 }
 
 // witnesses returns the DataNodes that have followed a leader which the NameNodes have forgotten.
@@ -75,9 +75,9 @@ func (j *evaluator) rolledBack() {
 	if j.Leader == "" {
 		state = NoQuorum // so that it comes before the finding that there is no leader
 	}
-	if silent := j.undecided(); len(silent) > 0 {
+	if unresponsive := j.undecided(); len(unresponsive) > 0 {
 		reason := fmt.Sprintf("Acknowledged changes may be MISSING: most NameNodes were rolled back to an earlier state, and the log of %s conflicts with another. Without a response from %s it is not known which has the changes. The cluster is read-only, and no garbage is collected.",
-			survivor.ID, strings.Join(silent, ", "))
+			survivor.ID, strings.Join(unresponsive, ", "))
 		j.add(RolledBack, state, "", reason,
 			"Do not wipe or remove any NameNode. Copy out what was written since the rollback, and continue from a NameNode whose machine was not rolled back, as docs/runbooks/recovery.md describes.")
 		return

@@ -131,7 +131,7 @@ func (j *evaluator) freeSpace() {
 	}
 }
 
-func (j *evaluator) silentMounts() {
+func (j *evaluator) unresponsiveMounts() {
 	for _, m := range j.SilentMounts {
 		owner := strings.ReplaceAll(m.Owner, "`", "'") // backticks mark commands
 		j.add(MountSilent, Healthy, "", fmt.Sprintf("The mount %.100q is silent, and keeps the space of deleted files that it had open.", owner),

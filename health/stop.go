@@ -76,21 +76,21 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 // chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be.
 // It knows the margin of the last scan, and not which DataNodes hold the chunks that set it.
 func (s *Status) chunksWithout(dataNodes []string) string {
-	stopping, silent := 0, s.Chunks.NewlyDown
+	stopping, unresponsive := 0, s.Chunks.NewlyDown
 	for _, n := range s.DataNodes {
 		switch {
 		case n.Chunks == 0 || n.State == "down" || n.Service == "drained":
 		case slices.Contains(dataNodes, n.ID):
 			stopping++
 		case n.State == "suspect" || n.Reason == "reading" || n.Unreported:
-			silent++
+			unresponsive++
 		}
 	}
 	switch {
 	case stopping == 0:
 	case !s.Chunks.Surveyed:
 		return "the replicas are not counted yet"
-	case s.Margin != nil && *s.Margin < stopping+silent:
+	case s.Margin != nil && *s.Margin < stopping+unresponsive:
 		return "some chunks might have no other replica; `dfs admin reboot-check NAME` finds out"
 	}
 	return ""

@@ -20,8 +20,8 @@ const grace = 7 * 24 * time.Hour
 // that keeps local time.
 const clockTolerance = 24 * time.Hour
 
-// maxSilence is how old the newest point may be before this machine's clock is doubted.
-const maxSilence = 30 * 24 * time.Hour
+// maxUnresponsive is how old the newest point may be before this machine's clock is doubted.
+const maxUnresponsive = 30 * 24 * time.Hour
 
 // PruneOptions are for Prune.
 type PruneOptions struct {
@@ -127,8 +127,8 @@ func (p *pruner) doubtNow() {
 		return
 	}
 	newest := p.points[len(p.points)-1].Stored
-	if silence := p.Now.Sub(newest); !newest.IsZero() && silence > maxSilence {
-		p.Warn(fmt.Sprintf("the newest point seems %d days old: the runs have stopped, or this machine's clock is ahead; ages count only up to that point", silence/(24*time.Hour)))
+	if unresponsiveFor := p.Now.Sub(newest); !newest.IsZero() && unresponsiveFor > maxUnresponsive {
+		p.Warn(fmt.Sprintf("the newest point seems %d days old: the runs have stopped, or this machine's clock is ahead; ages count only up to that point", unresponsiveFor/(24*time.Hour)))
 		p.Now = newest
 	}
 }

@@ -227,8 +227,8 @@ func (s *server) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			logged = ""
-		case loading && isSilentPeer(err): // the NameNode logs its progress, and a leader may depend on it
-		case ctx.Err() == nil && (late || !isSilentPeer(err)) && err.Error() != logged:
+		case loading && isUnresponsivePeer(err): // the NameNode logs its progress, and a leader may depend on it
+		case ctx.Err() == nil && (late || !isUnresponsivePeer(err)) && err.Error() != logged:
 			logged = err.Error()
 			s.logRetry(err)
 		}
@@ -280,8 +280,10 @@ type localFailure struct{ error }
 
 func (l localFailure) Unwrap() error { return l.error }
 
-// isSilentPeer tells whether a round has only waited in vain for other servers, which may be starting too.
-func isSilentPeer(err error) bool { return dfs.Unanswered(err) && !errors.As(err, new(localFailure)) }
+// isUnresponsivePeer tells whether a round has only waited in vain for other servers, which may be starting too.
+func isUnresponsivePeer(err error) bool {
+	return dfs.Unanswered(err) && !errors.As(err, new(localFailure))
+}
 
 // round returns the time until the next one.
 func (s *server) round(ctx context.Context) (time.Duration, error) {

@@ -60,9 +60,9 @@ type Replica struct {
 // order, until that fails. Files lists only the file that a chunk was found by. The error is
 // client.ErrNotFound when nothing is at the path.
 func (c *Client) Locate(ctx context.Context, path string, fresh Freshness, visit func(Chunk) error) error {
-	silent := make(map[dfs.NodeID]error)
+	unresponsive := make(map[dfs.NodeID]error)
 	return c.replicasBelow(ctx, path, fresh, func(page []protocol.ReplicatedChunk) error {
-		for _, chunk := range c.place(ctx, page, silent) {
+		for _, chunk := range c.place(ctx, page, unresponsive) {
 			if err := visit(chunk); err != nil {
 				return err
 			}
@@ -122,12 +122,12 @@ type nodeLocations struct {
 
 // place asks the DataNodes where their replicas lie. Those that do not answer are noted in
 // silent, so that nobody waits for them again on the next page.
-func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, silent map[dfs.NodeID]error) []Chunk {
+func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, unresponsive map[dfs.NodeID]error) []Chunk {
 	nodes := make(map[dfs.NodeID]*nodeLocations)
 	for _, chunk := range page {
 		for _, r := range chunk.Replicas {
 			if nodes[r.Node] == nil {
-				nodes[r.Node] = &nodeLocations{found: make(map[dfs.ChunkID]protocol.ReplicaLocation), err: silent[r.Node]}
+				nodes[r.Node] = &nodeLocations{found: make(map[dfs.ChunkID]protocol.ReplicaLocation), err: unresponsive[r.Node]}
 			}
 			nodes[r.Node].Chunks = append(nodes[r.Node].Chunks, chunk.ID)
 			if r.NodeState == StateDown {
@@ -151,7 +151,7 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 	}
 	_ = asking.Wait() // each node keeps its own error
 	for id, node := range nodes {
-		silent[id] = node.err
+		unresponsive[id] = node.err
 	}
 	chunks := make([]Chunk, len(page))
 	for i := range page {

@@ -68,10 +68,10 @@ type Scrub struct {
 
 // nodeScrub is what one DataNode was asked for, in parts that fit into a call.
 type nodeScrub struct {
-	id      string
-	parts   []*scrubPart
-	failure error     // after which it is not asked any more
-	silent  time.Time // since when it has not answered; zero while it does
+	id                string
+	parts             []*scrubPart
+	failure           error     // after which it is not asked any more
+	unresponsiveSince time.Time // since when it has not answered; zero while it does
 }
 
 type scrubPart struct {
@@ -231,13 +231,13 @@ func (s *Scrub) look(ctx context.Context, n *nodeScrub, part *scrubPart) error {
 	requestedAt := time.Now()
 	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Request{Args: []string{string(part.Name)}, Out: &part.state})
 	if err == nil {
-		n.silent = time.Time{}
+		n.unresponsiveSince = time.Time{}
 		return nil
 	}
-	if n.silent.IsZero() {
-		n.silent = requestedAt
+	if n.unresponsiveSince.IsZero() {
+		n.unresponsiveSince = requestedAt
 	}
-	if dfs.CodeOf(err) == dfs.NotFound || time.Since(n.silent) >= s.client.session.Timeout {
+	if dfs.CodeOf(err) == dfs.NotFound || time.Since(n.unresponsiveSince) >= s.client.session.Timeout {
 		n.failure = err
 	}
 	return err

@@ -112,21 +112,21 @@ func checkQuorumWithout(s *health.ServerStatus, servers []health.ServerStatus) e
 		return nil
 	}
 	others := 0
-	var silent []string
+	var unresponsive []string
 	for _, other := range servers {
 		if other.Name == s.Name || !other.Votes() {
 			continue
 		}
 		others++
 		if !other.NameNode.Reachable {
-			silent = append(silent, other.Name)
+			unresponsive = append(unresponsive, other.Name)
 		}
 	}
 	switch {
 	case others == 0:
 		return dfs.Errorf(dfs.Conflict, "%s cannot be removed: it is the only voter, and the namespace would be lost with it; first add a server that votes", s.Name)
-	case others-len(silent) <= others/2:
-		return dfs.Errorf(dfs.Conflict, "%s cannot be removed: only %d of the other %d voters respond, which is no quorum; first bring back or remove %s", s.Name, others-len(silent), others, strings.Join(silent, ", "))
+	case others-len(unresponsive) <= others/2:
+		return dfs.Errorf(dfs.Conflict, "%s cannot be removed: only %d of the other %d voters respond, which is no quorum; first bring back or remove %s", s.Name, others-len(unresponsive), others, strings.Join(unresponsive, ", "))
 	}
 	return nil
 }

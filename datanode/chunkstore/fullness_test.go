@@ -275,10 +275,10 @@ func TestSilentForMinutes(t *testing.T) {
 	task := v.NewReading("a test")
 	_ = task.GiveUp() // it does not answer
 	defer task.End(nil)
-	for probes := 1; probes < disk.MaxSilence; probes++ {
+	for probes := 1; probes < disk.MaxUnresponsive; probes++ {
 		s.Probe()
 	}
-	if v := s.Volumes()[1]; v.Gone || v.Obstacle != disk.Silent {
+	if v := s.Volumes()[1]; v.Gone || v.Obstacle != disk.Unresponsive {
 		t.Fatalf("%+v", v)
 	}
 	if err := s.Responds(); err != nil {
@@ -300,7 +300,7 @@ func TestSilenceIsForgotten(t *testing.T) {
 	for range 3 {
 		task := s.volumes()[1].NewTask("a test")
 		_ = task.GiveUp()
-		for probes := 1; probes < disk.MaxSilence; probes++ {
+		for probes := 1; probes < disk.MaxUnresponsive; probes++ {
 			s.Probe()
 		}
 		task.End(nil)

@@ -46,7 +46,7 @@ func (s *Store) Locate(id dfs.ChunkID) (Location, error) {
 // one of the disk. It fails with Unavailable when the disk does not answer, and else like
 // the system.
 func (l *Location) Uncache() error {
-	if err := l.volume.Silent(l.ID); err != nil {
+	if err := l.volume.Unresponsive(l.ID); err != nil {
 		return err
 	}
 	file := l.File

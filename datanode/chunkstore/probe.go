@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-var errSilent = errors.New("its disk has not responded for minutes")
+var errUnresponsive = errors.New("its disk has not responded for minutes")
 
 // probeAll is Store.Probe. CatchUp brings the identity of a volume up to date.
 func (set *volumeSet) probeAll(catchUp func(*volume) error, alwaysWrite bool) {
@@ -20,8 +20,8 @@ func (set *volumeSet) probeAll(catchUp func(*volume) error, alwaysWrite bool) {
 		return nil
 	})
 	for _, v := range set.volumes() {
-		if v.StillSilent() {
-			v.lose(errSilent)
+		if v.StillUnresponsive() {
+			v.lose(errUnresponsive)
 		}
 	}
 }

@@ -141,7 +141,7 @@ func (s *Store) openChunk(id dfs.ChunkID) (*Chunk, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := s.volumes()[e.Volume].Silent(id); err != nil {
+		if err := s.volumes()[e.Volume].Unresponsive(id); err != nil {
 			return nil, err
 		}
 		open := s.openFile

@@ -162,9 +162,9 @@ func watch(ctx context.Context, conn ssh.Conn, end func()) {
 			return
 		case <-time.After(pulse):
 		}
-		silent := time.AfterFunc(4*pulse, end)
+		unresponsive := time.AfterFunc(4*pulse, end)
 		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any response will do
-		silent.Stop()
+		unresponsive.Stop()
 	}
 }
 

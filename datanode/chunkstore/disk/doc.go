@@ -14,7 +14,7 @@
 //     reserve, plus the trash, which is given up for what needs the room (trash.go).
 //     What was refused all the same is remembered until it is taken again.
 //   - Trouble (disk.go, trial.go): a failed fsync ends writing for good; reads that
-//     fail one after the other, or a disk that is silent for minutes, end it all.
+//     fail one after the other, or a disk that is unresponsive for minutes, end it all.
 //
 // Several disks are looked at together by Choose, OnEach and SpaceOf.
 //

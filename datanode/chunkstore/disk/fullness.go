@@ -15,13 +15,13 @@ type Reason string
 // The reasons. The first three are over when something is deleted or more is
 // allowed, and say nothing against the disk.
 const (
-	Full     Reason = "full"      // no bytes beyond the reserve
-	Inodes   Reason = "inodes"    // bytes, but no file can be made
-	Quota    Reason = "quota"     // this user may not have more
-	ReadOnly Reason = "read_only" // the file system is mounted that way
-	Silent   Reason = "silent"    // the disk does not answer
-	Broken   Reason = "broken"    // the disk has failed or is gone
-	Reading  Reason = "reading"   // the node is starting: it does not know yet what it holds, or is not accepted yet
+	Full         Reason = "full"      // no bytes beyond the reserve
+	Inodes       Reason = "inodes"    // bytes, but no file can be made
+	Quota        Reason = "quota"     // this user may not have more
+	ReadOnly     Reason = "read_only" // the file system is mounted that way
+	Unresponsive Reason = "silent"    // the disk does not answer
+	Broken       Reason = "broken"    // the disk has failed or is gone
+	Reading      Reason = "reading"   // the node is starting: it does not know yet what it holds, or is not accepted yet
 )
 
 const (
@@ -102,7 +102,7 @@ func (d *Disk) lacks(size int64) Reason {
 	case d.failure != nil:
 		return Broken
 	case d.overdue > 0:
-		return Silent
+		return Unresponsive
 	case d.short.reason == ReadOnly:
 		return ReadOnly
 	case !d.hasFiles(1):
@@ -180,7 +180,7 @@ func (d *Disk) tell() {
 	free, files := d.figures.Available, d.figures.Files
 	d.mu.Unlock()
 	switch {
-	case why == Broken, why == Silent, why == "" && (before == Broken || before == Silent): // which is logged where it is found
+	case why == Broken, why == Unresponsive, why == "" && (before == Broken || before == Unresponsive): // which is logged where it is found
 	case why == "":
 		d.Log.Info("the disk takes chunks again", "after", before)
 	default:

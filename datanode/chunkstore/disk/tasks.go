@@ -230,9 +230,9 @@ func (d *Disk) Reads() bool {
 	return d.unread == 0
 }
 
-// Silent tells what to say to those who want to read: nil, or Unavailable while
+// Unresponsive tells what to say to those who want to read: nil, or Unavailable while
 // another waits for the disk in vain.
-func (d *Disk) Silent(id dfs.ChunkID) error {
+func (d *Disk) Unresponsive(id dfs.ChunkID) error {
 	if !d.Reads() {
 		return Unanswered(id)
 	}

@@ -21,13 +21,13 @@ const probeSize = 512 // bytes
 // before it is taken for dead. One bad sector is one chunk.
 const MaxBadReads = 3
 
-// MaxSilence is for how many probes on end a disk may not answer before what it
+// MaxUnresponsive is for how many probes on end a disk may not answer before what it
 // holds is taken for lost, so that it is copied from elsewhere: five minutes.
-const MaxSilence = 60
+const MaxUnresponsive = 60
 
-// StillSilent counts the probes for which a disk has not answered, and tells
+// StillUnresponsive counts the probes for which a disk has not answered, and tells
 // whether they are too many. A process that was stopped counts none meanwhile.
-func (d *Disk) StillSilent() bool {
+func (d *Disk) StillUnresponsive() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.overdue == 0 || d.gone {
@@ -35,7 +35,7 @@ func (d *Disk) StillSilent() bool {
 		return false
 	}
 	d.silence++
-	return d.silence >= MaxSilence
+	return d.silence >= MaxUnresponsive
 }
 
 // SeemsWritable tells, without writing, that the disk has refused nothing lately, and that the

@@ -35,9 +35,9 @@ type Keyring struct {
 	mending iolock.Mutex // one Mend at a time
 	busy    sync.Map     // the directories on which Mend is at work, or hangs
 
-	mu      sync.Mutex
-	reports map[string]health.Encryption // by the path that the caller gave
-	silent  map[string]bool              // directories whose disk has not responded
+	mu           sync.Mutex
+	reports      map[string]health.Encryption // by the path that the caller gave
+	unresponsive map[string]bool              // directories whose disk has not responded
 }
 
 // NewKeyring returns a keyring for a key file, or for none if that is "". Load must come first.
@@ -95,7 +95,7 @@ func (k *Keyring) Forget(dir string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.reports, filepath.Clean(dir))
-	delete(k.silent, dir)
+	delete(k.unresponsive, dir)
 }
 
 // Unlock makes sure that a directory is not locked, and notes how it is encrypted. It writes
@@ -168,14 +168,14 @@ func (k *Keyring) checkKeyFile(d *directory) (exposed bool, err error) {
 // key file can unlock, is a failed disk: it is logged, and the node may go on with the others.
 func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 	k.mu.Lock()
-	dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return k.silent[dir] }) // one wait is enough
+	dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return k.unresponsive[dir] }) // one wait is enough
 	k.mu.Unlock()
 	faults := eachWithin(diskTimeout, dirs, k.Unlock)
 	lost := 0
 	for i, err := range faults {
 		switch {
 		case errors.Is(err, errTimeout):
-			k.noteSilent(dirs[i])
+			k.noteUnresponsive(dirs[i])
 		case dfs.CodeOf(err) == dfs.Corrupt, errors.As(err, new(wrongKeyError)):
 			lost++
 		case err != nil:
@@ -191,13 +191,13 @@ func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 	return nil
 }
 
-func (k *Keyring) noteSilent(dir string) {
+func (k *Keyring) noteUnresponsive(dir string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.silent == nil {
-		k.silent = make(map[string]bool)
+	if k.unresponsive == nil {
+		k.unresponsive = make(map[string]bool)
 	}
-	k.silent[dir] = true
+	k.unresponsive[dir] = true
 }
 
 // Encrypt encrypts an empty directory, which it makes if it is missing, and leaves it unlocked.

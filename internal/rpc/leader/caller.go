@@ -43,7 +43,7 @@ type Config struct {
 	ClusterID   dfs.ClusterID                  // what the caller knows already; "" to learn it from the first response
 	Logger      hclog.Logger                   // nil logs nothing
 	TLSIdentity func() *credential.TLSIdentity // as in peer.Config
-	// TryTimeout is how long one NameNode may be silent before the next is
+	// TryTimeout is how long one NameNode may be unresponsive before the next is
 	// tried; 0 means 3 s. Routes that work for long get at least 30 s.
 	// A try ends earlier when another NameNode has become the leader.
 	TryTimeout time.Duration

@@ -142,8 +142,8 @@ func (e *endpoints) add(baseURL string) {
 	e.learnt = append(e.learnt, baseURL)
 }
 
-// silent notes that baseURL let a call wait in vain.
-func (e *endpoints) silent(baseURL string, now time.Time) {
+// unresponsive notes that baseURL let a call wait in vain.
+func (e *endpoints) unresponsive(baseURL string, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.suspects[baseURL] = now.Add(suspicion)

@@ -122,10 +122,10 @@ func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *pee
 	case ctx.Err() != nil: // the caller's time was over; that says nothing about the NameNode
 		return verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), over: true}
 	case errors.As(context.Cause(x.Context()), &failover):
-		c.known.silent(baseURL, time.Now())
+		c.known.unresponsive(baseURL, time.Now())
 		return verdict{err: dfs.Errorf(dfs.Timeout, "%s", failover), hint: failover.to, failedOver: true}
 	case x.Stalled():
-		c.known.silent(baseURL, time.Now())
+		c.known.unresponsive(baseURL, time.Now())
 		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.attemptTimeout())
 		t.impatience++
 		return verdict{err: err}
@@ -133,7 +133,7 @@ func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *pee
 		c.known.down(baseURL)
 		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not trusted: %w", err), stranger: true}
 	case peer.TimedOut(err): // the dial ran out of time: packets vanish
-		c.known.silent(baseURL, time.Now())
+		c.known.unresponsive(baseURL, time.Now())
 	default:
 		c.known.down(baseURL)
 	}
@@ -313,7 +313,7 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Requ
 	return t, nil
 }
 
-// timeoutOf is how long one NameNode may be silent.
+// timeoutOf is how long one NameNode may be unresponsive.
 func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	if route.Is(protocol.Scans) { // another try would only begin the scan again
 		return protocol.ScanTimeout

@@ -22,7 +22,7 @@ const (
 	maxDials         = 64          // of DataNodes that are not let in yet, or that somebody complains of
 	maxContacts      = 1 << 13     // DataNodes that are not registered included
 	maxLooks         = 64          // contacts that are looked at, in no order, when there is no room for another
-	strangerAge      = time.Minute // after which one that is not registered and silent is forgotten
+	strangerAge      = time.Minute // after which one that is not registered and unresponsive is forgotten
 
 	hintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
 	hintAge   = 30 * time.Second // for which a complaint is shown

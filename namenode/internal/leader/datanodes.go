@@ -10,7 +10,7 @@ import (
 )
 
 // goneSeen bounds for how long a leader must have led before it re-encodes stripes without a DataNode
-// that is down: after an outage of the whole cluster, all of them have been silent for long.
+// that is down: after an outage of the whole cluster, all of them have been unresponsive for long.
 const goneSeen = 10 * time.Minute
 
 // dataNodes returns the DataNodes of a frozen state, with all that the leader knows of them, for the

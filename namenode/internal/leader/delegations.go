@@ -19,7 +19,7 @@ const (
 	returnWithin = 10 * time.Second
 	// longestReturn bounds a recall, or a holder could keep others out by storing something now and then.
 	longestReturn = 5 * time.Minute
-	// abandonedAfter ends the delegation of a silent holder that is in nobody's way.
+	// abandonedAfter ends the delegation of an unresponsive holder that is in nobody's way.
 	abandonedAfter = time.Hour
 	// coolDown is how long a subtree that was recalled from a writer is not granted, nor one above it. After a read
 	// delegation it is coolDownFactor times what the recall has taken, so that recalls take a fiftieth of a writer's time.
@@ -168,12 +168,12 @@ func (h *holder) overdue(now time.Time, write bool) bool {
 	if h.recalled.IsZero() {
 		return false
 	}
-	silent := now.Sub(h.heard) > revokeAfter
+	unresponsive := now.Sub(h.heard) > revokeAfter
 	if !write { // it has no queue to store, and nothing was renewed after the recall
-		return silent || now.Sub(h.recalled) > revokeAfter
+		return unresponsive || now.Sub(h.recalled) > revokeAfter
 	}
 	stuck := now.Sub(h.recalled) > returnWithin && now.Sub(h.stored) > returnWithin
-	return silent || stuck || now.Sub(h.recalled) > longestReturn
+	return unresponsive || stuck || now.Sub(h.recalled) > longestReturn
 }
 
 func (d *Delegations) round() {

@@ -114,13 +114,13 @@ func (v *Services) forgetNodes() func() {
 }
 
 // mayForget tells whether a DataNode that is down may be forgotten without being
-// asked to: seen is for how long this leader has known that it is down, silent for
+// asked to: seen is for how long this leader has known that it is down, unresponsive for
 // how long it has said nothing.
-func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
+func (v *Services) mayForget(node *fsm.Node, seen, unresponsiveFor time.Duration) bool {
 	if node.Service == fsm.Drained {
 		return seen >= v.config.ForgetDrained
 	}
 	after, report := v.settings().Duration(clusterconfig.ForgetAfter), v.repair.Surveyed()
 	_, timely := v.timeOfExpiry()
-	return timely && v.self.SettingsComplete() && after != 0 && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+	return timely && v.self.SettingsComplete() && after != 0 && node.Healed && unresponsiveFor > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
 }

@@ -12,26 +12,26 @@ import (
 
 const (
 	leaseInterval = 250 * time.Millisecond
-	keepPins      = 12 * time.Hour // for which a silent session keeps its open files
+	keepPins      = 12 * time.Hour // for which an unresponsive session keeps its open files
 )
 
 // leases ends those without a sign of life. It measures this leader's running time, from
 // when it first saw the last sign. So a lease never ends early, and a new leader gives each its
 // full time.
 //
-// A session that is past its time becomes silent, and a renewal revives it. A silent session loses
+// A session that is past its time becomes unresponsive, and a renewal revives it. An unresponsive session loses
 // what somebody asks for: one file with its locks, or, if it is exclusive, its whole lease. Unasked, it ends:
 //
 //   - if it is exclusive, when its root is deleted;
 //   - at once, if it has no open files;
 //   - after keepPins, unless it holds a lock and keeps no deleted file;
-//   - unless it is exclusive, when a limit of leases or open files is nearly reached; the longest silent goes first.
+//   - unless it is exclusive, when a limit of leases or open files is nearly reached; the longest unresponsive goes first.
 type leases struct {
 	*group
 	seen map[fsm.ExpireLease]time.Time
 
-	mu     sync.Mutex
-	silent map[uint64]fsm.ExpireLease // by token; it is replaced, never changed
+	mu           sync.Mutex
+	unresponsive map[uint64]fsm.ExpireLease // by token; it is replaced, never changed
 }
 
 func (d *leases) round() { d.expire(d.running.Now) }
@@ -39,7 +39,7 @@ func (d *leases) round() { d.expire(d.running.Now) }
 func (d *leases) expire(clock func() time.Time) {
 	var over []fsm.ExpireLease
 	seen := make(map[fsm.ExpireLease]time.Time)
-	silent := make(map[uint64]fsm.ExpireLease)
+	unresponsive := make(map[uint64]fsm.ExpireLease)
 	d.Read(func(s *fsm.State) {
 		now := clock() // not before the state is at hand
 		for l := range s.Leases {
@@ -48,27 +48,27 @@ func (d *leases) expire(clock func() time.Time) {
 			}
 			sign := fsm.ExpireLease{Token: l.Token, Renewals: l.Renewals}
 			seen[sign] = cmp.Or(d.seen[sign], now)
-			switch silence := now.Sub(seen[sign]); {
-			case silence <= time.Duration(l.Seconds)*time.Second:
-			case staysWhileSilent(s, l, silence):
-				silent[l.Token] = sign
+			switch unresponsiveFor := now.Sub(seen[sign]); {
+			case unresponsiveFor <= time.Duration(l.Seconds)*time.Second:
+			case staysWhileUnresponsive(s, l, unresponsiveFor):
+				unresponsive[l.Token] = sign
 				if !l.Silent && s.Level() >= dfs.Level012 { // the state then takes the files from it that others edit
 					over = append(over, fsm.ExpireLease{Token: l.Token, Renewals: l.Renewals, File: new(uint64)})
 				}
-				if _, known := d.silentSessions()[l.Token]; !known {
+				if _, known := d.unresponsiveSessions()[l.Token]; !known {
 					d.logger.Info("a session is silent, and keeps its locks and open files; 'dfs lock release' ends it", "lease", l.Token, "owner", l.Owner)
 				}
 			default:
 				over = append(over, sign)
 			}
 		}
-		if oldest, found := longestCrowding(s, silent, seen); found {
+		if oldest, found := longestCrowding(s, unresponsive, seen); found {
 			over = append(over, oldest)
 		}
 	})
 	d.seen = seen
 	d.mu.Lock()
-	d.silent = silent
+	d.unresponsive = unresponsive
 	d.mu.Unlock()
 	for _, command := range over {
 		if _, ok := d.Try("expiry of a lease", &command); !ok {
@@ -77,17 +77,17 @@ func (d *leases) expire(clock func() time.Time) {
 	}
 }
 
-func staysWhileSilent(s *fsm.State, l *lease.Lease, silence time.Duration) bool {
+func staysWhileUnresponsive(s *fsm.State, l *lease.Lease, unresponsiveFor time.Duration) bool {
 	if l.Root != 0 {
 		return s.HasRoot(l)
 	}
 	pins, locks, deleted := s.OpenFilesOf(l)
-	return pins && silence <= keepPins || locks && !deleted
+	return pins && unresponsiveFor <= keepPins || locks && !deleted
 }
 
-// longestCrowding returns the session that has been silent for longest among those that take room which is running out.
-func longestCrowding(s *fsm.State, silent map[uint64]fsm.ExpireLease, seen map[fsm.ExpireLease]time.Time) (oldest fsm.ExpireLease, found bool) {
-	if len(silent) == 0 {
+// longestCrowding returns the session that has been unresponsive for longest among those that take room which is running out.
+func longestCrowding(s *fsm.State, unresponsive map[uint64]fsm.ExpireLease, seen map[fsm.ExpireLease]time.Time) (oldest fsm.ExpireLease, found bool) {
+	if len(unresponsive) == 0 {
 		return oldest, false
 	}
 	exclusive := make(map[uint64]bool) // to end one would fence a mount whose directory nobody has asked for
@@ -95,7 +95,7 @@ func longestCrowding(s *fsm.State, silent map[uint64]fsm.ExpireLease, seen map[f
 		exclusive[l.Token] = l.Root != 0
 	}
 	for _, token := range s.CrowdingLeases() {
-		if sign, isSilent := silent[token]; isSilent && !exclusive[token] && (!found || seen[sign].Before(seen[oldest])) {
+		if sign, isUnresponsive := unresponsive[token]; isUnresponsive && !exclusive[token] && (!found || seen[sign].Before(seen[oldest])) {
 			oldest = sign
 			found = true
 		}
@@ -103,19 +103,19 @@ func longestCrowding(s *fsm.State, silent map[uint64]fsm.ExpireLease, seen map[f
 	return oldest, found
 }
 
-func (d *leases) silentSessions() map[uint64]fsm.ExpireLease {
+func (d *leases) unresponsiveSessions() map[uint64]fsm.ExpireLease {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.silent
+	return d.unresponsive
 }
 
-// SilentMounts returns the oldest of the silent sessions that keep deleted files.
-func (d *Leader) SilentMounts() (mounts []lease.Lease) {
+// UnresponsiveMounts returns the oldest of the unresponsive sessions that keep deleted files.
+func (d *Leader) UnresponsiveMounts() (mounts []lease.Lease) {
 	const most = 5
-	silent := d.leases.silentSessions()
+	unresponsive := d.leases.unresponsiveSessions()
 	d.leases.Read(func(s *fsm.State) {
 		for l := range s.Leases {
-			if _, isSilent := silent[l.Token]; !isSilent || len(mounts) == most {
+			if _, isUnresponsive := unresponsive[l.Token]; !isUnresponsive || len(mounts) == most {
 				continue
 			}
 			if _, _, deleted := s.OpenFilesOf(l); deleted {
@@ -126,31 +126,31 @@ func (d *Leader) SilentMounts() (mounts []lease.Lease) {
 	return mounts
 }
 
-// EndIfSilent ends those of some sessions that are silent. A failure is only logged: the session is then
+// EndIfUnresponsive ends those of some sessions that are unresponsive. A failure is only logged: the session is then
 // still in the caller's way.
-func (d *Leader) EndIfSilent(tokens []uint64) {
+func (d *Leader) EndIfUnresponsive(tokens []uint64) {
 	for _, token := range tokens {
-		if command, silent := d.leases.silentSessions()[token]; silent {
+		if command, unresponsive := d.leases.unresponsiveSessions()[token]; unresponsive {
 			d.Try("expiry of a silent session", &command)
 		}
 	}
 }
 
-// MakeWay ends the silent exclusive sessions whose leases would refuse a command.
+// MakeWay ends the unresponsive exclusive sessions whose leases would refuse a command.
 func (d *Leader) MakeWay(command fsm.Command, request fsm.RequestInfo) {
-	if len(d.leases.silentSessions()) == 0 {
+	if len(d.leases.unresponsiveSessions()) == 0 {
 		return
 	}
 	var holders []uint64
 	d.leases.Read(func(s *fsm.State) { holders = s.ExclusiveInTheWay(command, request.By) })
-	d.EndIfSilent(holders)
+	d.EndIfUnresponsive(holders)
 }
 
-// RevokeIfSilent takes the locks on a file from a session, if that is silent. It tells whether it has
+// RevokeIfUnresponsive takes the locks on a file from a session, if that is unresponsive. It tells whether it has
 // proposed that.
-func (d *Leader) RevokeIfSilent(session, inode uint64) bool {
-	command, silent := d.leases.silentSessions()[session]
-	if !silent {
+func (d *Leader) RevokeIfUnresponsive(session, inode uint64) bool {
+	command, unresponsive := d.leases.unresponsiveSessions()[session]
+	if !unresponsive {
 		return false
 	}
 	command.File = &inode

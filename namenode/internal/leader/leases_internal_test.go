@@ -101,7 +101,7 @@ func TestSilentMountsAreThoseThatKeepDeletedFiles(t *testing.T) {
 	d, began := &Leader{leases: &leases{group: f.group()}}, time.Now()
 	d.leases.expire(func() time.Time { return began })
 	d.leases.expire(func() time.Time { return began.Add(time.Minute) })
-	if got := d.SilentMounts(); len(got) != 1 || got[0].Token != dead {
+	if got := d.UnresponsiveMounts(); len(got) != 1 || got[0].Token != dead {
 		t.Errorf("got %v, want only lease %d", got, dead)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 )
 
-// Liveness finds the DataNodes that fell silent while this leader was able to hear them.
+// Liveness finds the DataNodes that fell unresponsive while this leader was able to hear them.
 type Liveness struct {
 	*group
 	suspectAfter time.Duration
@@ -33,7 +33,7 @@ func (l *Liveness) Saw(num fsm.NodeNum) {
 	l.seen[num] = l.running.Now()
 }
 
-// excuse keeps a DataNode from counting as silent until end is called. It sends no
+// excuse keeps a DataNode from counting as unresponsive until end is called. It sends no
 // further heartbeat while the leader keeps one waiting.
 func (l *Liveness) excuse(num fsm.NodeNum) (end func()) {
 	l.mu.Lock()
@@ -61,26 +61,26 @@ func (l *Liveness) forget(num fsm.NodeNum) {
 // evaluate is one round of the task.
 func (l *Liveness) evaluate() {
 	var changes []fsm.NodeLiveness
-	for _, node := range l.silent() {
+	for _, node := range l.unresponsive() {
 		changes = append(changes, fsm.NodeLiveness{Node: node.Num, Liveness: node.evaluated})
 		if node.evaluated == fsm.Down {
 			l.contacts.Lost(node.ID)
 		}
-		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.evaluated == fsm.Down)
+		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.unresponsiveFor.Round(time.Millisecond), "down", node.evaluated == fsm.Down)
 	}
 	if len(changes) > 0 {
 		l.Try("liveness", &fsm.SetLiveness{Nodes: changes})
 	}
 }
 
-// silentNode is a DataNode that the state takes for more alive than it is.
-type silentNode struct {
+// unresponsiveNode is a DataNode that the state takes for more alive than it is.
+type unresponsiveNode struct {
 	fsm.Node
-	evaluated fsm.Liveness
-	silence   time.Duration
+	evaluated       fsm.Liveness
+	unresponsiveFor time.Duration
 }
 
-func (l *Liveness) silent() (silent []silentNode) {
+func (l *Liveness) unresponsive() (unresponsive []unresponsiveNode) {
 	now := l.running.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,18 +92,18 @@ func (l *Liveness) silent() (silent []silentNode) {
 				continue
 			}
 			if evaluated := l.of(now.Sub(last)); evaluated > node.Liveness {
-				silent = append(silent, silentNode{node, evaluated, now.Sub(last)})
+				unresponsive = append(unresponsive, unresponsiveNode{node, evaluated, now.Sub(last)})
 			}
 		}
 	})
-	return silent
+	return unresponsive
 }
 
-func (l *Liveness) of(silence time.Duration) fsm.Liveness {
+func (l *Liveness) of(unresponsiveFor time.Duration) fsm.Liveness {
 	switch {
-	case silence > l.settings().Duration(clusterconfig.DownAfter):
+	case unresponsiveFor > l.settings().Duration(clusterconfig.DownAfter):
 		return fsm.Down
-	case silence > l.suspectAfter:
+	case unresponsiveFor > l.suspectAfter:
 		return fsm.Suspect
 	}
 	return fsm.Up

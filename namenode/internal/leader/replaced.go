@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// replaced is the silent DataNodes for each of which a new one has registered since. Only this
+// replaced is the unresponsive DataNodes for each of which a new one has registered since. Only this
 // leader knows it. It ends for a node when that reports again.
 type replaced struct {
 	mu    sync.Mutex
@@ -22,9 +22,9 @@ func (r *replaced) add(nodes []fsm.Node) {
 	var chosen *fsm.Node
 	for i := range nodes {
 		n := &nodes[i]
-		silent := n.Liveness == fsm.Down || n.Liveness == fsm.Suspect && n.Inventoried // a new one is suspect until it reports
+		unresponsive := n.Liveness == fsm.Down || n.Liveness == fsm.Suspect && n.Inventoried // a new one is suspect until it reports
 		switch {
-		case !silent || n.Service != fsm.InService || n.Healed:
+		case !unresponsive || n.Service != fsm.InService || n.Healed:
 		case r.since[n.Num].Equal(n.LastHeartbeat):
 			still[n.Num] = n.LastHeartbeat
 		case chosen == nil || n.Liveness == fsm.Down:

@@ -126,18 +126,18 @@ func (o *uploads) expired(s *fsm.State, now time.Time, life time.Duration, inSto
 }
 
 func (k *sighting) isOver(u fsm.Open, now time.Time, life time.Duration, crowded bool) bool {
-	silent := now.Sub(k.alive)
+	unresponsiveFor := now.Sub(k.alive)
 	switch {
-	case silent > life:
+	case unresponsiveFor > life:
 		return true
 	case u.Pool:
 		return now.Sub(k.first) > min(poolAge, life)
 	case u.Stored > 0:
 		return false
 	case crowded:
-		return silent > min(crowdedByte, life) || now.Sub(k.first) > crowdedAge
+		return unresponsiveFor > min(crowdedByte, life) || now.Sub(k.first) > crowdedAge
 	}
-	return silent > min(firstByte, life)
+	return unresponsiveFor > min(firstByte, life)
 }
 
 // uploadLife is how long uploads live without a keepalive. Clients pace their keepalives by the value

@@ -55,18 +55,18 @@ type Votes struct {
 	logger   hclog.Logger
 	removals chan voterRemoval // has the newest one that is due
 
-	mu          sync.Mutex // guards what follows
-	observed    time.Time
-	silentSince map[string]time.Time // by the ID of a member
-	unwellSince map[string]time.Time
-	absences    map[string]absence
-	steps       map[string]uint64 // of each member at the last status
-	wanted      int
-	invitation  invitation
-	failures    map[string]joinFailure // by the name of a server
-	spares      []string               // the NameNode IDs of all servers that are no members
-	heldBack    []string               // those of the servers that get no vote now
-	keptOut     map[string]bool        // by the name of such a server: whether an operator has readmitted it
+	mu                sync.Mutex // guards what follows
+	observed          time.Time
+	unresponsiveSince map[string]time.Time // by the ID of a member
+	unwellSince       map[string]time.Time
+	absences          map[string]absence
+	steps             map[string]uint64 // of each member at the last status
+	wanted            int
+	invitation        invitation
+	failures          map[string]joinFailure // by the name of a server
+	spares            []string               // the NameNode IDs of all servers that are no members
+	heldBack          []string               // those of the servers that get no vote now
+	keptOut           map[string]bool        // by the name of such a server: whether an operator has readmitted it
 }
 
 type voterRemoval struct {
@@ -183,13 +183,13 @@ func (k *Votes) joinProblem(status *health.Status, s *health.ServerStatus, now t
 
 // describe turns a status into what the rule needs.
 func (k *Votes) describe(status *health.Status, setting *health.Setting, servers []health.ServerStatus, now time.Time) *raftGroup {
-	silentBefore, unwellBefore, absentBefore := k.silentSince, k.unwellSince, k.absences
+	unresponsiveBefore, unwellBefore, absentBefore := k.unresponsiveSince, k.unwellSince, k.absences
 	if now.Sub(k.observed) > maxStatusGap {
-		silentBefore, unwellBefore, absentBefore = nil, nil, nil
+		unresponsiveBefore, unwellBefore, absentBefore = nil, nil, nil
 	}
 	k.observed = now
 	k.absences = make(map[string]absence)
-	k.silentSince = make(map[string]time.Time)
+	k.unresponsiveSince = make(map[string]time.Time)
 	k.unwellSince = make(map[string]time.Time)
 	stepsBefore := k.steps
 	k.steps = make(map[string]uint64)
@@ -219,14 +219,14 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 			m.unwell = now.Sub(k.unwellSince[m.id])
 		}
 		if !n.Reachable {
-			k.silentSince[m.id] = cmp.Or(silentBefore[m.id], now)
-			m.silent = now.Sub(k.silentSince[m.id])
+			k.unresponsiveSince[m.id] = cmp.Or(unresponsiveBefore[m.id], now)
+			m.unresponsiveFor = now.Sub(k.unresponsiveSince[m.id])
 		}
 		absent := absentBefore[m.id].observe(status, n, now)
 		k.absences[m.id] = absent
 		if absent.crashLoop {
 			m.crashLoop = true
-			m.silent = now.Sub(absent.since)
+			m.unresponsiveFor = now.Sub(absent.since)
 		}
 		if m.votes && slices.Contains(status.Unheard, n.ID) {
 			g.mayReplace = false // its removal would let expire what it may have promised to keep

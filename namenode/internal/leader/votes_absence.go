@@ -12,7 +12,7 @@ const failedStarts = 2
 
 // absence is the time since a member last followed the log. The zero value is none.
 //
-// A member that responds is not silent, however long its load takes. But one that dies in every load
+// A member that responds is not unresponsive, however long its load takes. But one that dies in every load
 // responds most of the time, and never votes. So a new process is no sign of life: when one more has
 // died after goneAfter, the whole absence counts as silence, until the member follows the log again.
 type absence struct {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// goneAfter is how long a voter is silent before a spare takes its place. The status quotes it.
+	// goneAfter is how long a voter is unresponsive before a spare takes its place. The status quotes it.
 	goneAfter = 5 * time.Minute
 	// surplusAfter is how long a voter is unwell before it leaves a group that has one too many.
 	surplusAfter = 30 * time.Second
@@ -28,10 +28,10 @@ type raftMember struct {
 	leaves   bool // its server has --voters 0
 	expected bool // its server is in maintenance, or restarting
 
-	follows bool          // it responds, and hears the leader
-	well    bool          // it follows the leader, and is fit
-	unwell  time.Duration // for how long it has not been well
-	silent  time.Duration // for how long it has not responded
+	follows         bool          // it responds, and hears the leader
+	well            bool          // it follows the leader, and is fit
+	unwell          time.Duration // for how long it has not been well
+	unresponsiveFor time.Duration // for how long it has not responded
 
 	crashLoop bool // each of its starts ends before it follows the log, which counts as silence
 }
@@ -98,7 +98,7 @@ func (g *raftGroup) missesOneThatStays() bool {
 	return slices.ContainsFunc(g.members, func(m raftMember) bool { return m.votes && !m.follows && !(g.mayReplace && m.isGone()) })
 }
 
-func (m raftMember) isGone() bool { return m.silent >= goneAfter && !m.expected }
+func (m raftMember) isGone() bool { return m.unresponsiveFor >= goneAfter && !m.expected }
 
 func (g *raftGroup) settled() bool {
 	return !slices.ContainsFunc(g.members, func(m raftMember) bool { return !m.well })
@@ -159,21 +159,21 @@ func (g *raftGroup) spread() voteStep {
 	return voteStep{invite: gaining.bestSpare().name}
 }
 
-// shrink ends a move. The member that has been silent longest leaves, or else the one that has been
+// shrink ends a move. The member that has been unresponsive longest leaves, or else the one that has been
 // unwell longest, or else one of the fullest rack. One that responds may still count for the quorum.
 func (g *raftGroup) shrink() voteStep {
 	followers := slices.DeleteFunc(slices.Clone(g.members), func(m raftMember) bool { return m.leads })
 	worst := slices.MaxFunc(followers, func(a, b raftMember) int {
-		return cmp.Or(cmp.Compare(a.silent, b.silent), cmp.Compare(a.unwell, b.unwell))
+		return cmp.Or(cmp.Compare(a.unresponsiveFor, b.unresponsiveFor), cmp.Compare(a.unwell, b.unwell))
 	})
 	switch {
 	case worst.crashLoop:
 		return voteStep{remove: worst, why: "its NameNode dies in every start"}
-	case worst.silent >= surplusAfter:
+	case worst.unresponsiveFor >= surplusAfter:
 		return voteStep{remove: worst, why: "it does not respond"}
 	case g.leaver() != nil:
 		return voteStep{remove: *g.leaver(), why: "it was started with --voters 0"}
-	case worst.silent == 0 && worst.unwell >= surplusAfter:
+	case worst.unresponsiveFor == 0 && worst.unwell >= surplusAfter:
 		return voteStep{remove: worst, why: "it is not fit to lead"}
 	case !g.settled():
 		return voteStep{}

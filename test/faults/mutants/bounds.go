@@ -204,8 +204,8 @@ func ofLeaderTables() []Mutant {
 			Name: "uploads-without-a-byte-live-on",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/uploads.go",
-				Old:  "return silent > min(firstByte, life)",
-				New:  "return silent > life",
+				Old:  "return unresponsiveFor > min(firstByte, life)",
+				New:  "return unresponsiveFor > life",
 			}},
 			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/leader", Symptom: `it is not over`,
 		},

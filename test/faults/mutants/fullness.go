@@ -42,7 +42,7 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "silent-disks-hold-for-ever",
-			Edits:    []Edit{{File: "datanode/chunkstore/disk/trial.go", Old: "return d.silence >= MaxSilence", New: "return false"}},
+			Edits:    []Edit{{File: "datanode/chunkstore/disk/trial.go", Old: "return d.silence >= MaxUnresponsive", New: "return false"}},
 			Scenario: "TestSilentForMinutes", Package: chunkstore, Symptom: `it still counts`,
 		},
 		{

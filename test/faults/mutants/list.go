@@ -175,8 +175,8 @@ func ofNameNodes() []Mutant {
 			Name: "expiry-by-wall-clock",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/uploads.go",
-				Old:  "silent := now.Sub(k.alive)",
-				New:  "silent := now.Sub(time.UnixMilli(k.touched)).Abs()",
+				Old:  "unresponsiveFor := now.Sub(k.alive)",
+				New:  "unresponsiveFor := now.Sub(time.UnixMilli(k.touched)).Abs()",
 			}},
 			Scenario: "TestClockJumps", Symptom: `a slow upload while the leader's clock|gave up uploads`, Rounds: 1,
 		},

@@ -121,7 +121,7 @@ func (n *Namespace) nextEvents(c *api.Request) (api.Reply, error) {
 	return api.OK(page), err
 }
 
-// events ends the stream with the leadership: a NameNode that is cut off would be silent for ever.
+// events ends the stream with the leadership: a NameNode that is cut off would be unresponsive for ever.
 func (n *Namespace) events(c *api.Request) (api.Reply, error) {
 	w, _, err := n.watch(c)
 	begun := false

@@ -236,7 +236,7 @@ func (d *describer) trimming(p *repair.Problem) string {
 		return d.partition() + "; until it clears nothing is removed"
 	case repair.Copying:
 		return "waiting until the copy to " + names + " is done"
-	case repair.Silent:
+	case repair.Unresponsive:
 		return "waiting for " + names + ", which is unresponsive"
 	case repair.NoCommands:
 		return "waiting for " + names + ", which accepts no commands: it sends only short-form heartbeats"

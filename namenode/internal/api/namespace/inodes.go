@@ -281,7 +281,7 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 		if !r.Test && (err != nil || conflict == nil) {
 			return n.changeInodes(c, &fsm.LockFile{At: r.At, Lock: r.Lock}, r.At)
 		}
-		if conflict != nil && conflict.Session != revoked && n.revokeIfSilent(c, r.At, conflict.Session) {
+		if conflict != nil && conflict.Session != revoked && n.revokeIfUnresponsive(c, r.At, conflict.Session) {
 			revoked = conflict.Session
 			continue
 		}
@@ -301,15 +301,15 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	}
 }
 
-// revokeIfSilent is told of a session whose lock on a file the caller asks for. It tells whether that was silent.
-func (n *Namespace) revokeIfSilent(c *api.Request, at dfs.Ref, session uint64) bool {
+// revokeIfUnresponsive is told of a session whose lock on a file the caller asks for. It tells whether that was unresponsive.
+func (n *Namespace) revokeIfUnresponsive(c *api.Request, at dfs.Ref, session uint64) bool {
 	var file fsm.Inode
 	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		file, err = v.Inode(at)
 		return err
 	})
 	l := n.Leading()
-	return err == nil && l != nil && l.RevokeIfSilent(session, file.Inode) // the caller meets the error itself
+	return err == nil && l != nil && l.RevokeIfUnresponsive(session, file.Inode) // the caller meets the error itself
 }
 
 // asLease shows a lock of a mount among those of paths. Its token is that of the session.

@@ -205,7 +205,7 @@ func (h *holdings) holds(id dfs.NodeID, chunk *protocol.CommittedChunk) bool {
 // confirm turns a chunk of a commit into one that has been seen.
 func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm.StoredChunk, error) {
 	stored := fsm.StoredChunk{ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C}
-	var denied, silent error
+	var denied, unresponsive error
 	for _, id := range chunk.Nodes {
 		info, ok := h.held[id][chunk.ID]
 		num := h.nodes[id].Num
@@ -215,7 +215,7 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 		case h.nodes[id].Service == fsm.Drained: // the chunk came late, and the operator was told that the node may go
 			denied = fmt.Errorf("DataNode %s is drained", id)
 		case h.unreachable[id] != nil:
-			silent = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not respond about chunk %s", id, chunk.ID))
+			unresponsive = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not respond about chunk %s", id, chunk.ID))
 		case !ok:
 			denied = fmt.Errorf("DataNode %s does not hold chunk %s", id, chunk.ID)
 		case info.Size != chunk.Size || info.CRC32C != chunk.CRC32C:
@@ -228,8 +228,8 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 	switch {
 	case len(stored.Nodes) >= needed:
 		return stored, nil
-	case silent != nil:
-		return stored, dfs.Errorf(dfs.Unavailable, "chunk %s was seen on %d DataNodes and replication %d needs %d: %w", chunk.ID, len(stored.Nodes), replication, needed, silent)
+	case unresponsive != nil:
+		return stored, dfs.Errorf(dfs.Unavailable, "chunk %s was seen on %d DataNodes and replication %d needs %d: %w", chunk.ID, len(stored.Nodes), replication, needed, unresponsive)
 	case denied != nil:
 		return stored, dfs.Errorf(dfs.Invalid, "chunk %s is stored on %d DataNodes and replication %d needs %d: %w", chunk.ID, len(stored.Nodes), replication, needed, denied)
 	}

@@ -76,7 +76,7 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	defer cancel()
 	x, err := i.Peers.Begin(ctx, r.Request)
 	if err != nil {
-		return api.Reply{}, r.silent(err)
+		return api.Reply{}, r.unresponsive(err)
 	}
 	defer x.End()
 	if r.body != nil {
@@ -84,12 +84,12 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	}
 	response, err := x.Send()
 	if err != nil {
-		return api.Reply{}, r.silent(err)
+		return api.Reply{}, r.unresponsive(err)
 	}
 	defer response.Body.Close()
 	switch status := response.StatusCode; {
 	case response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID):
-		return api.Reply{}, r.silent(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
+		return api.Reply{}, r.unresponsive(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
 	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
 		return api.Reply{}, r.refused(protocol.ReadError(response))
 	}
@@ -99,13 +99,13 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", most)
 	}
 	if err != nil {
-		return api.Reply{}, r.silent(err)
+		return api.Reply{}, r.unresponsive(err)
 	}
 	return api.Reply{Status: response.StatusCode, Body: api.Bytes{ContentType: r.contentType, Content: content}}, nil
 }
 
-// silent is final: the caller is not to wait for a DataNode that may never come back.
-func (r *relayed) silent(err error) error {
+// unresponsive is final: the caller is not to wait for a DataNode that may never come back.
+func (r *relayed) unresponsive(err error) error {
 	return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond%w", r.To.ID, dfs.Private(err, ""))}
 }
 
@@ -113,7 +113,7 @@ func (r *relayed) silent(err error) error {
 // about the call: "unauthenticated" would be taken for a word about the caller's key.
 func (r *relayed) refused(err error) error {
 	if r.Route.Permission != protocol.Admin {
-		return r.silent(err)
+		return r.unresponsive(err)
 	}
 	switch code := dfs.CodeOf(err); code {
 	case dfs.Invalid, dfs.NotFound, dfs.TooLarge, dfs.Conflict, dfs.OverLimit, dfs.Forbidden:

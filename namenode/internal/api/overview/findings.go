@@ -21,7 +21,7 @@ func (o *Overview) noteFindings(previous, status *health.Status) {
 		}
 		delete(open, topic{f.Cause, f.Subject})
 	}
-	for _, f := range status.Findings { // one that began before its rack fell silent has not ended
+	for _, f := range status.Findings { // one that began before its rack fell unresponsive has not ended
 		delete(open, topic{f.Cause, f.Subject})
 	}
 	for _, began := range open {
@@ -50,7 +50,7 @@ func endOf(began health.Event, status *health.Status) string {
 // has one in place of theirs.
 func withRacksAsOne(status *health.Status) []health.Finding {
 	findings := slices.Clone(status.Findings)
-	for rack, servers := range silentRacks(status) {
+	for rack, servers := range unresponsiveRacks(status) {
 		findings = slices.DeleteFunc(findings, func(f health.Finding) bool {
 			return slices.Contains(servers, f.Subject) && slices.Contains([]health.Cause{health.DataNodeSilent, health.DataNodeDown, health.DataNodeHealed}, f.Cause)
 		})
@@ -62,16 +62,16 @@ func withRacksAsOne(status *health.Status) []health.Finding {
 	return findings
 }
 
-// silentRacks returns the servers of each rack that has several, of which none responds. It leaves
+// unresponsiveRacks returns the servers of each rack that has several, of which none responds. It leaves
 // out a rack with maintenance, whose servers have findings that differ.
-func silentRacks(status *health.Status) map[string][]string {
+func unresponsiveRacks(status *health.Status) map[string][]string {
 	racks := make(map[string][]string)
 	for _, n := range status.DataNodes {
 		racks[n.Rack] = append(racks[n.Rack], n.ID)
 	}
 	for _, n := range status.DataNodes {
-		silent := n.State == "down" || n.State == "suspect"
-		if !silent || n.Rack == "" || len(racks[n.Rack]) < 2 || !n.MaintenanceUntil.IsZero() {
+		unresponsive := n.State == "down" || n.State == "suspect"
+		if !unresponsive || n.Rack == "" || len(racks[n.Rack]) < 2 || !n.MaintenanceUntil.IsZero() {
 			delete(racks, n.Rack)
 		}
 	}

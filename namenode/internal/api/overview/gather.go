@@ -103,7 +103,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		s.NoUndo = l.Undo.Shortage()
 		s.Capacity.SnapshotBytes = l.SnapshotSizes.Counted().Total
 		readFits(s, l, policy)
-		for _, session := range l.SilentMounts() {
+		for _, session := range l.UnresponsiveMounts() {
 			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
 		}
 	}
@@ -318,21 +318,21 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 	return nodes
 }
 
-// noteWitnesses finds out which of the silent members another one reaches. What others say of one that
+// noteWitnesses finds out which of the unresponsive members another one reaches. What others say of one that
 // has just stopped is outdated, so it waits for that to pass.
 func (o *Overview) noteWitnesses(nodes []health.NameNode) {
-	before := o.silentSince
-	o.silentSince = make(map[string]time.Time)
+	before := o.unresponsiveSince
+	o.unresponsiveSince = make(map[string]time.Time)
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Reachable {
 			continue
 		}
-		since, wasSilent := before[n.ID]
-		if !wasSilent {
+		since, wasUnresponsive := before[n.ID]
+		if !wasUnresponsive {
 			since = time.Now()
 		}
-		o.silentSince[n.ID] = since
+		o.unresponsiveSince[n.ID] = since
 		witness := slices.IndexFunc(nodes, func(other health.NameNode) bool {
 			return other.ID != string(o.ID) && other.Fitness != nil && slices.Contains(other.Fitness.Reaches, n.ID)
 		})

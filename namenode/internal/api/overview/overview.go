@@ -59,7 +59,7 @@ type Overview struct {
 	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
 	queues    queues
 
-	silentSince map[string]time.Time // by the ID of a NameNode that does not respond
+	unresponsiveSince map[string]time.Time // by the ID of a NameNode that does not respond
 
 	// Of Run alone.
 	term     uint64 // in which this NameNode has noted its election

@@ -32,7 +32,7 @@ const (
 	BeingTrimmed          // on its way already
 	Partition             // so many nodes are down that the rest is left alone
 	Copying               // a copy of the chunk is under way
-	Silent                // a holder is suspect
+	Unresponsive          // a holder is suspect
 	NoCommands            // a holder only knows the short heartbeat
 	NoInventory           // a holder's reports and the state do not agree
 	Unreported            // a holder has not reported its replica yet
@@ -88,7 +88,7 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 		obstacle Obstacle
 		unless   func(*plan.Node) bool
 	}{
-		{Silent, (*plan.Node).Up},
+		{Unresponsive, (*plan.Node).Up},
 		{NoCommands, (*plan.Node).TakesCommands},
 		{NoInventory, (*plan.Node).Reliable},
 		{Unreported, func(n *plan.Node) bool { return p.Reported(n.Num, problem.Chunk.ID) }},

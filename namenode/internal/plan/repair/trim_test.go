@@ -40,7 +40,7 @@ func TestTrimConditions(t *testing.T) {
 		{"there are not too many", func(s *sim) { s.w.files[0].Replication = 4 }, 0, NoObstacle},
 		{"there are not too many live ones", func(s *sim) { s.w.set(fsm.Down, 2) }, 0, NoObstacle},
 		{"one cannot be read", func(s *sim) { s.w.node(2).URL = "" }, 0, NoObstacle},
-		{"a holder is suspect", func(s *sim) { s.w.set(fsm.Suspect, 2) }, 0, Silent},
+		{"a holder is suspect", func(s *sim) { s.w.set(fsm.Suspect, 2) }, 0, Unresponsive},
 		{"a holder's reports do not add up", func(s *sim) { s.w.node(2).Inventoried = false }, 0, NoInventory},
 		{"a holder takes no orders", func(s *sim) { s.w.node(2).Incarnation = 0 }, 0, NoCommands},
 		{"a holder has not reported it", func(s *sim) { s.w.unreported[replica{2, 1}] = true }, 0, Unreported},

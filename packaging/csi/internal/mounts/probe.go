@@ -22,8 +22,8 @@ var (
 	ErrDead = errors.New("the mount has died")
 	// ErrFenced says that a mount will never work again.
 	ErrFenced = errors.New("the exclusive mount has lost its lease, or the namespace was restored")
-	// ErrSilent says that a mount has not responded in time.
-	ErrSilent = fmt.Errorf("the mount has not responded for %s", timeout)
+	// ErrUnresponsive says that a mount has not responded in time.
+	ErrUnresponsive = fmt.Errorf("the mount has not responded for %s", timeout)
 )
 
 // probes are the system calls under way. One cannot be cancelled, so callers share it: a mount that
@@ -46,17 +46,17 @@ func probe(kind string, m Mount, call func() (any, error)) (any, error) {
 	case result := <-results:
 		return result.Val, result.Err
 	case <-time.After(timeout):
-		return nil, ErrSilent
+		return nil, ErrUnresponsive
 	}
 }
 
-// Check returns ErrDead, ErrFenced or ErrSilent unless the mount works, or only waits for the cluster.
+// Check returns ErrDead, ErrFenced or ErrUnresponsive unless the mount works, or only waits for the cluster.
 func (m Mount) Check() error {
 	_, err := probe("check", m, func() (any, error) { return unix.Lgetxattr(m.Path, aliveAttribute, nil) })
 	if errors.Is(err, unix.EIO) {
 		return ErrFenced
 	}
-	if errors.Is(err, ErrDead) || errors.Is(err, ErrSilent) {
+	if errors.Is(err, ErrDead) || errors.Is(err, ErrUnresponsive) {
 		return err
 	}
 	return nil // the response is that there is no such attribute
