@@ -31,7 +31,7 @@
 //	identity           which process acts as each member              identity.go
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
 //	memoryLimits       how much memory the voters have                limits.go
-//	fitnessWatch       whether each member could lead                 fitness.go
+//	eligibilityWatch       whether each member could lead                 eligibility.go
 //	lostLink           followers replace a leader that is cut off     takeover.go
 //	leadership         the current reign, leadership transfer         lead.go, transfer.go, successors.go, writegate.go
 //	leaderLease        when a leader steps down                       silence.go
@@ -80,7 +80,7 @@
 //     grace periods in silence.go.
 //   - What a NameNode says of itself to others: member.Info, wire/preamble.go, and
 //     introduction in view.go.
-//   - Which member may get a vote or the leadership: internal/fitness.
+//   - Which member may get a vote or the leadership: internal/eligibility.
 //   - What the leader does for the group itself: Group.lead.
 //
 // A node that can no longer trust its disk, or whose disk hangs, reports it to

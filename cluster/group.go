@@ -27,7 +27,7 @@ type Group struct {
 	*conflict          // committed entries that the others have lost
 	*identity          // which process acts as each member
 	*memoryLimits      // how much memory the voters have
-	*fitnessWatch      // whether each member could lead
+	*eligibilityWatch  // whether each member could lead
 	*leadership        // the current reign, leadership transfer
 	*leaderLease       // when a leader steps down
 	*readIndex         // leadership confirmation for reads
@@ -107,7 +107,7 @@ func (g *Group) open(ctx context.Context) error {
 	}
 	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal, configured: make(chan struct{}, 1)}
 	g.machine = machine
-	g.fitnessWatch = &fitnessWatch{
+	g.eligibilityWatch = &eligibilityWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
 		reached: make(map[raft.ServerID]sighting), limits: g.memoryLimits, logger: g.cfg.Logger,
 	}
@@ -197,16 +197,16 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 		life: life, state: state, raft: g.raft, port: g.port, view: view,
 		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
-	g.leadership = &leadership{life: life, state: state, raft: g.raft, fitness: g.fitnessWatch, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
+	g.leadership = &leadership{life: life, state: state, raft: g.raft, eligibility: g.eligibilityWatch, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
 	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing)}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
-	g.succession = &succession{state: state, leader: g.leadership, fitness: g.fitnessWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
+	g.succession = &succession{state: state, leader: g.leadership, eligibility: g.eligibilityWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
 	g.snapshotter = &snapshotter{
 		life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval,
 		unreadable: g.snapshots.unreadable, logger: c.Logger,
 	}
 	g.membershipChanges = &membershipChanges{
-		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, fitness: g.fitnessWatch,
+		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, eligibility: g.eligibilityWatch,
 		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
 		logger: c.Logger, level: c.Level, version: c.Version, holdsBack: c.HoldsBack, changes: make(chan struct{}, 1),
 	}

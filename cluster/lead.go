@@ -21,14 +21,14 @@ const (
 // leadership owns the current reign: it begins and ends one as raft wins and loses
 // elections, and transfers the leadership to another member (transfer.go).
 type leadership struct {
-	life      *lifecycle
-	state     *raftState
-	raft      *raft.Raft
-	fitness   *fitnessWatch
-	transport *raftport.Transport
-	timeouts  *electionTimeouts
-	logger    hclog.Logger
-	closing   *atomic.Bool
+	life        *lifecycle
+	state       *raftState
+	raft        *raft.Raft
+	eligibility *eligibilityWatch
+	transport   *raftport.Transport
+	timeouts    *electionTimeouts
+	logger      hclog.Logger
+	closing     *atomic.Bool
 
 	reign       atomic.Pointer[reign] // nil while not leading; written by watchLeadership only
 	writes      writeGate

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
@@ -88,14 +88,14 @@ func (l *memoryLimits) ofVoters() (known map[string]int64, voters int) {
 // StateLimit returns how many bytes of memory a majority of the voters has for the state, and the
 // voters that set this limit. It waits for no other member.
 func (l *memoryLimits) StateLimit() (limit int64, setBy []string) {
-	return fitness.MajorityLimit(l.ofVoters())
+	return eligibility.MajorityLimit(l.ofVoters())
 }
 
 // storeLimits keeps the file current until ctx ends. It makes one attempt for each change.
 func (l *memoryLimits) storeLimits(ctx context.Context, dir *raftdir.Dir) {
 	for dfs.Sleep(ctx, limitsInterval) == nil {
 		known, voters := l.ofVoters()
-		_, setBy := fitness.MajorityLimit(known, voters)
+		_, setBy := eligibility.MajorityLimit(known, voters)
 		needsNoFile := len(setBy) == len(known) && len(l.stored) == 0
 		if needsNoFile || maps.Equal(known, l.stored) || dir.Full() {
 			continue

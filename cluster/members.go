@@ -26,21 +26,21 @@ const (
 // membershipChanges owns the right to change the Raft configuration: one change
 // at a time, on a leader that has just confirmed that it leads.
 type membershipChanges struct {
-	state     *raftState
-	leader    *leadership
-	reads     *readIndex
-	identity  *identity
-	space     *succession
-	fitness   *fitnessWatch
-	raft      *raft.Raft
-	port      *raftport.Port
-	transport *raftport.Transport
-	dir       *raftdir.Dir
-	machine   *stateMachine
-	logger    hclog.Logger
-	level     func() uint64         // Config.Level
-	version   string                // Config.Version
-	holdsBack func(dfs.NodeID) bool // Config.HoldsBack
+	state       *raftState
+	leader      *leadership
+	reads       *readIndex
+	identity    *identity
+	space       *succession
+	eligibility *eligibilityWatch
+	raft        *raft.Raft
+	port        *raftport.Port
+	transport   *raftport.Transport
+	dir         *raftdir.Dir
+	machine     *stateMachine
+	logger      hclog.Logger
+	level       func() uint64         // Config.Level
+	version     string                // Config.Version
+	holdsBack   func(dfs.NodeID) bool // Config.HoldsBack
 
 	changes chan struct{} // one token, held for the length of a change
 }

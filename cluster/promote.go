@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 const (
@@ -42,9 +42,9 @@ func (m *membershipChanges) mayVote(ctx context.Context, s raft.Server, applied 
 	if info.Facts == nil {
 		return min(info.AppliedIndex, info.LastIndex)+promoteWithin >= m.raft.CommitIndex()
 	}
-	needs := m.fitness.needs()
+	needs := m.eligibility.needs()
 	needs.Applied = max(needs.Applied, applied)
-	return needs.Lack(evaluated(info)) == fitness.Nothing
+	return needs.Lack(evaluated(info)) == eligibility.Nothing
 }
 
 func (m *membershipChanges) promote(ctx context.Context, s raft.Server) {

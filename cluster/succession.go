@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 const (
@@ -17,12 +17,12 @@ const (
 	handoverRetry  = 2 * time.Second  // after an attempt that failed
 )
 
-// succession owns the reaction to becoming unfit: it looks at this member every second, and has a
-// leader that is not fit transfer the leadership.
+// succession owns the reaction to becoming ineligible: it looks at this member every second, and has a
+// leader that is not eligible transfer the leadership.
 type succession struct {
 	state          *raftState
 	leader         *leadership
-	fitness        *fitnessWatch
+	eligibility    *eligibilityWatch
 	dir            *raftdir.Dir
 	logger         hclog.Logger
 	beforeHandOver func() error // for tests; may be nil
@@ -42,13 +42,13 @@ func (s *succession) CheckSpace() error {
 }
 
 // HandsOver tells whether another voter would serve better than this leader, and will lead in a moment.
-func (s *succession) HandsOver() bool { return s.fitness.hasSuccessor() }
+func (s *succession) HandsOver() bool { return s.eligibility.hasSuccessor() }
 
 // watchSelf runs until ctx ends.
 func (s *succession) watchSelf(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
 	for dfs.Sleep(ctx, spaceInterval) == nil {
-		s.fitness.mark()
+		s.eligibility.mark()
 		if s.lookForSpace() {
 			next = time.Time{} // a disk that fills up anew is another matter
 		}
@@ -56,11 +56,11 @@ func (s *succession) watchSelf(ctx context.Context) {
 		if !s.state.leads() {
 			continue
 		}
-		lack := s.fitness.ownLack()
+		lack := s.eligibility.ownLack()
 		if lack == "" {
 			continue
 		}
-		s.fitness.probe(ctx, s.fitness.followers())
+		s.eligibility.probe(ctx, s.eligibility.followers())
 		if !s.HandsOver() || time.Now().Before(next) {
 			continue
 		}
@@ -93,5 +93,5 @@ func (s *succession) handOver(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.leader.transfer(ctx, "", min(s.fitness.ownGrade()+1, fitness.Fit))
+	return s.leader.transfer(ctx, "", min(s.eligibility.ownGrade()+1, eligibility.Eligible))
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
-const fitnessPoll = 100 * time.Millisecond
+const eligibilityPoll = 100 * time.Millisecond
 
 // successor is a voter that has responded, with all that decides on its place among the others.
 type successor struct {
 	server    raft.Server
-	grade     fitness.Grade
+	grade     eligibility.Grade
 	unreached int // voters that run
 	applied   uint64
 }
@@ -56,11 +56,11 @@ func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
 
 // awaitSuccessors returns the candidates that have at least this grade, the best first. While none of
 // those could serve, it waits a little for any that is still applying the log, as after a start.
-func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidates []raft.Server, least fitness.Grade) ([]successor, error) {
+func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidates []raft.Server, least eligibility.Grade) ([]successor, error) {
 	for deadline := time.Now().Add(catchUpTimeout); ; {
 		successors, behind, rejection := l.evaluate(ctx, candidates, least)
-		serves := len(successors) > 0 && successors[0].grade >= fitness.Serves
-		if serves || !behind || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, fitnessPoll) != nil {
+		serves := len(successors) > 0 && successors[0].grade >= eligibility.Serves
+		if serves || !behind || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, eligibilityPoll) != nil {
 			return successors, rejection
 		}
 	}
@@ -68,9 +68,9 @@ func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidate
 
 // evaluate asks the candidates once. Behind says that one lacks only progress. Rejection says what those
 // lack that are no successors.
-func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, rejection error) {
-	responses := l.fitness.probe(ctx, candidates)
-	needs := l.fitness.needs()
+func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, least eligibility.Grade) (successors []successor, behind bool, rejection error) {
+	responses := l.eligibility.probe(ctx, candidates)
+	needs := l.eligibility.needs()
 	var reasons []string
 	var silence error
 	for i, response := range responses {
@@ -80,7 +80,7 @@ func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, lea
 			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))
 			continue
 		}
-		behind = behind || needs.Lack(member) == fitness.Progress
+		behind = behind || needs.Lack(member) == eligibility.Progress
 		s := successor{server: candidates[i], grade: needs.Grade(member), unreached: len(needs.Unreached(member)), applied: response.Info.AppliedIndex}
 		if member.Facts != nil {
 			s.applied = member.Facts.Applied

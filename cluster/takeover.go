@@ -34,7 +34,7 @@ func (l *lostLink) note(leader dfs.NodeID) (lasts bool) {
 }
 
 // unlinkedLeader returns the leader if this member follows it and has no link with it, else "".
-func (w *fitnessWatch) unlinkedLeader() dfs.NodeID {
+func (w *eligibilityWatch) unlinkedLeader() dfs.NodeID {
 	leader := w.state.leaderID()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -45,14 +45,14 @@ func (w *fitnessWatch) unlinkedLeader() dfs.NodeID {
 }
 
 // misses tells whether a member has said that it does not reach another. The caller holds mu.
-func (w *fitnessWatch) misses(member, other dfs.NodeID) bool {
+func (w *eligibilityWatch) misses(member, other dfs.NodeID) bool {
 	facts := w.reached[raft.ServerID(member)].info.Facts
 	return facts != nil && !slices.Contains(facts.Reaches, string(other))
 }
 
 // mayTakeOver tells whether this member belongs to a majority of the voters that have a link with it,
 // and none with the leader. Two majorities overlap, so nobody takes over from it in turn.
-func (w *fitnessWatch) mayTakeOver(leader dfs.NodeID) bool {
+func (w *eligibilityWatch) mayTakeOver(leader dfs.NodeID) bool {
 	own, _ := membership{servers: w.state.servers()}.find(raft.ServerID(w.state.id))
 	if own.ID == "" || own.Suffrage != raft.Voter || w.dir.Full() {
 		return false

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 const (
@@ -27,17 +27,17 @@ const (
 // the target hangs, and after an interruption it may do so in all later terms
 // (hashicorp/raft#696).
 func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
-	return l.transfer(ctx, id, fitness.Fit)
+	return l.transfer(ctx, id, eligibility.Eligible)
 }
 
 // Yield is Transfer for a leader that cannot serve. Any successor is better than that, so it tries
 // every voter that responds, the best first.
 func (l *leadership) Yield(ctx context.Context) error {
-	return l.transfer(ctx, "", fitness.CannotServe)
+	return l.transfer(ctx, "", eligibility.CannotServe)
 }
 
 // transfer tries the candidates that have at least this grade.
-func (l *leadership) transfer(ctx context.Context, id dfs.NodeID, least fitness.Grade) error {
+func (l *leadership) transfer(ctx context.Context, id dfs.NodeID, least eligibility.Grade) error {
 	term := termLed(l.raft)
 	if term == 0 {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 // NameNodeUnfit is the cause of a finding about a voter that runs, and does not count.
@@ -30,7 +30,7 @@ func (s *Status) Lacks(server *ServerStatus) string {
 	}
 	needs.Applied = 0
 	needs.Voters = nil
-	return needs.Explain(fitness.Member{Facts: &fitness.Facts{StateLimit: server.Report.StateLimit, Free: server.Report.Free}})
+	return needs.Explain(eligibility.Member{Facts: &eligibility.Facts{StateLimit: server.Report.StateLimit, Free: server.Report.Free}})
 }
 
 // follows tells whether a NameNode works, and is the leader or hears it.
@@ -56,7 +56,7 @@ func (s *Status) takesNoConnections(n *NameNode) bool {
 }
 
 // needs returns what the group asks of a member once these NameNodes have stopped.
-func (s *Status) needs(stopping []string) (needs fitness.Needs) {
+func (s *Status) needs(stopping []string) (needs eligibility.Needs) {
 	for _, l := range s.Limits {
 		if l.Name == NamespaceMemory {
 			needs.StateLimit = l.Max
@@ -67,7 +67,7 @@ func (s *Status) needs(stopping []string) (needs fitness.Needs) {
 		if n.Role == "nonvoter" || !s.follows(n) || n.Conflict {
 			continue
 		}
-		needs.Include((*fitness.Facts)(n.Fitness))
+		needs.Include((*eligibility.Facts)(n.Fitness))
 		if !slices.Contains(stopping, n.ID) && !s.takesNoConnections(n) {
 			needs.Voters = append(needs.Voters, n.ID)
 		}
@@ -76,15 +76,15 @@ func (s *Status) needs(stopping []string) (needs fitness.Needs) {
 }
 
 // evaluated returns a NameNode as the rule sees it. The leader reaches all that follow it.
-func (s *Status) evaluated(needs fitness.Needs, n *NameNode) (fitness.Needs, fitness.Member) {
+func (s *Status) evaluated(needs eligibility.Needs, n *NameNode) (eligibility.Needs, eligibility.Member) {
 	if n.ID == s.Leader {
 		needs.Voters = nil
 	}
-	return needs, fitness.Member{ID: n.ID, Full: n.MetaFull, Facts: (*fitness.Facts)(n.Fitness)}
+	return needs, eligibility.Member{ID: n.ID, Full: n.MetaFull, Facts: (*eligibility.Facts)(n.Fitness)}
 }
 
 // lacks says why a NameNode cannot be counted on; "" if it can.
-func (s *Status) lacks(needs fitness.Needs, n *NameNode) string {
+func (s *Status) lacks(needs eligibility.Needs, n *NameNode) string {
 	switch {
 	case !n.Reachable:
 		return "it does not respond"
@@ -101,24 +101,24 @@ func (s *Status) lacks(needs fitness.Needs, n *NameNode) string {
 	return needs.Explain(member)
 }
 
-func (s *Status) isFit(n *NameNode) bool { return s.lacks(s.needs(nil), n) == "" }
+func (s *Status) isEligible(n *NameNode) bool { return s.lacks(s.needs(nil), n) == "" }
 
-// unfit reports what a NameNode lacks that follows the leader.
-func (j *evaluator) unfit(n *NameNode) {
+// ineligible reports what a NameNode lacks that follows the leader.
+func (j *evaluator) ineligible(n *NameNode) {
 	p := j.ofNameNode(n)
 	needs, member := j.evaluated(j.needs(nil), n)
 	lack := needs.Lack(member)
 	var advice string
 	switch lack {
-	case fitness.Memory:
+	case eligibility.Memory:
 		advice = fmt.Sprintf("On %s, raise %s, and run %s.", p.host, p.setting("memory"), p.systemctl("restart"))
-	case fitness.SnapshotSpace:
+	case eligibility.SnapshotSpace:
 		advice = p.freeMetaDir(n)
-	case fitness.Link:
+	case eligibility.Link:
 		advice = fmt.Sprintf("They all run. Check the network and the firewall from %s to %s.", p.host, listed(j.raftAddrs(needs.Unreached(member))))
 	}
 	switch {
-	case lack == fitness.Progress && n.Role != "nonvoter", n.Lag > maxLag && (n.Fitness == nil || lack == fitness.Progress):
+	case lack == eligibility.Progress && n.Role != "nonvoter", n.Lag > maxLag && (n.Fitness == nil || lack == eligibility.Progress):
 		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
 			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", p.host))
 	case n.Role == "nonvoter" && advice != "":

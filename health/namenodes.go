@@ -118,7 +118,7 @@ func (j *evaluator) spareVotes() int {
 	for i := range j.NameNodes {
 		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
 			voters++
-			if j.isFit(n) {
+			if j.isEligible(n) {
 				carrying++
 			}
 		}
@@ -196,7 +196,7 @@ func (j *evaluator) nameNode(n *NameNode) {
 		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but no other NameNode can connect to it. %s", n.ID, j.voteMargin()),
 			fmt.Sprintf("On %s, check that the firewall admits connections to %s, and that the MTU is that of the network.", host, n.RaftAddr))
 	default:
-		j.unfit(n)
+		j.ineligible(n)
 	}
 	free := p.freeMetaDir(n)
 	switch {

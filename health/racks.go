@@ -58,7 +58,7 @@ func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 		rack.Servers = append(rack.Servers, s.Name)
 		if s.Votes() {
 			rack.Votes++
-			if j.isFit(s.NameNode) {
+			if j.isEligible(s.NameNode) {
 				carrying++
 			}
 		}

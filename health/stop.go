@@ -28,10 +28,12 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		return "the cluster was rolled back, and must be recovered", false
 	}
 	var voters, stopping, remaining int
-	var absent, unfit, joining []string
+	var absent, ineligible, joining []string
 	needs := s.needs(nameNodes)
-	stopsFitVoter := func(n NameNode) bool { return slices.Contains(nameNodes, n.ID) && n.Role != "nonvoter" && s.isFit(&n) }
-	if !slices.ContainsFunc(s.NameNodes, stopsFitVoter) {
+	stopsEligibleVoter := func(n NameNode) bool {
+		return slices.Contains(nameNodes, n.ID) && n.Role != "nonvoter" && s.isEligible(&n)
+	}
+	if !slices.ContainsFunc(s.NameNodes, stopsEligibleVoter) {
 		// Whoever could lead stays, so the others only have to commit. Or else two voters that are too
 		// small could not be restarted with more.
 		needs.StateBytes = 0
@@ -55,7 +57,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		case !s.follows(n) || n.MetaFull || n.Fitness == nil:
 			absent = append(absent, n.ID)
 		default:
-			unfit = append(unfit, fmt.Sprintf("; %s does not count: %s", n.ID, lack))
+			ineligible = append(ineligible, fmt.Sprintf("; %s does not count: %s", n.ID, lack))
 		}
 	}
 	if stopping == 0 || remaining > voters/2 {
@@ -65,7 +67,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 	if len(absent) > 0 {
 		obstacle += "; down or behind: " + strings.Join(absent, ", ")
 	}
-	obstacle += strings.Join(unfit, "")
+	obstacle += strings.Join(ineligible, "")
 	if len(joining) > 0 {
 		obstacle += "; no vote yet: " + strings.Join(joining, ", ")
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 // Info is what a node tells anyone who connects to its Raft port.
@@ -23,7 +23,7 @@ type Info struct {
 	PeersDigest  dfs.Checksum
 	Standing
 
-	Facts *fitness.Facts // only in a welcome
+	Facts *eligibility.Facts // only in a welcome
 }
 
 // Standing says which process a NameNode is, of which history of the

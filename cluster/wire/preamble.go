@@ -6,7 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 // Every connection to a Raft port begins with one frame each way, before any
@@ -214,7 +214,7 @@ func ParseWelcome(body []byte) (Welcome, error) {
 	return w, d.err
 }
 
-func appendFacts(b []byte, f *fitness.Facts) []byte {
+func appendFacts(b []byte, f *eligibility.Facts) []byte {
 	if f == nil {
 		return b
 	}
@@ -229,8 +229,8 @@ func appendFacts(b []byte, f *fitness.Facts) []byte {
 	return b
 }
 
-func (d *decoder) facts() *fitness.Facts {
-	f := new(fitness.Facts)
+func (d *decoder) facts() *eligibility.Facts {
+	f := new(eligibility.Facts)
 	f.Applied = d.uint64()
 	f.Settled = d.uint64()
 	for _, size := range []*int64{&f.StateBytes, &f.StateLimit, &f.SnapshotBytes, &f.Free} {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 var clusterA = dfs.ClusterID(strings.Repeat("a", 32))
@@ -199,7 +199,7 @@ func FuzzPreamble(f *testing.F) {
 func TestFactsFollowAWelcome(t *testing.T) {
 	w := someWelcome
 	plain := w.Marshal()[frameHeader:]
-	w.Info.Facts = &fitness.Facts{Applied: 1, Settled: 2, StateBytes: 3, StateLimit: 4, SnapshotBytes: 5, Free: 6, Reaches: []string{"nn1", "nn2"}}
+	w.Info.Facts = &eligibility.Facts{Applied: 1, Settled: 2, StateBytes: 3, StateLimit: 4, SnapshotBytes: 5, Free: 6, Reaches: []string{"nn1", "nn2"}}
 	body := w.Marshal()[frameHeader:]
 	if got, err := ParseWelcome(body); err != nil || !reflect.DeepEqual(got, w) {
 		t.Errorf("%+v, %v", got, err)

@@ -27,7 +27,7 @@ var importRules = []importRule{
 		instead: "IDs, paths and errors stand on nothing: move what needs the import to the package that uses it",
 	},
 	{
-		of: []string{"health", "internal/capacity", "internal/fitness"}, only: []string{"health", "internal/capacity", "internal/fitness"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
+		of: []string{"health", "internal/capacity", "internal/eligibility"}, only: []string{"health", "internal/capacity", "internal/eligibility"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
 		instead: "a finding is a pure function of the facts: let namenode/internal/api/overview gather them",
 	},
 	{

@@ -135,7 +135,7 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 		status.Votes.Failures = append(status.Votes.Failures, health.JoinFailure{Server: name, Problem: k.failures[name].problem})
 	}
 	if g.wellVoters() < g.wanted {
-		status.Votes.Failures = append(status.Votes.Failures, g.unfitSpares...)
+		status.Votes.Failures = append(status.Votes.Failures, g.ineligibleSpares...)
 	}
 }
 
@@ -204,7 +204,7 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 			case !k.mayInvite(&s, setting, len(status.NameNodes), now):
 			case lack != "":
 				delete(k.failures, s.Name) // this says it better
-				g.unfitSpares = append(g.unfitSpares, health.JoinFailure{Server: s.Name, Problem: lack})
+				g.ineligibleSpares = append(g.ineligibleSpares, health.JoinFailure{Server: s.Name, Problem: lack})
 			default:
 				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count})
 			}

@@ -14,7 +14,7 @@ const (
 	goneAfter = 5 * time.Minute
 	// surplusAfter is how long a voter is unwell before it leaves a group that has one too many.
 	surplusAfter = 30 * time.Second
-	// joinTimeout is how long an invited spare has to join, and how long it may then be unfit without progress.
+	// joinTimeout is how long an invited spare has to join, and how long it may then be ineligible without progress.
 	joinTimeout = 30 * time.Second
 )
 
@@ -49,7 +49,7 @@ type raftGroup struct {
 	spares  []spare
 	wanted  int // voters
 
-	unfitSpares []health.JoinFailure // that could be invited otherwise
+	ineligibleSpares []health.JoinFailure // that could be invited otherwise
 
 	mayReplace bool // members may be removed
 }

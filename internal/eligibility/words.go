@@ -1,4 +1,4 @@
-package fitness
+package eligibility
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/capacity"
 )
 
-// Explain says what a member lacks, as a sentence that begins with "it". It returns "" for a fit one.
+// Explain says what a member lacks, as a sentence that begins with "it". It returns "" for an eligible one.
 func (n Needs) Explain(m Member) string {
 	switch n.Lack(m) {
 	case LogSpace:

@@ -1,4 +1,4 @@
-package fitness
+package eligibility
 
 // Grade is how well a member would serve as the leader. A higher grade is better.
 //
@@ -10,14 +10,14 @@ type Grade int
 const (
 	CannotServe Grade = iota // it would refuse writes, or still replays its log
 	Serves                   // it would take writes, but has no space for a snapshot
-	Fit                      // it lacks nothing, or only a link
+	Eligible                 // it lacks nothing, or only a link
 )
 
 // Grade returns that of a member.
 func (n Needs) Grade(m Member) Grade {
 	n.Voters = nil
 	if n.Lack(m) == Nothing {
-		return Fit
+		return Eligible
 	}
 	n.SnapshotBytes = 0
 	if n.Lack(m) == Nothing {

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 const (
@@ -24,9 +24,9 @@ const (
 	settleMarks  = 3                      // one for each second: what was applied before them, all members should have
 )
 
-// fitnessWatch owns the facts of this member, and what it has last heard of the others. Package
+// eligibilityWatch owns the facts of this member, and what it has last heard of the others. Package
 // fitness has the rule.
-type fitnessWatch struct {
+type eligibilityWatch struct {
 	state     *raftState
 	dir       *raftdir.Dir
 	machine   *stateMachine
@@ -48,8 +48,8 @@ type sighting struct {
 }
 
 // Facts returns what this member reports about itself. It waits for no other member.
-func (w *fitnessWatch) Facts() *fitness.Facts {
-	f := &fitness.Facts{Applied: w.machine.applied(), Free: w.dir.Free()}
+func (w *eligibilityWatch) Facts() *eligibility.Facts {
+	f := &eligibility.Facts{Applied: w.machine.applied(), Free: w.dir.Free()}
 	f.StateBytes, f.StateLimit = w.memory()
 	f.SnapshotBytes = w.machine.growth.sinceSnapshot().snapshotSize
 	w.mu.Lock()
@@ -62,7 +62,7 @@ func (w *fitnessWatch) Facts() *fitness.Facts {
 }
 
 // mark is called once a second.
-func (w *fitnessWatch) mark() {
+func (w *eligibilityWatch) mark() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	copy(w.marks[:], w.marks[1:])
@@ -72,7 +72,7 @@ func (w *fitnessWatch) mark() {
 // watchLinks keeps probing the other members until ctx ends. Followers do not talk to each other
 // otherwise, so a cut link between them would show only when the leader is gone. It also replaces
 // a leader that is cut off: see lostLink.
-func (w *fitnessWatch) watchLinks(ctx context.Context) {
+func (w *eligibilityWatch) watchLinks(ctx context.Context) {
 	var lost lostLink
 	for dfs.Sleep(ctx, linkInterval) == nil {
 		fresh := time.Now()
@@ -88,12 +88,12 @@ func (w *fitnessWatch) watchLinks(ctx context.Context) {
 }
 
 // RetryLinks probes the members that this one does not reach, so that Facts knows of a repaired link.
-func (w *fitnessWatch) RetryLinks(ctx context.Context) {
+func (w *eligibilityWatch) RetryLinks(ctx context.Context) {
 	w.probe(ctx, w.notReachedSince(time.Time{}))
 }
 
 // notReachedSince returns other members. It also forgets those that have left the group.
-func (w *fitnessWatch) notReachedSince(since time.Time) (due []raft.Server) {
+func (w *eligibilityWatch) notReachedSince(since time.Time) (due []raft.Server) {
 	group := membership{servers: w.state.servers()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,7 +110,7 @@ func (w *fitnessWatch) notReachedSince(since time.Time) (due []raft.Server) {
 }
 
 // probe asks members at once, and notes each response as it comes.
-func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftport.Response {
+func (w *eligibilityWatch) probe(ctx context.Context, servers []raft.Server) []raftport.Response {
 	responses := make([]raftport.Response, len(servers))
 	var probes sync.WaitGroup
 	for i, s := range servers {
@@ -134,15 +134,15 @@ func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftp
 }
 
 // followers returns the other voters that have just responded to this node as their leader.
-func (w *fitnessWatch) followers() []raft.Server {
+func (w *eligibilityWatch) followers() []raft.Server {
 	return slices.DeleteFunc(w.state.otherVoters(""), func(s raft.Server) bool {
 		return time.Since(w.transport.FollowerContact(s.ID)) > followsFor
 	})
 }
 
 // needs returns what this leader asks of a member.
-func (w *fitnessWatch) needs() fitness.Needs {
-	needs := fitness.Needs{Voters: []string{string(w.state.id)}}
+func (w *eligibilityWatch) needs() eligibility.Needs {
+	needs := eligibility.Needs{Voters: []string{string(w.state.id)}}
 	needs.StateLimit, _ = w.limits.StateLimit()
 	needs.Include(w.Facts())
 	followers := w.followers()
@@ -155,23 +155,23 @@ func (w *fitnessWatch) needs() fitness.Needs {
 	return needs
 }
 
-// ownLack says why this leader is not fit; "" if it is. It reaches those that follow it.
-func (w *fitnessWatch) ownLack() string {
+// ownLack says why this leader is not eligible; "" if it is. It reaches those that follow it.
+func (w *eligibilityWatch) ownLack() string {
 	needs := w.needs()
 	needs.Voters = nil
 	return needs.Explain(w.itself())
 }
 
-func (w *fitnessWatch) itself() fitness.Member {
-	return fitness.Member{Full: w.dir.Full(), Facts: w.Facts()}
+func (w *eligibilityWatch) itself() eligibility.Member {
+	return eligibility.Member{Full: w.dir.Full(), Facts: w.Facts()}
 }
 
 // ownGrade says how well this leader serves.
-func (w *fitnessWatch) ownGrade() fitness.Grade { return w.needs().Grade(w.itself()) }
+func (w *eligibilityWatch) ownGrade() eligibility.Grade { return w.needs().Grade(w.itself()) }
 
 // hasSuccessor tells whether another voter had a higher grade than this leader when it last responded.
 // What it said of its progress may be outdated.
-func (w *fitnessWatch) hasSuccessor() bool {
+func (w *eligibilityWatch) hasSuccessor() bool {
 	own := w.ownGrade()
 	needs, followers := w.needs(), w.followers()
 	needs.Applied = 0
@@ -183,6 +183,6 @@ func (w *fitnessWatch) hasSuccessor() bool {
 	})
 }
 
-func evaluated(info member.Info) fitness.Member {
-	return fitness.Member{ID: string(info.ID), Full: info.Full, Facts: info.Facts}
+func evaluated(info member.Info) eligibility.Member {
+	return eligibility.Member{ID: string(info.ID), Full: info.Full, Facts: info.Facts}
 }

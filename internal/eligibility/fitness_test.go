@@ -1,4 +1,4 @@
-package fitness
+package eligibility
 
 import (
 	"strings"
@@ -71,8 +71,8 @@ func TestGrade(t *testing.T) {
 		member Member
 		want   Grade
 	}{
-		"it reaches nobody":            {Member{Facts: &Facts{Applied: 90}}, Fit},
-		"an earlier version":           {Member{}, Fit},
+		"it reaches nobody":            {Member{Facts: &Facts{Applied: 90}}, Eligible},
+		"an earlier version":           {Member{}, Eligible},
 		"no space for a snapshot":      {Member{Facts: &Facts{Applied: 90, Free: 20 << 20}}, Serves},
 		"that, and it replays its log": {Member{Facts: &Facts{Applied: 89, Free: 20 << 20}}, CannotServe},
 		"too little memory":            {Member{Facts: &Facts{Applied: 90, StateLimit: 64 << 20}}, CannotServe},

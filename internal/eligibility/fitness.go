@@ -1,4 +1,4 @@
-package fitness
+package eligibility
 
 import "slices"
 
@@ -32,7 +32,7 @@ type Needs struct {
 	Voters        []string // that run, and that it must reach
 }
 
-// Lack is why a member is not fit.
+// Lack is why a member is not eligible.
 type Lack int
 
 // The lacks. Of several, the first one here is named: those that pass by themselves come last.
@@ -60,7 +60,7 @@ func (n *Needs) Include(f *Facts) {
 // is received or written.
 func (n Needs) FreeSpace() int64 { return 2*n.SnapshotBytes + Headroom }
 
-// Lack is the rule. A namespace that has reached the limit of the group makes no member unfit that has
+// Lack is the rule. A namespace that has reached the limit of the group makes no member ineligible that has
 // that much memory, so that a full cluster can still replace a voter, and be restarted with more memory.
 func (n Needs) Lack(m Member) Lack {
 	f := m.Facts
