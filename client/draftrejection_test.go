@@ -46,7 +46,7 @@ func (r refusedDrafts) model(name string, spool int64) *draftModel {
 	options := writebuffer.Options{Scratch: writebuffer.NewScratch(r.t.TempDir(), spool, 1), Shared: true, Outages: new(waiting.OutageMonitor)}
 	buffer, err := clientcore.Of(r.user).NewWriteBuffer(r.t.Context(), entry, nil, options)
 	succeeds(r.t, err)
-	m.d = client.DraftOf(buffer)
+	m.d = client.WriteBufferOf(buffer)
 	r.t.Cleanup(m.d.Close)
 	return m
 }

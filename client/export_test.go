@@ -12,5 +12,5 @@ func (c *Client) SetFanOut(limit int) { c.uploads.FanOut = limit }
 // Buffer returns the write buffer, which has the calls that only a mount makes.
 func (d *Draft) Buffer() *writebuffer.Buffer { return d.buffer }
 
-// DraftOf wraps a write buffer that has the options of a mount.
-func DraftOf(buffer *writebuffer.Buffer) *Draft { return &Draft{buffer} }
+// WriteBufferOf wraps a write buffer that has the options of a mount.
+func WriteBufferOf(buffer *writebuffer.Buffer) *Draft { return &Draft{buffer} }

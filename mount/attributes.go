@@ -117,8 +117,8 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	return client.NewAttributes(all)
 }
 
-// catchUp returns the view of a node after its draft has followed the newest version, unless the
-// draft is busy, and after the kernel has dropped outdated pages. With the new size and the old last
+// catchUp returns the view of a node after its write buffer has followed the newest version, unless the
+// write buffer is busy, and after the kernel has dropped outdated pages. With the new size and the old last
 // page, it would read zeros. The caller has no turn.
 func (fs *fileSystem) catchUp(n *node) inodes.View {
 	v := fs.nodes.View(n)

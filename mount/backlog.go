@@ -14,12 +14,12 @@ import (
 // outage. The pages therefore pass through a backlog, which has three states:
 //
 //   - empty;
-//   - waiting: the kernel waits until the draft has each write;
+//   - waiting: the kernel waits until the write buffer has each write;
 //   - overdue: a write has waited for patience. Writes are acknowledged at once, and reads need the turn.
 //     This lasts until the backlog is empty.
 //
 // The first write of an overdue backlog is in line for the turn. So all later requests find the pages in the
-// draft, and it is the fsync or flush after them that waits for the cluster, times out or is interrupted.
+// write buffer, and it is the fsync or flush after them that waits for the cluster, times out or is interrupted.
 
 // maxBacklog is how many bytes all backlogs of a mount hold before the kernel has to wait for the cluster.
 const maxBacklog = 128 << 20
@@ -28,10 +28,10 @@ const maxBacklog = 128 << 20
 type mappedWrite struct {
 	pendingWrite
 	through *handle
-	err     error // of the draft; the turn guards it
+	err     error // of the write buffer; the turn guards it
 }
 
-// backlog is the mapped writes of one file that its draft has yet to take, oldest first. It needs no turn.
+// backlog is the mapped writes of one file that its write buffer has yet to take, oldest first. It needs no turn.
 type backlog struct {
 	mu      sync.Mutex
 	writes  []*mappedWrite
@@ -112,7 +112,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	return nil
 }
 
-// writeBacklog empties the backlog of a file into its draft. The caller has the turn.
+// writeBacklog empties the backlog of a file into its write buffer. The caller has the turn.
 func (fs *fileSystem) writeBacklog(f *file) {
 	for w := f.backlog.oldest(); w != nil; w = f.backlog.oldest() {
 		f.refills.overlay(w.Offset, w.Data)

@@ -95,7 +95,7 @@ func (b *barrier) respond() {
 	b.leave()
 }
 
-// await returns when the pages that the kernel has sent are in the draft of a backlog, or in line for its turn.
+// await returns when the pages that the kernel has sent are in the write buffer of a backlog, or in line for its turn.
 // It gives up after about a second, since the mount may have stopped reading requests. The caller has no turn.
 func (b *barrier) await(pages *backlog) {
 	if b.connection == nil || b.isClear(pages) {

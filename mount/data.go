@@ -27,11 +27,11 @@ type pendingWrite struct {
 	openfile.Write
 	dropsSetID bool
 	by         fuse.Caller
-	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
+	// decided is set by whoever comes first: the write buffer that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
-	// responded is set by whoever comes first then: the draft that has its result, or the caller that reports a success.
+	// responded is set by whoever comes first then: the write buffer that has its result, or the caller that reports a success.
 	responded atomic.Bool
-	ended     atomic.Bool // the draft has taken the bytes, or refused them
+	ended     atomic.Bool // the write buffer has taken the bytes, or refused them
 }
 
 // Write implements fuse.RawFileSystem.
@@ -78,7 +78,7 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	return uint32(n), status
 }
 
-// submit has the draft take a copy of a write, and returns how many bytes are accepted.
+// submit has the write buffer take a copy of a write, and returns how many bytes are accepted.
 func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, data []byte, forced bool) (int, error) {
 	buffer := buffers.Get().(*[maxRequest]byte)
 	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
@@ -109,10 +109,10 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	case w.responded.Swap(true):
 		return n, failure
 	}
-	return len(data), nil // the draft waits for the cluster, and is going to have the bytes
+	return len(data), nil // the write buffer waits for the cluster, and is going to have the bytes
 }
 
-// write returns how many bytes the draft has taken. The caller has the turn.
+// write returns how many bytes the write buffer has taken. The caller has the turn.
 func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (int, error) {
 	if fs.stopped.Load() && !w.Mapped {
 		return 0, syscall.ENOTCONN // as after the end of the process
@@ -185,16 +185,16 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 	}
 	mapped := fs.mayBeMappedByAny(h.file)
 	var found int64
-	seek := func(draft *writebuffer.Buffer) (err error) {
+	seek := func(writeBuffer *writebuffer.Buffer) (err error) {
 		switch {
 		case offset < 0:
 			err = io.EOF
-		case mapped || h.State() == openfile.Held: // the kernel may have dirty pages where the draft has holes, and refused appends have no place yet
-			found, err = seekWithoutHoles(offset, whence, draft.Size())
+		case mapped || h.State() == openfile.Held: // the kernel may have dirty pages where the write buffer has holes, and refused appends have no place yet
+			found, err = seekWithoutHoles(offset, whence, writeBuffer.Size())
 		case whence == unix.SEEK_DATA:
-			found, err = draft.SeekData(offset)
+			found, err = writeBuffer.SeekData(offset)
 		default:
-			found, err = draft.SeekHole(offset)
+			found, err = writeBuffer.SeekHole(offset)
 		}
 		if err == io.EOF {
 			return syscall.ENXIO

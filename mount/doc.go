@@ -8,7 +8,7 @@
 // fileSystem answers the kernel, and these parts own the state:
 //
 //   - inodes.Table (internal/inodes): nodes, their names and attributes, and whether those are current
-//   - openfile.File (internal/openfile): the draft, the locks and the state of an open file, with the rules for writes
+//   - openfile.File (internal/openfile): the write buffer, the locks and the state of an open file, with the rules for writes
 //     that are not stored yet. One request at a time has its turn; reads pass it by (read.go)
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
 //   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them

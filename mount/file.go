@@ -26,7 +26,7 @@ type file struct {
 	everMapped atomic.Bool                  // the kernel has written back a mapped page since it was opened
 	inherited  atomic.Bool                  // a process has filled pages through a mappable handle that another has opened
 	collected  atomic.Bool                  // its pages were dropped since then, to have them written back
-	overdue    atomic.Pointer[pendingWrite] // the last whose caller has not waited for the draft; may be nil
+	overdue    atomic.Pointer[pendingWrite] // the last whose caller has not waited for the write buffer; may be nil
 	cleanAt    atomic.Pointer[time.Time]    // the kernel has no mapped page that was changed before; not nil while it has handles
 	refills    refills
 	backlog    backlog

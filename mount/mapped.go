@@ -18,7 +18,7 @@ import (
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
 // So a page may be as old as file.cleanAt when it arrives, and its commit is late by that time.
 
-// collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
+// collectMapped has the kernel write the dirty pages of a file into its write buffer. The only way to ask for that is
 // to drop all its pages. The caller has no turn.
 func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
 	return fs.nodes.FileOf(n).collect(ctx, fs, allPages)

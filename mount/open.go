@@ -116,7 +116,7 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 	var granted editable
 	if writes(how.flags) {
 		inode := fs.nodes.Info(n).Inode
-		err := fs.session.Use(ctx, inode) // so that its pin lasts until it has a draft
+		err := fs.session.Use(ctx, inode) // so that its pin lasts until it has a write buffer
 		if err != nil {
 			return err
 		}

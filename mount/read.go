@@ -20,8 +20,8 @@ import (
 //
 //   - A handle has a writebuffer.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - A version, an overdue write or an overdue backlog that the draft has yet to take, and locks that are lost, send the read to the file's lock.
-//   - The node is marked as cached before the draft is looked at, and the kernel keeps a page locked
+//   - A version, an overdue write or an overdue backlog that the write buffer has yet to take, and locks that are lost, send the read to the file's lock.
+//   - The node is marked as cached before the write buffer is looked at, and the kernel keeps a page locked
 //     until its read is answered. So dropping the pages also drops what a read under way will put there.
 //   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
 
@@ -45,7 +45,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		err := fs.await(&in.InHeader, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.Node) // also a direct handle can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
-			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) { // the draft may have an old path
+			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) { // the write buffer may have an old path
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
 			}
 			unavailable = unanswered(err) && h.Reader() != nil || context.Cause(ctx) == errTimedOut
@@ -96,15 +96,15 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 	return fuse.ReadResultData(buffer[:n]), nil
 }
 
-// readLocked brings the draft up to date, and reads through it. It may outlast its request, so it has
+// readLocked brings the write buffer up to date, and reads through it. It may outlast its request, so it has
 // memory of its own.
 func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offset int64) (fuse.ReadResult, error) {
 	data := make([]byte, size)
 	var n int
 	err := h.WithLock(ctx, func() error {
-		return h.Read(h.Handle, func(draft *writebuffer.Buffer) (err error) {
+		return h.Read(h.Handle, func(writeBuffer *writebuffer.Buffer) (err error) {
 			fs.nodes.Caching(h.Node)
-			if n, err = draft.ReadAt(data, offset); err == io.EOF {
+			if n, err = writeBuffer.ReadAt(data, offset); err == io.EOF {
 				err = nil
 			}
 			return err

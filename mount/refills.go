@@ -15,7 +15,7 @@ import (
 )
 
 // The kernel copies a write into its cached pages, unlocks them, and only then sends WRITE. If the mount drops
-// such a page in between, a read can refill it from a draft that lacks the write. The mount cannot see a write
+// such a page in between, a read can refill it from a write buffer that lacks the write. The mount cannot see a write
 // that is still in the kernel, so it cannot make that read wait. Instead it records the pages that were read after a
 // drop, and a write drops those in its range again before it is acknowledged. The kernel sends one write of a
 // file at a time, so each write starts a new record.
@@ -188,7 +188,7 @@ func (r *refills) reset() {
 	r.data, r.hole = nil, nil
 }
 
-// noteRefill comes before a read that fills pages looks at the draft. The caller calls done after the read.
+// noteRefill comes before a read that fills pages looks at the write buffer. The caller calls done after the read.
 func (f *file) noteRefill(pages pageRange) (done func()) {
 	written := f.AnyHandle(func(h *openfile.Handle) bool { return h.Writable })
 	// The kernel drops all pages by itself when a direct handle is mapped, and those of a direct write before it.
@@ -213,7 +213,7 @@ func (fs *fileSystem) invalidate(f *file, pages pageRange) (known bool) {
 	return known
 }
 
-// dropRefills drops the pages of a write that were refilled before the draft had it. The caller has no turn.
+// dropRefills drops the pages of a write that were refilled before the write buffer had it. The caller has no turn.
 func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRange) error {
 	refilled, found := f.refills.among(written)
 	if !found {

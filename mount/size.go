@@ -75,9 +75,9 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 	var size int64
 	last := make([]byte, 1)
 	err := h.WithLock(ctx, func() error {
-		return h.Read(h.Handle, func(draft *writebuffer.Buffer) error {
-			size = draft.Size()
-			_, err := draft.ReadAt(last, max(0, size-1))
+		return h.Read(h.Handle, func(writeBuffer *writebuffer.Buffer) error {
+			size = writeBuffer.Size()
+			_, err := writeBuffer.ReadAt(last, max(0, size-1))
 			return err
 		})
 	})

@@ -55,15 +55,15 @@ func (b *bed) save(name string) {
 	entry, err := b.Operator.Stat(ctx, name)
 	check(b.caller.t, err)
 	options := writebuffer.Options{Scratch: writebuffer.NewScratch(b.caller.t.TempDir(), 1<<20, 1), Shared: true}
-	draft, err := clientcore.Of(b.Operator).NewWriteBuffer(ctx, entry, nil, options)
+	writeBuffer, err := clientcore.Of(b.Operator).NewWriteBuffer(ctx, entry, nil, options)
 	check(b.caller.t, err)
-	defer draft.Close()
-	draft.BeginSave()
+	defer writeBuffer.Close()
+	writeBuffer.BeginSave()
 	for range 3 {
-		_, err := draft.Append([]byte("more"))
-		check(b.caller.t, errors.Join(err, draft.Merge("")))
+		_, err := writeBuffer.Append([]byte("more"))
+		check(b.caller.t, errors.Join(err, writeBuffer.Merge("")))
 	}
-	check(b.caller.t, draft.FinishSave())
+	check(b.caller.t, writeBuffer.FinishSave())
 }
 
 func TestListeningForEvents(t *testing.T) {

@@ -110,7 +110,7 @@ type View struct {
 	Above    Ownership // with InheritOwner, what the directories above it have
 	Valid    time.Duration
 	Outdated uint64 // unless 0, the kernel's pages must be dropped first; for pagesDropped
-	Behind   bool   // its draft has yet to follow a newer version
+	Behind   bool   // its write buffer has yet to follow a newer version
 }
 
 // View returns what the kernel is to be told of a node now.

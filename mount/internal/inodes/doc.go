@@ -3,5 +3,5 @@
 // only a mount needs (client.go, client_sessions.go, client_delegations.go).
 //
 // table.go takes in responses, cache.go decides how long they are believed, paths.go does that for names, and edits.go
-// keeps a node in step with the draft of its open file. namespace.go is the interface through which a mount asks the cluster.
+// keeps a node in step with the write buffer of its open file. namespace.go is the interface through which a mount asks the cluster.
 package inodes

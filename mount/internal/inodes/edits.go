@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// These methods keep a node in step with its draft. Unless they only read, the caller has the turn
+// These methods keep a node in step with its write buffer. Unless they only read, the caller has the turn
 // of its file.
 
 // FileOf returns the file of a node, which anybody may ask for.
@@ -38,7 +38,7 @@ func (t *Table[F]) Opened(n *Node[F], entry client.Entry) {
 	n.expire()
 }
 
-// BeginEdits returns the entry that the draft of a node begins with.
+// BeginEdits returns the entry that the write buffer of a node begins with.
 func (t *Table[F]) BeginEdits(n *Node[F]) client.Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -62,7 +62,7 @@ func (t *Table[F]) EndEdits(n *Node[F]) {
 	delete(t.open, n)
 }
 
-// TakeNewer returns the version that the draft has yet to follow, or nil.
+// TakeNewer returns the version that the write buffer has yet to follow, or nil.
 func (t *Table[F]) TakeNewer(n *Node[F]) *Inode {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,14 +71,14 @@ func (t *Table[F]) TakeNewer(n *Node[F]) *Inode {
 	return newer
 }
 
-// DraftState is what a draft says of itself.
-type DraftState struct {
+// WriteBufferState is what a write buffer says of itself.
+type WriteBufferState struct {
 	Version          uint64
 	Size, Allocated  int64
 	Changed, Foreign bool
 }
 
-// Edit is what has just been done to a draft.
+// Edit is what has just been done to a write buffer.
 type Edit uint8
 
 // The kinds of an Edit.
@@ -88,8 +88,8 @@ const (
 	Appended // not through the kernel's pages
 )
 
-// NoteDraft takes the size and the version of a draft, after an edit or none.
-func (t *Table[F]) NoteDraft(n *Node[F], d DraftState, what Edit) {
+// NoteWriteBuffer takes the size and the version of a write buffer, after an edit or none.
+func (t *Table[F]) NoteWriteBuffer(n *Node[F], d WriteBufferState, what Edit) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, now := n.edits, time.Now()
@@ -112,7 +112,7 @@ func (t *Table[F]) NoteDraft(n *Node[F], d DraftState, what Edit) {
 	}
 }
 
-// Followed notes that the draft has taken a version that the node has described already.
+// Followed notes that the write buffer has taken a version that the node has described already.
 func (t *Table[F]) Followed(n *Node[F], version uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -186,11 +186,11 @@ func (t *Table[F]) BeginCommit(n *Node[F]) map[string]string {
 }
 
 // EndCommit follows a commit that has succeeded, or was given up.
-func (t *Table[F]) EndCommit(n *Node[F], d DraftState) {
+func (t *Table[F]) EndCommit(n *Node[F], d WriteBufferState) {
 	t.mu.Lock()
 	n.edits.deferred, n.known = nil, time.Now()
 	t.mu.Unlock()
-	t.NoteDraft(n, d, NoEdit)
+	t.NoteWriteBuffer(n, d, NoEdit)
 }
 
 // Discard has a node describe its last commit again, before EndEdits. It returns false for a node that is lost.
@@ -249,7 +249,7 @@ func (t *Table[F]) Ages(n *Node[F]) (open, dirty time.Duration, appends bool) {
 	return time.Since(n.edits.opened), dirty, n.edits.appended
 }
 
-// IsOpen tells whether a node has a draft.
+// IsOpen tells whether a node has a write buffer.
 func (t *Table[F]) IsOpen(n *Node[F]) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -36,7 +36,7 @@ type Node[F any] struct {
 	lost  bool // changes were dropped, so it is left to those who have it open
 }
 
-// edits is what others need to know of the draft of an open node without waiting for its turn.
+// edits is what others need to know of the write buffer of an open node without waiting for its turn.
 type edits struct {
 	opened     time.Time
 	since      time.Time         // of the oldest change that is not committed; zero for none
@@ -44,7 +44,7 @@ type edits struct {
 	deferred   map[string]string // attributes that go with the next commit
 	deferredAt time.Time         // when the first of those was set
 	replaced   client.Attributes // what the cluster had then
-	newer      *Inode            // that the draft has yet to follow
+	newer      *Inode            // that the write buffer has yet to follow
 }
 
 // pages is what is known of the kernel's cache of a file.

@@ -167,7 +167,7 @@ func (t *Table[F]) take(n *Node[F], info Inode, requestedAt time.Time) {
 		}
 		return
 	}
-	// Of an open file, the content is what its draft says.
+	// Of an open file, the content is what its write buffer says.
 	n.info.Version, n.info.Size, n.info.Holes = own.Version, own.Size, own.Holes
 	if info.Version != own.Version {
 		n.edits.newer = &info
@@ -436,7 +436,7 @@ func (t *Table[F]) Surplus(limit int) (picked []Surplus, count int) {
 	return picked, len(t.byID)
 }
 
-// OpenNodes returns those that have a draft.
+// OpenNodes returns those that have a write buffer.
 func (t *Table[F]) OpenNodes() []*Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -38,7 +38,7 @@ func (f *File[F]) Commit() error {
 			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
 		}
 		return f.note(inodes.NoEdit, nil)
-	case f.State() == Lost || f.draft.Err() != nil || !f.m.mayEnd(err):
+	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayEnd(err):
 		return f.Lose(err)
 	}
 	f.describe(inodes.NoEdit)
@@ -50,7 +50,7 @@ func (f *File[F]) Commit() error {
 // mayEnd tells whether a commit that has failed can succeed later. At the end of the mount, Abandon has the last word.
 func (m *Mount[F]) mayEnd(err error) bool {
 	switch client.CodeOf(err) {
-	case client.ErrUnknownOutcome: // the login has ended before the response came; the draft sends no append twice
+	case client.ErrUnknownOutcome: // the login has ended before the response came; the write buffer sends no append twice
 		return true
 	case client.ErrUnavailable, client.ErrTimeout: // of reading back a chunk, which does not wait through an outage
 		return true
@@ -66,9 +66,9 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	f.pending.Store(0) // the cluster may count them at any moment
 	switch {
 	case err != nil:
-	case f.draft.Changed():
-		err = merge(f.draft, clientcore.Of(f.m.Client).Pack(attributes))
-	default: // the draft has committed its content by itself
+	case f.writeBuffer.Changed():
+		err = merge(f.writeBuffer, clientcore.Of(f.m.Client).Pack(attributes))
+	default: // the write buffer has committed its content by itself
 		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.LocationOf(f.Node), attributes, nil)
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	}
 	f.commits++
 	f.mapped = false
-	nodes.EndCommit(f.Node, f.draftState())
+	nodes.EndCommit(f.Node, f.writeBufferState())
 	if f.described.Inode != 0 && !f.m.Writeback { // a queue may know better by now
 		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, requestedAt)
 	}
@@ -143,13 +143,13 @@ func (f *File[F]) Publish(how Naming) error {
 // two signs it may be the output of a job, so it must have stored content, and must destroy no other file.
 func (f *File[F]) isLog(how Naming) bool {
 	open := f.AnyHandle(func(h *Handle) bool { return h.Writable })
-	return f.appends && open || (f.appends || open) && how == Moved && f.draft.Entry().Size > 0
+	return f.appends && open || (f.appends || open) && how == Moved && f.writeBuffer.Entry().Size > 0
 }
 
 // DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them. It tells
 // whether the file is one: nobody else has seen its content yet.
 func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error) {
-	if !f.made || f.State() == Lost || !f.draft.Changed() {
+	if !f.made || f.State() == Lost || !f.writeBuffer.Changed() {
 		return false, nil
 	}
 	if _, err := client.NewAttributes(set); err != nil {
@@ -166,10 +166,10 @@ func (f *File[F]) finishSave() error {
 		return nil
 	}
 	f.unfinished = false
-	if err := f.m.Cluster.FlushInode(f.m.Life, f.draft.Entry().Inode); err != nil {
+	if err := f.m.Cluster.FlushInode(f.m.Life, f.writeBuffer.Entry().Inode); err != nil {
 		return err
 	}
-	return f.note(inodes.NoEdit, f.draft.FinishSave())
+	return f.note(inodes.NoEdit, f.writeBuffer.FinishSave())
 }
 
 // finish is the last commit of a mount.
@@ -177,7 +177,7 @@ func (f *File[F]) finish() error {
 	if f.State() == Closed {
 		return nil
 	}
-	if !f.draft.Changed() || f.mapped { // else no program has said that the save is complete
+	if !f.writeBuffer.Changed() || f.mapped { // else no program has said that the save is complete
 		for _, h := range f.Handles() {
 			h.saving.Store(false)
 		}
@@ -197,7 +197,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 	}
 	var late *delegation.LateClose
 	if f.made && f.Check(h) == nil && len(f.holders) == 0 && !f.mapped && f.State() != Held {
-		late = m.Cluster.BeginClose(m.Nodes.LocationOf(f.Node).Ref, f.draft.Size(), m.Nodes.Info(f.Node).CTime)
+		late = m.Cluster.BeginClose(m.Nodes.LocationOf(f.Node).Ref, f.writeBuffer.Size(), m.Nodes.Info(f.Node).CTime)
 	}
 	if late == nil {
 		f.Give()
@@ -207,10 +207,10 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 	dirs := m.Nodes.Lineage(m.Nodes.Above(f.Node))
 	m.Go(func() {
 		batch.GrowStack()
-		if f.draft.Changed() {
+		if f.writeBuffer.Changed() {
 			<-late.Started()
 		}
-		f.draft.Fence(late.Token())
+		f.writeBuffer.Fence(late.Token())
 		err := f.Commit()
 		for f.State() == Held && late.Repeats(err) { // it stays a part of the queue, for which fsync and rm wait
 			err = f.Commit()
@@ -218,7 +218,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 		if err != nil {
 			m.Losses.record(err, true, dirs...)
 		}
-		f.draft.Fence(f.term.Token)
+		f.writeBuffer.Fence(f.term.Token)
 		f.late.Store(nil)
 		late.End(err != nil)
 		f.Give()

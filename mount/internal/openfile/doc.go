@@ -1,4 +1,4 @@
-// Package openfile owns the writes that a mount has accepted and the cluster has not stored yet. A File has the draft,
+// Package openfile owns the writes that a mount has accepted and the cluster has not stored yet. A File has the write buffer,
 // the locks and the state of one open file. The package knows nothing of FUSE.
 //
 //	state  a write                              fsync and close  ends as

@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// File is what a node has while it is used. The turn guards all fields from draft on.
+// File is what a node has while it is used. The turn guards all fields from write buffer on.
 type File[F any] struct {
 	Node *inodes.Node[F]
 
@@ -31,14 +31,14 @@ type File[F any] struct {
 	late    atomic.Pointer[delegation.LateClose] // that has the lock; may be nil
 	handles handleSet
 
-	draft *writebuffer.Buffer // nil while it is Closed
-	cause error               // why it is Held or Lost
+	writeBuffer *writebuffer.Buffer // nil while it is Closed
+	cause       error               // why it is Held or Lost
 	use
 }
 
 // use is what a File forgets when it is closed.
 type use struct {
-	// Shown is a size that programs are known to see at least. It shrinks with the draft; the caller raises it.
+	// Shown is a size that programs are known to see at least. It shrinks with the write buffer; the caller raises it.
 	Shown int64
 
 	users     int          // between Enter and Leave
@@ -55,10 +55,10 @@ type use struct {
 	everEdited bool // it was written other than by appends
 	everMapped bool // it was written through a mapping
 
-	term      Term      // that the draft names
+	term      Term      // that the write buffer names
 	revoked   bool      // the cluster waits for an acknowledgement
 	guardedAt time.Time // what was written before is late
-	foreignAt time.Time // when the draft has last met the commit of another writer
+	foreignAt time.Time // when the write buffer has last met the commit of another writer
 	deletedAt time.Time // when it has heard that another has deleted it
 	first     uint64    // the version that it was opened with
 
@@ -75,12 +75,12 @@ func (m *Mount[F]) NewFile(n *inodes.Node[F]) *File[F] {
 func (f *File[F]) path() string  { return f.m.Nodes.Info(f.Node).Path }
 func (f *File[F]) inode() uint64 { return f.m.Nodes.Info(f.Node).Inode }
 
-// Size returns that of the draft; 0 for a file that is Closed.
+// Size returns that of the write buffer; 0 for a file that is Closed.
 func (f *File[F]) Size() int64 {
 	if f.State() == Closed {
 		return 0
 	}
-	return f.draft.Size()
+	return f.writeBuffer.Size()
 }
 
 // Enter keeps a file open until Leave, or until the Release of a new handle. It takes over stored, which may be nil.
@@ -118,7 +118,7 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 		entry = stored.Entry() // its replication may be newer
 	}
 	if err = f.m.Session.Use(ctx, entry.Inode); err == nil {
-		if f.draft, err = f.newDraft(entry, stored); err != nil {
+		if f.writeBuffer, err = f.newWriteBuffer(entry, stored); err != nil {
 			f.m.Session.Done(entry.Inode)
 		}
 	}
@@ -128,23 +128,23 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 		return err
 	}
 	f.use = use{users: 1, Shown: entry.Size, first: entry.Version, removed: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term()}
-	f.draft.Fence(f.term.Token)
+	f.writeBuffer.Fence(f.term.Token)
 	f.apply(opened, nil)
 	f.m.setOpen(f, true)
 	return nil
 }
 
-func (f *File[F]) newDraft(entry client.Entry, stored *client.File) (*writebuffer.Buffer, error) {
+func (f *File[F]) newWriteBuffer(entry client.Entry, stored *client.File) (*writebuffer.Buffer, error) {
 	m := f.m
 	core := clientcore.Of(m.Client)
 	if inodes.SnapshotOf(entry.Path) != "" {
 		return core.NewWriteBuffer(m.Life, entry, stored, writebuffer.Options{Scratch: m.Scratch})
 	}
-	draft, err := core.NewWriteBuffer(m.Life, entry, stored, writebuffer.Options{Scratch: m.Scratch, Shared: true, Outages: m.Outages})
+	writeBuffer, err := core.NewWriteBuffer(m.Life, entry, stored, writebuffer.Options{Scratch: m.Scratch, Shared: true, Outages: m.Outages})
 	if err != nil {
 		return nil, err
 	}
-	draft.Around(m.requests().Around(func(ctx context.Context, send func(inodes.Operations) (inodes.Committed, error)) error {
+	writeBuffer.Around(m.requests().Around(func(ctx context.Context, send func(inodes.Operations) (inodes.Committed, error)) error {
 		if f.sleptUnnoticed() { // while the chunks were sent
 			return errSlept
 		}
@@ -154,9 +154,9 @@ func (f *File[F]) newDraft(entry client.Entry, stored *client.File) (*writebuffe
 			return committed, err
 		})
 	}))
-	draft.BeginSave()
-	draft.Supervise(m.CommitInterval, func() bool { return !f.removed })
-	return draft, nil
+	writeBuffer.BeginSave()
+	writeBuffer.Supervise(m.CommitInterval, func() bool { return !f.removed })
+	return writeBuffer, nil
 }
 
 // Leave undoes Enter.
@@ -177,50 +177,50 @@ func (f *File[F]) closeIfUnused() {
 	if f.apply(unused, nil); f.State() != Closed {
 		return
 	}
-	if wasLost && f.m.Nodes.Discard(f.Node, f.draft.Entry()) {
+	if wasLost && f.m.Nodes.Discard(f.Node, f.writeBuffer.Entry()) {
 		f.m.Discarded(f.Node.ID)
 	}
 	inode := f.inode()
 	f.m.setOpen(f, false)
 	f.m.Nodes.EndEdits(f.Node)
-	f.draft.Close()
+	f.writeBuffer.Close()
 	f.m.Session.Done(inode)
-	f.draft, f.use = nil, use{}
+	f.writeBuffer, f.use = nil, use{}
 	f.retryAt.Store(nil)
 	f.fence.Store(0)
 }
 
-// Follow tells the draft where the file is, and of the newest version that is known. It makes no request, and
+// Follow tells the write buffer where the file is, and of the newest version that is known. It makes no request, and
 // passes over a file that is Closed or Lost.
 func (f *File[F]) Follow() {
 	if state := f.State(); state == Closed || state == Lost {
 		return
 	}
-	_ = f.draft.Moved(f.path()) // a path that has grown too long: the pin finds the file
+	_ = f.writeBuffer.Moved(f.path()) // a path that has grown too long: the pin finds the file
 	// The version that a late close began with is its condition.
 	if f.late.Load() != nil {
 		return
 	}
 	newer := f.m.Nodes.TakeNewer(f.Node)
-	if newer == nil || f.draft.Follow(clientcore.Of(f.m.Client).Committed(newer.Entry)) != nil { // the call that has failed the draft has lost the file
+	if newer == nil || f.writeBuffer.Follow(clientcore.Of(f.m.Client).Committed(newer.Entry)) != nil { // the call that has failed the write buffer has lost the file
 		return
 	}
 	f.m.Nodes.Followed(f.Node, newer.Version)
 	f.describe(inodes.NoEdit)
-	if f.draft.Overtaken() {
+	if f.writeBuffer.Overtaken() {
 		f.hurry()
 	}
 }
 
-// Ready comes before each use of the draft. It is Follow that also finds out whether the file is lost.
+// Ready comes before each use of the write buffer. It is Follow that also finds out whether the file is lost.
 func (f *File[F]) Ready() error {
 	f.checkSession()
 	f.Follow()
 	switch {
 	case f.State() == Lost:
-	case f.draft.Overtaken():
+	case f.writeBuffer.Overtaken():
 		return f.Lose(errOvertaken)
-	case f.State() != Held && !f.draft.Late() && f.removed != f.m.Nodes.Info(f.Node).Deleted:
+	case f.State() != Held && !f.writeBuffer.Late() && f.removed != f.m.Nodes.Info(f.Node).Deleted:
 		f.removed, f.deletedAt = !f.removed, time.Now()
 	}
 	return f.Err()
@@ -229,42 +229,42 @@ func (f *File[F]) Ready() error {
 // Rest frees the memory of reads that have ended long ago.
 func (f *File[F]) Rest() {
 	if f.State() != Closed {
-		f.draft.Rest()
+		f.writeBuffer.Rest()
 	}
 }
 
-// Read lends the draft to a function that does not change it. The draft may commit appends by itself.
+// Read lends the write buffer to a function that does not change it. The write buffer may commit appends by itself.
 func (f *File[F]) Read(h *Handle, read func(*writebuffer.Buffer) error) error {
 	if err := f.Usable(h); err != nil {
 		return err
 	}
-	return f.note(inodes.NoEdit, read(f.draft))
+	return f.note(inodes.NoEdit, read(f.writeBuffer))
 }
 
-// describe tells the node table of the draft.
+// describe tells the node table of the write buffer.
 func (f *File[F]) describe(what inodes.Edit) {
-	state := f.draftState()
+	state := f.writeBufferState()
 	f.Shown = min(f.Shown, state.Size)
-	f.pending.Store(charge(f.draft.Entry(), state, 0))
-	f.m.Nodes.NoteDraft(f.Node, state, what)
+	f.pending.Store(charge(f.writeBuffer.Entry(), state, 0))
+	f.m.Nodes.NoteWriteBuffer(f.Node, state, what)
 }
 
-func (f *File[F]) draftState() inodes.DraftState {
-	d := f.draft
-	state := inodes.DraftState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
+func (f *File[F]) writeBufferState() inodes.WriteBufferState {
+	d := f.writeBuffer
+	state := inodes.WriteBufferState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
 	if state.Foreign {
 		f.foreignAt = time.Now()
 	}
 	return state
 }
 
-// note takes the result of a use of the draft, which may have committed, met another writer, or been refused.
+// note takes the result of a use of the write buffer, which may have committed, met another writer, or been refused.
 // It returns what the caller is told. Whether a rejection can end is for the next Commit to judge.
 func (f *File[F]) note(what inodes.Edit, err error) error {
 	if f.State() == Lost {
 		return f.cause
 	}
-	if lost := f.draft.Err(); lost != nil {
+	if lost := f.writeBuffer.Err(); lost != nil {
 		return f.Lose(lost)
 	}
 	f.describe(what)
@@ -273,7 +273,7 @@ func (f *File[F]) note(what inodes.Edit, err error) error {
 	} else {
 		f.apply(emptied, nil)
 	}
-	if rejection := f.draft.Rejection(); rejection != nil {
+	if rejection := f.writeBuffer.Rejection(); rejection != nil {
 		f.apply(refused, rejection)
 	}
 	return AboutContent(err)

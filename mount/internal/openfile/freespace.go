@@ -107,7 +107,7 @@ type refusedGrowth struct{ bytes, size int64 }
 // checkSpaceOf is checkSpace that lets no smaller write take the place of a refused one. A local disk would be full by
 // then, so programs such as zip check only their last write, and would take a file with a gap for whole.
 func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
-	size := f.draft.Size()
+	size := f.writeBuffer.Size()
 	if growth > 0 && size == h.refused.size {
 		growth = max(growth, h.refused.bytes)
 	}
@@ -160,8 +160,8 @@ func (f *File[F]) askSpace(dir string, growth int64) error {
 		m.space.learn(dir, math.MaxInt64, false, spaceBackoff)
 		return nil
 	}
-	state := inodes.DraftState{Size: f.draft.Size(), Allocated: f.draft.Allocated()}
-	free := m.leftByOthers(ctx, f, dir, freeSpace.QuotaBytes, charge(f.draft.Entry(), state, max(0, growth)))
+	state := inodes.WriteBufferState{Size: f.writeBuffer.Size(), Allocated: f.writeBuffer.Allocated()}
+	free := m.leftByOthers(ctx, f, dir, freeSpace.QuotaBytes, charge(f.writeBuffer.Entry(), state, max(0, growth)))
 	m.space.learn(dir, free, freeSpace.Full, spaceAge)
 	switch {
 	case freeSpace.Full:
@@ -190,9 +190,9 @@ func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quo
 	return free
 }
 
-// charge returns how much of client.Room.QuotaBytes the commit of a draft takes at least, with some more bytes.
+// charge returns how much of client.Room.QuotaBytes the commit of a write buffer takes at least, with some more bytes.
 // That may stand for a quota of raw bytes, to which holes cost nothing and fewer replicas cost less.
-func charge(stored writebuffer.Committed, draft inodes.DraftState, more int64) int64 {
-	bytes := more + min(draft.Size-stored.Size, draft.Allocated-(stored.Size-stored.Holes))
+func charge(stored writebuffer.Committed, writeBuffer inodes.WriteBufferState, more int64) int64 {
+	bytes := more + min(writeBuffer.Size-stored.Size, writeBuffer.Allocated-(stored.Size-stored.Holes))
 	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
 }

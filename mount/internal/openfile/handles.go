@@ -75,10 +75,10 @@ func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
 // Add takes a new handle. It follows Enter, and the Release of the handle takes the place of Leave.
 func (f *File[F]) Add(h *Handle) {
 	if h.Writable {
-		f.draft.BeginSave()
+		f.writeBuffer.BeginSave()
 	}
 	if f.State() != Lost {
-		h.reader.Store(f.draft.NewReader())
+		h.reader.Store(f.writeBuffer.NewReader())
 	}
 	f.handles.add(h)
 }
@@ -207,10 +207,10 @@ func (f *File[F]) giveUpIfDeleted() {
 		_ = f.Lose(errDeleted) // it is recorded
 		return
 	}
-	f.draft.Discard()
-	f.m.Nodes.EndCommit(f.Node, f.draftState())
+	f.writeBuffer.Discard()
+	f.m.Nodes.EndCommit(f.Node, f.writeBufferState())
 	f.m.Nodes.Rewritten(f.Node)
 	f.m.Discarded(f.Node.ID)
 	f.unfinished = false
-	_ = f.note(inodes.NoEdit, nil) // the draft has not failed
+	_ = f.note(inodes.NoEdit, nil) // the write buffer has not failed
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	// unlockWait is for how long after a rejection the cluster keeps the locks that programs release, so that the next
-	// holder finds the changes. Afterwards the guard of the draft protects what that holder writes.
+	// holder finds the changes. Afterwards the guard of the write buffer protects what that holder writes.
 	unlockWait = 30 * time.Second
 	// recentClose is for how long after a close its release may still be on its way, on a machine that is overloaded.
 	recentClose = time.Second

@@ -130,12 +130,12 @@ func (f *File[F]) Lose(cause error) error {
 	if conflict {
 		err = syscall.EIO
 	}
-	if f.draft.Changed() {
+	if f.writeBuffer.Changed() {
 		f.saveChanges(cause)
 	} else if m.Nodes.IsDirty(f.Node) {
 		m.Log.Error("the times and the mode of a file were not stored", "path", f.path(), "error", cause)
 	}
-	if f.draft.Changed() || m.Nodes.IsDirty(f.Node) {
+	if f.writeBuffer.Changed() || m.Nodes.IsDirty(f.Node) {
 		m.Losses.record(err, len(f.Handles()) == 0, f.inode())
 	}
 	f.apply(failed, err)
@@ -143,7 +143,7 @@ func (f *File[F]) Lose(cause error) error {
 	for _, h := range f.Handles() {
 		h.closeReader()
 	}
-	f.draft.Close() // others may need its spool
+	f.writeBuffer.Close() // others may need its spool
 	if conflict {
 		m.Nodes.Lose(f.Node)
 	} else {
@@ -204,7 +204,7 @@ func (m *Mount[F]) LoseUpload(name string, content *io.SectionReader, cause erro
 }
 
 func (f *File[F]) saveChanges(cause error) {
-	f.save(cause, func(to io.WriterAt) ([]writebuffer.Range, error) { return f.draft.SaveChanges(to) })
+	f.save(cause, func(to io.WriterAt) ([]writebuffer.Range, error) { return f.writeBuffer.SaveChanges(to) })
 }
 
 func (f *File[F]) save(cause error, write func(io.WriterAt) ([]writebuffer.Range, error)) {

@@ -180,7 +180,7 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 			if f.State() != Held {
 				return nil
 			}
-			hasBytes := f.draft.Changed()
+			hasBytes := f.writeBuffer.Changed()
 			if lost := f.Abandon(); hasBytes && !f.isSavedWhole() {
 				return lost
 			}
@@ -207,6 +207,6 @@ func (m *Mount[F]) Finish(ctx context.Context) error {
 // Close frees all files when nothing else runs any more. It commits nothing, so File.Abandon comes first.
 func (m *Mount[F]) Close() {
 	for _, f := range m.files() {
-		f.draft.Close()
+		f.writeBuffer.Close()
 	}
 }

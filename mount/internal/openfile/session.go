@@ -14,7 +14,7 @@ import (
 
 // Every commit names the session of the mount. The cluster refuses it with a conflict if that session has ended, or has
 // lost the file while it was silent: because another asked for its locks, or wrote to it. That reaches a commit that is
-// already on its way. The mount then guards the draft, so that the commit succeeds only if it overwrites nobody.
+// already on its way. The mount then guards the write buffer, so that the commit succeeds only if it overwrites nobody.
 // A commit that stalls while the session goes on is late by its own deadline; see writebuffer/late.go.
 
 // Session is the lease of the mount, and the files that it pins.
@@ -62,7 +62,7 @@ func (f *File[F]) checkSession() {
 		clear(f.holders)
 		f.fence.Store(0)
 	}
-	// Even without changes in the draft, older ones can follow: pages that the kernel has yet to write back, or the
+	// Even without changes in the write buffer, older ones can follow: pages that the kernel has yet to write back, or the
 	// rest of a transaction under the lock of another file, as SQLite writes its WAL.
 	if revoked && (f.everMapped || f.everEdited && slices.ContainsFunc(f.m.files(), (*File[F]).LocksLost)) {
 		f.m.Log.Warn("a file was written elsewhere while the mount was silent, and must be opened again", "path", f.path())
@@ -71,22 +71,22 @@ func (f *File[F]) checkSession() {
 	}
 	if (revoked || term != f.term) && f.late.Load() == nil { // its delegation fences a late close
 		f.term, f.revoked, f.guardedAt = term, revoked, time.Now()
-		f.draft.Guard()
-		f.draft.Fence(term.Token)
+		f.writeBuffer.Guard()
+		f.writeBuffer.Fence(term.Token)
 	}
 }
 
-// backdate gives the draft the age of a mapped page that it has just taken, which a program has changed after a time.
+// backdate gives the write buffer the age of a mapped page that it has just taken, which a program has changed after a time.
 func (f *File[F]) backdate(since time.Time) {
-	version := f.draft.Version()
+	version := f.writeBuffer.Version()
 	if since.Before(f.foreignAt) {
 		version = f.first // any that is outdated will do
 	}
-	f.draft.Backdate(since, version)
+	f.writeBuffer.Backdate(since, version)
 	if since.Before(f.guardedAt) {
-		f.draft.Guard()
+		f.writeBuffer.Guard()
 	}
-	if since.Before(f.deletedAt) && f.draft.Late() {
+	if since.Before(f.deletedAt) && f.writeBuffer.Late() {
 		f.removed = false
 	}
 }

@@ -7,7 +7,7 @@ import "time"
 // State is that of a File. The package comment says what each means.
 type State uint32
 
-// A file that is Closed has no draft.
+// A file that is Closed has no write buffer.
 const (
 	Closed State = iota
 	Clean
@@ -20,7 +20,7 @@ type event uint8
 
 const (
 	opened  event = iota
-	changed       // the draft or its attributes have something to commit
+	changed       // the write buffer or its attributes have something to commit
 	emptied       // they have nothing any more: it is stored, cut off or given up
 	refused       // the cluster does not take the changes now
 	failed        // it never will, or a lock is lost
@@ -75,7 +75,7 @@ func (f *File[F]) Err() error {
 
 const (
 	retryPause  = time.Second           // between two tries of the timer, at least
-	retryShare  = 10                    // the timer spends at most one part in so many on a large draft
+	retryShare  = 10                    // the timer spends at most one part in so many on a large write buffer
 	retrySpread = 20 * time.Millisecond // between the tries of all held files, on average
 )
 

@@ -549,7 +549,7 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			withRigs(t, func(next func() *rig) {
 				r, began := next(), time.Now()
-				r.draft.Supervise(interval, func() bool { return !r.removed })
+				r.writeBuffer.Supervise(interval, func() bool { return !r.removed })
 				time.Sleep(time.Second)
 				row.do(r, began)
 				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.result(err) != row.want {
@@ -629,7 +629,7 @@ func TestAMappedPageJoinsHeldAppends(t *testing.T) {
 func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r, expired := next(), true
-		r.draft.Around(func(_ context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
+		r.writeBuffer.Around(func(_ context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
 			if expired {
 				expired = false
 				return dfs.Errorf(dfs.NotFound, "there is no upload")

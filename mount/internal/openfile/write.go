@@ -23,7 +23,7 @@ type Write struct {
 	Appends     bool // wherever the end of the file is at the commit
 	Synchronous bool // it is committed before it returns, or has no effect
 	Mapped      bool // it is a page that a program has changed through a mapping
-	// Forced has the draft take it also while the cluster refuses the file: its failure would cost mapped pages.
+	// Forced has the write buffer take it also while the cluster refuses the file: its failure would cost mapped pages.
 	Forced bool
 	Since  time.Time // of a mapped page: when the kernel was last known to have no changed one
 }
@@ -44,20 +44,20 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if w.Forced {
 		return nil
 	}
-	// A draft has either appends or other changes.
+	// A write buffer has either appends or other changes.
 	if state := f.State(); state == Held || state == Dirty && w.Appends != f.appends {
 		if err := f.Commit(); err != nil {
 			return err
 		}
 	}
-	return f.checkSpaceOf(h, w.growth(f.draft.Size()))
+	return f.checkSpaceOf(h, w.growth(f.writeBuffer.Size()))
 }
 
 // Write returns how many bytes the file has taken, also with an error. Only a synchronous write looks at ctx.
 func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err error) {
-	what, put := inodes.Wrote, func() (int, error) { return f.draft.WriteAt(w.Data, w.Offset) }
+	what, put := inodes.Wrote, func() (int, error) { return f.writeBuffer.WriteAt(w.Data, w.Offset) }
 	if w.Appends {
-		what, put = inodes.Appended, func() (int, error) { return f.draft.Append(w.Data) }
+		what, put = inodes.Appended, func() (int, error) { return f.writeBuffer.Append(w.Data) }
 	}
 	f.everEdited = f.everEdited || !w.Appends
 	if w.Synchronous && !w.Forced {
@@ -90,7 +90,7 @@ func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err er
 	return n, err
 }
 
-// storeNow makes a change and commits it by itself, after all earlier ones. If that fails, the draft has nothing
+// storeNow makes a change and commits it by itself, after all earlier ones. If that fails, the write buffer has nothing
 // of it. It waits through no outage, because it would take effect after its caller was told of a failure.
 func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, change func() error) error {
 	if err := f.Sync(h); err != nil {
@@ -99,8 +99,8 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 	f.noteSave(h)
 	request := func() error {
 		defer f.describe(inodes.NoEdit)
-		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.draft.Changed() {
-			f.draft.Discard()
+		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.writeBuffer.Changed() {
+			f.writeBuffer.Discard()
 			return err
 		}
 		f.describe(what)
@@ -123,7 +123,7 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 	if err := f.Usable(h); err != nil {
 		return err
 	}
-	growth := offset + length - f.draft.Size()
+	growth := offset + length - f.writeBuffer.Size()
 	grows = grows && growth > 0
 	if !grows && !punches {
 		return nil
@@ -138,10 +138,10 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 		if err := f.checkSpace(growth); err != nil {
 			return err
 		}
-		grow = func() error { return f.draft.Grow(offset + length) }
+		grow = func() error { return f.writeBuffer.Grow(offset + length) }
 	}
 	if punches {
-		return f.storeNow(ctx, h, inodes.Wrote, func() error { return cmp.Or(f.draft.Punch(offset, length), grow()) })
+		return f.storeNow(ctx, h, inodes.Wrote, func() error { return cmp.Or(f.writeBuffer.Punch(offset, length), grow()) })
 	}
 	if err := grow(); err != nil {
 		return f.note(inodes.NoEdit, err)
@@ -155,7 +155,7 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 // A held file can still shrink, which gives up its changes behind that size.
 func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 	if h == nil {
-		f.draft.BeginSave()
+		f.writeBuffer.BeginSave()
 	} else {
 		if err := f.Check(h); err != nil {
 			return err
@@ -170,7 +170,7 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 	}
 	attributes, err := client.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
 	if err == nil {
-		err = f.send(ctx, func() error { return f.draft.Resize(size, clientcore.Of(f.m.Client).Pack(attributes)) })
+		err = f.send(ctx, func() error { return f.writeBuffer.Resize(size, clientcore.Of(f.m.Client).Pack(attributes)) })
 	}
 	if err != nil {
 		return f.note(inodes.NoEdit, err)
@@ -206,7 +206,7 @@ func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F
 	}
 	f.noteSave(h)
 	err = f.send(ctx, func() (err error) {
-		copied, err = f.draft.Clone(source.draft, from, to, length)
+		copied, err = f.writeBuffer.Clone(source.writeBuffer, from, to, length)
 		return err
 	})
 	if errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrTooLarge) {
