@@ -161,7 +161,7 @@ func (w *composer) add(ctx context.Context, part Part) error {
 		first += *v.File.Window.FirstChunk
 	}
 	follows := false // the chunk before was adopted
-	for i, p := range v.Pieces(offset, offset+part.Length) {
+	for i, p := range v.Ranges(offset, offset+part.Length) {
 		adopts := suits && p.To-p.From == p.Size && !w.shared[p.ID]
 		switch {
 		case !adopts:

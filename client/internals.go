@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // internals is what the other packages of this module get from clientcore.Of: the Session of a Client, and the
@@ -22,7 +22,7 @@ type internals struct {
 // The Handles of public types. The aliases keep an embedded field unexported.
 type (
 	internalsHandle = clientcore.Handle[internals]
-	replicasHandle  = clientcore.Handle[piece.LocalOpener]
+	replicasHandle  = clientcore.Handle[byterange.LocalOpener]
 )
 
 // Names makes metadata requests in batches, and follows symbolic links.

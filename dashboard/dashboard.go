@@ -22,7 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -66,7 +66,7 @@ type Host interface {
 type Dashboard struct {
 	// These are passed on to client.Config. They may be set before the first request.
 	LocalDataNode string
-	LocalReplicas piece.LocalOpener
+	LocalReplicas byterange.LocalOpener
 
 	host           Host
 	logger         hclog.Logger

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // edgeBlocks hold a block in which an exact range begins or ends.
@@ -26,7 +26,7 @@ func narrow(r *http.Request, part byteRange, size int64, blocks []dfs.Checksum, 
 		return part, dfs.Errorf(dfs.Invalid, "the header %s is %.60q, which is no range within the requested bytes %d to %d",
 			protocol.HeaderExactRange, text, part.start, part.start+part.length-1)
 	}
-	outer, err := piece.New(protocol.LocatedChunk{Size: size}, start, start+length).Outer(blocks, readBlock)
+	outer, err := byterange.New(protocol.LocatedChunk{Size: size}, start, start+length).Outer(blocks, readBlock)
 	return byteRange{start: start, length: length, partial: true, outer: &outer}, err
 }
 

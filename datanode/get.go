@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -173,8 +173,8 @@ func sendError(id dfs.ChunkID, at int64, err error) error {
 type byteRange struct {
 	start   int64
 	length  int64
-	partial bool         // 206, even if it is everything
-	outer   *piece.Outer // of an exact range; else nil
+	partial bool             // 206, even if it is everything
+	outer   *byterange.Outer // of an exact range; else nil
 }
 
 // parseRange understands one range in its three forms. As RFC 9110 allows,

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // localAddress stands for all readers in this process, which share the slots like one caller.
@@ -20,11 +20,11 @@ const localAddress = enrolment.InProcess
 
 var errNotCached = errors.New("the bytes are not in the page cache")
 
-var localBuffers = sync.Pool{New: func() any { return new([piece.ReplicaStep]byte) }}
+var localBuffers = sync.Pool{New: func() any { return new([byterange.ReplicaStep]byte) }}
 
-// OpenReplica is the piece.LocalOpener of this DataNode, for a gateway in its process. It may be called after
+// OpenReplica is the byterange.LocalOpener of this DataNode, for a gateway in its process. It may be called after
 // Open. It requires the same access token as a GET, and also fails while the NameNodes refuse the DataNode.
-func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
+func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (byterange.LocalReplica, error) {
 	s := d.server
 	if err := s.standing.refused(); err != nil {
 		return nil, err
@@ -60,13 +60,13 @@ type localReplica struct {
 	err   error             // of the last step
 }
 
-// Blocks implements piece.LocalReplica.
+// Blocks implements byterange.LocalReplica.
 func (r *localReplica) Blocks() []dfs.Checksum { return r.chunk.Blocks() }
 
-// WillRead implements piece.LocalReplica.
+// WillRead implements byterange.LocalReplica.
 func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset, length) }
 
-// ReadCached implements piece.LocalReplica.
+// ReadCached implements byterange.LocalReplica.
 func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) error {
 	var cached bool
 	err := r.read(ctx, p, func(data []byte) error {
@@ -83,7 +83,7 @@ func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) e
 	return nil
 }
 
-// Read implements piece.LocalReplica.
+// Read implements byterange.LocalReplica.
 func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
 	err := r.read(ctx, p, func(data []byte) error { return watchedChunk{r.s, r.chunk}.read(data, offset) })
 	if err == nil {
@@ -108,7 +108,7 @@ func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) err
 		defer end()
 		return fill(p)
 	}
-	buffer := localBuffers.Get().(*[piece.ReplicaStep]byte)
+	buffer := localBuffers.Get().(*[byterange.ReplicaStep]byte)
 	data := buffer[:len(p)]
 	if err := r.await(ctx, func() error { return fill(data) }); err != nil {
 		return err // the step may still have the buffer
@@ -162,7 +162,7 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 	}, nil
 }
 
-// Close implements piece.LocalReplica. To close a file may wait for its disk, too.
+// Close implements byterange.LocalReplica. To close a file may wait for its disk, too.
 func (r *localReplica) Close() {
 	s := r.s
 	entered := s.gate.enter()

@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -30,7 +30,7 @@ type localBed struct {
 }
 
 func newLocalBed(t *testing.T) *localBed {
-	b := &localBed{t: t, data: bytes.Repeat([]byte("data"), piece.ReplicaStep/2)}
+	b := &localBed{t: t, data: bytes.Repeat([]byte("data"), byterange.ReplicaStep/2)}
 	var err error
 	b.DataNode, err = New(Config{
 		ID: "dn1", Addr: "127.0.0.1:0", NameNodes: []string{"http://127.0.0.1:1"}, DataDirs: []string{t.TempDir()}, Reserve: 1,
@@ -58,7 +58,7 @@ func (b *localBed) must(err error) {
 	}
 }
 
-func (b *localBed) open(id dfs.ChunkID) piece.LocalReplica {
+func (b *localBed) open(id dfs.ChunkID) byterange.LocalReplica {
 	b.t.Helper()
 	replica, err := b.OpenReplica(b.t.Context(), id, "")
 	b.must(err)
@@ -151,10 +151,10 @@ func TestLocalReadErrorsCountAgainstTheDisk(t *testing.T) {
 		b := newLocalBed(t)
 		for id := range dfs.ChunkID(disk.MaxBadReads) {
 			b.must(b.store.Steady(1))
-			replica, buffer := b.open(id+1), make([]byte, piece.ReplicaStep)
+			replica, buffer := b.open(id+1), make([]byte, byterange.ReplicaStep)
 			b.must(replica.Read(t.Context(), buffer, 0))
 			b.onRead.Store(new(func() error { return syscall.EIO }))
-			if err := replica.Read(t.Context(), buffer, piece.ReplicaStep); dfs.CodeOf(err) != dfs.Internal {
+			if err := replica.Read(t.Context(), buffer, byterange.ReplicaStep); dfs.CodeOf(err) != dfs.Internal {
 				t.Errorf("the read has ended with %v", err)
 			}
 			b.onRead.Store(nil)

@@ -283,11 +283,11 @@ func (l *Local) makePipe(name string, e *archive.Entry, describe func(string, *o
 
 func fill(file *os.File, e *archive.Entry, content Content) error {
 	end := int64(0)
-	for piece, err := range content {
+	for byteRange, err := range content {
 		if err == nil {
-			_, err = file.WriteAt(piece.Data, piece.At)
+			_, err = file.WriteAt(byteRange.Data, byteRange.At)
 		}
-		if end = piece.At + int64(len(piece.Data)); err != nil {
+		if end = byteRange.At + int64(len(byteRange.Data)); err != nil {
 			return err
 		}
 	}

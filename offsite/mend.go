@@ -373,12 +373,12 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 // rewrite takes all lost extents of one file.
 func (m *mender) rewrite(ctx context.Context, uses []use) error {
 	slices.SortFunc(uses, func(a, b use) int { return cmp.Compare(a.Extent.Offset, b.Extent.Offset) })
-	content := archive.Ahead(1, uses, func(u use) (Piece, error) {
+	content := archive.Ahead(1, uses, func(u use) (Range, error) {
 		data, err := u.chunk.gather(m.read, u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
 		if data == nil && err == nil {
 			err = dfs.Errorf(dfs.Corrupt, "%w", u.chunk.why)
 		}
-		return Piece{u.Extent.Offset, data}, err
+		return Range{u.Extent.Offset, data}, err
 	})
 	if !m.DryRun {
 		return m.cluster.Rewrite(ctx, uses[0].Path, uses[0].Version, content)

@@ -17,14 +17,14 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Piece is bytes of a file from At on.
-type Piece struct {
+// Range is bytes of a file from At on.
+type Range struct {
 	At   int64
 	Data []byte
 }
 
 // Content yields the data of a file in order. An error is the last thing it yields.
-type Content = iter.Seq2[Piece, error]
+type Content = iter.Seq2[Range, error]
 
 // Replacing says what becomes of a file that is in the way.
 type Replacing struct {
@@ -477,9 +477,9 @@ func (r *restore) plan(e *archive.Entry, found finding) {
 }
 
 func (r *restore) content(e *archive.Entry, ranges []archive.Range) Content {
-	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Piece, error) {
+	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Range, error) {
 		data, err := r.readRange(r.reader, part)
-		return Piece{part.At, data}, err
+		return Range{part.At, data}, err
 	})
 }
 

@@ -73,7 +73,7 @@ func depthFor(e *archive.Entry) int {
 
 func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, extents []Extent) error {
 	reused := false
-	for piece, err := range archive.Ahead(depthFor(e), extents, func(x Extent) (piece, error) { return p.read(file, x) }) {
+	for piece, err := range archive.Ahead(depthFor(e), extents, func(x Extent) (readRange, error) { return p.read(file, x) }) {
 		switch {
 		case err != nil:
 			return dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Label(), err)
@@ -93,28 +93,28 @@ func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, exten
 	return p.addUnused(ctx, e, file, extents)
 }
 
-// piece is an extent that was read.
-type piece struct {
+// readRange is an extent that was read.
+type readRange struct {
 	claim    int32         // 0 when there is nothing to do
 	stored   *archive.Blob // an unverified blob that has turned out to hold it
 	frame    archive.Frame // otherwise
 	reusedID bool          // an unverified blob with its chunk's ID holds other bytes
 }
 
-func (p *packer) read(file File, x Extent) (piece, error) {
+func (p *packer) read(file File, x Extent) (readRange, error) {
 	claim := p.index.claim(x)
 	if claim == 0 {
-		return piece{}, nil
+		return readRange{}, nil
 	}
 	blob, found := p.index.candidate(x)
 	if found {
 		same, err := blob.Holds(io.NewSectionReader(file, x.At, int64(x.Size)))
 		if err != nil || same {
-			return piece{claim: claim, stored: &blob}, err
+			return readRange{claim: claim, stored: &blob}, err
 		}
 	}
 	frame, err := archive.Compress(x.Chunk, int64(x.From), io.NewSectionReader(file, x.At, int64(x.Size)), int(x.Size))
-	return piece{claim: claim, frame: frame, reusedID: found}, err
+	return readRange{claim: claim, frame: frame, reusedID: found}, err
 }
 
 func (p *packer) add(ctx context.Context, claim int32, frame archive.Frame) (err error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
@@ -153,8 +153,8 @@ func (s *server) openRoles(ctx context.Context) error {
 	return s.dir.Save(s.record) // it writes only when a flag has changed
 }
 
-// openReplica is the piece.LocalOpener of the gateway and the dashboard, which may serve before the DataNode is open.
-func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
+// openReplica is the byterange.LocalOpener of the gateway and the dashboard, which may serve before the DataNode is open.
+func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (byterange.LocalReplica, error) {
 	node := s.dataNode.Load()
 	if node == nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the DataNode of this server is still starting")
@@ -368,7 +368,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	gateway.Gateway.Secured = !hasLeader
 	gateway.Gateway.Starting = s.voter.loading.Load
 	gateway.Gateway.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gateway.Client.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](s.openReplica)
+	gateway.Gateway.Client.LocalReplicas = clientcore.NewHandle[byterange.LocalOpener](s.openReplica)
 	gateway.Gateway.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
 	if gateway.Gateway.CertFile == "" {
 		gateway.Gateway.CertFile, gateway.Gateway.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)

@@ -432,14 +432,14 @@ func writeDense(w io.Writer, e *archive.Entry, content offsite.Content) error {
 		}
 		return err
 	}
-	for piece, err := range content {
+	for byteRange, err := range content {
 		if err == nil {
-			err = fill(piece.At)
+			err = fill(byteRange.At)
 		}
 		if err == nil {
-			_, err = w.Write(piece.Data)
+			_, err = w.Write(byteRange.Data)
 		}
-		if end = piece.At + int64(len(piece.Data)); err != nil {
+		if end = byteRange.At + int64(len(byteRange.Data)); err != nil {
 			return err
 		}
 	}

@@ -93,9 +93,9 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 		} else if err != nil {
 			return err
 		}
-		for piece, err := range content {
+		for byteRange, err := range content {
 			if err == nil {
-				_, err = draft.WriteAt(piece.Data, piece.At)
+				_, err = draft.WriteAt(byteRange.Data, byteRange.At)
 			}
 			if err != nil {
 				return err

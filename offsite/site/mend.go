@@ -13,8 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite"
 )
 
-// piecesPerCommit stays below the changes at which a shared draft commits by itself, without a condition.
-const piecesPerCommit = 2048
+// rangesPerCommit stays below the changes at which a shared draft commits by itself, without a condition.
+const rangesPerCommit = 2048
 
 // ID is part of offsite.Cluster.
 func (d *Destination) ID() string { return d.Client.ClusterID() }
@@ -80,14 +80,14 @@ func (d *Destination) Rewrite(ctx context.Context, name string, version uint64, 
 	}
 	defer draft.Close()
 	pieces := 0
-	for piece, err := range content {
+	for byteRange, err := range content {
 		if err != nil {
 			return err
 		}
-		if _, err := draft.WriteAt(piece.Data, piece.At); err != nil {
+		if _, err := draft.WriteAt(byteRange.Data, byteRange.At); err != nil {
 			return err
 		}
-		if pieces++; pieces%piecesPerCommit > 0 {
+		if pieces++; pieces%rangesPerCommit > 0 {
 			continue
 		}
 		if err := draft.Commit(attributes); err != nil {

@@ -99,7 +99,7 @@ type rangeReader struct {
 	read   func([]archive.Range) offsite.Content
 	ranges []archive.Range
 
-	next func() (offsite.Piece, error, bool)
+	next func() (offsite.Range, error, bool)
 	stop func()
 	rest []byte
 	err  error
@@ -110,11 +110,11 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 		r.next, r.stop = iter.Pull2(r.read(r.ranges))
 	}
 	for len(r.rest) == 0 && r.err == nil {
-		piece, err, more := r.next()
+		byteRange, err, more := r.next()
 		if !more {
 			return 0, io.EOF
 		}
-		r.rest, r.err = piece.Data, err
+		r.rest, r.err = byteRange.Data, err
 	}
 	if r.err != nil {
 		return 0, r.err

@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/dashboard"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
 // WithDashboard has a NameNode serve the dashboard. That is a client of the cluster, which
 // package namenode must not be. Replicas are those of config.OwnDataNode, or nil. The gateway is
 // that of the same server, or zero.
-func WithDashboard(config *namenode.Config, replicas piece.LocalOpener, gateway OwnGateway) {
+func WithDashboard(config *namenode.Config, replicas byterange.LocalOpener, gateway OwnGateway) {
 	logger := config.Logger.Named("dashboard")
 	config.Page = func(ctx context.Context, site namenode.Site) namenode.Page {
 		page := dashboard.New(ctx, dashboardHost{site, gateway}, logger)

@@ -66,7 +66,7 @@ func Recover(ctx context.Context, c *client.Client, field *Field, plan RecoverPl
 	small := field.Part("load")
 	before := ownUsage()
 	writes := startPulse(ctx, 1, loadEvery, small.Put(loadSize, nil))
-	reads := startPulse(ctx, 1, loadEvery, field.GetPiece(plan.Files, plan.Size, loadPiece))
+	reads := startPulse(ctx, 1, loadEvery, field.GetRange(plan.Files, plan.Size, loadPiece))
 	err = repair.lose(ctx, c, faults)
 	load := []Result{writes.stop("load: write", 1), reads.stop("load: read", 1)}
 	if err != nil {

@@ -90,9 +90,9 @@ func (f *Field) Get(count int64) Work {
 	}
 }
 
-// GetPiece reads up to length bytes of files, of which Put has stored count,
+// GetRange reads up to length bytes of files, of which Put has stored count,
 // from places all over them.
-func (f *Field) GetPiece(count, size, length int64) Work {
+func (f *Field) GetRange(count, size, length int64) Work {
 	return func(ctx context.Context, i int64) (int64, error) {
 		at := int64(uint64(i*7919*4096) % uint64(max(size-length, 0)+1))
 		return f.c.ReadRange(ctx, f.path("files", i%count), io.Discard, at, length)

@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
 // rangesAtATime is how many ranges of one new chunk are fetched at once.
@@ -75,21 +75,21 @@ func (u *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkst
 }
 
 // spansOf lets ranges that lie close together in a chunk share a request.
-func spansOf(ranges []protocol.LocatedChunk) []piece.Span {
-	pieces := make([]piece.Piece, len(ranges))
+func spansOf(ranges []protocol.LocatedChunk) []byterange.Span {
+	pieces := make([]byterange.Range, len(ranges))
 	for i, c := range ranges {
-		pieces[i] = piece.New(c, c.Extent.Skip, c.Extent.Skip+c.Extent.Length)
+		pieces[i] = byterange.New(c, c.Extent.Skip, c.Extent.Skip+c.Extent.Length)
 		pieces[i].At = c.Extent.Offset
 	}
-	return piece.Join(pieces, 2*dfs.BlockSize)
+	return byterange.Join(pieces, 2*dfs.BlockSize)
 }
 
 // fetchSpan puts the ranges of a span into the new chunk, from the first replica that is good.
-func (f *fetcher) fetchSpan(ctx context.Context, s piece.Span, into []byte) error {
+func (f *fetcher) fetchSpan(ctx context.Context, s byterange.Span, into []byte) error {
 	data := make([]byte, s.Length())
 	err := dfs.Errorf(dfs.Unavailable, "no DataNode is known to hold it")
 	for _, source := range s.Locations {
-		if err = f.fetchPiece(ctx, source, s.Piece, data); err == nil {
+		if err = f.fetchRange(ctx, source, s.Range, data); err == nil {
 			s.Scatter(data, into, 0)
 			return nil
 		}
@@ -97,7 +97,7 @@ func (f *fetcher) fetchSpan(ctx context.Context, s piece.Span, into []byte) erro
 	return dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read: %w", s.ID, err)
 }
 
-func (f *fetcher) fetchPiece(ctx context.Context, source protocol.Target, p piece.Piece, data []byte) error {
+func (f *fetcher) fetchRange(ctx context.Context, source protocol.Target, p byterange.Range, data []byte) error {
 	header := make(http.Header)
 	p.Ask(header)
 	download, err := f.remote().Get(ctx, source, p.ID, header)

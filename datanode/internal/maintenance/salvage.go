@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
 // checkSalvage is checkCommand for what only a command to salvage has.
@@ -63,8 +63,8 @@ func (o *commands) salvage(ctx context.Context, command protocol.Command) error 
 func (f *fetcher) copyTwin(ctx context.Context, command protocol.Command, to io.Writer) error {
 	twin := protocol.LocatedChunk{ID: command.Twin.ID, Size: command.Twin.Size, CRC32C: command.Twin.CRC32C, Locations: command.Sources}
 	data := make([]byte, twin.Size)
-	whole := piece.New(twin, 0, twin.Size)
-	if err := f.fetchSpan(ctx, piece.Span{Piece: whole, Parts: []piece.Piece{whole}}, data); err != nil {
+	whole := byterange.New(twin, 0, twin.Size)
+	if err := f.fetchSpan(ctx, byterange.Span{Range: whole, Parts: []byterange.Range{whole}}, data); err != nil {
 		return err
 	}
 	if command.Size < twin.Size {

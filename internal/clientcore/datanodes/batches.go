@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
@@ -176,7 +176,7 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 }
 
 // getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
-func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
+func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
 	wanted := frame.Wanted{ID: p.ID, Proof: accesstoken.Prove(target.AccessToken, "")}
 	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.AccessToken})
 	if err != nil {

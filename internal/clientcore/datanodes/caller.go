@@ -19,8 +19,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
@@ -41,7 +41,7 @@ type Caller struct {
 	Slow  *SlowNodes
 	Local *Local // may be nil; set before any transfer
 	// Replicas, unless nil, opens those of the DataNode that Local knows by its ID.
-	Replicas piece.LocalOpener
+	Replicas byterange.LocalOpener
 
 	peers     *peer.Client
 	sightings *sightings
@@ -195,12 +195,12 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 // Get fills buffer, which is as long as the piece, with
 // verified bytes. It fails with a MismatchError when the node sends something
 // else than the namespace says it should.
-func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
+func (d *Caller) Get(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
 	return d.GetCounted(ctx, target, p, buffer, new(atomic.Int64))
 }
 
 // GetCounted is Get that adds bytes to received as they arrive, unless they come in a batch.
-func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte, received *atomic.Int64) error {
+func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte, received *atomic.Int64) error {
 	if d.InProcess(target, p) {
 		if err := d.getInProcess(ctx, target, p, buffer, received); err != errUseHTTP {
 			return err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
@@ -44,11 +44,11 @@ func FuzzChunkAnswer(f *testing.F) {
 		blocks = append(blocks, dfs.ChecksumOf(block))
 	}
 	sums := protocol.FormatBlocks(blocks)
-	outerOf := func(p piece.Piece) string {
-		return piece.Outer{Before: dfs.ChecksumOf(content[:p.From]), After: dfs.ChecksumOf(content[p.To:])}.String()
+	outerOf := func(p byterange.Range) string {
+		return byterange.Outer{Before: dfs.ChecksumOf(content[:p.From]), After: dfs.ChecksumOf(content[p.To:])}.String()
 	}
-	ranges := []piece.Piece{
-		piece.New(chunk, 0, chunk.Size), piece.New(chunk, 3, 4), piece.New(chunk, dfs.BlockSize-1, dfs.BlockSize+1), piece.New(chunk, chunk.Size-1, chunk.Size),
+	ranges := []byterange.Range{
+		byterange.New(chunk, 0, chunk.Size), byterange.New(chunk, 3, 4), byterange.New(chunk, dfs.BlockSize-1, dfs.BlockSize+1), byterange.New(chunk, chunk.Size-1, chunk.Size),
 	}
 	for i, p := range ranges {
 		exact, wide := fmt.Sprintf("bytes %d-%d/%d", p.From, p.To-1, p.Size), p.Blocks()

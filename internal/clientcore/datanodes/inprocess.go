@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // errUseHTTP says that the DataNode in this process has to be asked like any other.
@@ -16,18 +16,18 @@ var errUseHTTP = errors.New("the replica cannot be opened in this process")
 
 // InProcess tells whether a piece can be read from a target without a socket. A compressed chunk
 // cannot: the checksums of its blocks are not those of its content.
-func (d *Caller) InProcess(target protocol.Target, p piece.Piece) bool {
+func (d *Caller) InProcess(target protocol.Target, p byterange.Range) bool {
 	return d.Replicas != nil && d.Local.Has(target) && !p.ID.IsDecompressed()
 }
 
 // OpenReplica opens the replica of a piece for which InProcess holds. The caller must close it.
-func (d *Caller) OpenReplica(ctx context.Context, target protocol.Target, p piece.Piece) (piece.LocalReplica, error) {
+func (d *Caller) OpenReplica(ctx context.Context, target protocol.Target, p byterange.Range) (byterange.LocalReplica, error) {
 	return d.Replicas(ctx, p.ID, accesstoken.Prove(target.AccessToken, ""))
 }
 
 // getInProcess is GetCounted for a piece for which InProcess holds. It fails with errUseHTTP if the DataNode
 // does not open the replica: by HTTP it may reconstruct the chunk, or else it refuses as usual.
-func (d *Caller) getInProcess(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte, received *atomic.Int64) error {
+func (d *Caller) getInProcess(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte, received *atomic.Int64) error {
 	replica, err := d.OpenReplica(ctx, target, p)
 	if err != nil {
 		if ctx.Err() != nil || dfs.CodeOf(err) == dfs.Corrupt { // a damaged replica is in quarantine by now

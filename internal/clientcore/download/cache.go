@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // blockOverhead is about how many bytes the cache takes for a block, besides its data.
@@ -32,7 +32,7 @@ type blockKey struct {
 	offset int64
 }
 
-func keyOf(p piece.Piece, at int) blockKey {
+func keyOf(p byterange.Range, at int) blockKey {
 	return blockKey{p.ID, p.Size, p.CRC32C, p.From + int64(at)}
 }
 
@@ -47,7 +47,7 @@ func newBlockCache(size int64) *blockCache {
 }
 
 // get fills the buffer with a piece of whole blocks, and tells whether all of it was there.
-func (c *blockCache) get(p piece.Piece, buffer []byte) bool {
+func (c *blockCache) get(p byterange.Range, buffer []byte) bool {
 	for at := 0; c != nil && at < len(buffer); at += dfs.BlockSize {
 		c.mu.Lock()
 		data, _ := c.blocks.Get(keyOf(p, at))
@@ -59,7 +59,7 @@ func (c *blockCache) get(p piece.Piece, buffer []byte) bool {
 	return c != nil
 }
 
-func (c *blockCache) put(p piece.Piece, buffer []byte) {
+func (c *blockCache) put(p byterange.Range, buffer []byte) {
 	for at := 0; c != nil && at < len(buffer); at += dfs.BlockSize {
 		key, data := keyOf(p, at), bytes.Clone(buffer[at:min(at+dfs.BlockSize, len(buffer))])
 		c.mu.Lock()

@@ -5,20 +5,20 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 func TestTheCacheTellsChunksWithTheSameIDApart(t *testing.T) {
-	pieceOf := func(content string) piece.Piece {
+	byteRangeOf := func(content string) byterange.Range {
 		chunk := protocol.LocatedChunk{ID: 7, Size: int64(len(content)), CRC32C: dfs.Checksum(0).Update([]byte(content))}
-		return piece.New(chunk, 0, chunk.Size)
+		return byterange.New(chunk, 0, chunk.Size)
 	}
 	cache, buffer := newBlockCache(1<<20), make([]byte, 6)
-	cache.put(pieceOf("before"), []byte("before"))
-	if cache.get(pieceOf("after!"), buffer) {
+	cache.put(byteRangeOf("before"), []byte("before"))
+	if cache.get(byteRangeOf("after!"), buffer) {
 		t.Errorf("a chunk that got the ID after a rollback is read as %q", buffer)
 	}
-	if !cache.get(pieceOf("before"), buffer) || string(buffer) != "before" {
+	if !cache.get(byteRangeOf("before"), buffer) || string(buffer) != "before" {
 		t.Errorf("the cached chunk is read as %q", buffer)
 	}
 }

@@ -13,14 +13,14 @@ const firstRead, steadyRead = 4 * dfs.BlockSize, 16 << 20
 
 // Cursor reads a version in order, and reads ahead. It is for one goroutine at a time.
 type Cursor struct {
-	ctx    context.Context
-	v      *Version
-	end    int64 // of what it may read
-	offset int64
-	window int64    // bytes that were fetched at once last; 0 after a jump
-	ahead  *Stream  // that goes on at offset, behind rest; nil when nothing is fetched
-	piece  *Fetched // that rest is of; nil when rest is empty
-	rest   []byte   // that was fetched and comes next
+	ctx     context.Context
+	v       *Version
+	end     int64 // of what it may read
+	offset  int64
+	window  int64    // bytes that were fetched at once last; 0 after a jump
+	ahead   *Stream  // that goes on at offset, behind rest; nil when nothing is fetched
+	fetched *Fetched // that rest is of; nil when rest is empty
+	rest    []byte   // that was fetched and comes next
 }
 
 // NewCursor returns a cursor for the bytes of a version before end. The caller must call Stop.
@@ -91,7 +91,7 @@ func (c *Cursor) fill(wanted int) error {
 		}
 		fetched, err := c.ahead.Next()
 		if err == nil {
-			c.piece, c.rest = fetched, fetched.Data
+			c.fetched, c.rest = fetched, fetched.Data
 			continue
 		}
 		c.ahead.Close()
@@ -121,8 +121,8 @@ func (c *Cursor) skip(n int) {
 }
 
 func (c *Cursor) drop() {
-	if c.piece != nil {
-		c.ahead.Done(c.piece)
+	if c.fetched != nil {
+		c.ahead.Done(c.fetched)
 	}
-	c.piece, c.rest = nil, nil
+	c.fetched, c.rest = nil, nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // cachedTimeout bounds the opening of a replica for writeDirect, and each read. What takes longer is not in memory.
@@ -22,7 +22,7 @@ const cachedTimeout = 100 * time.Millisecond
 // whole range is local, and stops at the first bytes that it cannot read at once and verify. A Stream
 // then fetches the rest ahead, hedges, and reports damage.
 func (v *Version) writeDirect(ctx context.Context, w io.Writer, from, to int64) (written int64, _ error) {
-	if v.d.Data.Replicas == nil || to-from <= piece.ReplicaStep || v.checkRange(from, to) != nil {
+	if v.d.Data.Replicas == nil || to-from <= byterange.ReplicaStep || v.checkRange(from, to) != nil {
 		return 0, nil
 	}
 	parts := v.partsOf(from, to)
@@ -59,7 +59,7 @@ func (v *Version) sourceInProcess(p part) (source protocol.Target, found bool) {
 }
 
 // writeCached writes as much of a piece as it can. An error is that of w.
-func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.Target, p piece.Piece) (written int, _ error) {
+func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.Target, p byterange.Range) (written int, _ error) {
 	opening, cancel := context.WithTimeout(ctx, cachedTimeout)
 	defer cancel()
 	replica, err := v.d.Data.OpenReplica(opening, source, p)
@@ -75,14 +75,14 @@ func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.
 	if err != nil {
 		return 0, nil
 	}
-	buffers := v.d.Buffers.Limit(1, piece.ReplicaStep)
+	buffers := v.d.Buffers.Limit(1, byterange.ReplicaStep)
 	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return 0, nil
 	}
 	defer buffers.Put(buffer)
 	for at := p.From; at < p.To && ctx.Err() == nil; at = p.From + int64(written) {
-		verified, err := verifier.Step((*buffer)[:min(piece.ReplicaStep, p.To-at)], at)
+		verified, err := verifier.Step((*buffer)[:min(byterange.ReplicaStep, p.To-at)], at)
 		if err != nil {
 			break
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // holePiece is how many bytes of a hole are handed out at once.
@@ -72,24 +72,24 @@ func (v *Version) RunAt(offset int64) (data bool, end int64) {
 	return true, v.Ends[i]
 }
 
-// Pieces cuts the bytes of the file from one offset to another along its chunks. A piece with the
+// Ranges cuts the bytes of the file from one offset to another along its chunks. A piece with the
 // ID 0 is part of a hole.
-func (v *Version) Pieces(from, to int64) []piece.Piece {
+func (v *Version) Ranges(from, to int64) []byterange.Range {
 	to = min(to, v.End())
 	i, _ := slices.BinarySearch(v.Ends, from+1)
 	last, _ := slices.BinarySearch(v.Ends, to)
-	list := make([]piece.Piece, 0, max(last-i+1, 0))
+	list := make([]byterange.Range, 0, max(last-i+1, 0))
 	for from < to {
 		e := protocol.Extent{Offset: to}
 		if i < len(v.Ends) {
 			e = v.extent(i)
 		}
-		var p piece.Piece
+		var p byterange.Range
 		if from < e.Offset {
 			size := min(min(e.Offset, to)-from, holePiece)
-			p = piece.New(protocol.LocatedChunk{Size: size}, 0, size)
+			p = byterange.New(protocol.LocatedChunk{Size: size}, 0, size)
 		} else {
-			p = piece.New(v.File.Chunks[i], e.Skip+from-e.Offset, e.Skip+min(to-e.Offset, e.Length))
+			p = byterange.New(v.File.Chunks[i], e.Skip+from-e.Offset, e.Skip+min(to-e.Offset, e.Length))
 			i++
 		}
 		p.At, from = from, from+p.To-p.From
@@ -138,8 +138,8 @@ func (v *Version) Fill(ctx context.Context, p []byte, offset int64) error {
 // FillFromChunk reads bytes of the chunk of the i-th extent into p, also those that the file does not
 // use. It asks each replica once.
 func (v *Version) FillFromChunk(ctx context.Context, p []byte, i int, from int64) error {
-	part := piece.New(v.File.Chunks[i], from, from+int64(len(p)))
-	v.locate([]piece.Piece{part})
+	part := byterange.New(v.File.Chunks[i], from, from+int64(len(p)))
+	v.locate([]byterange.Range{part})
 	_, err := v.tryReplicas(ctx, part, p)
 	return err
 }

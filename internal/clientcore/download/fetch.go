@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // the NameNode is asked again where the chunk lies, until the timeout is over:
 // a DataNode may be about to come back, or a repair about to finish. If compaction
 // has moved the bytes, it returns the version to read them from instead.
-func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (successor *Version, _ error) {
+func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (successor *Version, _ error) {
 	if v.d.cache.get(p, buffer) {
 		return nil, nil
 	}
@@ -81,7 +81,7 @@ func (v *Version) targetsOf(id dfs.ChunkID) []protocol.Target {
 }
 
 // tryReplicas asks every location once.
-func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
+func (v *Version) tryReplicas(ctx context.Context, p byterange.Range, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
 	targets := v.targetsOf(p.ID)
 	for i, target := range targets {
@@ -111,7 +111,7 @@ func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte)
 }
 
 // hedged fetches a piece from the first of the targets, or from another if that lags.
-func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) error {
+func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p byterange.Range, buffer []byte) error {
 	rescued, err := v.d.hedging.fetch(ctx, targets, buffer, func(ctx context.Context, from protocol.Target, into []byte, received *atomic.Int64) error {
 		return v.d.Data.GetCounted(ctx, from, p, into, received)
 	})

@@ -58,7 +58,7 @@ func checkPlan(t *testing.T, file protocol.File, from, to int64) {
 		at += chunk.Size
 	}
 	next, number := from, 0
-	for _, p := range (&Version{File: file, Ends: endsOf(&file)}).Pieces(from, to) {
+	for _, p := range (&Version{File: file, Ends: endsOf(&file)}).Ranges(from, to) {
 		for number < len(starts)-1 && starts[number+1] <= next { // the chunk that holds the next byte
 			number++
 		}

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 const (
@@ -15,7 +15,7 @@ const (
 )
 
 // part is pieces that follow each other in a file, and are handed to a reader in one buffer.
-type part []piece.Piece
+type part []byterange.Range
 
 func (p part) offset() int64 { return p[0].At }
 
@@ -27,20 +27,20 @@ func (p part) length() int64 {
 // partsOf prepares the reading of a range. It groups the short extents of an edited file; any other
 // piece is a part by itself.
 func (v *Version) partsOf(from, to int64) []part {
-	pieces := v.Pieces(from, to)
-	v.locate(pieces)
+	ranges := v.Ranges(from, to)
+	v.locate(ranges)
 	var most int64
 	if v.File.Window != nil {
 		most = min(v.File.ChunkSize, maxJoined)
 	}
 	var parts []part
-	for len(pieces) > 0 {
+	for len(ranges) > 0 {
 		n := 1
-		for n < len(pieces) && part(pieces[:n+1]).length() <= most {
+		for n < len(ranges) && part(ranges[:n+1]).length() <= most {
 			n++
 		}
-		parts = append(parts, pieces[:n])
-		pieces = pieces[n:]
+		parts = append(parts, ranges[:n])
+		ranges = ranges[n:]
 	}
 	return parts
 }
@@ -48,19 +48,19 @@ func (v *Version) partsOf(from, to int64) []part {
 // fetchPart fills buffer, which has the length of the part.
 func (v *Version) fetchPart(ctx context.Context, p part, buffer []byte) error {
 	if len(p) == 1 {
-		return v.fetchSpan(ctx, piece.Span{Piece: p[0], Parts: p}, buffer, p.offset())
+		return v.fetchSpan(ctx, byterange.Span{Range: p[0], Parts: p}, buffer, p.offset())
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(spansAtATime)
-	for _, span := range piece.Join(p, maxGap) {
+	for _, span := range byterange.Join(p, maxGap) {
 		group.Go(func() error { return v.fetchSpan(ctx, span, buffer, p.offset()) })
 	}
 	return group.Wait()
 }
 
 // fetchSpan puts the parts of a span into file, which holds the bytes from an offset on.
-func (v *Version) fetchSpan(ctx context.Context, s piece.Span, file []byte, offset int64) error {
-	placeOf := func(p piece.Piece) []byte { return file[p.At-offset:][:p.Length()] }
+func (v *Version) fetchSpan(ctx context.Context, s byterange.Span, file []byte, offset int64) error {
+	placeOf := func(p byterange.Range) []byte { return file[p.At-offset:][:p.Length()] }
 	if s.ID == 0 {
 		for _, hole := range s.Parts {
 			clear(placeOf(hole))
@@ -68,12 +68,12 @@ func (v *Version) fetchSpan(ctx context.Context, s piece.Span, file []byte, offs
 		return nil
 	}
 	if v.d.cache != nil {
-		s.Piece = s.Blocks()
+		s.Range = s.Blocks()
 	}
 	var successor *Version
 	var err error
 	if only := s.Parts[0]; len(s.Parts) == 1 && only.Length() == s.Length() {
-		successor, err = v.fetch(ctx, s.Piece, placeOf(only))
+		successor, err = v.fetch(ctx, s.Range, placeOf(only))
 	} else {
 		successor, err = v.fetchAndScatter(ctx, s, file, offset)
 	}
@@ -88,14 +88,14 @@ func (v *Version) fetchSpan(ctx context.Context, s piece.Span, file []byte, offs
 	return nil
 }
 
-func (v *Version) fetchAndScatter(ctx context.Context, s piece.Span, file []byte, offset int64) (successor *Version, err error) {
+func (v *Version) fetchAndScatter(ctx context.Context, s byterange.Span, file []byte, offset int64) (successor *Version, err error) {
 	buffers := v.d.Buffers.Limit(1, s.Length())
 	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer buffers.Put(buffer)
-	if successor, err = v.fetch(ctx, s.Piece, *buffer); successor == nil && err == nil {
+	if successor, err = v.fetch(ctx, s.Range, *buffer); successor == nil && err == nil {
 		s.Scatter(*buffer, file, offset)
 	}
 	return successor, err

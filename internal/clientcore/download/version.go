@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // Version is one version of a file, as it was when it was opened. Whoever reads
@@ -144,7 +144,7 @@ func checkFile(file protocol.File) error {
 }
 
 // locate notes where the chunks of pieces lie, unless newer locations are known.
-func (v *Version) locate(list []piece.Piece) {
+func (v *Version) locate(list []byterange.Range) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, p := range list {

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
@@ -159,7 +159,7 @@ func (u *Upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, hol
 }
 
 func (u *Upload) fetchBack(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target, data []byte) error {
-	whole := piece.New(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
+	whole := byterange.New(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
 	failures := make(datanodes.Failures)
 	for _, holder := range holders {
 		err := u.by.Data.Get(ctx, holder, whole, data)

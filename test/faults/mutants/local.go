@@ -6,7 +6,7 @@ import "slices"
 func ofLocalReads() []Mutant {
 	const inproc = "test/testbed/inproc"
 	return slices.Concat(
-		in("internal/protocol/piece/replica.go", inproc, "TestDamagedLocalReplicasAreReported", "the download has other bytes",
+		in("internal/protocol/byterange/replica.go", inproc, "TestDamagedLocalReplicasAreReported", "the download has other bytes",
 			cut{"local-footers-are-believed", "if whole != p.CRC32C {", "if false {"},
 			cut{"local-blocks-are-believed", "; sum != v.blocks[index] {", "; false {"},
 		),

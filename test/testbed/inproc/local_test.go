@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -38,7 +38,7 @@ type localReader struct {
 
 // cachedReplica stands in for the page cache, which a DataNode with a disk hook does not use.
 type cachedReplica struct {
-	piece.LocalReplica
+	byterange.LocalReplica
 	cached bool // the page cache has all replicas; else it has what the DataNode says
 }
 
@@ -53,7 +53,7 @@ func newLocalReader(t *testing.T, cluster *inproc.Cluster, credential string, ca
 	r, node := &localReader{t: t, meter: &memnet.Meter{Network: cluster.Network("client")}}, cluster.DataNode("dn1")
 	config := cluster.ClientConfig()
 	config.Credential, config.Network, config.LocalDataNode = credential, r.meter, "dn1"
-	config.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](func(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
+	config.LocalReplicas = clientcore.NewHandle[byterange.LocalOpener](func(ctx context.Context, id dfs.ChunkID, proof string) (byterange.LocalReplica, error) {
 		replica, err := node.OpenReplica(ctx, id, proof)
 		if err != nil {
 			return nil, err

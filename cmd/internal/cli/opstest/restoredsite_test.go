@@ -245,9 +245,9 @@ func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 				s := nearSite(t)
 				content := inproc.Content(2*half, 1)
 				read := func(ranges []archive.Range) offsite.Content {
-					return func(yield func(offsite.Piece, error) bool) {
+					return func(yield func(offsite.Range, error) bool) {
 						for _, r := range ranges {
-							if !yield(offsite.Piece{At: r.At, Data: content[r.At : r.At+r.Size]}, nil) {
+							if !yield(offsite.Range{At: r.At, Data: content[r.At : r.At+r.Size]}, nil) {
 								return
 							}
 						}

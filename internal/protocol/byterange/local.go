@@ -1,4 +1,4 @@
-package piece
+package byterange
 
 import (
 	"context"
@@ -17,7 +17,7 @@ type LocalReplica interface {
 	Blocks() []dfs.Checksum
 	// WillRead announces the range that the following reads cover, from front to back.
 	WillRead(offset, length int64)
-	// Read fills p, which has at most piece.ReplicaStep bytes. It returns when ctx ends, also if the
+	// Read fills p, which has at most byterange.ReplicaStep bytes. It returns when ctx ends, also if the
 	// disk hangs, and does not touch p afterwards.
 	Read(ctx context.Context, p []byte, offset int64) error
 	// ReadCached is Read that fails if the bytes are not in memory. Finding that out can hang with the disk.

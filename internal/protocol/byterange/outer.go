@@ -1,4 +1,4 @@
-package piece
+package byterange
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Outer is the checksums of the bytes of a chunk that lie before a piece, and after it.
+// Outer is the checksums of the bytes of a chunk that lie before a range, and after it.
 type Outer struct{ Before, After dfs.Checksum }
 
 // String returns the value of protocol.HeaderOuterChecksums.
@@ -22,10 +22,10 @@ func parseOuter(text string) (Outer, error) {
 	return Outer{before, after}, nil
 }
 
-// Outer computes the checksums around the piece from those of the chunk's blocks, and from the
-// bytes of the at most two blocks that the piece has only in part. It never derives one from the
+// Outer computes the checksums around the range from those of the chunk's blocks, and from the
+// bytes of the at most two blocks that the range has only in part. It never derives one from the
 // other, so a reader notices damage in those blocks too.
-func (p Piece) Outer(blocks []dfs.Checksum, readBlock func(index int) ([]byte, error)) (Outer, error) {
+func (p Range) Outer(blocks []dfs.Checksum, readBlock func(index int) ([]byte, error)) (Outer, error) {
 	wide := p.Blocks()
 	around := outerOfBlocks(blocks, wide)
 	first, last := int(p.From/dfs.BlockSize), int((p.To-1)/dfs.BlockSize)
@@ -48,8 +48,8 @@ func (p Piece) Outer(blocks []dfs.Checksum, readBlock func(index int) ([]byte, e
 	return around, nil
 }
 
-// outerOfBlocks is Outer for a piece of whole blocks.
-func outerOfBlocks(blocks []dfs.Checksum, p Piece) (around Outer) {
+// outerOfBlocks is Outer for a range of whole blocks.
+func outerOfBlocks(blocks []dfs.Checksum, p Range) (around Outer) {
 	for i, sum := range blocks {
 		start := int64(i) * dfs.BlockSize
 		length := min(dfs.BlockSize, p.Size-start)

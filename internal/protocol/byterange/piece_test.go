@@ -1,4 +1,4 @@
-package piece_test
+package byterange_test
 
 import (
 	"bytes"
@@ -11,11 +11,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
-// readFrom reads a piece from a replica whose block checksums are right, in either form of response.
-func readFrom(t *testing.T, replica []byte, blocks []dfs.Checksum, p piece.Piece, exact bool) ([]byte, error) {
+// readFrom reads a range from a replica whose block checksums are right, in either form of response.
+func readFrom(t *testing.T, replica []byte, blocks []dfs.Checksum, p byterange.Range, exact bool) ([]byte, error) {
 	t.Helper()
 	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, ContentLength: -1}
 	sent := p
@@ -62,7 +62,7 @@ func TestAFlippedBitInARangeOrItsBlocksIsFound(t *testing.T) {
 		}
 		for round := range 100 {
 			a, b, exact := somewhere(), somewhere(), round%4 != 0
-			p := piece.New(protocol.LocatedChunk{ID: 1, Size: size, CRC32C: dfs.ChecksumOf(data)}, min(a, b), max(a, b)+1)
+			p := byterange.New(protocol.LocatedChunk{ID: 1, Size: size, CRC32C: dfs.ChecksumOf(data)}, min(a, b), max(a, b)+1)
 			if got, err := readFrom(t, data, blocks, p, exact); err != nil || !bytes.Equal(got, data[p.From:p.To]) {
 				t.Fatalf("seed %d: %+v, exact %t: other bytes, or %v", seed, p, exact, err)
 			}

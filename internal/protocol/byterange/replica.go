@@ -1,4 +1,4 @@
-package piece
+package byterange
 
 import (
 	"sync"
@@ -21,7 +21,7 @@ type Verifier struct {
 }
 
 // NewVerifier takes the checksums of a replica's blocks, and the function that reads it. Errors: Corrupt.
-func (p Piece) NewVerifier(blocks []dfs.Checksum, read func(p []byte, offset int64) error) (Verifier, error) {
+func (p Range) NewVerifier(blocks []dfs.Checksum, read func(p []byte, offset int64) error) (Verifier, error) {
 	if want := (p.Size + dfs.BlockSize - 1) / dfs.BlockSize; int64(len(blocks)) != want {
 		return Verifier{}, dfs.Errorf(dfs.Corrupt, "its replica has %d blocks, not %d", len(blocks), want)
 	}

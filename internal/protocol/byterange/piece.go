@@ -1,4 +1,4 @@
-package piece
+package byterange
 
 import (
 	"fmt"
@@ -12,36 +12,36 @@ import (
 // readStep is how many bytes are read and summed at a time: what a processor's cache holds.
 const readStep = 256 << 10
 
-// Piece is a range of one chunk.
-type Piece struct {
+// Range is a range of one chunk.
+type Range struct {
 	protocol.LocatedChunk
 	From, To int64 // bytes from the start of the chunk
 	At       int64 // the offset of the range in its file
 }
 
-// New returns the piece for the bytes of a chunk from one offset to another.
-func New(chunk protocol.LocatedChunk, from, to int64) Piece {
-	return Piece{LocatedChunk: chunk, From: from, To: to}
+// New returns the range for the bytes of a chunk from one offset to another.
+func New(chunk protocol.LocatedChunk, from, to int64) Range {
+	return Range{LocatedChunk: chunk, From: from, To: to}
 }
 
-// Length is how many bytes the piece has.
-func (p Piece) Length() int64 { return p.To - p.From }
+// Length is how many bytes the range has.
+func (p Range) Length() int64 { return p.To - p.From }
 
-// Whole tells whether the piece is all of its chunk.
-func (p Piece) Whole() bool { return p.Length() == p.Size }
+// Whole tells whether the range is all of its chunk.
+func (p Range) Whole() bool { return p.Length() == p.Size }
 
-// Blocks returns the piece widened to whole blocks.
-func (p Piece) Blocks() Piece {
+// Blocks returns the range widened to whole blocks.
+func (p Range) Blocks() Range {
 	from := p.From / dfs.BlockSize * dfs.BlockSize
 	to := (p.To + dfs.BlockSize - 1) / dfs.BlockSize * dfs.BlockSize
-	return Piece{LocatedChunk: p.LocatedChunk, From: from, To: min(to, p.Size), At: p.At - (p.From - from)}
+	return Range{LocatedChunk: p.LocatedChunk, From: from, To: min(to, p.Size), At: p.At - (p.From - from)}
 }
 
-func (p Piece) byteRange() string { return fmt.Sprintf("bytes=%d-%d", p.From, p.To-1) }
+func (p Range) byteRange() string { return fmt.Sprintf("bytes=%d-%d", p.From, p.To-1) }
 
 // Ask puts into a request what the DataNode is to send: the exact range, or else the blocks around it.
 // It sends blocks if it has to reconstruct the chunk.
-func (p Piece) Ask(header http.Header) {
+func (p Range) Ask(header http.Header) {
 	if p.Whole() {
 		return
 	}
@@ -50,9 +50,9 @@ func (p Piece) Ask(header http.Header) {
 	header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
 }
 
-// Read fills buffer, which has the length of the piece, from a response to Ask. It calls fill for
+// Read fills buffer, which has the length of the range, from a response to Ask. It calls fill for
 // the next bytes of the body. Errors: those of fill, and Corrupt unless the bytes are verified.
-func (p Piece) Read(response *http.Response, fill func([]byte) error, buffer []byte) error {
+func (p Range) Read(response *http.Response, fill func([]byte) error, buffer []byte) error {
 	sent, around, err := p.accept(response)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (p Piece) Read(response *http.Response, fill func([]byte) error, buffer []b
 }
 
 // accept reads the head of a response: which bytes follow, and the checksums of all others.
-func (p Piece) accept(response *http.Response) (sent Piece, around Outer, err error) {
+func (p Range) accept(response *http.Response) (sent Range, around Outer, err error) {
 	if p.Whole() {
 		return p, Outer{}, p.expect(response, http.StatusOK, "")
 	}
@@ -97,7 +97,7 @@ func (p Piece) accept(response *http.Response) (sent Piece, around Outer, err er
 }
 
 // expect refuses a response about other bytes than were requested.
-func (p Piece) expect(response *http.Response, status int, place string) error {
+func (p Range) expect(response *http.Response, status int, place string) error {
 	if response.ContentLength >= 0 && response.ContentLength != p.Length() {
 		return dfs.Errorf(dfs.Corrupt, "it sends %d bytes of its replica, not %d", response.ContentLength, p.Length())
 	}

@@ -1,20 +1,20 @@
-package piece
+package byterange
 
 import (
 	"cmp"
 	"slices"
 )
 
-// Span is one request for pieces that lie close together in their chunk.
+// Span is one request for ranges that lie close together in their chunk.
 type Span struct {
-	Piece // has all parts, and what lies between them
-	Parts []Piece
+	Range // has all parts, and what lies between them
+	Parts []Range
 }
 
-// Join returns the spans of pieces. Two pieces share one if at most gap bytes lie between them.
-func Join(pieces []Piece, gap int64) (spans []Span) {
-	byPlace := func(a, b Piece) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.From, b.From)) }
-	for _, p := range slices.SortedFunc(slices.Values(pieces), byPlace) {
+// Join returns the spans of ranges. Two ranges share one if at most gap bytes lie between them.
+func Join(ranges []Range, gap int64) (spans []Span) {
+	byPlace := func(a, b Range) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.From, b.From)) }
+	for _, p := range slices.SortedFunc(slices.Values(ranges), byPlace) {
 		if len(spans) > 0 {
 			last := &spans[len(spans)-1]
 			if last.ID == p.ID && last.Size == p.Size && p.From-last.To <= gap {
@@ -23,7 +23,7 @@ func Join(pieces []Piece, gap int64) (spans []Span) {
 				continue
 			}
 		}
-		spans = append(spans, Span{Piece: p, Parts: []Piece{p}})
+		spans = append(spans, Span{Range: p, Parts: []Range{p}})
 	}
 	return spans
 }
