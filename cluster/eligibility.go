@@ -80,7 +80,7 @@ func (w *eligibilityWatch) watchLinks(ctx context.Context) {
 			fresh = fresh.Add(-linkLife)
 		}
 		w.probe(ctx, w.notReachedSince(fresh))
-		if lost.note(w.unlinkedLeader()) && w.mayTakeOver(lost.leader) {
+		if lost.record(w.unlinkedLeader()) && w.mayTakeOver(lost.leader) {
 			w.logger.Warn("most NameNodes cannot open connections to or from the leader, so this one stands for election; check the leader's firewall, and the MTU of its link", "leader", lost.leader)
 			w.transport.StandForElection(ctx)
 		}
@@ -118,7 +118,7 @@ func (w *eligibilityWatch) probe(ctx context.Context, servers []raft.Server) []r
 			began := time.Now()
 			info, err := w.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
 			responses[i] = raftport.Response{Info: info, Err: err}
-			w.limits.noteLimit(info)
+			w.limits.recordLimit(info)
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			switch {

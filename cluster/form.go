@@ -138,7 +138,7 @@ func (f *formation) callRoll(ctx context.Context) (roll, error) {
 		info := response.Info
 		switch {
 		case response.Err != nil:
-			f.port.NoteRejection(string(others[i].Address), response.Err)
+			f.port.RecordRejection(string(others[i].Address), response.Err)
 			found.unresponsive = append(found.unresponsive, dfs.NodeID(others[i].ID))
 		case info.ClusterID != "" && found.cluster != "" && info.ClusterID != found.cluster:
 			return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)
@@ -194,8 +194,8 @@ func (f *formation) seekAdmission(ctx context.Context, id dfs.ClusterID) error {
 	}
 }
 
-// noteContact remembers that a cluster wants to talk raft to this node.
-func (f *formation) noteContact(id dfs.ClusterID) {
+// recordContact remembers that a cluster wants to talk raft to this node.
+func (f *formation) recordContact(id dfs.ClusterID) {
 	select {
 	case f.contacts <- id:
 	default: // known already

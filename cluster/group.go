@@ -90,15 +90,15 @@ func (g *Group) open(ctx context.Context) error {
 	}
 	view := g.newView()
 	refused := &rejections{life: g.lifecycle, report: g.cfg.Refused}
-	view.Contradicted, view.DoubtsLeader = refused.note, g.cfg.DoubtsLeader
+	view.Contradicted, view.DoubtsLeader = refused.record, g.cfg.DoubtsLeader
 	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
-	view.Connected = g.noteLimit
+	view.Connected = g.recordLimit
 	if g.cfg.NewLeader != nil {
 		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
 	}
 	g.port = raftport.New(raftport.Config{
 		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,
-		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, TLSIdentity: g.cfg.TLSIdentity,
+		Contact: g.formation.recordContact, Outcast: refused.record, Learn: g.formation.learn, TLSIdentity: g.cfg.TLSIdentity,
 	})
 	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))
 	g.timeouts = &electionTimeouts{

@@ -45,8 +45,8 @@ type rejections struct {
 	last time.Time // guarded by mu
 }
 
-// note passes on that another member refuses this process.
-func (r *rejections) note(err error) {
+// record passes on that another member refuses this process.
+func (r *rejections) record(err error) {
 	if r.life.isClosed() {
 		return
 	}

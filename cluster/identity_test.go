@@ -575,10 +575,10 @@ func TestRefusedIsCalledOnceASecond(t *testing.T) {
 		calls := 0
 		r := &rejections{life: newLifecycle(nil), report: func(error) { calls++ }}
 		for range 100 {
-			r.note(dfs.Errorf(dfs.Conflict, "no"))
+			r.record(dfs.Errorf(dfs.Conflict, "no"))
 		}
 		time.Sleep(refusedEvery)
-		r.note(dfs.Errorf(dfs.Conflict, "no"))
+		r.record(dfs.Errorf(dfs.Conflict, "no"))
 		if calls != 2 {
 			t.Errorf("called %d times", calls)
 		}

@@ -59,9 +59,9 @@ func loadLimits(state *raftState, c *Config) *memoryLimits {
 	return l
 }
 
-// noteLimit takes the response of a member to a probe or to a new Raft connection. So a leader knows
+// recordLimit takes the response of a member to a probe or to a new Raft connection. So a leader knows
 // of a follower's new limit before that follower has acknowledged an entry.
-func (l *memoryLimits) noteLimit(info member.Info) {
+func (l *memoryLimits) recordLimit(info member.Info) {
 	if info.Facts == nil {
 		return
 	}

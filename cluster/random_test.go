@@ -84,7 +84,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 	return h
 }
 
-func (h *history) note(format string, args ...any) {
+func (h *history) record(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.events = append(h.events, fmt.Sprintf("%s %8.3fs ", time.Now().Format("15:04:05.000"), time.Since(h.began).Seconds())+fmt.Sprintf(format, args...))
@@ -93,7 +93,7 @@ func (h *history) note(format string, args ...any) {
 func (h *history) add(n *node) {
 	n.cfg.SnapshotThreshold, n.cfg.TrailingLogs = 16, 16
 	n.cfg.Lead = func(ctx context.Context, g *Group) error {
-		h.noteLeader(g.cfg.ID, g.LeaderTerm())
+		h.recordLeader(g.cfg.ID, g.LeaderTerm())
 		_, err := g.Apply(ctx, []byte("cluster "+clusterA))
 		return err
 	}
@@ -101,8 +101,8 @@ func (h *history) add(n *node) {
 	h.start(n)
 }
 
-func (h *history) noteLeader(id dfs.NodeID, term uint64) {
-	h.note("%s leads in term %d", id, term)
+func (h *history) recordLeader(id dfs.NodeID, term uint64) {
+	h.record("%s leads in term %d", id, term)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if other, known := h.leaders[term]; known && other != id && term != 0 {
@@ -115,7 +115,7 @@ func (h *history) start(n *node) {
 	if n.Group != nil {
 		return
 	}
-	h.note("start %s", n.host)
+	h.record("start %s", n.host)
 	n.startAgain()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -126,7 +126,7 @@ func (h *history) stop(n *node, how string, stop func()) {
 	if n.Group == nil {
 		return
 	}
-	h.note("%s %s", how, n.host)
+	h.record("%s %s", how, n.host)
 	stop()
 	if len(n.fatal) > 0 {
 		h.checkExit(n)
@@ -140,7 +140,7 @@ func (h *history) stop(n *node, how string, stop func()) {
 // checkExit allows the one exit that these faults can cause: see TestSnapshotWhereAContradictingLogEnds.
 func (h *history) checkExit(n *node) {
 	err := <-n.fatal
-	h.note("%s has exited: %v", n.host, err)
+	h.record("%s has exited: %v", n.host, err)
 	if !strings.Contains(err.Error(), "ended just where the snapshot does") {
 		h.t.Errorf("%s has exited: %v", n.host, err)
 	}
@@ -188,16 +188,16 @@ func (h *history) fault() {
 	delay := time.Duration(h.random.IntN(300)) * time.Millisecond
 	switch h.random.IntN(16) {
 	case 0:
-		h.note("cut %s from %s", n.host, other.host)
+		h.record("cut %s from %s", n.host, other.host)
 		links.Cut(n.host, other.host)
 	case 1:
-		h.note("cut %s from all", n.host)
+		h.record("cut %s from all", n.host)
 		links.Cut(n.host, memnet.Any)
 	case 2:
-		h.note("cut what %s sends to %s", n.host, other.host)
+		h.record("cut what %s sends to %s", n.host, other.host)
 		links.CutOneWay(n.host, other.host)
 	case 3:
-		h.note("delay %s to %s by %s, and reset its connections", n.host, other.host, delay/4)
+		h.record("delay %s to %s by %s, and reset its connections", n.host, other.host, delay/4)
 		links.Delay(n.host, other.host, delay/4)
 		links.Reset(n.host)
 	case 4, 5, 6:
@@ -207,7 +207,7 @@ func (h *history) fault() {
 	case 8:
 		h.stop(n, "stop", n.stop)
 	case 9:
-		h.note("fsyncs of %s take %s", n.host, delay)
+		h.record("fsyncs of %s take %s", n.host, delay)
 		n.onSync(func(committedEarly func() bool) {
 			time.Sleep(delay)
 			if committedEarly() {
@@ -232,7 +232,7 @@ func (h *history) fault() {
 }
 
 func (h *history) heal() {
-	h.note("heal")
+	h.record("heal")
 	memnet.For(h.t).Heal()
 	for _, n := range h.nodes {
 		h.start(n)
@@ -245,11 +245,11 @@ func (h *history) askLeader(what string, call func(context.Context, *Group) erro
 		if !p.IsLeader() {
 			continue
 		}
-		h.note("ask %s: %s", p.cfg.ID, what)
+		h.record("ask %s: %s", p.cfg.ID, what)
 		h.calls.Go(func() {
 			ctx, cancel := context.WithTimeout(h.t.Context(), 5*time.Second)
 			defer cancel()
-			h.note("%s: %s: %v", p.cfg.ID, what, call(ctx, p.Group))
+			h.record("%s: %s: %v", p.cfg.ID, what, call(ctx, p.Group))
 		})
 	}
 }
@@ -331,7 +331,7 @@ func (h *history) checkRecovery() {
 		}
 		h.within(recoveryBound, n.host+" has caught up", func() bool { return len(n.machine.entries()) >= h.newest })
 		h.within(recoveryBound, n.host+" leads", func() bool {
-			h.note("transfer to %s: %v", n.host, leaderOf(h.t, h.nodes...).Transfer(testContext(h.t), n.cfg.ID))
+			h.record("transfer to %s: %v", n.host, leaderOf(h.t, h.nodes...).Transfer(testContext(h.t), n.cfg.ID))
 			return leaderOf(h.t, h.nodes...) == n
 		})
 		h.within(time.Second, "a write succeeds under "+n.host, writes)

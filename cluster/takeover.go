@@ -25,8 +25,8 @@ type lostLink struct {
 	since  time.Time
 }
 
-// note takes in a round of probes, and tells whether the link has been lost for long enough.
-func (l *lostLink) note(leader dfs.NodeID) (lasts bool) {
+// record takes in a round of probes, and tells whether the link has been lost for long enough.
+func (l *lostLink) record(leader dfs.NodeID) (lasts bool) {
 	if leader != l.leader {
 		*l = lostLink{leader, time.Now()}
 	}

@@ -120,7 +120,7 @@ func (s *server) itemEnded(route *protocol.Route, item inspect.Ended) error {
 		item.Status = http.StatusCreated
 	}
 	s.metrics.responded(route.Pattern, item.Status, item.Took)
-	s.requestLog.Note(route, item)
+	s.requestLog.Record(route, item)
 	return item.Err
 }
 

@@ -181,7 +181,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	heartbeats.scrubbed = func() health.Scrub { return scrubVitals(work) }
 	heartbeats.coded = n.layouts.coded.Store
 	heartbeats.encryptionRequired = sync.OnceFunc(func() { d.goroutines.Go(d.recordRequired) })
-	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.note
+	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.record
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopTasks = cancel

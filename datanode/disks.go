@@ -87,8 +87,8 @@ type lossReports struct {
 	reported map[string]bool // by the ID of the volume; empty until the NameNodes know what this start has found
 }
 
-// note takes the directories as they were before a report that has left nothing to tell.
-func (l *lossReports) note(volumes []chunkstore.VolumeStatus) {
+// record takes the directories as they were before a report that has left nothing to tell.
+func (l *lossReports) record(volumes []chunkstore.VolumeStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, v := range volumes {

@@ -238,7 +238,7 @@ func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
 			s.maintenance.ServedClient(took)
 		}
-		s.requestLog.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Status: recorder.status, Took: took, Err: err})
+		s.requestLog.Record(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Status: recorder.status, Took: took, Err: err})
 	}()
 	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {
 		protocol.WriteError(recorder, err)

@@ -157,7 +157,7 @@ func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	earlier := tx.keys.All()
 	err := tx.keys.Remove(c.ID)
 	if err == nil && tx.level >= dfs.Level012 {
-		tx.keys.NoteRemoved(earlier, tx.buckets.Favoured())
+		tx.keys.RecordRemoved(earlier, tx.buckets.Favoured())
 	}
 	return Result{}, err
 }

@@ -46,7 +46,7 @@ func (s *State) Renew(r Renewal) {
 	s.raiseLevel(dfs.FloorLevel, dfs.FloorVersion)
 	s.generation = max(s.generation+1, r.Generation)
 	if r.FromBackup {
-		s.store.NoteBackups(s.now(), s.applied, s.applied)
+		s.store.RecordBackups(s.now(), s.applied, s.applied)
 		s.tree.DeleteUndoSnapshots() // their chunks may be gone
 	}
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })

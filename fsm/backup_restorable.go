@@ -26,7 +26,7 @@ func (c *NoteBackups) apply(tx *transaction) (Result, error) {
 	if newest := max(c.Begun, c.Complete); newest > tx.applied {
 		return Result{}, dfs.Errorf(dfs.Invalid, "there can be no backup of log entry %d yet", newest)
 	}
-	tx.store.NoteBackups(tx.now(), c.Begun, c.Complete)
+	tx.store.RecordBackups(tx.now(), c.Begun, c.Complete)
 	return Result{}, nil
 }
 

@@ -71,7 +71,7 @@ func (c *Compact) apply(tx *transaction) (Result, error) {
 	}
 	if tx.level == dfs.RestoreLevel { // only so that all members at this level have the same state
 		for _, move := range c.Moves {
-			tx.store.NoteReplaced(tx.now(), move.Chunk)
+			tx.store.RecordReplaced(tx.now(), move.Chunk)
 		}
 	}
 	tx.tree.Rearrange(e, &file)

@@ -165,7 +165,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 		tx.notifyCreated(path)
 	} else {
 		tx.tree.ReleasePlaceholder(&w.file)
-		tx.noteSaving(c.Session, old.ID, true)
+		tx.recordSaving(c.Session, old.ID, true)
 	}
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }

@@ -198,7 +198,7 @@ func (c *MakeNode) apply(tx *transaction) (Result, error) {
 	}
 	if c.Session != 0 && tx.acting.May(dfs.RightRead, path) {
 		tx.pin(c.Session, made, path)
-		tx.noteSaving(c.Session, made.ID, c.Unfinished != nil)
+		tx.recordSaving(c.Session, made.ID, c.Unfinished != nil)
 	}
 	return Result{ID: made.ID}, nil
 }

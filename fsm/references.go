@@ -94,9 +94,9 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 	})
 }
 
-// NoteSnapshots enters the path of each snapshot that shows a file of a Walk into found, by the snapshot's ID.
-func (s *State) NoteSnapshots(f *File, found map[uint64]string) {
-	s.tree.NoteSnapshots(f.holding, found)
+// RecordSnapshots enters the path of each snapshot that shows a file of a Walk into found, by the snapshot's ID.
+func (s *State) RecordSnapshots(f *File, found map[uint64]string) {
+	s.tree.RecordSnapshots(f.holding, found)
 }
 
 // KeptVersion returns the ID of the noncurrent version that an edit of a current file of a Walk would leave, or 0.

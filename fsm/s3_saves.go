@@ -73,12 +73,12 @@ func (c *FinishSave) apply(tx *transaction) (Result, error) {
 	tx.tree.RetainPlaceholder(file, tx.clock)
 	tx.notifyCreated(path)
 	for _, p := range tx.open.PinsOf(file.ID) { // the event tells of all commits so far
-		tx.noteSaving(p.Session, file.ID, false)
+		tx.recordSaving(p.Session, file.ID, false)
 	}
 	return Result{}, nil
 }
 
-func (tx *transaction) noteSaving(session, inode uint64, saving bool) {
+func (tx *transaction) recordSaving(session, inode uint64, saving bool) {
 	tx.markPin(session, inode, func(p *openfiles.Pin) { p.Saving = saving })
 }
 

@@ -208,7 +208,7 @@ func ReadDocuments(files io.Reader, filesSize int64, nodes io.Reader, nodesSize 
 func (s snapshotCodec) complete(progress func()) error {
 	s.store.FindGarbage(s.now())
 	s.store.Recount()
-	s.tree.NotePrivatePast()
+	s.tree.RecordPrivatePast()
 	if err := cmp.Or(s.validate(progress), s.repin()); err != nil {
 		return dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
 	}

@@ -24,15 +24,15 @@ func (g *Gateway) EncryptionRequired(ctx context.Context, ask bool) (bool, error
 	if err != nil {
 		return false, err
 	}
-	g.noteEncryption(group)
+	g.recordEncryption(group)
 	if !group.EncryptionRequired && !group.Leads() {
 		return false, dfs.Errorf(dfs.Unavailable, "the leader is changing; try again")
 	}
 	return group.EncryptionRequired, nil
 }
 
-// noteEncryption never forgets: the requirement cannot be undone.
-func (g *Gateway) noteEncryption(group admin.Group) {
+// recordEncryption never forgets: the requirement cannot be undone.
+func (g *Gateway) recordEncryption(group admin.Group) {
 	if group.EncryptionRequired {
 		g.encryptionRequired.Store(true)
 	}

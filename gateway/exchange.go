@@ -168,11 +168,11 @@ func (x *Exchange) end() {
 		undo()
 	}
 	x.Account.Close()
-	x.gateway.note(&x.Record, x.objects)
+	x.gateway.record(&x.Record, x.objects)
 }
 
-// NoteObject adds an object to the request's line in the audit log. The version and the note may be "".
-func (x *Exchange) NoteObject(bucket, key, version, note string) {
+// RecordObject adds an object to the request's line in the audit log. The version and the note may be "".
+func (x *Exchange) RecordObject(bucket, key, version, note string) {
 	if x.gateway.audit.On() {
 		x.objects = append(x.objects, audit.Object{Bucket: bucket, Key: fmt.Sprintf("%.1024s", key), VersionID: fmt.Sprintf("%.64s", version), Note: note})
 	}

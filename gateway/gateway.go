@@ -256,11 +256,11 @@ type Record struct {
 	RoleARN, Reason string       // of STS: the role that was asked for, and why the request was refused
 }
 
-// Note counts and logs a request that is over. A failure that is not the caller's is a warning.
-func (g *Gateway) Note(r *Record) { g.note(r, nil) }
+// Record counts and logs a request that is over. A failure that is not the caller's is a warning.
+func (g *Gateway) Record(r *Record) { g.record(r, nil) }
 
-func (g *Gateway) note(r *Record, objects []audit.Object) {
-	g.s3.note(r)
+func (g *Gateway) record(r *Record, objects []audit.Object) {
+	g.s3.record(r)
 	if isOverload(r.Err) {
 		g.turnedAway.Add(1)
 	}

@@ -58,7 +58,7 @@ func (g *Gateway) hearsOfLeader() bool {
 	if err != nil {
 		return !isUnresponsive(err)
 	}
-	g.noteEncryption(group)
+	g.recordEncryption(group)
 	return group.Leader != nil
 }
 

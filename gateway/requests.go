@@ -17,7 +17,7 @@ type s3Meter struct {
 	clientErrors, serverErrors atomic.Int64
 }
 
-func (m *s3Meter) note(r *Record) {
+func (m *s3Meter) record(r *Record) {
 	if r.Protocol != "s3" || r.Operation == "Health" || strings.HasPrefix(r.Operation, "Listen") { // probes and streams of events would hide the latency of users
 		return
 	}

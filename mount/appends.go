@@ -32,9 +32,9 @@ func (fs *fileSystem) writesDirectly(flags uint32) bool {
 	return flags&syscall.O_APPEND != 0 && flags&syscall.O_ACCMODE == syscall.O_WRONLY
 }
 
-// noteAppend records whether the kernel may have more of the same write. It tells whether the append may be a
+// recordAppend records whether the kernel may have more of the same write. It tells whether the append may be a
 // part of a write, which must not be committed by itself. The caller has the turn.
-func (h *handle) noteAppend(w *pendingWrite) (part bool) {
+func (h *handle) recordAppend(w *pendingWrite) (part bool) {
 	start, follows := w.Offset%pageSize, time.Since(h.splitAt) < restWait
 	h.splitAt = time.Time{}
 	if !h.Direct && start != 0 && start+int64(len(w.Data)) == pageSize {

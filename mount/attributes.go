@@ -155,7 +155,7 @@ func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
 	out.Generation = uint64(fs.generation)
 	if v.IsDir() && valid > 0 {
-		fs.nodes.NoteEntry(n, valid)
+		fs.nodes.RecordEntry(n, valid)
 	} else {
 		valid = 0
 	}

@@ -137,7 +137,7 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 	if w.Mapped || !h.Direct {
 		fs.nodes.Caching(h.Node)
 	}
-	if w.Appends && h.noteAppend(w) { // the kernel follows the last part with an fsync
+	if w.Appends && h.recordAppend(w) { // the kernel follows the last part with an fsync
 		w.Synchronous = false
 	}
 	n, err := h.Write(ctx, h.Handle, &w.Write)

@@ -183,21 +183,21 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 		return err
 	}
 	// Also a lock that may have been granted ends with the close.
-	fs.session.note(wanted.Session, at.Inode, err == nil)
+	fs.session.record(wanted.Session, at.Inode, err == nil)
 	fs.nodes.Touched(result, requestedAt)
 	if err == nil && len(result.Inodes) == 0 {
 		err = fs.restat(ctx, h.Node)
 	}
 	granted := err == nil
 	var grown bool
-	noted := h.Eventually(ctx, func() error {
-		failure := h.NoteLock(h.Handle, wanted, at.Dir, granted)
+	recorded := h.Eventually(ctx, func() error {
+		failure := h.RecordLock(h.Handle, wanted, at.Dir, granted)
 		grown = h.sizeUntold()
 		return failure
 	})
 	fs.dropPages(h.Node)
 	fs.dropAttributes(h.Node.ID)
-	if err = cmp.Or(err, noted); err != nil || !grown {
+	if err = cmp.Or(err, recorded); err != nil || !grown {
 		return err
 	}
 	return fs.raiseSize(ctx, h, wanted.PID)

@@ -74,9 +74,9 @@ func (fs *fileSystem) mayBeMappedByAny(f *file) bool {
 	return len(threads) > 0 && (f.inherited.Load() || fs.mayBeMapped(f, threads[0]))
 }
 
-// noteFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
+// recordFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
 // a child that maps an inherited descriptor.
-func (h *handle) noteFiller(thread uint32) {
+func (h *handle) recordFiller(thread uint32) {
 	if h.Mappable && thread != h.Opener && !h.inherited.Load() && !sameProcess(h.Opener, thread) {
 		h.inherited.Store(true)
 	}

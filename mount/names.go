@@ -69,8 +69,8 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 			options.Session = token
 			options.Unfinished = true
 			if result, err = fs.cluster.Create(ctx, p, options); err == nil {
-				fs.session.note(token, result.Inode, true)
-				fs.files.NoteSpace(p.Path, result.FreeSpace)
+				fs.session.record(token, result.Inode, true)
+				fs.files.RecordSpace(p.Path, result.FreeSpace)
 			}
 			return err
 		})
@@ -181,7 +181,7 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 	}
 	result, err := free(keep)
 	if result.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
-		fs.session.note(keep.Session, keep.Inode, false)
+		fs.session.record(keep.Session, keep.Inode, false)
 	}
 	if orphaned && result.Inode != keep.Inode {
 		fs.orphans.release(n.ID)

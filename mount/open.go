@@ -134,7 +134,7 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 		err = fs.open(ctx, f, opened, how, out)
 	}
 	if err == nil {
-		fs.files.NoteSpace(fs.nodes.Info(n).Path, granted.FreeSpace)
+		fs.files.RecordSpace(fs.nodes.Info(n).Path, granted.FreeSpace)
 	}
 	done()
 	if err == nil && fs.nodes.TakeResized(n) {

@@ -103,7 +103,7 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Duration, out *fuse.EntryOut) {
 	if fs.tellEntry(n, valid, out); !out.IsDir() {
 		fs.retries.found(thread, at, n)
-		fs.pacer.noteUse()
+		fs.pacer.recordUse()
 	}
 }
 

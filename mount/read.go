@@ -35,9 +35,9 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	buffer = buffer[:min(int(in.Size), len(buffer))]
 	fillsPages := in.ReadFlags&fuse.READ_LOCKOWNER == 0 // only a read that bypasses the page cache names its owner
 	if fillsPages {
-		done := h.noteRefill(pagesOf(offset, len(buffer)))
+		done := h.recordRefill(pagesOf(offset, len(buffer)))
 		defer done()
-		h.noteFiller(in.Pid)
+		h.recordFiller(in.Pid)
 	}
 	for logged := false; ; logged = true {
 		var result fuse.ReadResult

@@ -188,8 +188,8 @@ func (r *refills) reset() {
 	r.data, r.hole = nil, nil
 }
 
-// noteRefill comes before a read that fills pages looks at the write buffer. The caller calls done after the read.
-func (f *file) noteRefill(pages pageRange) (done func()) {
+// recordRefill comes before a read that fills pages looks at the write buffer. The caller calls done after the read.
+func (f *file) recordRefill(pages pageRange) (done func()) {
 	written := f.AnyHandle(func(h *openfile.Handle) bool { return h.Writable })
 	// The kernel drops all pages by itself when a direct handle is mapped, and those of a direct write before it.
 	if !written || !f.refills.read(pages, f.AnyHandle(func(h *openfile.Handle) bool { return h.Direct })) {

@@ -106,8 +106,8 @@ func (s *session) rejectsAnonymous(err error) bool {
 	return !clientcore.Of(s.c).HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
 }
 
-// noteDenial takes the result of a request for a session. A key that may not read gets none, and has no use for one.
-func (s *session) noteDenial(err error) {
+// recordDenial takes the result of a request for a session. A key that may not read gets none, and has no use for one.
+func (s *session) recordDenial(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	needless := errors.Is(err, client.ErrForbidden) || s.rejectsAnonymous(err)
@@ -149,7 +149,7 @@ func (s *session) Renew(ctx context.Context) uint64 {
 	if token == 0 {
 		lease, err := s.requests.NewSession(ctx, s.ttl, s.label)
 		token = lease.Token
-		s.noteDenial(err)
+		s.recordDenial(err)
 		if errors.Is(err, client.ErrUnauthenticated) && clientcore.Of(s.c).HasCredential() {
 			rejection = err
 		}
@@ -287,8 +287,8 @@ func (s *session) Done(inode uint64) {
 	}
 }
 
-// note says that a request has asked a session to pin a file, and whether it is known to have.
-func (s *session) note(token, inode uint64, held bool) {
+// record says that a request has asked a session to pin a file, and whether it is known to have.
+func (s *session) record(token, inode uint64, held bool) {
 	if token == 0 {
 		return
 	}
@@ -321,7 +321,7 @@ func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error
 		count, err := s.requests.KeepOpen(ctx, token, nil, refs)
 		all = err == nil && count == len(refs)
 		for _, ref := range refs {
-			s.note(token, ref.Inode, all)
+			s.record(token, ref.Inode, all)
 		}
 		return err
 	})
@@ -342,7 +342,7 @@ func (s *session) openToEdit(ctx context.Context, at location) (granted editable
 		}
 		_, held := s.state(at.Inode)
 		granted.File, granted.FreeSpace, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
-		s.note(token, at.Inode, err == nil && !held)
+		s.record(token, at.Inode, err == nil && !held)
 		return err
 	})
 	return granted, err

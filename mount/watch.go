@@ -29,8 +29,8 @@ type pacer struct {
 	wake   chan struct{} // has room for one
 }
 
-// noteUse is for a lookup that has found a file.
-func (p *pacer) noteUse() {
+// recordUse is for a lookup that has found a file.
+func (p *pacer) recordUse() {
 	p.used.Store(time.Now().UnixNano())
 	if !p.behind.Load() {
 		return

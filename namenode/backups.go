@@ -83,7 +83,7 @@ func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	if leader := b.current.Leading(); leader != nil { // the caller may stop this NameNode right afterwards
-		leader.NoteBackups()
+		leader.RecordBackups()
 	}
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
 	return api.OK(&api.File{Name: name, Close: leave, Write: func(w io.Writer) error {

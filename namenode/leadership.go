@@ -79,7 +79,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 func (n *NameNode) runTasks(ctx context.Context, tasks *errgroup.Group, l *leader.Leader) {
 	l.RunTasks(tasks)
 	l.WatchNodes(tasks)
-	tasks.Go(func() error { return l.Votes.Run(ctx, n.overview.NoteAutomatic) })
+	tasks.Go(func() error { return l.Votes.Run(ctx, n.overview.RecordAutomatic) })
 	tasks.Go(func() error { return l.WatchClocks(n.config.MembersChanged) })
 	everySecond := func(round func(context.Context)) {
 		tasks.Go(func() error {

@@ -43,8 +43,8 @@ func newLoading(n *self, steps func() uint64) *loading {
 	return &loading{self: n, steps: steps, slow: make(chan struct{}), done: make(chan struct{})}
 }
 
-// note takes the progress. It ends a load that is no longer brief when ctx has ended.
-func (l *loading) note(ctx context.Context, read, size int64) error {
+// record takes the progress. It ends a load that is no longer brief when ctx has ended.
+func (l *loading) record(ctx context.Context, read, size int64) error {
 	l.read.Store(read)
 	l.size.Store(size)
 	select {

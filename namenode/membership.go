@@ -121,8 +121,8 @@ func (n *NameNode) DoubtsLeader() bool {
 	return n.member.Doubts.Any() || n.group.Preserved()
 }
 
-// noteOutcast makes this NameNode ask the leader at once whether it may go on.
-func (w *membershipWatch) noteOutcast(err error) {
+// recordOutcast makes this NameNode ask the leader at once whether it may go on.
+func (w *membershipWatch) recordOutcast(err error) {
 	w.logger.Warn("another NameNode rejects this one's membership claim, or contradicts its log", "error", err)
 	select {
 	case w.outcast <- struct{}{}:

@@ -167,7 +167,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		return err
 	}
 	cleanup = append(cleanup, n.member.Meta.Close)
-	n.member.Meta.NoteSnapshot()
+	n.member.Meta.RecordSnapshot()
 	n.member.Incarnation = newIncarnation(n.member.Meta.Current().Incarnation)
 	auditLog, err := n.openGuard()
 	if err != nil {
@@ -249,7 +249,7 @@ func (n *NameNode) listen(ctx context.Context) (net.Listener, error) {
 }
 
 func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group, error) {
-	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check, OnState: n.learnCluster, Saved: n.member.Meta.NoteSnapshot, Steps: &n.progress.applies}
+	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check, OnState: n.learnCluster, Saved: n.member.Meta.RecordSnapshot, Steps: &n.progress.applies}
 	return cluster.Open(ctx, cluster.Config{
 		ID:                n.config.ID,
 		Instance:          n.member.Meta.Current().Instance,
@@ -271,13 +271,13 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Known:             n.knownMember,
 		Memory:            n.memory,
 		Foresee:           n.foresight.Read,
-		Refused:           n.membership.noteOutcast,
+		Refused:           n.membership.recordOutcast,
 		NewLeader:         n.member.Doubts.Add,
 		DoubtsLeader:      n.member.Doubts.Any,
 		Join:              len(n.config.Join) > 0,
 		FSM:               n.wrapped(machine),
 		VerifySnapshot:    func(r io.Reader) error { return machine.Verify(r, n.member.ClusterID(), n.progress.received.Moved) },
-		Loading:           func(read, size int64) error { return load.note(ctx, read, size) },
+		Loading:           func(read, size int64) error { return load.record(ctx, read, size) },
 		CheckEntry:        fsm.CheckGroup,
 		ClusterID:         n.member.ClusterID,
 		Admit:             n.askForAdmission,

@@ -113,8 +113,8 @@ func TestNoVoteBeforeAdmission(t *testing.T) {
 		n.must(http.MethodPost, "/cluster/join", protocol.JoinRequest{ID: "nn2", RaftAddr: stuck.RaftAddr(), URL: stuck.URL()}, nil)
 		var who protocol.IdentityReply
 		stuck.must(http.MethodGet, "/identity", nil, &who)
-		if noted := n.Instance("nn2"); noted == "" || noted != who.Instance {
-			t.Errorf("the join has noted the meta-dir %q, not %q", noted, who.Instance)
+		if recorded := n.Instance("nn2"); recorded == "" || recorded != who.Instance {
+			t.Errorf("the join has noted the meta-dir %q, not %q", recorded, who.Instance)
 		}
 		// Long enough for a promotion: two looks, half a second apart.
 		deadline := time.Now().Add(3 * time.Second)

@@ -122,7 +122,7 @@ func (m *mender) pass(ctx context.Context) (tried bool, _ error) {
 			}
 		}
 		for _, c := range chunks {
-			m.note(c, page.Snapshots)
+			m.record(c, page.Snapshots)
 		}
 		if cursor = page.Cursor; cursor == "" {
 			return tried, nil
@@ -203,7 +203,7 @@ func (m *mender) whyDamaged(u use) error {
 	return cmp.Or(m.rejections[u.Path], c.why)
 }
 
-func (m *mender) note(c *lostChunk, snapshots map[uint64]string) {
+func (m *mender) record(c *lostChunk, snapshots map[uint64]string) {
 	for _, u := range c.uses() {
 		if why := m.whyDamaged(u); why != nil {
 			m.damaged[u.Path] = why

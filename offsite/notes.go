@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// noteDamage tells later runs of damaged packs. It withdraws what earlier notes say of packs that
+// recordDamage tells later runs of damaged packs. It withdraws what earlier notes say of packs that
 // were read whole since: a store may have failed only for a while.
-func noteDamage(ctx context.Context, a *archive.Archive, damaged []archive.Hash, intact map[archive.Hash]bool) error {
+func recordDamage(ctx context.Context, a *archive.Archive, damaged []archive.Hash, intact map[archive.Hash]bool) error {
 	listing, err := a.List(ctx, archive.Notes)
 	if err != nil {
 		return err

@@ -78,8 +78,8 @@ func TestAnOutageDuringAVerifyHidesNoDamage(t *testing.T) {
 			if got := damagedObjects(found); err == nil && !slices.Equal(got, want) {
 				t.Errorf("step %d: the verify finds %v, not %v", step, got, want)
 			}
-			if noted := damagedObjects(r.verify(VerifyOptions{})); !slices.Contains(noted, bad) {
-				t.Errorf("step %d: the notes have only %v", step, noted)
+			if recorded := damagedObjects(r.verify(VerifyOptions{})); !slices.Contains(recorded, bad) {
+				t.Errorf("step %d: the notes have only %v", step, recorded)
 			}
 		})
 		r.store.objects = all

@@ -191,7 +191,7 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 		err = r.mender.report(ctx)
 	}
 	if err == nil && len(r.damaged) > 0 && !r.DryRun {
-		_ = noteDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
+		_ = recordDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
 	}
 	return r.Restored, err
 }

@@ -120,14 +120,14 @@ func TestARunThatDiesAtAnyStepIsResumed(t *testing.T) {
 		if points := r.store.in(archive.Points); reached && len(points) != 1 {
 			t.Fatalf("step %d: a failed run has left %v", step, points)
 		}
-		noted := int64(0)
+		recorded := int64(0)
 		for c := range must(readCheckpoints(t.Context(), &r.archive, first.ID, nil)) {
 			for _, b := range c.Blobs {
-				noted += b.Bytes
+				recorded += b.Bytes
 			}
 		}
-		if r.run(); r.read.Load() != 8*50_000-noted {
-			t.Errorf("step %d: %d bytes were read, and checkpoints had %d", step, r.read.Load(), noted)
+		if r.run(); r.read.Load() != 8*50_000-recorded {
+			t.Errorf("step %d: %d bytes were read, and checkpoints had %d", step, r.read.Load(), recorded)
 		}
 		r.expect("", r.picture())
 		r.expect(first.ID, before)

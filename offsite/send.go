@@ -61,9 +61,9 @@ type packer struct {
 	pack    *archive.Pack
 	claims  []int32 // of its blobs
 
-	noting  iolock.Mutex // guards what follows
-	unnoted []archive.Blob
-	noted   time.Time
+	noting   iolock.Mutex // guards what follows
+	unnoted  []archive.Blob
+	recorded time.Time
 }
 
 // depthFor returns how many pieces of a file are read ahead.
@@ -78,7 +78,7 @@ func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, exten
 		case err != nil:
 			return dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Label(), err)
 		case piece.stored != nil:
-			err = p.note(ctx, []int32{piece.claim}, []archive.Blob{*piece.stored})
+			err = p.record(ctx, []int32{piece.claim}, []archive.Blob{*piece.stored})
 		case piece.claim != 0:
 			err = p.add(ctx, piece.claim, piece.frame)
 		}
@@ -149,16 +149,16 @@ func (p *packer) flush(ctx context.Context) {
 			return err
 		}
 		p.Progress.Bytes.Add(blobs[0].PackSize)
-		return p.note(ctx, claims, blobs)
+		return p.record(ctx, claims, blobs)
 	})
 }
 
-// note enters where claimed blobs are stored into the index, and into the next checkpoint.
-func (p *packer) note(ctx context.Context, claims []int32, blobs []archive.Blob) error {
+// record enters where claimed blobs are stored into the index, and into the next checkpoint.
+func (p *packer) record(ctx context.Context, claims []int32, blobs []archive.Blob) error {
 	p.index.settle(claims, blobs)
 	p.noting.Lock()
 	p.unnoted = append(p.unnoted, blobs...)
-	due := time.Since(p.noted) >= cmp.Or(p.checkpointEvery, checkpointEvery) || len(p.unnoted) >= packBlobs
+	due := time.Since(p.recorded) >= cmp.Or(p.checkpointEvery, checkpointEvery) || len(p.unnoted) >= packBlobs
 	p.noting.Unlock()
 	if due {
 		return p.checkpoint(ctx)
@@ -174,7 +174,7 @@ func (p *packer) checkpoint(ctx context.Context) error {
 	}
 	err := p.archive.PutCheckpoint(ctx, p.point.Previous, &archive.Checkpoint{Cluster: p.point.Cluster, Blobs: p.unnoted})
 	if err == nil {
-		p.unnoted, p.noted = nil, time.Now()
+		p.unnoted, p.recorded = nil, time.Now()
 	}
 	return err
 }

@@ -138,7 +138,7 @@ func (v *verifier) checkPages(ctx context.Context) (err error) {
 		lasts[page.Name] = page.Entries[len(page.Entries)-1].Path
 		for i := range page.Entries {
 			for b := range page.Entries[i].Blobs {
-				v.noteBlob(b, p == v.points[0])
+				v.recordBlob(b, p == v.points[0])
 			}
 			for _, r := range page.Entries[i].Content {
 				v.used[r.Pack].needed = true
@@ -172,7 +172,7 @@ func lostPage(p *archive.Point, page *archive.Page) error {
 	return dfs.Errorf(dfs.Corrupt, "%w; it lists the files of point %s %s %s", page.Damage, p.ID, from, to)
 }
 
-func (v *verifier) noteBlob(b *archive.Blob, newest bool) {
+func (v *verifier) recordBlob(b *archive.Blob, newest bool) {
 	pack := v.used[b.Pack]
 	if pack == nil {
 		pack = &usedPack{size: b.PackSize, blobs: make(map[frameKey]struct{}), needed: newest}
@@ -191,9 +191,9 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var noted map[archive.Hash]bool
+	var recorded map[archive.Hash]bool
 	if !v.ReadData {
-		if noted, err = readNotes(ctx, v.archive, v.Warn); err != nil {
+		if recorded, err = readNotes(ctx, v.archive, v.Warn); err != nil {
 			return err
 		}
 	}
@@ -203,10 +203,10 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 		o, there := listing[name.String()]
 		v.Packs++
 		cold.add(o)
-		v.bad[name] = !there || o.Size != v.used[name].size || noted[name]
+		v.bad[name] = !there || o.Size != v.used[name].size || recorded[name]
 		if !v.bad[name] {
 			intact = append(intact, name)
-		} else if there && noted[name] {
+		} else if there && recorded[name] {
 			v.report(o.Dir, o.Name, o.Path()+" is damaged, as an earlier read has found; --read-data checks it again")
 		} else if there {
 			v.report(o.Dir, o.Name, o.Path()+" is damaged: it has the wrong size")
@@ -251,7 +251,7 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 			v.report(archive.Packs, result.pack.String(), result.damage.Error())
 		}
 	}
-	if err := noteDamage(ctx, v.archive, damaged, whole); err != nil {
+	if err := recordDamage(ctx, v.archive, damaged, whole); err != nil {
 		v.Warn("later runs will not know what was found, since the notes of damage cannot be changed: " + err.Error())
 	}
 	return nil

@@ -61,14 +61,14 @@ func (r diskRegistry) Drain(ctx context.Context, dir string) error {
 
 // Remove implements chunkstore.Registry.
 func (r diskRegistry) Remove(ctx context.Context, dir string) error {
-	err := r.change(ctx, func(record *serverdir.Record) { noteRemoved(record, dir, r.flags) })
+	err := r.change(ctx, func(record *serverdir.Record) { recordRemoved(record, dir, r.flags) })
 	if err == nil {
 		r.dir.Keyring.Forget(dir)
 	}
 	return err
 }
 
-func noteRemoved(record *serverdir.Record, dir string, flags *Config) {
+func recordRemoved(record *serverdir.Record, dir string, flags *Config) {
 	record.DataDirs, record.Draining = without(record.DataDirs, []string{dir}), without(record.Draining, []string{dir})
 	record.Removed = with(record.Removed, dir)
 	record.Removed = record.Removed[max(0, len(record.Removed)-chunkstore.MaxDirs):]

@@ -224,7 +224,7 @@ func (s *serverSetup) forgetErased() {
 	}
 	for _, disk := range disks {
 		if errors.Is(disk.fault, fs.ErrNotExist) && slices.Contains(s.record.Draining, disk.Dir) && !slices.Contains(missed, disk.Dir) {
-			noteRemoved(s.record, disk.Dir, s.flags)
+			recordRemoved(s.record, disk.Dir, s.flags)
 			s.dir.Keyring.Forget(disk.Dir)
 		}
 	}

@@ -53,7 +53,7 @@ type trouble struct {
 	rejoined time.Time
 }
 
-func (v *voter) noteFailure(failure error, unusable bool) {
+func (v *voter) recordFailure(failure error, unusable bool) {
 	v.trouble.failure, v.trouble.at, v.trouble.unusable = failure, time.Now(), unusable
 	v.logger.Error("this server continues without its NameNode, and retries", "error", failure)
 	v.report(failure.Error())

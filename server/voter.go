@@ -81,7 +81,7 @@ func (v *voter) evaluateStart(failure error) error {
 	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
 		return failure
 	}
-	v.noteFailure(failure, true)
+	v.recordFailure(failure, true)
 	return nil
 }
 
@@ -194,7 +194,7 @@ func (v *voter) reapLoad() {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled): // the server stops
 	case !first:
-		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+		v.recordFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
 	case v.evaluateStart(err) != nil:
 		v.end(err)
 	}
@@ -208,11 +208,11 @@ func (v *voter) reap() error {
 		switch code := dfs.CodeOf(failure); {
 		case v.plan.wasRemoved():
 		case v.record.Peers != "" && code == dfs.Conflict: // an older cluster has refused it: see learnCluster
-			v.noteFailure(failure, false)
+			v.recordFailure(failure, false)
 		case v.indispensable():
 			v.end(fmt.Errorf("the NameNode: %w", failure))
 		default:
-			v.noteFailure(failure, code == dfs.Conflict || code == dfs.Corrupt)
+			v.recordFailure(failure, code == dfs.Conflict || code == dfs.Corrupt)
 		}
 		return err
 	default:
@@ -226,7 +226,7 @@ func (v *voter) restart(ctx context.Context) {
 		return
 	}
 	if err := v.start(ctx); err != nil {
-		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+		v.recordFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
 	}
 }
 

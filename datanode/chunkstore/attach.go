@@ -40,7 +40,7 @@ func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []VolumeRe
 	mine.Role = dfs.RoleDataNode
 	mine.Incarnation++
 	records, err = set.begin(mine, found)
-	set.noteKinds()
+	set.recordKinds()
 	return mine, records, err
 }
 

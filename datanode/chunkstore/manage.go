@@ -138,7 +138,7 @@ func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
 
 // announceDirs tells the directories themselves and the NameNodes which there are now.
 func (s *Store) announceDirs() {
-	s.noteKinds()
+	s.recordKinds()
 	if err := s.recordDirs(); err != nil {
 		s.log.Warn("the list of data directories is written to them later", "error", err)
 	}

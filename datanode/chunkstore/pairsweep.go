@@ -123,8 +123,8 @@ func (w *sweeper) dequeue() (pair, bool) {
 	return pair{}, false
 }
 
-// note records the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
-func (w *sweeper) note(id, partner dfs.ChunkID, undecided bool) (changed bool) {
+// record records the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
+func (w *sweeper) record(id, partner dfs.ChunkID, undecided bool) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, wasUndecided := w.undecided[id]
@@ -335,7 +335,7 @@ func (s *Store) sweepPage(ctx context.Context, page []Info) error {
 			partner = 0
 		}
 		undecided := siblings.Undecided && slices.ContainsFunc(siblings.Others, sharesItsDisk)
-		if s.sweeper.note(chunk.ID, partner, undecided) {
+		if s.sweeper.record(chunk.ID, partner, undecided) {
 			s.Hurry()
 		}
 	}

@@ -73,7 +73,7 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 	v.compacting.Lock() // compaction would discard what is not held yet
 	defer v.compacting.Unlock()
 	s.replace(old, v)
-	s.noteKinds()
+	s.recordKinds()
 	if err := s.holdReturned(ctx, content); err != nil {
 		v.lose(err)
 		v.absence.away.Store(true)

@@ -87,8 +87,8 @@ func (set *volumeSet) addSlot(v *volume, current []*volume) {
 	set.slots.Store(&slots{volumes: append(slices.Clip(set.volumes()), v), disks: append(slices.Clip(set.disks()), v.Disk), current: current})
 }
 
-// noteKinds tells each disk whether there is a hard disk.
-func (set *volumeSet) noteKinds() {
+// recordKinds tells each disk whether there is a hard disk.
+func (set *volumeSet) recordKinds() {
 	listed := set.listed()
 	hasHDD := slices.ContainsFunc(listed, func(v *volume) bool { return v.Kind() == disk.HDD })
 	for _, v := range listed {

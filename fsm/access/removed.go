@@ -17,9 +17,9 @@ type removedKey struct {
 	person          bool
 }
 
-// NoteRemoved remembers the names of those earlier keys that are gone, and forgets the names that
+// RecordRemoved remembers the names of those earlier keys that are gone, and forgets the names that
 // need no protection any more. Favoured has the names to which a bucket gives something.
-func (k *Keys) NoteRemoved(earlier []*Key, favoured map[dfs.KeyID]uint64) {
+func (k *Keys) RecordRemoved(earlier []*Key, favoured map[dfs.KeyID]uint64) {
 	for _, key := range earlier {
 		if old, _ := k.removed.Get(key.ID); k.Get(key.ID) != nil || old.person {
 			continue

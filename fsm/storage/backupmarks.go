@@ -23,7 +23,7 @@ const maxBackupMarks = 256
 type backupMark struct {
 	first, last uint64
 	next        dfs.ChunkID // none of the backups has a chunk from this ID on
-	noted       int64       // the clock when the last of them was noted
+	recorded    int64       // the clock when the last of them was noted
 }
 
 // markFrom returns the position of the mark that has a log index, or else of the first after it.
@@ -52,11 +52,11 @@ func (l *ChunkMap) markBackup(now Moment, index uint64) {
 	if !t.lacksMark(index) {
 		return
 	}
-	mark := backupMark{first: index, last: index, next: l.NextChunk, noted: now.Clock}
+	mark := backupMark{first: index, last: index, next: l.NextChunk, recorded: now.Clock}
 	at, _ := t.markFrom(index)
 	if at < len(t.marks) { // another NameNode's later backup was reported first
 		mark.next = t.marks[at].next
-		mark.noted = t.marks[at].noted
+		mark.recorded = t.marks[at].recorded
 	}
 	t.marks = slices.Insert(slices.Clone(t.marks), at, mark)
 	if len(t.marks) > maxBackupMarks {
@@ -67,12 +67,12 @@ func (l *ChunkMap) markBackup(now Moment, index uint64) {
 // shortenMarks drops the oldest mark if nothing is held back for it. Otherwise it merges the two
 // that span the least time, which holds back more than they need.
 func (t *backupTable) shortenMarks(now Moment) {
-	if oldest := t.marks[0]; oldest.last < t.Complete && now.Clock-oldest.noted > GarbageHold.Milliseconds() {
+	if oldest := t.marks[0]; oldest.last < t.Complete && now.Clock-oldest.recorded > GarbageHold.Milliseconds() {
 		t.incomplete = max(t.incomplete, oldest.last)
 		t.marks = t.marks[1:]
 		return
 	}
-	span := func(i int) int64 { return t.marks[i+1].noted - t.marks[i-1].noted }
+	span := func(i int) int64 { return t.marks[i+1].recorded - t.marks[i-1].recorded }
 	best := 1
 	for i := 2; i+1 < len(t.marks); i++ {
 		if span(i) < span(best) {
@@ -83,8 +83,8 @@ func (t *backupTable) shortenMarks(now Moment) {
 	t.marks = slices.Delete(t.marks, best, best+1)
 }
 
-// noteDeleted is told of garbage that no DataNode holds any more.
-func (t *backupTable) noteDeleted(id dfs.ChunkID, since uint64) {
+// recordDeleted is told of garbage that no DataNode holds any more.
+func (t *backupTable) recordDeleted(id dfs.ChunkID, since uint64) {
 	mark, named := t.markNaming(id, since)
 	if !named {
 		return
@@ -114,18 +114,18 @@ func (l *ChunkMap) MarkBackups(now Moment) {
 	if t.Complete > 0 {
 		first = min(first, t.Complete)
 	}
-	t.marks = []backupMark{{first: first, last: t.Begun, next: t.NextChunk, noted: now.Clock}}
+	t.marks = []backupMark{{first: first, last: t.Begun, next: t.NextChunk, recorded: now.Clock}}
 }
 
 // restartMarks has the backups that are whole count as new, because their dates are wrong.
 func (t *backupTable) restartMarks(now Moment) {
 	t.marks = slices.DeleteFunc(slices.Clone(t.marks), func(m backupMark) bool { return m.last <= t.incomplete && m.last < t.Complete })
 	for i := range t.marks {
-		t.marks[i].noted = now.Clock
+		t.marks[i].recorded = now.Clock
 	}
 }
 
-// KnowsBackups tells whether NoteBackups would add nothing.
+// KnowsBackups tells whether RecordBackups would add nothing.
 func (r Reader) KnowsBackups(begun, complete uint64) bool {
 	t := &r.chunkMap.backups
 	return begun <= t.Begun && complete <= t.Complete && !t.lacksMark(begun) && !t.lacksMark(complete)
@@ -146,7 +146,7 @@ func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
 		return g.ID < t.NextChunk && (!dated || g.Since >= r.YoungGarbage(after.Add(GarbageHold)))
 	}
 	mark, named := t.markNaming(g.ID, g.Since)
-	return named && mark.noted > after.UnixMilli()
+	return named && mark.recorded > after.UnixMilli()
 }
 
 // IncompleteBackups returns the time up to which namespace backups may refer to chunks that are
@@ -157,7 +157,7 @@ func (r Reader) IncompleteBackups() time.Time {
 	if after == 0 || t.incomplete == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(t.marks[after-1].noted)
+	return time.UnixMilli(t.marks[after-1].recorded)
 }
 
 // CodeBackupMarks is the section that files.json has from level 10 on.
@@ -177,7 +177,7 @@ func (l *ChunkMap) CodeBackupMarks(x *document.Coder) {
 			document.Number(x, "first_index", &m.first, math.MaxUint64)
 			document.Number(x, "last_index", &m.last, math.MaxUint64)
 			document.ID(x, "next_chunk", &m.next)
-			document.Int(x, "noted_ms", &m.noted)
+			document.Int(x, "noted_ms", &m.recorded)
 		}
 	}, func(m *backupMark) error {
 		last := len(t.marks) - 1

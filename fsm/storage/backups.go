@@ -54,22 +54,22 @@ func (t *backupTable) forget(id dfs.ChunkID) {
 	t.replaced.Delete(id)
 }
 
-// NoteReplaced is told of a chunk that compaction is about to take out of a file. It may become
+// RecordReplaced is told of a chunk that compaction is about to take out of a file. It may become
 // garbage only later, when a snapshot or a copy goes.
-func (l *ChunkMap) NoteReplaced(now Moment, id dfs.ChunkID) {
+func (l *ChunkMap) RecordReplaced(now Moment, id dfs.ChunkID) {
 	if c, _ := l.Chunks.Get(id); c.Refs > 0 {
 		l.backups.replaced.Set(id, now.Index)
 	}
 }
 
-// ForgetReplaced drops what NoteReplaced was told.
+// ForgetReplaced drops what RecordReplaced was told.
 func (l *ChunkMap) ForgetReplaced() {
 	l.backups.replaced = ordered.NewMap[dfs.ChunkID, uint64]()
 	l.backups.Lost = 0
 }
 
-// NoteBackups takes in the log indexes of backups. Neither ever falls.
-func (l *ChunkMap) NoteBackups(now Moment, begun, complete uint64) {
+// RecordBackups takes in the log indexes of backups. Neither ever falls.
+func (l *ChunkMap) RecordBackups(now Moment, begun, complete uint64) {
 	l.markBackup(now, complete)
 	l.markBackup(now, begun)
 	b := &l.backups

@@ -110,7 +110,7 @@ func (l *ChunkMap) Release(now Moment, ids []dfs.ChunkID) {
 		known.Refs--
 		l.Chunks.Set(id, known)
 		if l.settle(now, id, &known); known.Refs == 0 {
-			l.noteUnused(now, id)
+			l.recordUnused(now, id)
 		}
 	}
 }
@@ -126,14 +126,14 @@ func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 		l.makeOrphan(now, id)
 	case c.ReplicaCount() == 0:
 		if garbage && c.Size > 0 { // a chunk without a size was never in a file
-			l.backups.noteDeleted(id, since)
+			l.backups.recordDeleted(id, since)
 		}
 		l.Garbage.Delete(id)
 		l.Chunks.Delete(id)
 		l.backups.forget(id)
 	case !garbage:
 		l.Garbage.Set(id, now.Index)
-		l.noteGarbage(now)
+		l.recordGarbage(now)
 	}
 }
 

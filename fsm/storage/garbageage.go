@@ -29,8 +29,8 @@ func (m ageMark) young(clock int64) bool {
 	return clock-m.clock < (GarbageHold + ageStep).Milliseconds()
 }
 
-// noteGarbage is told that something has just become garbage.
-func (l *ChunkMap) noteGarbage(now Moment) {
+// recordGarbage is told that something has just become garbage.
+func (l *ChunkMap) recordGarbage(now Moment) {
 	last := len(l.ages) - 1
 	if !now.DatesGarbage || last >= 0 && now.Clock-l.ages[last].clock < ageStep.Milliseconds() {
 		return

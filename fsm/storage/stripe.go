@@ -272,8 +272,8 @@ func (l *ChunkMap) AbandonWeaker(now Moment, replication int) {
 	}
 }
 
-// noteUnused is told of a chunk that has lost its last reference.
-func (l *ChunkMap) noteUnused(now Moment, id dfs.ChunkID) {
+// recordUnused is told of a chunk that has lost its last reference.
+func (l *ChunkMap) recordUnused(now Moment, id dfs.ChunkID) {
 	s := l.stripes.of(id)
 	if s != nil {
 		l.dropReplacement(now, s)

@@ -71,7 +71,7 @@ func (t *Tree) SetModified(dir uint64, clock int64) {
 	times.Modified = clock
 	times.Changed = t.moment.Clock
 	t.times.Set(dir, times)
-	t.note(dir, dir)
+	t.record(dir, dir)
 }
 
 // Way returns what each name of a path leads to, as far as that is a directory.

@@ -133,8 +133,8 @@ func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 	return all, true
 }
 
-// noteMeasured makes what was measured known.
-func (ix *index) noteMeasured(all []reach) {
+// recordMeasured makes what was measured known.
+func (ix *index) recordMeasured(all []reach) {
 	for _, m := range all {
 		if m.dir.Below != m.below {
 			changed := *m.dir
@@ -154,7 +154,7 @@ func (ix *index) checkExtent(n *Inode, from, to dfs.Path) error {
 	}
 	if all, ok := ix.measure(n, MaxMeasure); ok {
 		if below = all[0].below; below.fits(to) {
-			ix.noteMeasured(all)
+			ix.recordMeasured(all)
 			return nil
 		}
 	}

@@ -143,7 +143,7 @@ func (ix *index) Put(n *Inode) {
 		ix.countSubdirectory(n, 1)
 	}
 	ix.byKey.add(n)
-	ix.notePrivate(n)
+	ix.recordPrivate(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)
 	}
@@ -168,7 +168,7 @@ func (ix *index) dropDirectory(id uint64) { ix.dirs.Delete(id) }
 
 func (ix *index) setRoot(n *Inode) {
 	ix.dirs.Set(Root, n)
-	ix.notePrivate(n)
+	ix.recordPrivate(n)
 }
 
 // load is add for the inodes of a snapshot of the state, which come in order.
@@ -180,7 +180,7 @@ func (ix *index) load(n *Inode) (twice bool) {
 	ix.nameBytes += int64(len(n.Name))
 	ix.rareBytes += n.weight()
 	ix.byKey.add(n)
-	ix.notePrivate(n)
+	ix.recordPrivate(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)
 	}

@@ -46,7 +46,7 @@ func (t *Tree) remove(n *Inode) {
 	t.releasePages(n)
 	t.links.remove(n)
 	t.fragments.remove(n)
-	t.note(n.ID, n.Parent)
+	t.record(n.ID, n.Parent)
 }
 
 func (t *Tree) move(n *Inode, parent uint64, name string) {

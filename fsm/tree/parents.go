@@ -113,8 +113,8 @@ func (r *removedDirectories) forgetBucket(bucket uint64) {
 	}
 }
 
-// noteRemoved is told of a record that is about to lose its name.
-func (t *Tree) noteRemoved(dir *Inode) {
+// recordRemoved is told of a record that is about to lose its name.
+func (t *Tree) recordRemoved(dir *Inode) {
 	if !t.KeepsParents || !dir.Directory {
 		return
 	}

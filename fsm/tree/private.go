@@ -15,18 +15,18 @@ func (n *Inode) Private() bool {
 // that was read from a snapshot of the state may say false where its origin says true.
 func (t *Tree) MayHoldPrivate() bool { return t.hadPrivate }
 
-func (ix *index) notePrivate(n *Inode) { ix.hadPrivate = ix.hadPrivate || n.Private() }
+func (ix *index) recordPrivate(n *Inode) { ix.hadPrivate = ix.hadPrivate || n.Private() }
 
-// NotePrivatePast comes after a tree was read. All else that is private has passed through the index.
-func (t *Tree) NotePrivatePast() {
-	t.notePrivate(t.root())
+// RecordPrivatePast comes after a tree was read. All else that is private has passed through the index.
+func (t *Tree) RecordPrivatePast() {
+	t.recordPrivate(t.root())
 	t.history.past.Scan(func(f former) bool {
-		t.notePrivate(f.Inode)
+		t.recordPrivate(f.Inode)
 		return !t.hadPrivate
 	})
 	for dir := range t.Directories {
 		for _, s := range t.Snapshots(dir.ID) {
-			t.notePrivate(s.top().Inode)
+			t.recordPrivate(s.top().Inode)
 		}
 	}
 	t.removed.Scan(func(dir removedDirectory) bool {

@@ -7,9 +7,9 @@ import (
 // Snapshots returns those of a directory, the oldest first, without those for undo.
 func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir, false) }
 
-// NoteSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
+// RecordSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
 // The path is for people, like that of a Holding.
-func (t *Tree) NoteSnapshots(h Holding, found map[uint64]string) {
+func (t *Tree) RecordSnapshots(h Holding, found map[uint64]string) {
 	note := func(s Snapshot) {
 		if s.Name != "" && found[s.id] == "" {
 			dir, _ := t.whereabouts(s.dir)

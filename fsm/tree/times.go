@@ -26,7 +26,7 @@ type Moment struct {
 // At sets the Moment of the changes that follow.
 func (t *Tree) At(m Moment) { t.moment = m }
 
-func (t *Tree) note(inode, dir uint64) {
+func (t *Tree) record(inode, dir uint64) {
 	if changes := t.moment.Changes; changes != nil && !isHiddenRoot(dir) {
 		*changes = append(*changes, Change{inode, dir})
 	}
@@ -100,7 +100,7 @@ func (ix *index) countSubdirectory(n *Inode, by int) {
 func (t *Tree) namesChanged(dir uint64) {
 	if now := t.moment.Clock; now != 0 && !isHiddenRoot(dir) {
 		t.times.Set(dir, DirTimes{now, now})
-		t.note(dir, dir)
+		t.record(dir, dir)
 	}
 }
 
@@ -118,7 +118,7 @@ func (t *Tree) stampChange(old, changed *Inode) {
 			times.Modified = 0
 		}
 		t.times.Set(old.ID, DirTimes{times.Modified, now})
-		t.note(old.ID, old.ID)
+		t.record(old.ID, old.ID)
 	}
 }
 
@@ -130,15 +130,15 @@ func (t *Tree) TimeWasSet(n *Inode) {
 	}
 	if t.moment.Clock != 0 && n.Directory {
 		t.times.Set(n.ID, DirTimes{Changed: t.moment.Clock})
-		t.note(n.ID, n.ID)
+		t.record(n.ID, n.ID)
 	}
 }
 
 // leaving is told of a record that is about to lose its name.
 func (t *Tree) leaving(n *Inode) {
-	t.noteRemoved(n)
+	t.recordRemoved(n)
 	if t.namesChanged(n.Parent); t.moment.Changes != nil && n.Directory && t.firstChild(n.ID) != nil {
-		t.note(0, n.Parent)
+		t.record(0, n.Parent)
 	}
 }
 

@@ -61,7 +61,7 @@ func (c *request) source(s copySource, ranges string) (object, span, error) {
 	}
 	there := c.bucketNamed(s.bucket)
 	from, err := there.open(s.key, s.version, needed)
-	c.NoteObject(there.dir, s.key, cmp.Or(from.VersionID, s.version), "source")
+	c.RecordObject(there.dir, s.key, cmp.Or(from.VersionID, s.version), "source")
 	switch {
 	case from.DeleteMarker && s.version != "":
 		err = s3err.InvalidRequest("The source of a copy request may not specifically refer to a delete marker by version id.")

@@ -116,7 +116,7 @@ func (c *request) deleteObjects() error {
 		if failures[i] != nil {
 			code = s3err.From(failures[i]).Code
 		}
-		c.NoteObject(c.bucket.dir, o.Key, cmp.Or(deleted[i].VersionID, o.VersionID), code)
+		c.RecordObject(c.bucket.dir, o.Key, cmp.Or(deleted[i].VersionID, o.VersionID), code)
 	}
 	if err != nil {
 		return err

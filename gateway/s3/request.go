@@ -96,7 +96,7 @@ func (c *request) serve() (err error) {
 	}
 	err = c.op.handle(c)
 	if c.key != "" {
-		c.NoteObject(c.bucket.dir, c.key, cmp.Or(c.out.version, c.query.Get("versionId")), "")
+		c.RecordObject(c.bucket.dir, c.key, cmp.Or(c.out.version, c.query.Get("versionId")), "")
 	}
 	if err == nil && c.op.flags&noContent != 0 {
 		c.WriteHeader(http.StatusNoContent)

@@ -33,12 +33,12 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 	}
 	ctx, record := s.begin(operation, r.Filepath)
 	if err := s.handles.Take(s.address); err != nil {
-		return nil, s.note(record, err)
+		return nil, s.record(record, err)
 	}
 	f, err := s.open(ctx, r.Filepath, flags)
 	if err != nil {
 		s.handles.Give(s.address)
-		return nil, s.note(record, err)
+		return nil, s.record(record, err)
 	}
 	if s.file = f; changes(flags) {
 		f.writers++
@@ -129,6 +129,6 @@ func (h *handle) Close() (err error) {
 	}
 	h.file.release()
 	s.handles.Give(s.address)
-	_ = s.note(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
+	_ = s.record(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
 	return rejectionOf(err)
 }

@@ -150,7 +150,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 
 // turnAway refuses a session for which there is no room.
 func (c *connection) turnAway(wish ssh.NewChannel, full error) {
-	c.gateway.Note(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
+	c.gateway.Record(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
 	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
 }
 
@@ -174,7 +174,7 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 		err := c.login(ctx, conn, who.User(), string(password))
 		record.Key, record.Person = c.user.Name, c.user.Person
 		record.Code, record.Err = codeOf(err), err
-		if c.gateway.Note(&record); err != nil {
+		if c.gateway.Record(&record); err != nil {
 			return nil, &ssh.BannerError{Err: err, Message: dfs.Printable(dfs.MessageOf(err)) + "\n"}
 		}
 		return nil, nil

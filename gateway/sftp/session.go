@@ -114,7 +114,7 @@ func (s *session) sync(f *file) error {
 func do[T any](s *session, operation, subject string, serve func(context.Context) (T, error)) (T, error) {
 	ctx, record := s.begin(operation, subject)
 	result, err := serve(ctx)
-	return result, s.note(record, err)
+	return result, s.record(record, err)
 }
 
 func (s *session) begin(operation, subject string) (context.Context, *gateway.Record) {
@@ -122,10 +122,10 @@ func (s *session) begin(operation, subject string) (context.Context, *gateway.Re
 	return ctx, &gateway.Record{Protocol: protocolName, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
 }
 
-// note returns what the library is to be told.
-func (s *session) note(record *gateway.Record, err error) error {
+// record returns what the library is to be told.
+func (s *session) record(record *gateway.Record, err error) error {
 	record.Code, record.Err = codeOf(err), err
-	s.gateway.Note(record)
+	s.gateway.Record(record)
 	return rejectionOf(err)
 }
 

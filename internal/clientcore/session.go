@@ -32,12 +32,12 @@ type Session struct {
 // clockReading is the time of the cluster, and a local time that is no earlier.
 type clockReading struct{ cluster, local time.Time }
 
-// NoteClusterTime takes the time of the cluster from a response that has just arrived.
-func (s *Session) NoteClusterTime(cluster time.Time) {
+// RecordClusterTime takes the time of the cluster from a response that has just arrived.
+func (s *Session) RecordClusterTime(cluster time.Time) {
 	s.clock.Store(&clockReading{cluster, time.Now()})
 }
 
-// ClusterTimeAt converts a local time. The result is not known before NoteClusterTime.
+// ClusterTimeAt converts a local time. The result is not known before RecordClusterTime.
 func (s *Session) ClusterTimeAt(local time.Time) (_ time.Time, known bool) {
 	clock := s.clock.Load()
 	if clock == nil {

@@ -88,11 +88,11 @@ func (n *Names) resolve(ctx context.Context, host string) {
 			*known = name{addresses: addresses[:min(len(addresses), maxAddresses)], resolved: time.Now()}
 		})
 	case ctx.Err() == nil:
-		n.noteFailure(host)
+		n.recordFailure(host)
 	}
 }
 
-func (n *Names) noteFailure(host string) {
+func (n *Names) recordFailure(host string) {
 	n.update(host, func(known *name) { *known = name{addresses: known.addresses, fails: true} })
 }
 
@@ -137,7 +137,7 @@ func (n *Names) dial(ctx context.Context, dialer *net.Dialer, address string) (n
 		if !unresolved || errors.Is(ctx.Err(), context.Canceled) {
 			return conn, err
 		}
-		n.noteFailure(host)
+		n.recordFailure(host)
 	}
 	var failure error
 	for _, ip := range known.addresses {

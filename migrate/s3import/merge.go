@@ -72,7 +72,7 @@ func (b *bucket) prepare(ctx context.Context, s *settings) error {
 		return err
 	}
 	if b.before.Versioning == client.VersioningSuspended {
-		if err := b.noteSuspension(ctx); err != nil {
+		if err := b.recordSuspension(ctx); err != nil {
 			return err
 		}
 	}
@@ -93,8 +93,8 @@ func (b *bucket) importRecord(ctx context.Context) (client.Entry, url.Values, er
 	return dir, imported, err
 }
 
-// noteSuspension lets the next import suspend versioning again if this one does not get that far.
-func (b *bucket) noteSuspension(ctx context.Context) error {
+// recordSuspension lets the next import suspend versioning again if this one does not get that far.
+func (b *bucket) recordSuspension(ctx context.Context) error {
 	resolved, err := b.cluster.RealPath(ctx, b.dir)
 	if err != nil || resolved != b.before.Path { // below a suspended bucket, versioning cannot be enabled
 		return err

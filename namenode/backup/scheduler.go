@@ -198,14 +198,14 @@ func (k *Scheduler) await(ctx context.Context, done <-chan error) bool {
 	for {
 		select {
 		case err := <-done:
-			k.note(ctx, err)
+			k.record(ctx, err)
 			return ctx.Err() == nil
 		case <-timeout.C:
 			if left := writeTimeout - k.progress.idle(); left > 0 {
 				timeout.Reset(left)
 				continue
 			}
-			k.note(ctx, dfs.Errorf(dfs.Timeout, "it has made no progress for %s: the disk or the network may hang", writeTimeout))
+			k.record(ctx, dfs.Errorf(dfs.Timeout, "it has made no progress for %s: the disk or the network may hang", writeTimeout))
 		case <-ctx.Done():
 			select {
 			case <-done:
@@ -216,8 +216,8 @@ func (k *Scheduler) await(ctx context.Context, done <-chan error) bool {
 	}
 }
 
-// note logs a failure when it is another one than before.
-func (k *Scheduler) note(ctx context.Context, err error) {
+// record logs a failure when it is another one than before.
+func (k *Scheduler) record(ctx context.Context, err error) {
 	switch {
 	case err == nil && k.failing != "":
 		k.Logger.Info("backups succeed again", "dir", k.Dir)

@@ -38,8 +38,8 @@ func (d *Dir) SnapshotTime() time.Time {
 	return at
 }
 
-// NoteSnapshot is to be called at the start, and after each snapshot.
-func (d *Dir) NoteSnapshot() {
+// RecordSnapshot is to be called at the start, and after each snapshot.
+func (d *Dir) RecordSnapshot() {
 	if info, err := os.Stat(filepath.Join(d.path, "nodes.json")); err == nil {
 		d.snapshotAt.Store(info.ModTime().UTC())
 	}

@@ -43,7 +43,7 @@ func (s *StateMachine) Apply(l *raft.Log) any {
 	defer s.Steps.End()
 	s.received.Store(nil)
 	results, err := s.Machine.ApplyGroup(l.Index, l.Data)
-	s.noteCluster()
+	s.recordCluster()
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (s *StateMachine) ApplyBatch(logs []*raft.Log) []any {
 // Halted returns why no entry is carried out any more, nil while they are.
 func (s *StateMachine) Halted() error { return s.Machine.Halted() }
 
-func (s *StateMachine) noteCluster() {
+func (s *StateMachine) recordCluster() {
 	if s.cluster != "" {
 		return
 	}
@@ -86,7 +86,7 @@ func (s *StateMachine) Restore(r io.ReadCloser) error {
 	}
 	s.Machine.Replace(state)
 	s.cluster = "" // it may be of a later generation
-	s.noteCluster()
+	s.recordCluster()
 	return nil
 }
 

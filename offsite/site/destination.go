@@ -265,7 +265,7 @@ func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source of
 	defer d.pacer.writing.Done()
 	if d.Versioned(e) {
 		err := d.put(ctx, e, how, func(string, offsite.Replacing) error { return d.writeVersion(ctx, e, source, how.Replace) })
-		if err := d.noteStale(ctx, e, err); err != nil {
+		if err := d.recordStale(ctx, e, err); err != nil {
 			return err
 		}
 		return d.date(ctx, e, false)

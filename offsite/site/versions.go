@@ -86,9 +86,9 @@ type lostVersion struct {
 	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
 }
 
-// noteStale takes the result of writeVersion, and returns it. It finds the older versions that
+// recordStale takes the result of writeVersion, and returns it. It finds the older versions that
 // become current in the place of one that failed.
-func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, result error) error {
+func (d *Destination) recordStale(ctx context.Context, e *archive.Entry, result error) error {
 	bucket, key, version := d.versionOf(e)
 	object := bucket + "/" + key
 	if result != nil && !e.Noncurrent() {

@@ -47,7 +47,7 @@ type diary struct {
 	seen  map[string]bool // states of the real DataNodes, as "dn1 is suspect"
 }
 
-func (d *diary) note(moved bool, done deed) {
+func (d *diary) record(moved bool, done deed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if moved {
@@ -182,7 +182,7 @@ func (h *honest) try(what string, moved bool, do func(context.Context) error) bo
 	defer cancel()
 	began := time.Now()
 	err := do(ctx)
-	h.diary.note(moved, deed{what, began, time.Since(began), err})
+	h.diary.record(moved, deed{what, began, time.Since(began), err})
 	return err == nil
 }
 

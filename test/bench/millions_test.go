@@ -105,7 +105,7 @@ func (m *millions) measure() {
 		m.restartInTurn()
 		m.addSpare()
 	}
-	m.notePeak(m.Servers()...)
+	m.recordPeak(m.Servers()...)
 	leader := m.Leader()
 	m.t.record("namespace as it is counted, MiB", m.metric(leader, "dfs_namenode_state_bytes")/mib)
 	memory := math.Floor(2 * m.metric(leader, "dfs_namenode_state_limit_bytes") / mib) // the setting
@@ -117,7 +117,7 @@ func (m *millions) measure() {
 	m.t.record("orders and inventories for the simulated DataNodes", float64(asked), checkAtMost(0.5))
 }
 
-func (m *millions) notePeak(ids ...string) {
+func (m *millions) recordPeak(ids ...string) {
 	for _, id := range ids {
 		if m.Running(id) {
 			m.peak = max(m.peak, m.t.memoryMiB("VmHWM", m.PID(id)))
@@ -245,7 +245,7 @@ func (m *millions) restartInTurn() {
 	m.writes.longestPause()
 	var longest time.Duration
 	for _, id := range m.Servers() {
-		m.notePeak(id)
+		m.recordPeak(id)
 		m.Stop(id)
 		began := time.Now()
 		m.Start(id)
@@ -262,7 +262,7 @@ func (m *millions) addSpare() {
 	spare := m.AddServer(faults.Server{})
 	m.writes.longestPause()
 	began := time.Now()
-	m.notePeak(leaving)
+	m.recordPeak(leaving)
 	m.t.must(m.operator.RemoveMember(m.t.Context(), leaving))
 	m.Stop(leaving)
 	m.awaitVoters()

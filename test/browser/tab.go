@@ -65,7 +65,7 @@ func open(t *testing.T, bed *faults.Bed, scheme string) *Tab {
 		tab.mayAsk = append(tab.mayAsk, tab.origin(id)+"/")
 	}
 	allocator, endAllocator := chromedp.NewExecAllocator(context.Background(), options...)
-	ctx, end := chromedp.NewContext(allocator, chromedp.WithListener(tab.note))
+	ctx, end := chromedp.NewContext(allocator, chromedp.WithListener(tab.record))
 	tab.ctx = ctx
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -99,7 +99,7 @@ func (b *Tab) origin(id string) string {
 	return cmp.Or(b.proxy, strings.Replace(b.bed.URL(id), "http:", b.scheme, 1))
 }
 
-func (b *Tab) note(event any) {
+func (b *Tab) record(event any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at := func(url string, origins []string) bool {

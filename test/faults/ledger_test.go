@@ -82,7 +82,7 @@ func (l *ledger) try(c change, m *move) (result func(context.Context, error)) {
 		l.moves[*m] = true
 	}
 	for _, e := range l.eras {
-		e.note(c)
+		e.record(c)
 	}
 	return func(ctx context.Context, err error) {
 		l.mu.Lock()
@@ -113,7 +113,7 @@ type era struct {
 	ended   bool
 }
 
-func (e *era) note(c change) {
+func (e *era) record(c change) {
 	for path, after := range c {
 		e.touched[path] = true
 		switch {

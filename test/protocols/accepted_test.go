@@ -201,7 +201,7 @@ func (r *trial) run(t *testing.T) {
 	t.Logf("%d writes were accepted, %d refused, %d saved", accepted, len(r.acts)-accepted, len(r.saved()))
 }
 
-func (r *trial) note(format string, args ...any) {
+func (r *trial) record(format string, args ...any) {
 	r.calls = append(r.calls, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
@@ -233,10 +233,10 @@ func (r *trial) refuse(s *side) {
 		{"a revoked grant", func() error { return changed(access.Revoke(ctx, s.name, true, grant)) }, func() error { return changed(access.Grant(ctx, s.name, grant)) }},
 	})
 	r.insist(kind.name, kind.begin)
-	r.note("%s: %s", s.name, kind.name)
+	r.record("%s: %s", s.name, kind.name)
 	r.work(20 + r.random.IntN(20))
 	r.insist("the end of "+kind.name, kind.end)
-	r.note("%s: the end of %s", s.name, kind.name)
+	r.record("%s: the end of %s", s.name, kind.name)
 }
 
 // sleep freezes a mount for so long that it becomes silent.
@@ -246,7 +246,7 @@ func (r *trial) sleep(s *side) {
 	}
 	check(r, s.cmd.Process.Signal(syscall.SIGSTOP))
 	s.asleep = true
-	r.note("%s: sleeps", s.name)
+	r.record("%s: sleeps", s.name)
 	woken := time.Now().Add(silence)
 	r.work(r.random.IntN(10))
 	time.Sleep(time.Until(woken))
@@ -259,7 +259,7 @@ func (r *trial) wake(s *side) {
 	if s.asleep {
 		check(r, s.cmd.Process.Signal(syscall.SIGCONT))
 		s.asleep = false
-		r.note("%s: wakes", s.name)
+		r.record("%s: wakes", s.name)
 	}
 }
 
@@ -298,7 +298,7 @@ func (r *trial) work(calls int) {
 
 // committed takes the result of a call that commits a file.
 func (r *trial) committed(s *side, name, call string, err error) {
-	r.note("%s: %s %s: %v", s.name, call, name, err)
+	r.record("%s: %s %s: %v", s.name, call, name, err)
 	r.expectRejection(call, err)
 	r.mark(s, name, func(a *act) { a.synced, a.late = err == nil, err != nil })
 }
@@ -334,7 +334,7 @@ func (r *trial) descriptor(s *side, name string) *descriptor {
 		flags |= syscall.O_DSYNC
 	}
 	fd, err := syscall.Open(s.dir+"/"+name, flags, 0o644)
-	r.note("%s: open %s, synchronous: %t: %v", s.name, name, synchronous, err)
+	r.record("%s: open %s, synchronous: %t: %v", s.name, name, synchronous, err)
 	if r.expectRejection("open", err); err != nil {
 		return nil
 	}
@@ -365,7 +365,7 @@ func (r *trial) write(s *side, name string) {
 	default:
 		_, err = syscall.Pwrite(d.fd, a.content(kernelPage), offset)
 	}
-	r.note("%s: write %d to page %d of %s, hole: %t: %v", s.name, a.number, a.page, name, a.hole, err)
+	r.record("%s: write %d to page %d of %s, hole: %t: %v", s.name, a.number, a.page, name, a.hole, err)
 	r.expectRejection("write", err)
 	if err != nil {
 		r.expectNoTrace(a, d)
@@ -408,7 +408,7 @@ func (r *trial) settle() {
 		}
 		r.mark(s, "", func(a *act) { a.late = true }) // the sync may have reported it as lost
 	}
-	r.note("settled")
+	r.record("settled")
 }
 
 // actsIn returns the act of each part of some content, or nil for zeros.

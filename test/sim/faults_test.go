@@ -54,14 +54,14 @@ func (w *world) step(number int) {
 }
 
 func (w *world) begin(name string, end func(), nodes ...dfs.NodeID) {
-	w.note("begin: %s", name)
+	w.record("begin: %s", name)
 	w.active = append(w.active, fault{name, nodes, end})
 }
 
 func (w *world) endOldestFault() {
 	oldest := w.active[0]
 	w.active = w.active[1:]
-	w.note("end: %s", oldest.name)
+	w.record("end: %s", oldest.name)
 	oldest.end()
 }
 
@@ -189,7 +189,7 @@ func (w *world) transfer(dfs.NodeID) {
 		defer close(done)
 		defer cancel()
 		err := w.admin.Transfer(ctx, string(target))
-		w.note("the transfer to %s returns %v", target, err)
+		w.record("the transfer to %s returns %v", target, err)
 	}()
 }
 
@@ -199,7 +199,7 @@ func (w *world) loseDataNode(id dfs.NodeID) {
 		return
 	}
 	w.lostDataNode = true
-	w.note("%s is lost", id)
+	w.record("%s is lost", id)
 	w.must(w.cluster.Crash(id))
 	w.dataNodes = slices.DeleteFunc(w.dataNodes, func(other dfs.NodeID) bool { return other == id })
 }

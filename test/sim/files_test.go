@@ -96,7 +96,7 @@ func download(c *client.Client, path string) ([]byte, error) {
 
 func (w *world) compare(f *file, got []byte, during span) {
 	if !slices.ContainsFunc(f.contents(during), func(want []byte) bool { return bytes.Equal(got, want) }) {
-		w.note("%s has %d bytes, which is wrong", f.path, len(got))
+		w.record("%s has %d bytes, which is wrong", f.path, len(got))
 		w.t.Errorf("safety: %s has %d bytes, which is not what was acknowledged", f.path, len(got))
 	}
 }
@@ -106,7 +106,7 @@ func (w *world) read(c *client.Client, f *file) {
 	began := time.Now()
 	got, err := download(c, f.path)
 	if err != nil {
-		w.note("read %s: %v", f.path, err)
+		w.record("read %s: %v", f.path, err)
 		return
 	}
 	w.compare(f, got, span{began, time.Now()})

@@ -111,7 +111,7 @@ func (m *mounter) burst(name string, calm bool) {
 func (m *mounter) readAll(dir string, files []*file) {
 	for _, err := range m.reader.List(context.Background(), dir) {
 		if err != nil {
-			m.w.note("list %s: %v", dir, err)
+			m.w.record("list %s: %v", dir, err)
 		}
 	}
 	for i := range files {
@@ -156,7 +156,7 @@ func (m *mounter) write(dir fuse.InHeader, name string, data []byte) fuse.Status
 func (m *mounter) call(what string, request func() fuse.Status) bool {
 	began := time.Now()
 	status := request()
-	m.w.note("mount: %s: %v", what, status)
+	m.w.record("mount: %s: %v", what, status)
 	if took := time.Since(began); !status.Ok() && took < mountTimeout {
 		m.w.t.Errorf("liveness: the mount fails to %s after %s: %v", what, took, status)
 	}

@@ -69,7 +69,7 @@ func (o *owner) change(f *file, before []byte) {
 		options.Overwrite = true
 		_, err = o.client.Upload(ctx, f.path, bytes.NewReader(data), options)
 	}
-	o.w.note("%s %s: %v", action, f.path, err)
+	o.w.record("%s %s: %v", action, f.path, err)
 	switch {
 	case err == nil:
 		f.acknowledge()

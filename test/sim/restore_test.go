@@ -45,7 +45,7 @@ func (r *restore) strike() {
 		time.Sleep(collectionTime)
 	}
 	id := pick(w.random, w.nameNodes)
-	w.note("all NameNodes are lost, and %s is restored", id)
+	w.record("all NameNodes are lost, and %s is restored", id)
 	w.stopNameNodes()
 	w.cluster.MoveMetaDirs(w.t.TempDir())
 	_, err := renewal.Restore(w.contextOf(string(id)), renewal.RestoreConfig{ID: id, MetaDir: w.cluster.MetaDir(id), File: r.file})

@@ -81,7 +81,7 @@ func (r *rollback) strike() {
 	survivors, before := r.spared(w.nameNodes), now()
 	hasMajority := len(survivors) > len(w.nameNodes)/2
 	doomed := r.doomedFiles()
-	w.note("%v are rolled back, with the only replicas of %v", r.nodes, doomed)
+	w.record("%v are rolled back, with the only replicas of %v", r.nodes, doomed)
 	for _, id := range r.nodes {
 		w.must(w.cluster.Crash(id))
 		w.must(os.RemoveAll(r.dir(id)))
@@ -179,7 +179,7 @@ func (r *rollback) writeOnThePast() {
 		data := inproc.Content(pick(r.w.random, []int{4 << 10, 70 << 10}), uint64(i))
 		_, err := r.w.client.Upload(ctx, fmt.Sprint("/past/f", i), bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: 64 << 10})
 		if err != nil {
-			r.w.note("write after the rollback: %v", err)
+			r.w.record("write after the rollback: %v", err)
 			return
 		}
 	}
@@ -192,7 +192,7 @@ func (r *rollback) stopRefused() {
 		select {
 		case <-w.cluster.NameNode(id).Failed():
 			cause := w.cluster.NameNode(id).Wait()
-			w.note("%s ends: %v", id, cause)
+			w.record("%s ends: %v", id, cause)
 			if !slices.Contains(r.nodes, id) {
 				w.t.Fatalf("safety: %s was not rolled back, and ends: %v", id, cause)
 			}
@@ -208,7 +208,7 @@ func (r *rollback) followTheStatus(survivors []dfs.NodeID) {
 	w := r.w
 	status, err := w.admin.Status(w.t.Context())
 	w.must(err)
-	w.note("the status says %s: %s", status.State, status.Reason)
+	w.record("the status says %s: %s", status.State, status.Reason)
 	source := survivors[0]
 	found := slices.IndexFunc(status.Findings, func(f health.Finding) bool { return f.Cause == health.RolledBack })
 	switch {
@@ -223,7 +223,7 @@ func (r *rollback) followTheStatus(survivors []dfs.NodeID) {
 		}
 		if status.Leader != "" && w.random.IntN(3) == 0 { // not even this may delete the chunks that only the survivors know
 			_, err := w.admin.ReleaseGarbage(w.t.Context())
-			w.note("release the garbage: %v", err)
+			w.record("release the garbage: %v", err)
 			time.Sleep(collectionTime)
 		}
 	case status.Leader != "":
@@ -242,14 +242,14 @@ func (r *rollback) followTheWitnesses() {
 	w.must(err)
 	for _, finding := range status.Findings {
 		if finding.Cause == health.RolledBack {
-			w.note("the status says: %s", finding.Reason)
+			w.record("the status says: %s", finding.Reason)
 			w.recoverFrom(dfs.NodeID(finding.Subject))
 		}
 	}
 }
 
 func (w *world) recoverFrom(source dfs.NodeID) {
-	w.note("recover from %s", source)
+	w.record("recover from %s", source)
 	w.stopNameNodes()
 	_, err := renewal.Recover(w.contextOf(string(source)), renewal.RecoverConfig{ID: source, MetaDir: w.cluster.MetaDir(source)})
 	w.must(err)
@@ -273,7 +273,7 @@ func (w *world) expectFilesBut(doomed []string, as span) {
 		time.Sleep(confirmTime)
 	}
 	w.expectRepair()
-	w.note("two DataNodes stop, as three true replicas allow")
+	w.record("two DataNodes stop, as three true replicas allow")
 	for _, i := range w.random.Perm(len(w.dataNodes))[:2] {
 		w.must(w.cluster.Stop(w.dataNodes[i]))
 	}

@@ -98,7 +98,7 @@ func (s *searcher) round(name string, cut bool) {
 	var others sync.WaitGroup
 	defer others.Wait()
 	if cut {
-		s.w.note("the searcher is cut off")
+		s.w.record("the searcher is cut off")
 		s.w.cluster.Cut(searcherHost, memnet.Any)
 		s.cutOff.Store(true)
 		length := time.Duration(2000+s.random.IntN(4000)) * time.Millisecond
@@ -141,7 +141,7 @@ func (s *searcher) edit(f *file, content []byte) bool {
 	} else {
 		_, err = s.editor.Upload(context.Background(), f.path, bytes.NewReader(content), client.UploadOptions{Overwrite: true})
 	}
-	s.w.note("editor: %s gets %d bytes: %v", f.path, len(content), err)
+	s.w.record("editor: %s gets %d bytes: %v", f.path, len(content), err)
 	if err == nil {
 		f.acknowledge()
 	}
@@ -160,7 +160,7 @@ func (s *searcher) open(dir uint64, name string, f *file, reads bool) {
 		status = s.calls.Open(nil, &fuse.OpenIn{InHeader: node, Flags: syscall.O_RDONLY}, &opened)
 	}
 	if !status.Ok() && status != fuse.ENOENT {
-		s.w.note("searcher: open %s: %v", f.path, status)
+		s.w.record("searcher: open %s: %v", f.path, status)
 		return
 	}
 	if s.cutOff.Load() {
@@ -174,7 +174,7 @@ func (s *searcher) open(dir uint64, name string, f *file, reads bool) {
 		}
 	}
 	if !possible {
-		s.w.note("searcher: open %s: %v, %d bytes, which is wrong", f.path, status, entry.Size)
+		s.w.record("searcher: open %s: %v, %d bytes, which is wrong", f.path, status, entry.Size)
 		s.w.t.Errorf("safety: an open of %s is older than a change that was acknowledged before it", f.path)
 	}
 	if !status.Ok() {
@@ -187,7 +187,7 @@ func (s *searcher) open(dir uint64, name string, f *file, reads bool) {
 	buffer := make([]byte, 1<<16)
 	result, status := s.calls.Read(nil, &fuse.ReadIn{InHeader: node, Fh: opened.Fh, Size: uint32(len(buffer))}, buffer)
 	if !status.Ok() {
-		s.w.note("searcher: read %s: %v", f.path, status)
+		s.w.record("searcher: read %s: %v", f.path, status)
 		return
 	}
 	defer result.Done()

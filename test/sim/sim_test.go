@@ -86,7 +86,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for i := range dataNodes {
 		w.dataNodes = append(w.dataNodes, dfs.NodeID(fmt.Sprint("dn", i+1)))
 	}
-	w.note("%d NameNodes, %d DataNodes, open: %v, with a mount: %v", nameNodes, dataNodes, open, w.hasMount)
+	w.record("%d NameNodes, %d DataNodes, open: %v, with a mount: %v", nameNodes, dataNodes, open, w.hasMount)
 	t.Cleanup(func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -99,8 +99,8 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func pick[T any](random *rand.Rand, among []T) T { return among[random.IntN(len(among))] }
 
-// note adds a line to the history.
-func (w *world) note(format string, args ...any) {
+// record adds a line to the history.
+func (w *world) record(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.notes = append(w.notes, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
@@ -163,7 +163,7 @@ func (w *world) run() {
 		w.step(i)
 		if !prepared && i >= firstTry {
 			err := end.prepare()
-			w.note("prepare the disaster: %v", err)
+			w.record("prepare the disaster: %v", err)
 			prepared = err == nil
 		}
 	}

@@ -61,7 +61,7 @@ func (m monitor) Sync(sync func() error) error {
 		return sync()
 	})
 	took := time.Since(began)
-	m.store.stats.noteSync(began.Add(took), took)
+	m.store.stats.recordSync(began.Add(took), took)
 	if m.synced != nil {
 		m.synced(took)
 	}

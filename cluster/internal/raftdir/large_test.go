@@ -123,14 +123,14 @@ func TestSyncTimes(t *testing.T) {
 		}
 	}
 	want(0, 0)
-	s.noteSync(now, 2000)
+	s.recordSync(now, 2000)
 	now = now.Add(syncWindow / 2)
 	for range 100 {
-		s.noteSync(now, 1)
+		s.recordSync(now, 1)
 	}
 	want(1, 2000)
 	for range recentSyncs/2 + 1 {
-		s.noteSync(now, 100)
+		s.recordSync(now, 100)
 	}
 	want(100, 2000)
 	now = now.Add(syncWindow)

@@ -52,7 +52,7 @@ type syncSample struct {
 	took time.Duration
 }
 
-func (s *stats) noteSync(now time.Time, took time.Duration) {
+func (s *stats) recordSync(now time.Time, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sample := syncSample{now, took}

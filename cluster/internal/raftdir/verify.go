@@ -54,11 +54,11 @@ func (s Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		file.Close() // only read from
 		return nil, nil, err
 	}
-	s.noteVerified(id)
+	s.recordVerified(id)
 	return &meta.SnapshotMeta, &snapshotReader{bufio.NewReader(file), file, &meta.SnapshotMeta}, nil
 }
 
-func (s Snapshots) noteVerified(id string) {
+func (s Snapshots) recordVerified(id string) {
 	if s.verified != nil {
 		s.verified.Store(id)
 	}
@@ -79,11 +79,11 @@ func (v *verifier) Read(p []byte) (int, error) {
 	v.crc.Write(p[:n]) // never fails
 	v.left -= int64(n)
 	if (v.left <= 0 || err == io.EOF) && !bytes.Equal(v.crc.Sum(nil), v.meta.CRC) {
-		v.snapshots.noteVerified("")
+		v.snapshots.recordVerified("")
 		return 0, dfs.Errorf(dfs.Corrupt, "CRC mismatch in %s", v.file.Name())
 	}
 	if err != nil && err != io.EOF {
-		v.snapshots.noteVerified("")
+		v.snapshots.recordVerified("")
 	}
 	return n, err
 }

@@ -18,13 +18,13 @@ type contacts struct {
 	followers  map[raft.ServerID]time.Time
 }
 
-func (c *contacts) noteLeader(conn *trackedConn) {
+func (c *contacts) recordLeader(conn *trackedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leader, c.leaderConn = time.Now(), conn
 }
 
-func (c *contacts) noteEnd(conn *trackedConn) {
+func (c *contacts) recordEnd(conn *trackedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leaderConn == conn {
@@ -32,7 +32,7 @@ func (c *contacts) noteEnd(conn *trackedConn) {
 	}
 }
 
-func (c *contacts) noteFollower(id raft.ServerID) {
+func (c *contacts) recordFollower(id raft.ServerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.followers == nil {

@@ -28,7 +28,7 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 		err = p.checkSeat(ctx, conn, w.Info, addr)
 	}
 	if err != nil {
-		p.NoteRejection(addr, err)
+		p.RecordRejection(addr, err)
 		return nil, err
 	}
 	if p.view.Connected != nil {

@@ -29,7 +29,7 @@ func newFollowers() *followers {
 	return &followers{replicated: make(map[raft.ServerID]seat.Memory), unreachable: make(map[raft.ServerID]bool)}
 }
 
-func (f *followers) noteReplicated(id raft.ServerID, acked seat.Memory) {
+func (f *followers) recordReplicated(id raft.ServerID, acked seat.Memory) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	known := f.replicated[id]
@@ -38,7 +38,7 @@ func (f *followers) noteReplicated(id raft.ServerID, acked seat.Memory) {
 	}
 }
 
-func (f *followers) noteRequest(id raft.ServerID, err error) {
+func (f *followers) recordRequest(id raft.ServerID, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.unreachable[id] = err != nil

@@ -31,7 +31,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 // would wait for ever, go on with heartbeats of an old term and never shut down.
 type pipeline struct {
 	raft.AppendPipeline
-	note      func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
+	record    func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
 	believes  func(term uint64) error                // nil for all terms
 	cancel    func()                                 // makes note return, if it waits
 	responses chan raft.AppendFuture
@@ -42,7 +42,7 @@ type pipeline struct {
 }
 
 func newPipeline(inner raft.AppendPipeline, note func(*raft.AppendEntriesRequest) error) *pipeline {
-	p := &pipeline{AppendPipeline: inner, note: note, cancel: func() {}, responses: make(chan raft.AppendFuture), ended: make(chan struct{})}
+	p := &pipeline{AppendPipeline: inner, record: note, cancel: func() {}, responses: make(chan raft.AppendFuture), ended: make(chan struct{})}
 	return p
 }
 
@@ -66,7 +66,7 @@ func (p *pipeline) passOn() {
 			request, response := resp.Request(), resp.Response()
 			// Raft does not look at answer.Error: it believes a response that broke off, too.
 			good := response.Success && response.Term <= request.Term
-			if p.believes != nil && p.believes(response.Term) != nil || good && p.note(request) != nil {
+			if p.believes != nil && p.believes(response.Term) != nil || good && p.record(request) != nil {
 				_ = p.AppendPipeline.Close() // raft notices when it sends the next one
 				return
 			}

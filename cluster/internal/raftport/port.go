@@ -138,9 +138,9 @@ func (p *Port) Serve() {
 	})
 }
 
-// NoteRejection logs why a node does not talk to this one, but not at each of
+// RecordRejection logs why a node does not talk to this one, but not at each of
 // raft's many attempts.
-func (p *Port) NoteRejection(addr string, err error) {
+func (p *Port) RecordRejection(addr string, err error) {
 	if dfs.CodeOf(err) == dfs.Unavailable {
 		return // down; raft says so itself
 	}

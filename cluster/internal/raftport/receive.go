@@ -71,7 +71,7 @@ type sender struct {
 // serve reads messages from a connection until it ends.
 func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 	defer conn.Close()
-	defer rc.contacts.noteEnd(conn)
+	defer rc.contacts.recordEnd(conn)
 	from := &sender{id: h.ID, vouched: conn.vouched}
 	paced := &pacedReader{conn: conn}
 	c := &carried{receiver: rc, conn: conn, from: from, paced: paced,
@@ -138,7 +138,7 @@ func (c *carried) next() error {
 		return c.respond(raft.RPCResponse{Error: rejection})
 	}
 	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
-		c.contacts.noteLeader(c.conn)
+		c.contacts.recordLeader(c.conn)
 	}
 	response, err := c.ask(raft.RPC{Command: m.Command})
 	if err != nil {

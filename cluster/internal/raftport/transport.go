@@ -118,7 +118,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	sent, changes := t.Now(), t.changes(id)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	t.followers.noteRequest(id, err)
+	t.followers.recordRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
@@ -139,7 +139,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 // meaning durable on a majority and on the leader. A heartbeat names no entry, and passes.
 // A snapshot holds only what is committed.
 func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64, args *raft.AppendEntriesRequest) error {
-	t.receiver.contacts.noteFollower(id)
+	t.receiver.contacts.recordFollower(id)
 	acked := appended(args)
 	if await := t.receiver.view.AwaitDurable; await != nil {
 		if err := await(ctx, acked.Index); err != nil {
@@ -149,7 +149,7 @@ func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64
 	if err := t.seats.Remember(dfs.NodeID(id), changes, acked); err != nil {
 		return err
 	}
-	t.followers.noteReplicated(id, acked)
+	t.followers.recordReplicated(id, acked)
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	}
 	changes := t.changes(id)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
-	t.followers.noteRequest(id, err)
+	t.followers.recordRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}

@@ -21,18 +21,18 @@ func TestOutage(t *testing.T) {
 	began := time.Now()
 	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
 	p := &pulse{latest: began, over: make(chan struct{})}
-	p.note(at(0), at(5000), 1, nil) // before anybody watches
+	p.record(at(0), at(5000), 1, nil) // before anybody watches
 	p.watch()
-	p.note(at(5000), at(5010), 1, nil)
-	p.note(at(5010), at(5500), 0, errors.New("no")) // no acknowledgement
-	p.since = at(5600)                              // happened
-	p.note(at(5500), at(5700), 1, nil)              // on its way before: may have been before the fault
+	p.record(at(5000), at(5010), 1, nil)
+	p.record(at(5010), at(5500), 0, errors.New("no")) // no acknowledgement
+	p.since = at(5600)                                // happened
+	p.record(at(5500), at(5700), 1, nil)              // on its way before: may have been before the fault
 	select {
 	case <-p.over:
 		t.Fatal("what began before the fault was complete ended the outage")
 	default:
 	}
-	p.note(at(5700), at(6900), 1, nil)
+	p.record(at(5700), at(6900), 1, nil)
 	if silence, err := p.outage(t.Context()); err != nil || silence != 1200*time.Millisecond {
 		t.Errorf("silent for %v, %v", silence, err)
 	}

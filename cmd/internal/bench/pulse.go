@@ -60,7 +60,7 @@ func (p *pulse) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		p.note(began, time.Now(), bytes, err)
+		p.record(began, time.Now(), bytes, err)
 		wait := p.every - time.Since(began)
 		if err != nil {
 			wait = max(wait, afterError)
@@ -71,7 +71,7 @@ func (p *pulse) run(ctx context.Context) {
 	}
 }
 
-func (p *pulse) note(began, ended time.Time, bytes int64, err error) {
+func (p *pulse) record(began, ended time.Time, bytes int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.tally.add(ended.Sub(began), bytes, err)

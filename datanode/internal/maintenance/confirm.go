@@ -32,7 +32,7 @@ func (u *Worker) Confirm(id dfs.ChunkID, lately bool) (info protocol.ChunkInfo, 
 	if now, there := u.store.Stat(id); !there || now != held { // removed while it was being read
 		return info, false
 	}
-	if u.keeps.noteRead(id); lately {
+	if u.keeps.recordRead(id); lately {
 		u.metrics.stripeRead.Add(float64(held.Size))
 	}
 	return protocol.ChunkInfo(held), true

@@ -117,8 +117,8 @@ func (k *keeps) settle(id dfs.ChunkID, good bool) {
 	}
 }
 
-// noteRead notes that a replica, which is being promised, was read and found good.
-func (k *keeps) noteRead(id dfs.ChunkID) {
+// recordRead notes that a replica, which is being promised, was read and found good.
+func (k *keeps) recordRead(id dfs.ChunkID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	p := k.promised[id]

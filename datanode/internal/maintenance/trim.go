@@ -164,7 +164,7 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 			if one.decided() {
 				continue
 			}
-			if one.note(&v); !one.decided() {
+			if one.record(&v); !one.decided() {
 				continue
 			}
 			open--
@@ -179,9 +179,9 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 	}
 }
 
-// note counts what a retained replica has said. It confirms only with the size and the checksum that the
+// record counts what a retained replica has said. It confirms only with the size and the checksum that the
 // namespace knows.
-func (t *trim) note(v *verdict) {
+func (t *trim) record(v *verdict) {
 	switch {
 	case v.err != nil:
 		t.rejections = append(t.rejections, string(v.retainedNode)+": "+v.err.Error())

@@ -293,7 +293,7 @@ func (m *moving) Read(p []byte) (int, error) {
 	n := copy(p, m.data)
 	m.data = m.data[n:]
 	m.guard.Moved()
-	m.progress.note(n)
+	m.progress.record(n)
 	return n, nil
 }
 
@@ -305,7 +305,7 @@ func (m *moving) WriteTo(w io.Writer) (all int64, err error) {
 		m.data = m.data[n:]
 		all += int64(n)
 		m.guard.Moved()
-		m.progress.note(n)
+		m.progress.record(n)
 	}
 	return all, err
 }

@@ -123,7 +123,7 @@ func newProgress(first dfs.NodeID, local bool, size int) *progress {
 	return &progress{Node: first, Local: local, Size: int64(size), Began: time.Now(), moved: make(chan struct{}, 1)}
 }
 
-func (p *progress) note(bytes int) {
+func (p *progress) record(bytes int) {
 	if p == nil {
 		return
 	}

@@ -97,13 +97,13 @@ func TestHedgeWaitsWhileThePipelineMoves(t *testing.T) {
 		go func() {
 			for range 20 {
 				time.Sleep(400 * time.Millisecond)
-				p.note(1)
+				p.record(1)
 			}
 		}()
 		if !p.awaitPause(t.Context(), 500*time.Millisecond) || time.Since(p.Began) != 8500*time.Millisecond {
 			t.Errorf("a pause after %s", time.Since(p.Began))
 		}
-		p.note(1)
+		p.record(1)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		errs := new(Caller).race(race{targets: []protocol.Target{{ID: "dn1"}, {ID: "dn2"}}, cancel: cancel, callOff: p.moved, put: func(int) error {
@@ -137,8 +137,8 @@ func TestLatePipelineIsHedgedOnlyIfItLags(t *testing.T) {
 			defer d.writes.Track(&own.Transfer)()
 			defer d.writes.Track(&other.Transfer)()
 			time.Sleep(time.Second)
-			own.note(c.own)
-			other.note(c.other)
+			own.record(c.own)
+			other.record(c.other)
 			if lags := d.pipelineLags(own, time.Second); lags != c.lags {
 				t.Errorf("%s: lags is %t", name, lags)
 			}

@@ -106,7 +106,7 @@ func (b *streamBody) next(limit int) ([]byte, error) {
 		if ready := s.data[b.sent:s.filled.Load()]; len(ready) > 0 {
 			ready = ready[:min(limit, len(ready))]
 			b.sent += int64(len(ready))
-			s.sending.note(len(ready))
+			s.sending.record(len(ready))
 			return ready, nil
 		}
 		select {

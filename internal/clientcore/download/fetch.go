@@ -64,7 +64,7 @@ func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (
 		if err != nil {
 			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
-		if v.noteDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damageTimeout {
+		if v.recordDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damageTimeout {
 			return nil, v.unreadable(p.ID, failures)
 		}
 		gone, superseded := v.isGone(p.ID)
@@ -131,9 +131,9 @@ func (v *Version) isDamaged(id dfs.ChunkID, failures datanodes.Failures) bool {
 	return v.noReplica[id] || len(failures) > 0 && failures.Only(dfs.Corrupt)
 }
 
-// noteDamage returns for how long a chunk has been found damaged. All readers of the version share that
+// recordDamage returns for how long a chunk has been found damaged. All readers of the version share that
 // time, since the kernel repeats a read of a mount that has failed.
-func (v *Version) noteDamage(id dfs.ChunkID, damaged bool) time.Duration {
+func (v *Version) recordDamage(id dfs.ChunkID, damaged bool) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !damaged {

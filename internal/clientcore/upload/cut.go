@@ -105,7 +105,7 @@ func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *datanode
 		defer buffers.Put(buffer)
 		defer next.stream.Close()
 		if *chunk, err = u.send(ctx, next, (*buffer)[:n]); err == nil {
-			u.journal.note(position, chunk, (*buffer)[:n])
+			u.journal.record(position, chunk, (*buffer)[:n])
 		}
 		return err
 	})

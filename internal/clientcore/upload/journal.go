@@ -31,12 +31,12 @@ const maxJournal = 64 << 20
 // It is only a hint: DataNodes confirm its chunks, and the source is read again and compared by
 // SHA-256. So it is not synced, and when it fails, more is sent. The nil journal notes nothing.
 type journal struct {
-	file  *os.File
-	log   hclog.Logger
-	head  journalHead
-	known map[int]journalLine // from earlier tries, by position
-	noted atomic.Bool
-	kept  bool
+	file     *os.File
+	log      hclog.Logger
+	head     journalHead
+	known    map[int]journalLine // from earlier tries, by position
+	recorded atomic.Bool
+	kept     bool
 }
 
 type journalHead struct {
@@ -118,8 +118,8 @@ func (j *journal) begin(u *Upload) {
 	}
 }
 
-// note may be called by several goroutines: each line is one write.
-func (j *journal) note(position int, chunk *protocol.CommittedChunk, data []byte) {
+// record may be called by several goroutines: each line is one write.
+func (j *journal) record(position int, chunk *protocol.CommittedChunk, data []byte) {
 	if j != nil && chunk.Form != protocol.FormClaimed {
 		j.write(journalLine{position, chunk, sha256Of(data)})
 	}
@@ -127,7 +127,7 @@ func (j *journal) note(position int, chunk *protocol.CommittedChunk, data []byte
 
 func (j *journal) write(line journalLine) {
 	j.check(json.NewEncoder(j.file).Encode(line))
-	j.noted.Store(true)
+	j.recorded.Store(true)
 }
 
 func sha256Of(data []byte) []byte {
@@ -149,7 +149,7 @@ func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
 // keep has close leave the file if there is anything in it, and tells whether there is.
 func (j *journal) keep() bool {
 	if j != nil {
-		j.kept = j.noted.Load() || len(j.known) > 0
+		j.kept = j.recorded.Load() || len(j.known) > 0
 	}
 	return j != nil && j.kept
 }

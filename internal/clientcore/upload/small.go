@@ -107,7 +107,7 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 		if stock != nil && len(data) > 0 {
 			// Chunks in stock are placed for the default. To make up for a policy is cheap only for a small file.
 			misplaced := len(data) > MaxSmall && options.Replication == nil && result.Replication != dfs.DefaultReplication
-			stock.note(time.Now(), err == nil && len(u.nodes.Failed()) == 0 && !u.accessTokensExpired.Load() && !misplaced)
+			stock.record(time.Now(), err == nil && len(u.nodes.Failed()) == 0 && !u.accessTokensExpired.Load() && !misplaced)
 		}
 		if !again {
 			return result, false, err

@@ -90,9 +90,9 @@ func (s *stock) take(now time.Time) (chunk frame.Reserved, ok bool) {
 	return chunk, ok
 }
 
-// note is told whether a file was stored without trouble. Trouble drops the stock: the leader may
+// record is told whether a file was stored without trouble. Trouble drops the stock: the leader may
 // know better DataNodes by now, and can refuse the next file before its bytes are stored.
-func (s *stock) note(now time.Time, well bool) {
+func (s *stock) record(now time.Time, well bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !well {

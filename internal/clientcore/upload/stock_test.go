@@ -39,7 +39,7 @@ func TestStockFollowsTheDemand(t *testing.T) {
 				}
 				used, issued[chunk.ID] = used+1, time.Time{}
 			}
-			if s.note(now, test.well); refill != nil {
+			if s.record(now, test.well); refill != nil {
 				refill()
 			}
 			now, refill = now.Add(test.pause), nil

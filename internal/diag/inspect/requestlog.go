@@ -53,9 +53,9 @@ func traceOf(r *http.Request, item int) string {
 	return ""
 }
 
-// Note logs a call. The route of an item is that of the plain call which it stands for. A call
+// Record logs a call. The route of an item is that of the plain call which it stands for. A call
 // that succeeds while debug is off costs one look at the level.
-func (l *RequestLog) Note(route *protocol.Route, e Ended) {
+func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 	if e.Err == nil && !l.logger.IsDebug() {
 		return
 	}

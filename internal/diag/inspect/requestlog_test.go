@@ -46,7 +46,7 @@ func TestLevelsOfCalls(t *testing.T) {
 		{protocol.Stat, "", dfs.Corrupt, "[ERROR]"},
 	} {
 		var log bytes.Buffer
-		inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: &log})).Note(&test.route, call(test.trace, test.code))
+		inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: &log})).Record(&test.route, call(test.trace, test.code))
 		if line := log.String(); !strings.Contains(line, test.want) || strings.Contains(line, "t1") != (test.trace == "t1") {
 			t.Errorf("%s with trace %q and code %q: %q; want %s", test.route.Pattern, test.trace, test.code, line, test.want)
 		}
@@ -57,7 +57,7 @@ func TestNobodyFlushesTheLogWithTraces(t *testing.T) {
 	var log bytes.Buffer
 	requestLog, refused := inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Output: &log})), call("t1", dfs.Unauthenticated)
 	for range 10000 {
-		requestLog.Note(&protocol.Stat, refused)
+		requestLog.Record(&protocol.Stat, refused)
 	}
 	if lines := strings.Count(log.String(), "\n"); lines < 100 || lines > 1000 {
 		t.Errorf("%d lines for 10000 refusals", lines)
@@ -68,7 +68,7 @@ func TestCallsAllocateNothingWithoutDebug(t *testing.T) {
 	requestLog, responded := inspect.NewRequestLog(hclog.New(&hclog.LoggerOptions{Output: t.Output()})), call("t1", "")
 	allocations := testing.AllocsPerRun(100, func() {
 		route := protocol.Stat // a DataNode has its copy on the stack
-		requestLog.Note(&route, responded)
+		requestLog.Record(&route, responded)
 	})
 	if allocations != 0 {
 		t.Errorf("%v allocations", allocations)

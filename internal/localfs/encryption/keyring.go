@@ -175,7 +175,7 @@ func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 	for i, err := range faults {
 		switch {
 		case errors.Is(err, errTimeout):
-			k.noteUnresponsive(dirs[i])
+			k.recordUnresponsive(dirs[i])
 		case dfs.CodeOf(err) == dfs.Corrupt, errors.As(err, new(wrongKeyError)):
 			lost++
 		case err != nil:
@@ -191,7 +191,7 @@ func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 	return nil
 }
 
-func (k *Keyring) noteUnresponsive(dir string) {
+func (k *Keyring) recordUnresponsive(dir string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.unresponsive == nil {

@@ -9,8 +9,8 @@ import (
 // ChunkSize returns the setting chunk-size as of the last response, and the default before the first.
 func (c *Caller) ChunkSize() int64 { return max(c.chunkSize.Load(), dfs.DefaultChunkSize) }
 
-// noteChunkSize takes the value of protocol.HeaderChunkSize. One that no cluster can have counts as none.
-func (c *Caller) noteChunkSize(text string) {
+// recordChunkSize takes the value of protocol.HeaderChunkSize. One that no cluster can have counts as none.
+func (c *Caller) recordChunkSize(text string) {
 	var size int64
 	if text != "" {
 		if parsed, err := strconv.ParseInt(text, 10, 64); err == nil && dfs.IsClusterChunkSize(parsed) {

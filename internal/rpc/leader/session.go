@@ -31,8 +31,8 @@ func (c *Caller) BindToGeneration() (fenced <-chan struct{}) {
 	return s.fenced
 }
 
-// noteGeneration takes the header of a leader's response.
-func (s *ownSession) noteGeneration(text string) {
+// recordGeneration takes the header of a leader's response.
+func (s *ownSession) recordGeneration(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bound && s.generation == "" {
@@ -67,7 +67,7 @@ func (c *Caller) SetSession(session dfs.Session) (ok bool) {
 // PinsOpenFiles has all later tries send protocol.HeaderPins.
 func (c *Caller) PinsOpenFiles() { c.pins.Store(true) }
 
-func (s *ownSession) noteFenced() {
+func (s *ownSession) recordFenced() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fenced != nil {

@@ -78,9 +78,9 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		}
 		return v
 	}
-	c.noteChunkSize(response.Header.Get(protocol.HeaderChunkSize))
+	c.recordChunkSize(response.Header.Get(protocol.HeaderChunkSize))
 	if t.respondedByLeader() {
-		c.session.noteGeneration(response.Header.Get(protocol.HeaderGeneration))
+		c.session.recordGeneration(response.Header.Get(protocol.HeaderGeneration))
 	}
 	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
 	err = t.decode(body, response.ContentLength)
@@ -155,7 +155,7 @@ func (c *Caller) rejection(response *http.Response) verdict {
 		v.maybe = true
 	case dfs.Fenced: // an item of a batch gets here with its retry
 		v.final = true
-		c.session.noteFenced()
+		c.session.recordFenced()
 	case dfs.Unavailable, dfs.OverLimit:
 		// Without Retry-After nothing will be different soon: too few
 		// DataNodes, say.

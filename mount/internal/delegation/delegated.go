@@ -42,7 +42,7 @@ func (d *Delegator) Stat(ctx context.Context, at inodes.Location) (inodes.Inode,
 	}
 	// A directory that is found may only lie on the way to the work.
 	if lookup && (errors.Is(err, client.ErrNotFound) || err == nil && !info.IsDir()) {
-		d.note(at, false)
+		d.record(at, false)
 	}
 	return info, err
 }
@@ -90,7 +90,7 @@ func (d *Delegator) Open(ctx context.Context, at inodes.Location) (_ client.Entr
 	if !at.Attached || at.InSnapshot() || at.Name == "" {
 		return client.Entry{}, nil
 	}
-	d.note(at, false)
+	d.record(at, false)
 	d.fillAround(ctx, at)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -177,7 +177,7 @@ func (d *Delegator) dated(result inodes.Touched, index uint64) inodes.Touched {
 
 // tryQueue has plan make a change in the subtree and queue it, or else return the zero Touched.
 func (d *Delegator) tryQueue(ctx context.Context, at inodes.Location, plan func(*delegation) inodes.Touched) (_ inodes.Touched, queued bool) {
-	d.note(at, true)
+	d.record(at, true)
 	d.fillAround(ctx, at)
 	d.mu.Lock()
 	g := d.writer()

@@ -49,8 +49,8 @@ func (d *Delegator) holds(w wish) bool {
 	return slices.ContainsFunc(d.held, func(g *delegation) bool { return !g.retiring && g.covers(w) })
 }
 
-// note counts an operation that a delegation would make faster.
-func (d *Delegator) note(at inodes.Location, write bool) {
+// record counts an operation that a delegation would make faster.
+func (d *Delegator) record(at inodes.Location, write bool) {
 	write = write && d.config.Writeback
 	dir, now := at.Path, time.Now()
 	if at.Name != "" {

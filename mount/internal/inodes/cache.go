@@ -30,7 +30,7 @@ func (s *stream) stamp(index uint64) stamp {
 
 func (s *stream) changedAt(inode uint64) uint64 { return max(s.recent[inode], s.earlier[inode]) }
 
-func (s *stream) note(change protocol.Invalidation) {
+func (s *stream) record(change protocol.Invalidation) {
 	if s.recent == nil || len(s.recent) >= maxRecent {
 		for _, index := range s.earlier {
 			s.floor = max(s.floor, index)
@@ -56,7 +56,7 @@ func (t *Table[F]) Invalidate(changes []protocol.Invalidation, before time.Time)
 			t.stream.floor = max(t.stream.floor, change.Index)
 			continue
 		}
-		t.stream.note(change)
+		t.stream.record(change)
 		if n := t.byInode[change.Inode]; n != nil {
 			if n.changedAt = max(n.changedAt, change.Index); n.info.Index < change.Index {
 				ids = append(ids, n.ID)

@@ -89,7 +89,7 @@ func (c Client) Renew(ctx context.Context, session, acknowledge uint64) (revoked
 	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}
 	err := c.call(ctx, protocol.KeepOpen, leader.Request{Body: request, Out: &reply})
 	if err == nil && reply.Clock != 0 {
-		clientcore.Of(c.client).NoteClusterTime(time.UnixMilli(reply.Clock))
+		clientcore.Of(c.client).RecordClusterTime(time.UnixMilli(reply.Clock))
 	}
 	return reply.Revoked, err
 }

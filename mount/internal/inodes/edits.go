@@ -88,8 +88,8 @@ const (
 	Appended // not through the kernel's pages
 )
 
-// NoteWriteBuffer takes the size and the version of a write buffer, after an edit or none.
-func (t *Table[F]) NoteWriteBuffer(n *Node[F], d WriteBufferState, what Edit) {
+// RecordWriteBuffer takes the size and the version of a write buffer, after an edit or none.
+func (t *Table[F]) RecordWriteBuffer(n *Node[F], d WriteBufferState, what Edit) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, now := n.edits, time.Now()
@@ -190,7 +190,7 @@ func (t *Table[F]) EndCommit(n *Node[F], d WriteBufferState) {
 	t.mu.Lock()
 	n.edits.deferred, n.known = nil, time.Now()
 	t.mu.Unlock()
-	t.NoteWriteBuffer(n, d, NoEdit)
+	t.RecordWriteBuffer(n, d, NoEdit)
 }
 
 // Discard has a node describe its last commit again, before EndEdits. It returns false for a node that is lost.

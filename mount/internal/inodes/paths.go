@@ -59,8 +59,8 @@ func (t *Table[F]) believed(dir *Node[F]) bool {
 	return cached && time.Now().Before(until)
 }
 
-// NoteEntry notes that the kernel caches the name of a directory for some time.
-func (t *Table[F]) NoteEntry(dir *Node[F], valid time.Duration) {
+// RecordEntry notes that the kernel caches the name of a directory for some time.
+func (t *Table[F]) RecordEntry(dir *Node[F], valid time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.inKernel[dir] = time.Now().Add(valid)

@@ -37,7 +37,7 @@ func (f *File[F]) Commit() error {
 		if wasHeld {
 			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
 		}
-		return f.note(inodes.NoEdit, nil)
+		return f.record(inodes.NoEdit, nil)
 	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayEnd(err):
 		return f.Lose(err)
 	}
@@ -169,7 +169,7 @@ func (f *File[F]) finishSave() error {
 	if err := f.m.Cluster.FlushInode(f.m.Life, f.writeBuffer.Entry().Inode); err != nil {
 		return err
 	}
-	return f.note(inodes.NoEdit, f.writeBuffer.FinishSave())
+	return f.record(inodes.NoEdit, f.writeBuffer.FinishSave())
 }
 
 // finish is the last commit of a mount.

@@ -238,7 +238,7 @@ func (f *File[F]) Read(h *Handle, read func(*writebuffer.Buffer) error) error {
 	if err := f.Usable(h); err != nil {
 		return err
 	}
-	return f.note(inodes.NoEdit, read(f.writeBuffer))
+	return f.record(inodes.NoEdit, read(f.writeBuffer))
 }
 
 // describe tells the node table of the write buffer.
@@ -246,7 +246,7 @@ func (f *File[F]) describe(what inodes.Edit) {
 	state := f.writeBufferState()
 	f.Shown = min(f.Shown, state.Size)
 	f.pending.Store(charge(f.writeBuffer.Entry(), state, 0))
-	f.m.Nodes.NoteWriteBuffer(f.Node, state, what)
+	f.m.Nodes.RecordWriteBuffer(f.Node, state, what)
 }
 
 func (f *File[F]) writeBufferState() inodes.WriteBufferState {
@@ -258,9 +258,9 @@ func (f *File[F]) writeBufferState() inodes.WriteBufferState {
 	return state
 }
 
-// note takes the result of a use of the write buffer, which may have committed, met another writer, or been refused.
+// record takes the result of a use of the write buffer, which may have committed, met another writer, or been refused.
 // It returns what the caller is told. Whether a rejection can end is for the next Commit to judge.
-func (f *File[F]) note(what inodes.Edit, err error) error {
+func (f *File[F]) record(what inodes.Edit, err error) error {
 	if f.State() == Lost {
 		return f.cause
 	}

@@ -69,9 +69,9 @@ func (r *spaceCache) learn(dir string, free int64, full bool, age time.Duration)
 	r.byDir[dir] = allowance{free, full, r.written, time.Now().Add(age)}
 }
 
-// NoteSpace takes the room, which may be nil, that has come with the opening of a file. What is known already
+// RecordSpace takes the room, which may be nil, that has come with the opening of a file. What is known already
 // stays, unless the news is worse.
-func (m *Mount[F]) NoteSpace(file string, freeSpace *client.Room) {
+func (m *Mount[F]) RecordSpace(file string, freeSpace *client.Room) {
 	dir := path.Dir(file)
 	if freeSpace == nil || m.space.knows(dir) && !freeSpace.Full {
 		return

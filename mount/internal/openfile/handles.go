@@ -86,20 +86,20 @@ func (f *File[F]) Add(h *Handle) {
 // Made notes that the open of a handle has made the file, and whether that is still empty.
 func (f *File[F]) Made(h *Handle, empty bool) {
 	f.made = empty
-	f.noteSave(h)
+	f.recordSave(h)
 	if f.m.Writeback { // its name may be queued
-		f.noteWrite(h)
+		f.recordWrite(h)
 	}
 }
 
-// noteSave comes before each change through a handle, and noteWrite before one that is buffered.
-func (f *File[F]) noteSave(h *Handle) {
+// recordSave comes before each change through a handle, and recordWrite before one that is buffered.
+func (f *File[F]) recordSave(h *Handle) {
 	h.saving.Store(true)
 	f.unfinished = true
 }
 
-func (f *File[F]) noteWrite(h *Handle) {
-	f.noteSave(h)
+func (f *File[F]) recordWrite(h *Handle) {
+	f.recordSave(h)
 	h.closeCommits = f.commits + 1
 }
 
@@ -212,5 +212,5 @@ func (f *File[F]) giveUpIfDeleted() {
 	f.m.Nodes.Rewritten(f.Node)
 	f.m.Discarded(f.Node.ID)
 	f.unfinished = false
-	_ = f.note(inodes.NoEdit, nil) // the write buffer has not failed
+	_ = f.record(inodes.NoEdit, nil) // the write buffer has not failed
 }

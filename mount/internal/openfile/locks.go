@@ -127,9 +127,9 @@ func (f *File[F]) PrepareLock(h *Handle, wanted dfs.FileLock) error {
 	return f.Ready()
 }
 
-// NoteLock notes a lock in a directory that was granted, or may have been: it ends with the close in either case.
+// RecordLock notes a lock in a directory that was granted, or may have been: it ends with the close in either case.
 // From now on the file is lost with that lock.
-func (f *File[F]) NoteLock(h *Handle, l dfs.FileLock, dir uint64, granted bool) error {
+func (f *File[F]) RecordLock(h *Handle, l dfs.FileLock, dir uint64, granted bool) error {
 	if f.State() == Closed { // after an interrupt; the lock ends with the pin
 		return syscall.EBADF
 	}

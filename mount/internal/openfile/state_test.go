@@ -644,7 +644,7 @@ func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 
 func (r *rig) lock(f *File[struct{}], h *Handle) dfs.FileLock {
 	l := dfs.FileLock{Session: r.session.term.Token, Owner: 1, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
-	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.LocationOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
+	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.LocationOf(f.Node).Ref, l, 0)), f.RecordLock(h, l, 0, true))
 	return l
 }
 

@@ -74,17 +74,17 @@ func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err er
 		return len(w.Data), nil
 	}
 	n, err = put()
-	if w.Mapped && errors.Is(err, client.ErrNoSpace) && f.note(inodes.NoEdit, nil) == nil && f.Commit() == nil { // that frees its spool
+	if w.Mapped && errors.Is(err, client.ErrNoSpace) && f.record(inodes.NoEdit, nil) == nil && f.Commit() == nil { // that frees its spool
 		n, err = put()
 	}
 	if n == 0 {
-		return 0, f.note(inodes.NoEdit, err)
+		return 0, f.record(inodes.NoEdit, err)
 	}
-	f.noteWrite(h)
+	f.recordWrite(h)
 	f.appends = w.Appends
 	f.mapped = f.mapped || w.Mapped
 	f.everMapped = f.everMapped || w.Mapped
-	if err = f.note(what, err); w.Mapped && f.State() != Lost {
+	if err = f.record(what, err); w.Mapped && f.State() != Lost {
 		f.backdate(w.Since)
 	}
 	return n, err
@@ -96,7 +96,7 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 	if err := f.Sync(h); err != nil {
 		return err
 	}
-	f.noteSave(h)
+	f.recordSave(h)
 	request := func() error {
 		defer f.describe(inodes.NoEdit)
 		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.writeBuffer.Changed() {
@@ -111,7 +111,7 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 		err = f.send(ctx, request)
 	}
 	f.made = false
-	if err = f.note(inodes.NoEdit, err); err != nil {
+	if err = f.record(inodes.NoEdit, err); err != nil {
 		f.m.Nodes.Rewritten(f.Node) // it may have been read meanwhile
 	}
 	return err
@@ -144,11 +144,11 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 		return f.storeNow(ctx, h, inodes.Wrote, func() error { return cmp.Or(f.writeBuffer.Punch(offset, length), grow()) })
 	}
 	if err := grow(); err != nil {
-		return f.note(inodes.NoEdit, err)
+		return f.record(inodes.NoEdit, err)
 	}
-	f.noteWrite(h)
+	f.recordWrite(h)
 	f.appends = false
-	return f.note(inodes.Wrote, nil)
+	return f.record(inodes.Wrote, nil)
 }
 
 // Truncate sets the size, through a handle or for truncate(2) with nil. It takes effect now or never, as a hole does.
@@ -173,10 +173,10 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 		err = f.send(ctx, func() error { return f.writeBuffer.Resize(size, clientcore.Of(f.m.Client).Pack(attributes)) })
 	}
 	if err != nil {
-		return f.note(inodes.NoEdit, err)
+		return f.record(inodes.NoEdit, err)
 	}
 	f.unfinished, f.Shown = true, size
-	if err := f.note(inodes.Wrote, nil); err != nil {
+	if err := f.record(inodes.Wrote, nil); err != nil {
 		return err
 	}
 	if f.State() == Held {
@@ -204,7 +204,7 @@ func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F
 			return 0, err
 		}
 	}
-	f.noteSave(h)
+	f.recordSave(h)
 	err = f.send(ctx, func() (err error) {
 		copied, err = f.writeBuffer.Clone(source.writeBuffer, from, to, length)
 		return err
@@ -213,5 +213,5 @@ func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F
 		err = ErrCannotClone
 	}
 	f.m.Nodes.Rewritten(f.Node)
-	return copied, f.note(inodes.NoEdit, err)
+	return copied, f.record(inodes.NoEdit, err)
 }

@@ -73,7 +73,7 @@ func (s *Server) itemEnded(item *Request, place int, err error, took time.Durati
 		status = protocol.StatusOf(dfs.CodeOf(err))
 	}
 	s.Guard.Audit(item, item.route, err)
-	s.log.Note(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
+	s.log.Record(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
 	s.observe(item.route, status, took)
 }
 

@@ -182,7 +182,7 @@ func (g *Guard) Reload() error {
 func (g *Guard) Settle() error {
 	g.settling.Lock()
 	defer g.settling.Unlock()
-	g.noteClusterTime()
+	g.recordClusterTime()
 	k := g.refresh()
 	if k.TLSIdentity != g.settled.TLSIdentity {
 		g.Raft.CheckPeers()

@@ -167,8 +167,8 @@ func (g *Guard) aged(k *Keyring) bool {
 	return k.TLSIdentity.Certificate != nil && (present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts()))
 }
 
-// noteClusterTime keeps the time of the state for certificates, which are made without its lock.
-func (g *Guard) noteClusterTime() {
+// recordClusterTime keeps the time of the state for certificates, which are made without its lock.
+func (g *Guard) recordClusterTime() {
 	if g.Behind() {
 		return
 	}

@@ -185,7 +185,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 	}
 	defer func() {
 		s.Guard.Audit(c, route, err)
-		s.log.Note(route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
+		s.log.Record(route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
 	}()
 	if err != nil {
 		s.fail(w, r, err)
@@ -483,8 +483,8 @@ func (s *statusRecorder) extend() {
 // Unwrap lets http.ResponseController reach the connection.
 func (s *statusRecorder) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-// NoteObject notes a key and a version for the audit log. A zero value leaves what is known.
-func (c *Request) NoteObject(key string, version dfs.VersionID) {
+// RecordObject notes a key and a version for the audit log. A zero value leaves what is known.
+func (c *Request) RecordObject(key string, version dfs.VersionID) {
 	c.Object = cmp.Or(key[:min(len(key), dfs.MaxKeyLength)], c.Object)
 	c.Version = cmp.Or(version, c.Version)
 }

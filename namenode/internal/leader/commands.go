@@ -41,8 +41,8 @@ func (d *Leader) Beat() time.Duration {
 	return d.config.HeartbeatInterval
 }
 
-// NoteResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
-func (d *Leader) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
+// RecordResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
+func (d *Leader) RecordResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
 	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
 }
 

@@ -226,8 +226,8 @@ func (p *Prober) knows(id dfs.NodeID) (known bool) {
 	return known
 }
 
-// noteClock logs when a clock goes wrong, or is right again.
-func (p *Prober) noteClock(id dfs.NodeID, before, now time.Duration) {
+// recordClock logs when a clock goes wrong, or is right again.
+func (p *Prober) recordClock(id dfs.NodeID, before, now time.Duration) {
 	was, is := clockProblem(before, p.self.ID), clockProblem(now, p.self.ID)
 	switch {
 	case is != "" && was == "":

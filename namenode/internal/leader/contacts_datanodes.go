@@ -220,7 +220,7 @@ func (c *DataNodeContacts) admission(k *contact) {
 	defer c.mu.Unlock()
 	now := time.Now()
 	k.own, k.tried = seen.own == "", now
-	c.note(k, response)
+	c.record(k, response)
 	if seen.Admits() {
 		k.counts, k.rejection, k.reached = true, nil, c.running()
 		k.problem = seen.Problem(k.claim.URL)
@@ -229,10 +229,10 @@ func (c *DataNodeContacts) admission(k *contact) {
 	c.refuse(k, &seen)
 }
 
-// note takes over what a response tells besides. The caller holds mu.
-func (c *DataNodeContacts) note(k *contact, response probe.Response) {
+// record takes over what a response tells besides. The caller holds mu.
+func (c *DataNodeContacts) record(k *contact, response probe.Response) {
 	if response.ID == k.claim.ID {
-		c.noteClock(k.claim.ID, k.skew, response.Skew)
+		c.recordClock(k.claim.ID, k.skew, response.Skew)
 		k.version, k.skew = response.Version, response.Skew
 	}
 }
@@ -251,9 +251,9 @@ func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
 	}
 }
 
-// NoteOutdated takes note of a registered DataNode whose heartbeat was refused for its version. It is dialled
+// RecordOutdated takes note of a registered DataNode whose heartbeat was refused for its version. It is dialled
 // until it has said which version that is.
-func (c *DataNodeContacts) NoteOutdated(who Claim) {
+func (c *DataNodeContacts) RecordOutdated(who Claim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.nodes[who.ID]
@@ -285,7 +285,7 @@ func (c *DataNodeContacts) Moved(who Claim, response probe.Response) {
 	defer c.mu.Unlock()
 	now := time.Now()
 	k := &contact{claim: who, counts: true, heard: now, reached: c.running(), tried: now, own: true}
-	c.note(k, response)
+	c.record(k, response)
 	c.nodes[who.ID], c.moves[who.ID] = k, who.URL
 }
 
@@ -367,7 +367,7 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 		k.lost = now
 	}
 	k.own, k.tried = problem == "", now
-	c.note(k, response)
+	c.record(k, response)
 	if problem == "" {
 		k.reached, k.problem = c.running(), ""
 	}

@@ -112,7 +112,7 @@ func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) fellow {
 	if problem != "" {
 		return fellow{problem: (&Sightings{leader: f.self.ID, own: problem}).Problem(url)}
 	}
-	f.noteClock(id, f.of(id).skew, response.Skew)
+	f.recordClock(id, f.of(id).skew, response.Skew)
 	return fellow{reached: true, problem: clockProblem(response.Skew, f.self.ID), incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
 }
 

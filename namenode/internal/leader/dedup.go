@@ -128,8 +128,8 @@ func (ix *DedupIndex) lookUp(ctx context.Context, s *dedupScope, digest dfs.SHA2
 	return entry, found
 }
 
-// Note takes in a file that has just been written.
-func (ix *DedupIndex) Note(path dfs.Path) {
+// Record takes in a file that has just been written.
+func (ix *DedupIndex) Record(path dfs.Path) {
 	ix.mu.Lock()
 	idle := len(ix.scopes) == 0
 	ix.mu.Unlock()

@@ -33,8 +33,8 @@ type diskReport struct {
 // diskFailures are the reasons for being unwritable that deleting files does not end.
 var diskFailures = []string{"broken", "silent", "read_only"}
 
-// Note takes in a heartbeat.
-func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now time.Time) {
+// Record takes in a heartbeat.
+func (d *Disks) Record(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	report := diskReport{reserve: max(0, heartbeat.Reserve)}
@@ -55,8 +55,8 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 	d.set(num, report)
 }
 
-// NoteStart takes in the heartbeat of a DataNode that is starting. Its disks are away until it has read them.
-func (d *Disks) NoteStart(num fsm.NodeNum) {
+// RecordStart takes in the heartbeat of a DataNode that is starting. Its disks are away until it has read them.
+func (d *Disks) RecordStart(num fsm.NodeNum) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	report := d.nodes[num]

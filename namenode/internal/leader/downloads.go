@@ -74,8 +74,8 @@ func (t *Downloads) advance() {
 	}
 }
 
-// Note takes in that the chunks of a file, or of a part of it, were located for a key.
-func (t *Downloads) Note(key dfs.KeyID, file *fsm.File) {
+// Record takes in that the chunks of a file, or of a part of it, were located for a key.
+func (t *Downloads) Record(key dfs.KeyID, file *fsm.File) {
 	if file.Size <= readAtOnce {
 		return
 	}

@@ -25,7 +25,7 @@ func TestADownloadIsRememberedForOneToTwoPeriods(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			table := newDownloads(1)
 			time.Sleep(begins)
-			table.Note("alice", fileOf("/f", 1<<30, 63, 64))
+			table.Record("alice", fileOf("/f", 1<<30, 63, 64))
 			for _, remembered := range []bool{true, false} {
 				time.Sleep(DownloadPeriod)
 				if table.MayNeed(64) != remembered || table.WasLocatedFor(Downloader{"alice", "/f"}, 63) != remembered {
@@ -38,8 +38,8 @@ func TestADownloadIsRememberedForOneToTwoPeriods(t *testing.T) {
 
 func TestOnlyTheChunksAndTheReaderOfADownloadAreRemembered(t *testing.T) {
 	table := newDownloads(1)
-	table.Note("alice", fileOf("/f", 1<<30, 5, 7))
-	table.Note("alice", fileOf("/small", readAtOnce, 6))
+	table.Record("alice", fileOf("/f", 1<<30, 5, 7))
+	table.Record("alice", fileOf("/small", readAtOnce, 6))
 	if table.MayNeed(6) || table.MayNeed(5+64) || table.WasLocatedFor(Downloader{"alice", "/f"}, 6) {
 		t.Error("another chunk counts as located")
 	}
@@ -65,9 +65,9 @@ func TestANewLeaderKeepsOlderChunksForOnePeriod(t *testing.T) {
 func TestReadersAreBounded(t *testing.T) {
 	table := newDownloads(1)
 	for i := range maxReaderBlocks + 1 {
-		table.Note("alice", fileOf(fmt.Sprint("/", i), 1<<30, 1))
+		table.Record("alice", fileOf(fmt.Sprint("/", i), 1<<30, 1))
 	}
-	table.Note("alice", fileOf("/last", 1<<30, 1000))
+	table.Record("alice", fileOf("/last", 1<<30, 1000))
 	if len(table.current.readers) > maxReaderBlocks || !table.MayNeed(1000) {
 		t.Errorf("%d readers are remembered; the last chunk is kept: %t", len(table.current.readers), table.MayNeed(1000))
 	}

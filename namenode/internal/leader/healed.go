@@ -19,8 +19,8 @@ type healed struct {
 
 func newHealed(g *group) *healed { return &healed{group: g, since: make(map[fsm.NodeNum]time.Time)} }
 
-// note takes down that a DataNode is healed, and tells whether that is news.
-func (h *healed) note(num fsm.NodeNum, heartbeat time.Time) bool {
+// record takes down that a DataNode is healed, and tells whether that is news.
+func (h *healed) record(num fsm.NodeNum, heartbeat time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	known := h.since[num].Equal(heartbeat)
@@ -72,7 +72,7 @@ func (d *Repair) heal(surveyed []fsm.Node, report *repair.Report) {
 		if !found || n.Healed || n.Liveness != fsm.Down || !n.LastHeartbeat.Equal(last) {
 			continue
 		}
-		if d.healed.note(n.Num, last) {
+		if d.healed.record(n.Num, last) {
 			d.logger.Info("a DataNode is down, and all its chunks are fully re-replicated", "id", n.ID)
 		}
 		d.Try("settling a DataNode", &fsm.SettleNode{Node: n.Num})

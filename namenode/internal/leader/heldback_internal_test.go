@@ -127,7 +127,7 @@ func TestADiskCountsAsFailingUntilItsFreeSpaceIsKnown(t *testing.T) {
 		reason string
 		want   int64
 	}{{"", 0}, {"full", 0}, {"silent", 7}, {"", 7}, {"", 0}} {
-		disks.Note(1, &protocol.HeartbeatRequest{Vitals: &health.Vitals{Disks: []health.Disk{{Used: 100}, {Used: 7, Reason: step.reason}}}}, time.Now())
+		disks.Record(1, &protocol.HeartbeatRequest{Vitals: &health.Vitals{Disks: []health.Disk{{Used: 100}, {Used: 7, Reason: step.reason}}}}, time.Now())
 		if got := disks.BytesOnFailing(1); got != step.want {
 			t.Errorf("after heartbeat %d, %d bytes are on failing disks, want %d", i, got, step.want)
 		}

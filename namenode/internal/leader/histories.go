@@ -51,9 +51,9 @@ func (h *Histories) MayAsk(num fsm.NodeNum) bool {
 	return false
 }
 
-// NoteDeserted takes note that a DataNode has believed a later generation, and tells
+// RecordDeserted takes note that a DataNode has believed a later generation, and tells
 // whether most of those that are not gone for good have.
-func (h *Histories) NoteDeserted(state Reader, num fsm.NodeNum) bool {
+func (h *Histories) RecordDeserted(state Reader, num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.deserted[num] = true
@@ -72,8 +72,8 @@ func (h *Histories) NoteDeserted(state Reader, num fsm.NodeNum) bool {
 	return 2*gone > present
 }
 
-// NoteLaterTerm takes note of a DataNode that has proved a later term than a quorum knows.
-func (h *Histories) NoteLaterTerm(num fsm.NodeNum) {
+// RecordLaterTerm takes note of a DataNode that has proved a later term than a quorum knows.
+func (h *Histories) RecordLaterTerm(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ahead[num] = true

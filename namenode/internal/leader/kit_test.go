@@ -310,7 +310,7 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	if _, err := l.Reports.Take(ctx, Report{NodeReport: report, Instance: string(n.id), Page: page}); err != nil {
 		return
 	}
-	l.NoteResults(report.Node, said, true)
+	l.RecordResults(report.Node, said, true)
 	if l.refills {
 		l.Repair.Refill()
 	}

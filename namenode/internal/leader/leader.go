@@ -160,7 +160,7 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	every(reclaimInterval, d.reclaim.round)
 	every(forgetInterval, d.Services.forgetNodes())
 	every(sweepInterval, d.sweep)
-	every(progressInterval, d.progress.note)
+	every(progressInterval, d.progress.record)
 	every(compactInterval, d.compactor.round)
 	for range plainWorkers {
 		tasks.Go(d.PlainCopies.work)

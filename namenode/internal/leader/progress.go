@@ -18,9 +18,9 @@ type progress struct {
 	told    uint64 // index of the last entry that said so
 }
 
-// note is one round of the task. The entry that says how far members are would itself
+// record is one round of the task. The entry that says how far members are would itself
 // be progress: it is not told of alone.
-func (p *progress) note() {
+func (p *progress) record() {
 	var command fsm.NoteProgress
 	members := p.members.Progress()
 	p.Read(func(s *fsm.State) {

@@ -57,8 +57,8 @@ func (d *reclaimer) round() {
 	if period := d.settings().Duration(clusterconfig.ReclaimGrace); period != d.period { // all garbage gets the new period in full
 		d.period, d.grace = period, gc.NewGrace(period)
 	}
-	d.grace.Note(now, applied)
-	if d.paused() || !d.noteBackups() {
+	d.grace.Record(now, applied)
+	if d.paused() || !d.recordBackups() {
 		return
 	}
 	if now.Before(d.next) || garbage+orphans == 0 {
@@ -78,9 +78,9 @@ func (d *reclaimer) round() {
 
 func (d *reclaimer) paused() bool { return d.self.RolledBack() }
 
-// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
+// recordBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
 // back. It is safe for concurrent use.
-func (d *reclaimer) noteBackups() bool {
+func (d *reclaimer) recordBackups() bool {
 	for _, note := range d.self.MemberBackups() {
 		known := false
 		d.Read(func(s *fsm.State) {
@@ -98,11 +98,11 @@ func (d *reclaimer) noteBackups() bool {
 	return true
 }
 
-// NoteBackups has the state know of all namespace backups now, and not at the next round. A failure
+// RecordBackups has the state know of all namespace backups now, and not at the next round. A failure
 // is only logged, because that round tries again.
-func (d *Leader) NoteBackups() {
+func (d *Leader) RecordBackups() {
 	if !d.reclaim.paused() {
-		d.reclaim.noteBackups()
+		d.reclaim.recordBackups()
 	}
 }
 

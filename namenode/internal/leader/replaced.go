@@ -44,8 +44,8 @@ func (r *replaced) has(n *fsm.Node) bool {
 	return known && last.Equal(n.LastHeartbeat)
 }
 
-// NoteNewNode is told of each DataNode that registers for the first time.
-func (d *Repair) NoteNewNode() {
+// RecordNewNode is told of each DataNode that registers for the first time.
+func (d *Repair) RecordNewNode() {
 	d.replaced.add(d.healed.knownNodes())
 	d.Unsettle()
 }

@@ -57,7 +57,7 @@ func (u *Upgrade) round() {
 		return
 	}
 	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
-	waited := u.note(next > u.level() && obstacle == "")
+	waited := u.record(next > u.level() && obstacle == "")
 	if after == 0 || !u.self.SettingsComplete() || waited < after {
 		return
 	}
@@ -66,9 +66,9 @@ func (u *Upgrade) round() {
 	}
 }
 
-// note takes down whether all members support a higher level, and returns for
+// record takes down whether all members support a higher level, and returns for
 // how long they have.
-func (u *Upgrade) note(all bool) time.Duration {
+func (u *Upgrade) record(all bool) time.Duration {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch {

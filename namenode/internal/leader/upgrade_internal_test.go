@@ -55,12 +55,12 @@ func TestSupported(t *testing.T) {
 // members supported a higher level.
 func TestInterruptedSupport(t *testing.T) {
 	var u Upgrade
-	u.note(true)
+	u.record(true)
 	since := u.since
-	if u.note(true); !u.since.Equal(since) {
+	if u.record(true); !u.since.Equal(since) {
 		t.Errorf("the time began anew without an interruption")
 	}
-	if waited := u.note(false); waited != 0 || !u.since.IsZero() {
+	if waited := u.record(false); waited != 0 || !u.since.IsZero() {
 		t.Errorf("after an interruption: %s since %s", waited, u.since)
 	}
 }
@@ -120,13 +120,13 @@ func TestProgressIsNoted(t *testing.T) {
 		g.apply(&fsm.SeatMember{ID: id, Instance: string(id), Incarnation: fsm.Incarnation{Count: 1, Nonce: 7}, URL: "http://" + string(id), RaftAddr: string(id) + ":7000"})
 	}
 	p := &progress{group: g.group(), members: members}
-	noted := func(index uint64) bool {
+	recorded := func(index uint64) bool {
 		members.progress = []fsm.MemberProgress{{ID: "nn1", Nonce: 7, Term: 1, Index: index}, {ID: "nn2", Nonce: 8, Term: 1, Index: index}}
 		before := len(g.proposed)
-		p.note()
+		p.record()
 		return len(g.proposed) > before
 	}
-	if !noted(3) || noted(g.index) || !noted(g.index+1) {
+	if !recorded(3) || recorded(g.index) || !recorded(g.index+1) {
 		t.Error("what is new is not noted, or that it was noted is")
 	}
 	g.Read(func(s *fsm.State) {

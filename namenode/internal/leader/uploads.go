@@ -66,8 +66,8 @@ type sighting struct {
 	recent  int       // chunks that were stored when it moved last
 }
 
-// note takes note of an upload as it is now. The caller holds mu.
-func (o *uploads) note(u fsm.Open, now time.Time) *sighting {
+// record takes note of an upload as it is now. The caller holds mu.
+func (o *uploads) record(u fsm.Open, now time.Time) *sighting {
 	known := o.seen[u.ID]
 	if known == nil {
 		known = &sighting{first: now, touched: u.Touched, alive: now, stored: u.Stored, moved: now}
@@ -89,7 +89,7 @@ func (o *uploads) note(u fsm.Open, now time.Time) *sighting {
 func (o *uploads) window(u fsm.Open, now time.Time) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	known := o.note(u, now)
+	known := o.record(u, now)
 	switch moving := now.Sub(known.moved) < movingAge; {
 	case u.Stored == 0 && moving:
 		return idleWindow
@@ -109,7 +109,7 @@ func (o *uploads) expired(s *fsm.State, now time.Time, life time.Duration, inSto
 	crowded := s.UploadsCrowded()
 	open := make(map[dfs.UploadID]*sighting)
 	s.OpenUploads(func(u fsm.Open) {
-		known := o.note(u, now)
+		known := o.record(u, now)
 		open[u.ID] = known
 		if u.Pool && inStock(u.ID) {
 			known.first = now // its time begins when nothing is handed out any more

@@ -48,7 +48,7 @@ func TestWhenUploadsEnd(t *testing.T) {
 		var known *sighting
 		var last step
 		for _, last = range test.steps {
-			known = o.note(last.open, begun.Add(last.at))
+			known = o.record(last.open, begun.Add(last.at))
 		}
 		over := begun.Add(last.at + test.want)
 		if known.isOver(last.open, over, life, test.crowded) {

@@ -105,8 +105,8 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, servers := time.Now(), status.ServerList()
-	k.noteFailures(status, servers, now)
-	k.noteKeptOut(servers)
+	k.recordFailures(status, servers, now)
+	k.recordKeptOut(servers)
 	g := k.describe(status, setting, servers, now)
 	next := g.next()
 	if next.invite != k.invitation.server {
@@ -139,8 +139,8 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 	}
 }
 
-// noteFailures finds out that the invited spare cannot join, and forgets the failures that are over.
-func (k *Votes) noteFailures(status *health.Status, servers []health.ServerStatus, now time.Time) {
+// recordFailures finds out that the invited spare cannot join, and forgets the failures that are over.
+func (k *Votes) recordFailures(status *health.Status, servers []health.ServerStatus, now time.Time) {
 	before := k.failures
 	k.failures = make(map[string]joinFailure)
 	for _, s := range servers {

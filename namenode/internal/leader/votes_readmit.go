@@ -7,9 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// noteKeptOut follows which servers say that they are kept out. A command to readmit one ends when it
+// recordKeptOut follows which servers say that they are kept out. A command to readmit one ends when it
 // has become a spare.
-func (k *Votes) noteKeptOut(servers []health.ServerStatus) {
+func (k *Votes) recordKeptOut(servers []health.ServerStatus) {
 	before := k.keptOut
 	k.keptOut = make(map[string]bool)
 	for _, s := range servers {

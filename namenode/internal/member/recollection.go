@@ -33,8 +33,8 @@ type moment struct {
 	at    time.Time
 }
 
-// note adds a moment, and drops those that say nothing any more.
-func (r *recollection) note(now moment, oldest uint64) {
+// record adds a moment, and drops those that say nothing any more.
+func (r *recollection) record(now moment, oldest uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := len(r.moments); n > 0 && r.moments[n-1].index == now.index {
@@ -71,7 +71,7 @@ func (p *Proposer) Recollect(ctx context.Context) {
 	ticker := time.NewTicker(momentInterval)
 	defer ticker.Stop()
 	for {
-		p.noteMoment()
+		p.recordMoment()
 		select {
 		case <-ctx.Done():
 			return
@@ -80,14 +80,14 @@ func (p *Proposer) Recollect(ctx context.Context) {
 	}
 }
 
-func (p *Proposer) noteMoment() {
+func (p *Proposer) recordMoment() {
 	var oldest uint64
 	var now moment
 	p.Read(func(s *fsm.State) {
 		oldest, _ = s.Memory()
 		now = moment{s.AppliedIndex(), time.Now()}
 	})
-	p.recollection.note(now, oldest)
+	p.recollection.record(now, oldest)
 }
 
 // CheckAge refuses to carry out a request that may have been carried out before,

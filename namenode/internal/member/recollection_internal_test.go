@@ -18,7 +18,7 @@ func TestRecollection(t *testing.T) {
 	}
 	want(0, -1)
 	for second, index := range []uint64{10, 10, 20, 30} {
-		r.note(moment{index, at(second)}, 0)
+		r.record(moment{index, at(second)}, 0)
 	}
 	want(0, 0)
 	want(10, 0)
@@ -26,14 +26,14 @@ func TestRecollection(t *testing.T) {
 	want(20, 2)
 	want(30, 3)
 	want(31, -1)
-	r.note(moment{40, at(4)}, 20)
+	r.record(moment{40, at(4)}, 20)
 	want(20, 2)
 	if len(r.moments) != 3 {
 		t.Errorf("%d moments are kept, want 3", len(r.moments))
 	}
 	// However many there are, it stays bounded, and never claims too much.
 	for i := range 10 * maxMoments {
-		r.note(moment{uint64(41 + i), at(5 + i)}, 20)
+		r.record(moment{uint64(41 + i), at(5 + i)}, 20)
 		if len(r.moments) > maxMoments {
 			t.Fatalf("%d moments", len(r.moments))
 		}

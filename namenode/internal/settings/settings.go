@@ -76,7 +76,7 @@ func (s *Settings) Current() *Snapshot { return s.current.Load() }
 // Run follows the state until ctx ends. While this NameNode leads, it stores what nodes report.
 func (s *Settings) Run(ctx context.Context) {
 	_ = leader.Every(ctx, refreshInterval, func() { // ends with ctx alone
-		s.noteProgress(!s.config.Behind())
+		s.recordProgress(!s.config.Behind())
 		s.refresh()
 		if s.config.Leads() {
 			s.StoreReports(ctx)
@@ -91,7 +91,7 @@ func (s *Settings) StoreReports(ctx context.Context) {
 	}
 }
 
-func (s *Settings) noteProgress(upToDate bool) {
+func (s *Settings) recordProgress(upToDate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

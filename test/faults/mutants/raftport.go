@@ -95,7 +95,7 @@ func ofRaftSenders() []Mutant {
 			"now.Sub(t.begun) >= termPeriod {", "now.Sub(t.begun) >= 0 {",
 			"internal/raftport.TestTerms", `error <nil> has code`),
 		raftBug("raft-believes-answers", "internal/raftport/transport.go",
-			"err := t.NetworkTransport.AppendEntries(id, target, args, resp)\n\tt.followers.noteRequest(id, err)\n\tif err == nil {\n\t\terr = t.terms.check(resp.Term, nil)", "err := t.NetworkTransport.AppendEntries(id, target, args, resp)\n\tt.followers.noteRequest(id, err)\n\tif err == nil {\n\t\terr = t.terms.check(0, nil)",
+			"err := t.NetworkTransport.AppendEntries(id, target, args, resp)\n\tt.followers.recordRequest(id, err)\n\tif err == nil {\n\t\terr = t.terms.check(resp.Term, nil)", "err := t.NetworkTransport.AppendEntries(id, target, args, resp)\n\tt.followers.recordRequest(id, err)\n\tif err == nil {\n\t\terr = t.terms.check(0, nil)",
 			"internal/raftport.TestAnswersOfAnImpossibleTerm", `the answer to entries: <nil>`),
 		raftBug("raft-believes-answers-in-a-pipeline", "internal/raftport/pipeline.go",
 			"p.believes(response.Term) != nil ||", "p.believes(0) != nil ||",

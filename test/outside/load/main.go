@@ -88,12 +88,12 @@ func (l *load) write(ctx context.Context, number int) error {
 		options.ChunkSize = chunkSize
 	}
 	if _, err := l.client.Upload(ctx, "/load/"+name, bytes.NewReader(content), options); err != nil {
-		return note("failed", "write %s: %v", name, err)
+		return record("failed", "write %s: %v", name, err)
 	}
 	l.mu.Lock()
 	l.stored = append(l.stored, number)
 	l.mu.Unlock()
-	return note("stored", "%x  %s", sha256.Sum256(content), name)
+	return record("stored", "%x  %s", sha256.Sum256(content), name)
 }
 
 // read reads the newest file and any other in turn.
@@ -111,16 +111,16 @@ func (l *load) read(ctx context.Context, round int) error {
 	name, want := l.file(number)
 	var got bytes.Buffer
 	if _, err := l.client.Download(ctx, "/load/"+name, &got, client.DownloadOptions{}); err != nil {
-		return note("failed", "read %s: %v", name, err)
+		return record("failed", "read %s: %v", name, err)
 	}
 	if !bytes.Equal(got.Bytes(), want) {
 		return fmt.Errorf("%s was read without an error, and its %d bytes are not the %d that were written", name, got.Len(), len(want))
 	}
-	return note("read", "%s", name)
+	return record("read", "%s", name)
 }
 
-// note appends a line to a file.
-func note(name, format string, args ...any) error {
+// record appends a line to a file.
+func record(name, format string, args ...any) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {
 		return err

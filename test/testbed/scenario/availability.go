@@ -87,7 +87,7 @@ func (w *availabilityWatch) probe(ctx context.Context, before World, name string
 			if writing.Err() != nil || !w.hasQuorum(lasting) {
 				return
 			}
-			w.note("the watch: mkdir %s after %s: %v", name, time.Since(began).Round(time.Millisecond), resultOf(err))
+			w.record("the watch: mkdir %s after %s: %v", name, time.Since(began).Round(time.Millisecond), resultOf(err))
 			if w.awaitsRecovery.Load() && err != nil && strings.Contains(err.Error(), "most NameNodes were rolled back") {
 				return // "a change while a NameNode proves `rolled_back`" fails (CHANGELOG.md)
 			}

@@ -42,7 +42,7 @@ func runDatabase(r *run) {
 		}
 	}
 	err = errors.Join(err, f.Close())
-	r.note("alice: %d synced writes into %s: %v", writes, name, resultOf(err))
+	r.record("alice: %d synced writes into %s: %v", writes, name, resultOf(err))
 	if err != nil {
 		r.evaluateError(route{mountProtocol, alice}, name, "write into "+name, err)
 		r.giveUp(name)
@@ -86,7 +86,7 @@ func killDuringCoding(r *run) {
 	name := names[max(0, trimmed)] // the servers may have no room for a stripe
 	remaining := slices.DeleteFunc(chunks[name], isGone)
 	for _, replica := range sample(r.random, remaining, 1) {
-		r.note("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
+		r.record("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
 		r.bed.Kill(replica.Node)
 		if trimmed >= 0 {
 			r.did("killed %s after coding had removed a replica of %s", replica.Node, name)

@@ -81,11 +81,11 @@ func whyNotRestore(r *run, b *roundBackup) string {
 
 // restoreBackup loses all NameNodes, and follows the runbook. Up to a number of servers stay off until the files were read.
 func restoreBackup(r *run, b *roundBackup, stayOff int) (restored bool) {
-	r.note("== restore the backup of this round")
+	r.record("== restore the backup of this round")
 	r.settle()
 	if reason := whyNotRestore(r, b); reason != "" {
 		r.t.Log("restores nothing: ", reason)
-		r.note("operator: restores nothing: %s", reason)
+		r.record("operator: restores nothing: %s", reason)
 		return false
 	}
 	r.t.Log("restores the backup of this round")

@@ -94,7 +94,7 @@ func (c caller) s3(method, target, body string, headers ...string) (gateways.Ans
 	signer := c.signer()
 	if c.credential != nil {
 		signer = signer.Using(*c.credential)
-		c.note("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
+		c.record("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
 	}
 	response := signer.Do(ctx, method, target, []byte(body), headers...)
 	if response.Status == http.StatusOK && method != http.MethodGet && response.Field("Code") != "" {

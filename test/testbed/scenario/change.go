@@ -77,7 +77,7 @@ func (r *run) apply(w route, ch change) bool {
 	began := time.Now()
 	c := r.as(w.user)
 	err := ch.do(w.protocol, c)
-	r.note("%s at %s: %s: %v", w, c.server, ch.what, resultOf(err))
+	r.record("%s at %s: %s: %v", w, c.server, ch.what, resultOf(err))
 	subject := ch.paths()[0]
 	switch {
 	case !ch.allows(w.user) && err != nil:
@@ -162,7 +162,7 @@ func (r *run) evaluateError(w route, subject, what string, err error) {
 // read reads a file by one route, and judges the result. It returns an error that may pass.
 func (r *run) read(w route, name string) error {
 	got, err := w.read(r.as(w.user), name)
-	r.note("%s: read %s: %s, %v", w, name, describe(got), resultOf(err))
+	r.record("%s: read %s: %s, %v", w, name, describe(got), resultOf(err))
 	if !w.user.mayRead(name) {
 		if err == nil {
 			r.violate(access, name, "%s is denied and could read %s", w, name)

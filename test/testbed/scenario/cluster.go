@@ -77,7 +77,7 @@ func newCluster(h *history, driver *Driver, site Site) *cluster {
 		machines: make(map[string]Machine), spaces: make(map[string]int64), keys: make(map[user]string), mounts: make(map[user]mountPoint),
 	}
 	for i, id := range c.bed.Servers() {
-		c.noteMachine(id, site.Machines[i])
+		c.recordMachine(id, site.Machines[i])
 	}
 	for u, list := range grants {
 		c.keys[u] = c.bed.Key(string(u), list...)
@@ -86,7 +86,7 @@ func newCluster(h *history, driver *Driver, site Site) *cluster {
 	return c
 }
 
-func (c *cluster) noteMachine(id string, machine Machine) {
+func (c *cluster) recordMachine(id string, machine Machine) {
 	c.machines[id] = machine
 	for i, dir := range c.bed.Dirs(id) {
 		c.spaces[dir] = machine.Rooms[i]
@@ -153,7 +153,7 @@ func eventually(limit time.Duration, attempt func() error) error {
 
 // insist repeats a step of the operator, and ends the run if it never works.
 func (c *cluster) insist(what string, attempt func() error) {
-	c.note("operator: %s", what)
+	c.record("operator: %s", what)
 	if err := eventually(c.Timeout/3, attempt); err != nil {
 		c.abort(convergence, "the operator cannot %s: %v", what, err)
 	}
@@ -202,7 +202,7 @@ func (c *cluster) createBucket(owner user, name string, headers ...string) {
 
 func (c *cluster) killMount(u user) {
 	if m, runs := c.mounts[u]; runs {
-		c.note("the mount of %s is killed", u)
+		c.record("the mount of %s is killed", u)
 		m.kill()
 		delete(c.mounts, u)
 	}

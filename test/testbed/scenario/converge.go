@@ -79,7 +79,7 @@ var (
 func (c *cluster) followAdvice(status *health.Status, waited time.Duration) {
 	run := func(command string) {
 		_, err := c.operate(strings.Fields(command)...)
-		c.note("operator: as the status advises, dfs %s: %v", command, resultOf(err))
+		c.record("operator: as the status advises, dfs %s: %v", command, resultOf(err))
 	}
 	for _, finding := range status.Findings {
 		advice := strings.Join(finding.Advice, " ")

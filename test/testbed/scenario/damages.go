@@ -42,7 +42,7 @@ func (c *cluster) chunksOf(name string) (chunks []admin.Chunk) {
 func (r *run) corrupt(name string, replica admin.Replica, offset int64) (found bool) {
 	r.troubled = true
 	r.damaged = true
-	r.note("corrupt %s at %d of %s", name, offset, replica.File)
+	r.record("corrupt %s at %d of %s", name, offset, replica.File)
 	err := invertByte(replica.File, replica.Offset+offset)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false
@@ -164,7 +164,7 @@ func loseServer(r *run) {
 
 // replaceServer leaves it to the advice of the status to remove the old one.
 func replaceServer(r *run, id string) {
-	r.note("operator: %s is lost", id)
+	r.record("operator: %s is lost", id)
 	r.troubled = true
 	r.bed.Retire(id)
 	r.work(15)

@@ -61,7 +61,7 @@ func removeDiskWithoutSpace(r *run) {
 // A replica that another server has, and that is not given up, gets no disk.
 func makeRoomForLastCopies(r *run, id, old string) {
 	const mostSpare = 1 << 30 // a drain leaves 5 % of all disks free, also of the full ones, but no more than this
-	r.note("operator: remove %s, which may hold last copies", old)
+	r.record("operator: remove %s, which may hold last copies", old)
 	_ = eventually(r.Timeout/3, func() error { // removeDisk reports a removal that does not end
 		_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
 		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(location{id, old}) {
@@ -107,7 +107,7 @@ func addDiskOnline(r *run, id string) {
 // interrupt runs a command of the operator while users work and its server dies.
 func interrupt(r *run, id string, args ...string) {
 	command := r.bed.Command("", append([]string{"--timeout", "3s"}, args...)...)
-	r.note("operator: dfs %s, while %s dies", strings.Join(args, " "), id)
+	r.record("operator: dfs %s, while %s dies", strings.Join(args, " "), id)
 	r.troubled = true
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -134,7 +134,7 @@ func addDisk(r *run) {
 
 func breakDisk(r *run) {
 	id, dir := pickDataDisk(r)
-	r.note("operator: the disk of %s breaks", dir)
+	r.record("operator: the disk of %s breaks", dir)
 	r.troubled = true
 	r.bed.BreakDisk(dir)
 	r.work(20)

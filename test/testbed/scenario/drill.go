@@ -87,7 +87,7 @@ func replaceTwoDisks(r *run) {
 	r.troubled = true
 	for _, id := range sample(r.random, r.bed.Servers(), 2) {
 		dir := pick(r.random, r.bed.Dirs(id))
-		r.note("operator: the disk of %s breaks", dir)
+		r.record("operator: the disk of %s breaks", dir)
 		r.bed.BreakDisk(dir)
 		lost = append(lost, location{id, dir})
 	}
@@ -143,7 +143,7 @@ func cutPowerDuringMove(r *run, id, dir string) {
 	}
 	r.troubled = true
 	r.bed.PowerCut(id)
-	r.note("operator: %s loses its power; its disks had %d bytes of chunk files, and have %d", id, before, inFiles())
+	r.record("operator: %s loses its power; its disks had %d bytes of chunk files, and have %d", id, before, inFiles())
 	r.work(10)
 	r.settle()
 	checkMargin(r)

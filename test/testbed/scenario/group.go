@@ -30,7 +30,7 @@ func shrinkVoters(r *run) {
 	r.settle()
 	voters := r.voters()
 	for _, id := range sample(r.random, voters, 1+r.random.IntN(len(voters)/2)) {
-		r.note("== the fault: %s has too little memory", id)
+		r.record("== the fault: %s has too little memory", id)
 		r.limitNamespace(id, 1)
 		r.expectWrite("after " + id + " has returned with too little memory")
 	}
@@ -44,7 +44,7 @@ func cutFollowers(r *run) {
 	if len(pair) < 2 {
 		return
 	}
-	r.note("== the fault cuts the link between %v; the leader is %s", pair, leader)
+	r.record("== the fault cuts the link between %v; the leader is %s", pair, leader)
 	r.troubled = true
 	r.bed.Cut(pair[0], pair[1])
 	r.undo = append(r.undo, func() { r.bed.Heal(pair[0], pair[1]) })
@@ -74,7 +74,7 @@ func changeGroupWithoutOne(r *run) {
 	leader := r.leader()
 	followers := shuffled(r.random, filter(r.voters(), func(id string) bool { return id != leader }))
 	off, removed := followers[0], followers[1]
-	r.note("== the fault hits %s; the leader is %s", off, leader)
+	r.record("== the fault hits %s; the leader is %s", off, leader)
 	r.troubled = true
 	r.bed.Kill(off)
 	time.Sleep(noticed)
@@ -89,10 +89,10 @@ func changeGroupWithoutOne(r *run) {
 		return len(voters) == min(7, len(r.bed.Servers()))
 	})
 	r.must("admin", "remove", removed)
-	r.note("== the fault hits %s, and %s returns", leader, off)
+	r.record("== the fault hits %s, and %s returns", leader, off)
 	r.bed.Kill(leader)
 	r.bed.Start(off)
-	r.note("== %s is elected", r.leader())
+	r.record("== %s is elected", r.leader())
 	r.heal()
 	r.must("admin", "config", "set", "voters", strconv.Itoa(r.wantedVoters))
 	r.must("admin", "join", removed)
@@ -107,7 +107,7 @@ func rebootWhatMayStop(r *run, awaitReturn func()) {
 	for _, id := range shuffled(r.random, r.bed.Servers()) {
 		r.workFor(noticed)
 		_, rejection := r.operate("admin", "reboot-check", "--claim", id)
-		r.note("operator: claim the reboot of %s: %v", id, resultOf(rejection))
+		r.record("operator: claim the reboot of %s: %v", id, resultOf(rejection))
 		if rejection != nil {
 			continue
 		}
@@ -128,7 +128,7 @@ func (c *cluster) expectWritesWithout(gone string) {
 	c.expectWrite("during the allowed reboot of " + gone)
 	for _, id := range slices.DeleteFunc(c.voters(), func(id string) bool { return id == gone }) {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
-		c.note("operator: transfer the leadership to %s: %v", id, resultOf(admin.New(c.library).Transfer(ctx, id)))
+		c.record("operator: transfer the leadership to %s: %v", id, resultOf(admin.New(c.library).Transfer(ctx, id)))
 		cancel()
 		c.expectWrite("during the allowed reboot of " + gone + ", after a transfer to " + id)
 	}

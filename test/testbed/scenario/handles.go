@@ -55,7 +55,7 @@ func keepOpen(r *run, name string) {
 		pick(r.random, others)(r, name)
 	}
 	err := f.Close()
-	r.note("close %s: %v", name, resultOf(err))
+	r.record("close %s: %v", name, resultOf(err))
 	if err != nil {
 		r.giveUp(name)
 	}
@@ -103,7 +103,7 @@ func contendForLock(r *run, name string) {
 		}
 		defer f.Close()
 		err := f.Lock()
-		r.note("%s: lock %s: %v", u, name, resultOf(err))
+		r.record("%s: lock %s: %v", u, name, resultOf(err))
 		if err == nil {
 			holders++
 		}

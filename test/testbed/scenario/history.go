@@ -47,7 +47,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 
 func (h *history) elapsed() time.Duration { return time.Since(h.began).Round(time.Second) }
 
-func (h *history) note(format string, args ...any) {
+func (h *history) record(format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " | ")
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -73,7 +73,7 @@ func (h *history) violate(invariant, subject, format string, args ...any) {
 // reportViolation is the part of violate that any goroutine may call.
 func (h *history) reportViolation(invariant, subject, format string, args ...any) {
 	text := fmt.Sprintf("invariant %s: %s", invariant, fmt.Sprintf(format, args...))
-	defer h.note("VIOLATION of %s", text)
+	defer h.record("VIOLATION of %s", text)
 	var shown, step []string
 	for _, line := range h.allLines() {
 		if strings.Contains(line, " == ") {

@@ -37,7 +37,7 @@ func (r *run) writeWithDefaults() error {
 	c := r.as(root)
 	c.limit = 2 * writeBound // half of it is --timeout. The users give up sooner in a fault than a slow link allows.
 	err := cliProtocol.put(c, probeFile, strings.Repeat("probe\n", 20_000))
-	r.note("write %s: %v", probeFile, resultOf(err))
+	r.record("write %s: %v", probeFile, resultOf(err))
 	return err
 }
 
@@ -167,7 +167,7 @@ func stopWhatMayStop(r *run) {
 			return nil
 		})
 	}
-	r.note("operator: with %v running, may stop: %s", r.running(), status.MayStop())
+	r.record("operator: with %v running, may stop: %s", r.running(), status.MayStop())
 	for _, m := range sample(r.random, filter(status.Machines, func(m health.Machine) bool { return m.MayStop }), 1) {
 		r.bed.Stop(m.Name)
 		expectService(r, fmt.Sprintf("without %s, which the status says may stop", m.Name), "")
@@ -181,7 +181,7 @@ func testPolicy(r *run) {
 	r.settle()
 	for _, dir := range shuffled(r.random, r.areas) {
 		output, err := r.as(root).dfs("", "policy", "wait", dir)
-		r.note("operator: policy wait %s: %s: %v", dir, output, resultOf(err))
+		r.record("operator: policy wait %s: %s: %v", dir, output, resultOf(err))
 		if match := survivedLosses.FindStringSubmatch(output); err == nil && match != nil {
 			takeAway(r, int(match[1][0]-'0'), "the policy of "+dir, dir)
 			return

@@ -31,7 +31,7 @@ func putOddKey(r *run) {
 func putFolder(r *run) {
 	dir := r.someBucketArea()
 	_, err := r.as(alice).s3(http.MethodPut, objectURL(dir+"/"), "")
-	r.note("alice by S3: put the folder %s/: %v", dir, resultOf(err))
+	r.record("alice by S3: put the folder %s/: %v", dir, resultOf(err))
 	if err != nil {
 		r.evaluateError(route{s3Protocol, alice}, dir, "put the folder "+dir, err)
 	}
@@ -41,7 +41,7 @@ func multipart(r *run) {
 	if len(r.uploads) <= r.random.IntN(5) {
 		name := r.newName(r.someBucketArea())
 		err := beginUpload(r, name)
-		r.note("alice by S3: upload the parts of %s: %v", name, resultOf(err))
+		r.record("alice by S3: upload the parts of %s: %v", name, resultOf(err))
 		if err != nil {
 			r.evaluateError(route{s3Protocol, alice}, name, "upload parts of "+name, err)
 		}

@@ -226,8 +226,8 @@ func addServer(r *run) {
 	machine := randomMachine(r.random, "", 0, r.Driver)
 	machine.Rack = r.machines[pick(r.random, r.bed.Servers())].Rack
 	id := r.bed.Join(machine)
-	r.noteMachine(id, machine)
-	r.note("operator: has added %s, %+v", id, machine)
+	r.recordMachine(id, machine)
+	r.record("operator: has added %s, %+v", id, machine)
 	r.reconnect()
 	r.killMounts() // they must learn of new servers before the last one that they know goes
 	r.startMounts()
@@ -246,7 +246,7 @@ func (c *cluster) voters() (ids []string) {
 }
 
 func (c *cluster) restart(id string, flags ...string) {
-	c.note("operator: restart %s with %v", id, flags)
+	c.record("operator: restart %s with %v", id, flags)
 	c.troubled = true
 	c.bed.Stop(id)
 	c.bed.StartServer(id, flags...)

@@ -46,14 +46,14 @@ func outage(steps ...fault) func(*run) {
 		for _, step := range steps {
 			servers := r.bed.Servers()
 			victims := pick(r.random, [][]string{{leader}, sample(r.random, servers, 1), r.rackOf(pick(r.random, servers)), subset(r.random, servers, min(2, len(servers)))})
-			r.note("== the fault hits %v; the leader was %s", victims, leader)
+			r.record("== the fault hits %v; the leader was %s", victims, leader)
 			step(r, victims)
 			hit = append(hit, victims)
 			r.work(15)
 		}
 		r.workFor(time.Until(end))
 		checkStatusDuringOutage(r)
-		r.note("== the fault ends")
+		r.record("== the fault ends")
 		r.heal()
 		r.work(8)
 		r.did("hit %v in turn; the leader was %s", hit, leader)
@@ -133,12 +133,12 @@ func keepVoterAway(r *run) {
 	voters := r.voters()
 	if r.random.IntN(2) == 0 {
 		for _, spare := range filter(r.bed.Servers(), func(id string) bool { return !slices.Contains(voters, id) }) {
-			r.note("== the fault: another program has the Raft port of %s", spare)
+			r.record("== the fault: another program has the Raft port of %s", spare)
 			r.undo = append(r.undo, r.simulator().BlockRaftPort(spare))
 		}
 	}
 	victims := sample(r.random, voters, 1)
-	r.note("== the fault hits %v", victims)
+	r.record("== the fault hits %v", victims)
 	r.troubled = true
 	pick(r.random, []fault{kill, cutPower, partition})(r, victims)
 	r.workFor(pick(r.random, []time.Duration{6 * time.Minute, 6 * time.Minute, 11 * time.Minute}))
@@ -201,7 +201,7 @@ func firewallOutgoing(r *run, victims []string) {
 // cutLinks puts the last server on the other side if all are victims.
 func (c *cluster) cutLinks(victims []string, cut func(victim, other string)) {
 	victims = victims[:min(len(victims), len(c.bed.Servers())-1)]
-	c.note("the fault cuts %v off", victims)
+	c.record("the fault cuts %v off", victims)
 	for _, victim := range victims {
 		for _, other := range c.bed.Servers() {
 			if !slices.Contains(victims, other) {
@@ -230,7 +230,7 @@ func wrongClock(r *run) {
 	const year = 365 * 24 * time.Hour
 	id := pick(r.random, r.voters())
 	setClock := func(offset time.Duration) {
-		r.note("== the clock of %s is off by %s", id, offset)
+		r.record("== the clock of %s is off by %s", id, offset)
 		r.bed.SetClock(id, offset)
 		r.restart(id)
 	}
@@ -246,7 +246,7 @@ func wrongClock(r *run) {
 	for range 3 {
 		r.work(8)
 		ctx, cancel := context.WithTimeout(r.t.Context(), 3*time.Second)
-		r.note("operator: transfer the leadership to %s: %v", id, resultOf(admin.New(r.library).Transfer(ctx, id)))
+		r.record("operator: transfer the leadership to %s: %v", id, resultOf(admin.New(r.library).Transfer(ctx, id)))
 		cancel()
 	}
 	r.work(8)

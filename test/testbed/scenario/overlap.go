@@ -69,7 +69,7 @@ func overlapFaults(r *run) {
 
 // begin takes the end of a fault out of the run's undo, so that it can come before that of an earlier one.
 func (r *run) begin(f namedFault, victim string) activeFault {
-	r.note("== the fault hits %s: %s", victim, f.name)
+	r.record("== the fault hits %s: %s", victim, f.name)
 	f.begin(r, []string{victim})
 	begun := activeFault{victim: victim, undo: r.undo}
 	r.undo = nil
@@ -77,7 +77,7 @@ func (r *run) begin(f namedFault, victim string) activeFault {
 }
 
 func (r *run) end(f activeFault) {
-	r.note("== the fault of %s ends", f.victim)
+	r.record("== the fault of %s ends", f.victim)
 	for _, undo := range slices.Backward(f.undo) {
 		undo()
 	}

@@ -194,7 +194,7 @@ func unmountTwoDisks(r *run) {
 		}
 		return nil
 	})
-	r.note("operator: has waited for the rebuild: %v", resultOf(err))
+	r.record("operator: has waited for the rebuild: %v", resultOf(err))
 	if err == nil && len(victims) == 2 {
 		r.did("kept a disk each of %v away until their shards were rebuilt", victims)
 	}
@@ -209,7 +209,7 @@ func mergeDisks(r *run) {
 		r.bed.Stop(id)
 		names, err := filepath.Glob(filepath.Join(disks[0], "chunks/*/*"))
 		r.check(err)
-		r.note("operator: moves %d chunk files from %s to %s", len(names), disks[0], disks[1])
+		r.record("operator: moves %d chunk files from %s to %s", len(names), disks[0], disks[1])
 		for _, name := range names {
 			data, err := os.ReadFile(name)
 			r.check(err)

@@ -90,7 +90,7 @@ func restoreOffsite(r *run) {
 	restoring.Go(func() { _, err = execute(restore, "", r.Timeout) })
 	time.Sleep(r.upTo(10 * r.Operation))
 	victim := pick(r.random, site.bed.Servers())
-	r.note("operator: %s of the new site dies during the restore, and starts again", victim)
+	r.record("operator: %s of the new site dies during the restore, and starts again", victim)
 	site.bed.Kill(victim)
 	site.bed.Start(victim)
 	restoring.Wait()
@@ -140,7 +140,7 @@ func makeCodedDirectory(r *run) string {
 func (c *cluster) storedBytes(dir string) int64 {
 	c.must("policy", "wait", dir)
 	policy := c.storagePolicy(dir)
-	c.note("operator: %s has %d bytes, %d of them coded, and takes %d", dir, policy.Bytes, policy.Coded, policy.Stored)
+	c.record("operator: %s has %d bytes, %d of them coded, and takes %d", dir, policy.Bytes, policy.Coded, policy.Stored)
 	return policy.Stored
 }
 

@@ -53,7 +53,7 @@ func rebootAll(off time.Duration) func(*run) {
 					r.unmount(dir)
 				}
 			}
-			r.note("operator: the power of %s is back", id)
+			r.record("operator: the power of %s is back", id)
 			r.bed.Start(id)
 			time.Sleep(pick(r.random, []time.Duration{0, r.DownAfter / 2}))
 		}
@@ -74,18 +74,18 @@ func rebootAll(off time.Duration) func(*run) {
 func loseKey(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	dir := pick(r.random, append(r.bed.Dirs(id), r.bed.Dir(id)))
-	r.note("operator: %s loses its key", dir)
+	r.record("operator: %s loses its key", dir)
 	r.check(unix.Removexattr(dir, "user.dfs.key"))
 	rebootAll(0)(r)
 }
 
 // unmount takes the disk of a stopped server away, until the cluster heals.
 func (c *cluster) unmount(dir string) {
-	c.note("operator: the disk of %s is not mounted", dir)
+	c.record("operator: the disk of %s is not mounted", dir)
 	away := dir + ".unmounted"
 	c.check(os.Rename(dir, away))
 	c.undo = append(c.undo, func() {
-		c.note("operator: the disk of %s is mounted", dir)
+		c.record("operator: the disk of %s is mounted", dir)
 		if _, err := os.Lstat(dir); err == nil {
 			c.abort(durability, "a server has written into the mount point %s", dir)
 		}
@@ -99,10 +99,10 @@ func takeDown(r *run) (id, dir string) {
 	id, dir = pickDataDisk(r)
 	r.troubled = true
 	if r.random.IntN(2) == 0 {
-		r.note("operator: stop %s", id)
+		r.record("operator: stop %s", id)
 		r.bed.Stop(id)
 	} else {
-		r.note("operator: %s loses its power", id)
+		r.record("operator: %s loses its power", id)
 		cutPower(r, []string{id})
 	}
 	return id, dir
@@ -121,7 +121,7 @@ func mountLate(r *run) {
 func mountReadOnly(r *run) {
 	r.settle()
 	id, dir := takeDown(r)
-	r.note("operator: the disk of %s is read-only", dir)
+	r.record("operator: the disk of %s is read-only", dir)
 	r.bed.SetReadOnly(dir, true)
 	r.bed.Start(id)
 	r.verify(r.cluster, durability, "with a read-only disk", r.below(""))
@@ -137,7 +137,7 @@ func mountOldDisk(r *run) {
 	imaged := bytesIn(dir, "chunks/*/*") + bytesIn(dir, "segments/*")
 	r.work(25)
 	r.settle()
-	r.note("operator: the disk of %s comes back with old content", dir)
+	r.record("operator: the disk of %s comes back with old content", dir)
 	r.troubled = true
 	r.bed.PowerCut(id)
 	if now := bytesIn(dir, "chunks/*/*") + bytesIn(dir, "segments/*"); now != imaged {
@@ -171,7 +171,7 @@ func emptyChunkFiles(r *run) {
 	r.check(err)
 	names = sample(r.random, names, 10)
 	for _, name := range names {
-		r.note("operator: the crash has emptied %s", name)
+		r.record("operator: the crash has emptied %s", name)
 		r.check(os.Truncate(name, 0))
 		r.did("emptied %d chunk files of %s", len(names), id)
 	}
@@ -188,7 +188,7 @@ func emptyChunkFiles(r *run) {
 func loseMetaDir(r *run) {
 	r.settle()
 	id := pick(r.random, r.voters())
-	r.note("operator: %s loses its meta-dir", id)
+	r.record("operator: %s loses its meta-dir", id)
 	r.troubled = true
 	r.bed.Kill(id)
 	r.check(os.RemoveAll(r.metaDir(id)))
@@ -231,7 +231,7 @@ func rollBackVoters(r *run, voters []string, count int) {
 	r.settle()
 	r.killMounts()
 	r.troubled = true
-	r.note("operator: %v are rolled back, and %v are not", victims, survivors)
+	r.record("operator: %v are rolled back, and %v are not", victims, survivors)
 	r.bed.PowerCut(victims...)
 	restoreImages()
 	r.did("rolled back %v, and not %v", victims, survivors)
@@ -259,7 +259,7 @@ func rollBackVoters(r *run, voters []string, count int) {
 // must have won the election.
 func recoverAsAdvised(r *run, survivors []string) {
 	status := r.status()
-	r.note("operator: the status says %s: %s", status.State, status.Reason)
+	r.record("operator: the status says %s: %s", status.State, status.Reason)
 	found := slices.IndexFunc(status.Findings, func(f health.Finding) bool { return f.Cause == health.RolledBack })
 	if found < 0 && status.Leader != "" {
 		return

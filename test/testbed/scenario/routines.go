@@ -86,7 +86,7 @@ func maintain(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	r.settle()
 	_, rejection := r.operate("admin", "reboot-check", "--claim", id)
-	r.note("operator: claim the reboot of %s: %v", id, resultOf(rejection))
+	r.record("operator: claim the reboot of %s: %v", id, resultOf(rejection))
 	if rejection != nil {
 		r.must("admin", "server", "maintenance", id)
 	}

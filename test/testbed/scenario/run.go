@@ -85,7 +85,7 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 		t.Skip("nothing that this seed allows is selected")
 	}
 	h := newHistory(t, seed)
-	h.note("operator: sets up %+v, with days of %s", site.Machines, r.day)
+	h.record("operator: sets up %+v, with days of %s", site.Machines, r.day)
 	r.cluster = newCluster(h, driver, site)
 	r.wantedVoters = voters
 	r.mountMode = pick(r.random, []string{"", "", "--delegations=false", "--writeback"})
@@ -144,7 +144,7 @@ func (r *run) round(number int) {
 func (r *run) did(format string, args ...any) { r.deed = fmt.Sprintf(format, args...) }
 
 func (r *run) step(s row) {
-	r.note("== %s", s.name)
+	r.record("== %s", s.name)
 	s.do(r)
 }
 

@@ -77,7 +77,7 @@ func shortenUploadExpiry(r *run) {
 
 // checkEmptyCluster deletes everything, and waits until the space is back.
 func checkEmptyCluster(r *run) {
-	r.note("== delete everything")
+	r.record("== delete everything")
 	if r.Simulated { // the chunk of a refused put stays as long as an open upload
 		shortenUploadExpiry(r)
 		r.settle()
@@ -130,7 +130,7 @@ var releaseAdvice = regexp.MustCompile("`dfs lock release ([0-9]+)`")
 func (c *cluster) releaseSilentMounts(status health.Status) {
 	for _, match := range releaseAdvice.FindAllStringSubmatch(strings.Join(status.Advice, " "), -1) {
 		_, err := c.operate("lock", "release", match[1])
-		c.note("operator: as the status advises, dfs lock release %s: %v", match[1], resultOf(err))
+		c.record("operator: as the status advises, dfs lock release %s: %v", match[1], resultOf(err))
 	}
 }
 
@@ -179,7 +179,7 @@ func leaveSpace(r *run, least int64) (total int64) {
 	for _, id := range r.bed.Servers() {
 		for _, dir := range r.bed.Dirs(id) {
 			freeSpace := least + r.random.Int64N(least)
-			r.note("operator: %s has room for %d bytes", dir, freeSpace)
+			r.record("operator: %s has room for %d bytes", dir, freeSpace)
 			r.undo = append(r.undo, r.bed.LeaveSpace(dir, freeSpace))
 			total += freeSpace
 		}
@@ -195,7 +195,7 @@ func (r *run) uploadBulk(name string, size int) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := r.library.Upload(ctx, name, strings.NewReader(r.randomBytes(size)), client.UploadOptions{Size: int64(size), Overwrite: true})
-	r.note("upload %s: %v", name, resultOf(err))
+	r.record("upload %s: %v", name, resultOf(err))
 	return err
 }
 
@@ -243,7 +243,7 @@ func fillCluster(r *run) {
 		}
 	}
 	written := int64(len(names)) * bulkSize
-	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
+	r.record("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
 	if written > 0 {
 		r.did("filled the cluster with %d bytes", written)
 	}
@@ -289,7 +289,7 @@ func writeAsAShell(r *run, m FileSystem) map[string]string {
 			continue
 		}
 		n, err := f.Write([]byte(data))
-		r.note("a shell: write %s: %d bytes, %v; close: %v", name, n, resultOf(err), resultOf(f.Close()))
+		r.record("a shell: write %s: %d bytes, %v; close: %v", name, n, resultOf(err), resultOf(f.Close()))
 		if err == nil || errors.Is(err, syscall.ENOSPC) {
 			accepted[name] = data[:n]
 		}

@@ -42,7 +42,7 @@ func checkConcurrentCallers(r *run) {
 
 	var possible []string
 	for i, w := range writers {
-		r.note("%s, beside others: put %s, %s: %v", w, name, describe(contents[i]), resultOf(errs[i]))
+		r.record("%s, beside others: put %s, %s: %v", w, name, describe(contents[i]), resultOf(errs[i]))
 		if errs[i] != nil && lostRaceText.MatchString(errs[i].Error()) {
 			continue // which is definite
 		}
@@ -75,7 +75,7 @@ func readBesideSlowMount(r *run) {
 	for i := range photos {
 		name, data := fmt.Sprintf("%s/p%02d", dir, i), r.randomBytes(100_000)
 		err := writeWhole(m, name, data)
-		r.note("alice by a slow mount: put %s, %s: %v", name, describe(data), resultOf(err))
+		r.record("alice by a slow mount: put %s, %s: %v", name, describe(data), resultOf(err))
 		if err != nil {
 			r.abort(access, "a slow mount cannot write %s: %v", name, err)
 		}
@@ -97,12 +97,12 @@ func readBesideSlowMount(r *run) {
 // readQueued begins with the newest file. Only after a revocation may a reader miss a closed file.
 func readQueued(r *run, dir string, earlierRevocations int) {
 	listed, err := davProtocol.list(r.as(bob), dir)
-	r.note("bob by WebDAV: list %s: %d names, %v", dir, len(listed), resultOf(err))
+	r.record("bob by WebDAV: list %s: %d names, %v", dir, len(listed), resultOf(err))
 	for _, name := range slices.Backward(r.below(dir)) {
 		got, err := r.download(name)
 		isMissing := errors.Is(err, fs.ErrNotExist) || err == nil && got == ""
 		if isMissing && r.revocations() > earlierRevocations {
-			r.note("%s is not stored yet, and the delegation was revoked", name)
+			r.record("%s is not stored yet, and the delegation was revoked", name)
 		} else if want := r.at(name).content; isMissing || err == nil && got != want {
 			r.violate(rightBytes, name, "beside a slow mount, the closed file %s has %s, want %s: %v", name, describe(got), describe(want), resultOf(err))
 		}

@@ -30,7 +30,7 @@ func firewallLeader(verb string, rules ...fault) func(*run) {
 		r.settleVotes()
 		leader, voters := r.leader(), r.voters()
 		defer r.startSharedLoad()()
-		r.note("== the fault: the leader %s %s no new connections", leader, verb)
+		r.record("== the fault: the leader %s %s no new connections", leader, verb)
 		r.troubled = true
 		for _, rule := range rules {
 			rule(r, []string{leader})
@@ -62,7 +62,7 @@ func outgrowVoters(r *run) {
 	base := r.nameNode(r.leader()).Fitness.StateBytes
 	for i, id := range voters {
 		limit := base + int64(i+1)*step
-		r.note("== the fault: %s has %d bytes for the namespace", id, limit)
+		r.record("== the fault: %s has %d bytes for the namespace", id, limit)
 		r.limitNamespace(id, limit)
 	}
 	limit := base + int64(len(voters)/2+1)*step
@@ -75,7 +75,7 @@ func outgrowVoters(r *run) {
 		err = r.library.MkdirWith(r.t.Context(), fmt.Sprint(dir, "/", i), client.MkdirOptions{Attributes: note})
 	}
 	size := r.nameNode(r.leader()).Fitness.StateBytes
-	r.note("== the fault: the namespace takes %d bytes: %v", size, resultOf(err))
+	r.record("== the fault: the namespace takes %d bytes: %v", size, resultOf(err))
 	if !errors.Is(err, client.ErrNoSpace) || size < limit-noteSize || size > limit+2*noteSize {
 		r.violate(reports, "fault", "a majority of the voters has %d bytes for the namespace, which has grown to %d: %v", limit, size, resultOf(err))
 	}
@@ -122,7 +122,7 @@ func crashLoop(r *run) {
 	}
 	r.settleVotes()
 	victim := pick(r.random, r.voters())
-	r.note("== the fault: %s dies in every load", victim)
+	r.record("== the fault: %s dies in every load", victim)
 	r.troubled = true
 	r.simulator().SlowLoad(victim, load)
 	defer r.simulator().SlowLoad(victim, 0)
@@ -163,7 +163,7 @@ func damageSnapshot(r *run) {
 	r.restart(leader)
 	r.bed.WaitReady()
 	r.must("admin", "transfer", leader)
-	r.note("== the fault hits %s; the leader is %s", behind, leader)
+	r.record("== the fault hits %s; the leader is %s", behind, leader)
 	r.bed.Kill(behind)
 	r.work(10)
 	for range 2 * trailing {
@@ -178,7 +178,7 @@ func damageSnapshot(r *run) {
 	r.check(err)
 	how := pick(r.random, []string{"corrupted", "truncated", "deleted"})
 	for _, file := range files {
-		r.note("== the fault has %s %s", how, file)
+		r.record("== the fault has %s %s", how, file)
 		info, err := os.Stat(file)
 		r.check(err)
 		switch how {

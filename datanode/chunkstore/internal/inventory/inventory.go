@@ -91,7 +91,7 @@ func (inv *Inventory) Add(id dfs.ChunkID, e Entry) {
 		inv.digest = inv.digest.Add(id)
 	}
 	inv.tally(e, 1)
-	inv.note(id, change{reported: had})
+	inv.record(id, change{reported: had})
 }
 
 // Load takes in what was found at the start: that is no news.
@@ -161,16 +161,16 @@ func (inv *Inventory) drop(id dfs.ChunkID, c change) bool {
 		inv.used -= int64(e.Size)
 		inv.tally(e, -1)
 		inv.digest = inv.digest.Remove(id)
-		inv.note(id, c)
+		inv.record(id, c)
 	}
 	return had
 }
 
 // Lost notes a chunk that was found damaged before it was ever counted.
-func (inv *Inventory) Lost(id dfs.ChunkID) { inv.note(id, change{corrupt: true}) }
+func (inv *Inventory) Lost(id dfs.ChunkID) { inv.record(id, change{corrupt: true}) }
 
-// note keeps what the reader believed before the first of several changes.
-func (inv *Inventory) note(id dfs.ChunkID, c change) {
+// record keeps what the reader believed before the first of several changes.
+func (inv *Inventory) record(id dfs.ChunkID, c change) {
 	if earlier, ok := inv.pending.Get(id); ok {
 		c.reported = earlier.reported
 	}

@@ -122,7 +122,7 @@ func (c *checker) start(token xml.StartElement) error {
 		if e.schema = parent.child(e.name); e.schema == nil {
 			return c.fault("cannot contain the element %.40s", e.name)
 		}
-		if e.position = parent.note(e.name); e.position > 1 && !e.repeats {
+		if e.position = parent.record(e.name); e.position > 1 && !e.repeats {
 			return c.fault("has %.40s twice", e.name)
 		}
 	}
@@ -146,8 +146,8 @@ func (s *schema) child(name string) *schema {
 	return s.other
 }
 
-// note counts a child, and returns how many of that name there are by now.
-func (e *openElement) note(name string) int {
+// record counts a child, and returns how many of that name there are by now.
+func (e *openElement) record(name string) int {
 	if e.counts == nil {
 		e.counts = make(map[string]int)
 	}

@@ -42,7 +42,7 @@ func (p *parser) names(what string, names []string) []string {
 func (p *parser) conditions(given *dfs.Conditions) *dfs.Conditions {
 	if given != nil && given.Object != nil {
 		p.err = cmp.Or(p.err, given.Object.Check())
-		p.request.NoteObject(given.Object.Key, 0)
+		p.request.RecordObject(given.Object.Key, 0)
 	}
 	if given == nil || given.Consume.IsZero() {
 		return given
@@ -64,7 +64,7 @@ func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply fu
 			return api.Reply{}, p.err
 		}
 		result, err := n.State.Propose(c.Context(), requested, c.RequestInfo())
-		c.NoteObject("", result.Version)
+		c.RecordObject("", result.Version)
 		if err != nil || reply == nil {
 			return api.OK(protocol.Empty{}), err
 		}

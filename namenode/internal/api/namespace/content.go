@@ -347,7 +347,7 @@ func inWholeStripe(s *fsm.State, id dfs.ChunkID, replication int) bool {
 func (n *Namespace) index(name string) {
 	if path, err := dfs.ParsePath(name); err == nil {
 		if l := n.Leading(); l != nil {
-			l.Digests.Note(path)
+			l.Digests.Record(path)
 		}
 	}
 }

@@ -164,13 +164,13 @@ func (n *Namespace) applyOperations(c *api.Request) (api.Reply, error) {
 	}
 	result, err := n.State.Propose(c.Context(), command, c.RequestInfo())
 	if err == nil {
-		n.noteProgress(r.Delegation)
+		n.recordProgress(r.Delegation)
 	}
 	return api.OK(protocol.OperationsReply{Applied: result.ID}), err
 }
 
-// noteProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
-func (n *Namespace) noteProgress(token uint64) {
+// recordProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
+func (n *Namespace) recordProgress(token uint64) {
 	if l := n.Leading(); l != nil && token != 0 {
 		l.Delegations.Progress(token)
 	}
@@ -181,7 +181,7 @@ func (n *Namespace) noteProgress(token uint64) {
 func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
 	defer func() {
 		if err == nil {
-			n.noteProgress(write.Session)
+			n.recordProgress(write.Session)
 		}
 	}()
 	if before == nil {

@@ -8,12 +8,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// noteDownload has the leader remember that a caller gets the chunks of a file. The reads of mounts
+// recordDownload has the leader remember that a caller gets the chunks of a file. The reads of mounts
 // are left out, or all that a database overwrites would be held back.
-func (n *Namespace) noteDownload(c *api.Request, file *fsm.File) {
+func (n *Namespace) recordDownload(c *api.Request, file *fsm.File) {
 	isMount := c.Header.Get(protocol.HeaderPins) != "" || c.By.Session.Token != 0
 	if l := n.Leading(); l != nil && !isMount {
-		l.Downloads.Note(c.By.Key, file)
+		l.Downloads.Record(c.By.Key, file)
 	}
 }
 

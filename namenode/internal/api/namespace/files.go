@@ -356,7 +356,7 @@ func (n *Namespace) getFile(c *api.Request) (api.Reply, error) {
 	if file.Chunks > min(fewChunks, wanted.limit) || file.Extents != nil && !knowsExtents(c) {
 		return n.getLargeFile(c, target, wanted, min(file.Chunks, wanted.limit))
 	}
-	n.noteDownload(c, &file)
+	n.recordDownload(c, &file)
 	return api.OK(locate.file(c, &file)), nil
 }
 
@@ -378,7 +378,7 @@ func (n *Namespace) getFiles(_ *api.Request, items []api.Item[string, protocol.F
 		if slices.ContainsFunc(file.Contents, hasNoReplica) {
 			item.Err = frame.ErrAlone
 		}
-		n.noteDownload(&item.Request, &file)
+		n.recordDownload(&item.Request, &file)
 		item.Response, left = locate.file(&item.Request, &file), left-len(file.Contents)
 	}
 	return nil
@@ -428,7 +428,7 @@ func (n *Namespace) getLargeFile(c *api.Request, target fsm.Target, wanted part,
 	if more := len(file.Contents) - chunks; more > 0 { // it was replaced by a larger one meanwhile
 		c.Account.Owe(int64(more) * bytesPerChunk)
 	}
-	n.noteDownload(c, &file)
+	n.recordDownload(c, &file)
 	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
 		locate := n.locatorForReaders(nodes)
 		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.AccessTokens) })

@@ -60,7 +60,7 @@ func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command 
 
 func (p *parser) object(r protocol.ObjectRef) fsm.ObjectRef {
 	p.err = cmp.Or(p.err, dfs.CheckKey(r.Key))
-	p.request.NoteObject(r.Key, r.VersionID)
+	p.request.RecordObject(r.Key, r.VersionID)
 	return fsm.ObjectRef{Bucket: p.path(r.Path), Key: r.Key, Version: r.VersionID}
 }
 
@@ -155,14 +155,14 @@ func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks in
 	if err != nil {
 		return protocol.Object{}, err
 	}
-	c.NoteObject(ref.Key, found.VersionID)
+	c.RecordObject(ref.Key, found.VersionID)
 	if read != nil {
-		n.Webhooks.NoteRead(c.Context(), read)
+		n.Webhooks.RecordRead(c.Context(), read)
 	}
 	found.Path = c.Shown(found.Path)
 	object := objectOf(&found)
 	if file.Path != "" && file.Extents == nil {
-		n.noteDownload(c, &file)
+		n.recordDownload(c, &file)
 		object.Content = new(locate.file(c, &file))
 		object.Content.Attributes = ""
 	}

@@ -100,7 +100,7 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 	if f.Err != nil {
 		return protocol.PutReply{}, f.chunk.rejection(f.Err)
 	}
-	f.request.NoteObject("", f.Result.Version)
+	f.request.RecordObject("", f.Result.Version)
 	return protocol.PutReply{
 		Path: f.request.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version, Replication: f.command.Replication,
 	}, nil

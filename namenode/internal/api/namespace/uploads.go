@@ -301,7 +301,7 @@ func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 // committed answers a commit. A response that is repeated says where the file is now, so
 // it leaves out a path that the caller has no business with.
 func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
-	c.NoteObject("", result.Version)
+	c.RecordObject("", result.Version)
 	path, unreachable := dfs.ParsePath(result.Path)
 	if unreachable == nil {
 		c.Paths = append(c.Paths, path)

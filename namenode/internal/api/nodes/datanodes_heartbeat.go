@@ -65,11 +65,11 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 		response.Stamp = t.Security.Stamp(request.ID, request.Stamp)
 	}
 	if request.Starting {
-		l.Disks.NoteStart(num)
+		l.Disks.RecordStart(num)
 		return api.OK(response), nil
 	}
 	l.Liveness.Saw(num)
-	l.Disks.Note(num, &request, time.Now())
+	l.Disks.Record(num, &request, time.Now())
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
 	l.Contacts.Heard(&request)
 	report, page := reportOf(num, &request)
@@ -80,7 +80,7 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
 		l.Repair.Unsettle()
 	}
-	l.NoteResults(num, &request, request.Generation == response.Generation && request.Term == l.Term)
+	l.RecordResults(num, &request, request.Generation == response.Generation && request.Term == l.Term)
 	l.Repair.Refill()
 	response.WantInventory = need && request.Incarnation > 0
 	t.State.Read(func(s *fsm.State) {
@@ -127,7 +127,7 @@ func (t *Table) checkFloor(l *leader.Leader, request *protocol.HeartbeatRequest)
 		return nil
 	}
 	if registered && request.Incarnation > 0 {
-		l.Contacts.NoteOutdated(leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
+		l.Contacts.RecordOutdated(leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
 	}
 	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
 }
@@ -226,7 +226,7 @@ func (t *Table) registered(ctx context.Context, l *leader.Leader, request *proto
 		t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
 	}
 	if err == nil && !exists {
-		l.Repair.NoteNewNode()
+		l.Repair.RecordNewNode()
 	}
 	return result.Node, err
 }

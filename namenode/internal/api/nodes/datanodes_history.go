@@ -45,7 +45,7 @@ func (t *Table) checkHistory(ctx context.Context, l *leader.Leader, num fsm.Node
 	switch {
 	case alone:
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s%s' continues from this one, under a new generation", err, t.ID, t.MetaDir, afterFlag(response.Generation, generation)))
-	case l.Histories.NoteDeserted(t.State, num):
+	case l.Histories.RecordDeserted(t.State, num):
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
 	return err
@@ -78,7 +78,7 @@ func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.No
 		return nil
 	}
 	t.Logger.Error("a DataNode knows a later leader, so the NameNodes were rolled back; see 'dfs status'", "id", request.ID, "its_term", response.Term, "term", l.Term)
-	h.NoteLaterTerm(num)
+	h.RecordLaterTerm(num)
 	return nil
 }
 

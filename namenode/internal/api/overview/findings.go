@@ -7,9 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// noteFindings tells of what has begun and ended. What is open follows from the history, so a
+// recordFindings tells of what has begun and ended. What is open follows from the history, so a
 // new leader goes on where the last one stopped. A finding begins when two rounds have seen it.
-func (o *Overview) noteFindings(previous, status *health.Status) {
+func (o *Overview) recordFindings(previous, status *health.Status) {
 	open := o.history.open()
 	before := make(map[topic]bool)
 	for _, f := range withRacksAsOne(previous) {
@@ -25,13 +25,13 @@ func (o *Overview) noteFindings(previous, status *health.Status) {
 		delete(open, topic{f.Cause, f.Subject})
 	}
 	for _, began := range open {
-		o.note(health.Event{Kind: health.Ended, Cause: began.Cause, Subject: began.Subject, Message: endOf(began, status)})
+		o.record(health.Event{Kind: health.Ended, Cause: began.Cause, Subject: began.Subject, Message: endOf(began, status)})
 	}
 }
 
 func (o *Overview) begin(f *health.Finding, open map[topic]health.Event) {
 	if _, told := open[topic{f.Cause, f.Subject}]; !told {
-		o.note(health.Event{Kind: health.Began, Cause: f.Cause, State: f.State, Subject: f.Subject, Message: f.Reason})
+		o.record(health.Event{Kind: health.Began, Cause: f.Cause, State: f.State, Subject: f.Subject, Message: f.Reason})
 	}
 }
 

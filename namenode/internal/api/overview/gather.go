@@ -314,13 +314,13 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 			n.Conflict = slices.Contains(o.Conflicts(), n.ID)
 		}
 	}
-	o.noteWitnesses(nodes)
+	o.recordWitnesses(nodes)
 	return nodes
 }
 
-// noteWitnesses finds out which of the unresponsive members another one reaches. What others say of one that
+// recordWitnesses finds out which of the unresponsive members another one reaches. What others say of one that
 // has just stopped is outdated, so it waits for that to pass.
-func (o *Overview) noteWitnesses(nodes []health.NameNode) {
+func (o *Overview) recordWitnesses(nodes []health.NameNode) {
 	before := o.unresponsiveSince
 	o.unresponsiveSince = make(map[string]time.Time)
 	for i := range nodes {

@@ -48,9 +48,9 @@ type history struct {
 	unsaved bool           // it has changed in more than traffic; guarded by mu
 }
 
-// note adds an event of this NameNode. It comes after all of its topic, whatever the clocks
+// record adds an event of this NameNode. It comes after all of its topic, whatever the clocks
 // of those who noted them said.
-func (h *history) note(e health.Event) {
+func (h *history) record(e health.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, known := range h.all.Events {

@@ -196,16 +196,16 @@ func (o *Overview) Noting(e api.Endpoint) api.Endpoint {
 		admin := o.isAdmin(c) // before the call, which may remove or renew its own key
 		reply, err := serve(c)
 		if err == nil && admin {
-			o.note(describeChange(e.Route, c))
+			o.record(describeChange(e.Route, c))
 		}
 		return reply, err
 	}
 	return e
 }
 
-// NoteAutomatic leaves an event for a change that the cluster has made by itself.
-func (o *Overview) NoteAutomatic(subject, sentence string) {
-	o.note(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
+// RecordAutomatic leaves an event for a change that the cluster has made by itself.
+func (o *Overview) RecordAutomatic(subject, sentence string) {
+	o.record(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
 }
 
 // timeOfDay dates the status and events. It differs from the wall clock if that is in doubt.
@@ -214,9 +214,9 @@ func (o *Overview) timeOfDay() time.Time {
 	return now.UTC()
 }
 
-func (o *Overview) note(e health.Event) {
+func (o *Overview) record(e health.Event) {
 	e.Time, e.Observer = o.timeOfDay(), string(o.ID)
-	o.history.note(e)
+	o.history.record(e)
 }
 
 // Run watches the cluster and keeps its history until ctx ends.
@@ -255,7 +255,7 @@ func (o *Overview) round(ctx context.Context) {
 	o.previous = status
 	if l == nil || status.Leader == "" {
 		o.traffic.reset()
-		o.noteLeaderless(previous, status)
+		o.recordLeaderless(previous, status)
 		return
 	}
 	if o.term != l.Term {
@@ -265,20 +265,20 @@ func (o *Overview) round(ctx context.Context) {
 		if handedOver {
 			message += " The leadership was handed over."
 		}
-		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !handedOver})
+		o.record(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !handedOver})
 	}
 	if sample, servers, ok := o.traffic.sample(status, &o.Server.ClientLatency); ok {
 		o.history.sample(sample, status.Capacity.RawUsed, servers...)
 	}
 	if previous != nil && previous.Chunks.Surveyed {
-		o.noteFindings(previous, status)
-		o.noteStarts(previous, status)
+		o.recordFindings(previous, status)
+		o.recordStarts(previous, status)
 	}
 }
 
-// noteLeaderless tells of a time without a leader, which no leader can. The next leader
+// recordLeaderless tells of a time without a leader, which no leader can. The next leader
 // tells of its end.
-func (o *Overview) noteLeaderless(previous, status *health.Status) {
+func (o *Overview) recordLeaderless(previous, status *health.Status) {
 	leaderless := func(s *health.Status) bool {
 		for _, n := range s.NameNodes {
 			if n.Reachable && n.Follows != "" {
@@ -292,8 +292,8 @@ func (o *Overview) noteLeaderless(previous, status *health.Status) {
 	}
 }
 
-// noteStarts tells of DataNodes that are new or were started again.
-func (o *Overview) noteStarts(previous, status *health.Status) {
+// recordStarts tells of DataNodes that are new or were started again.
+func (o *Overview) recordStarts(previous, status *health.Status) {
 	starts := make(map[string]uint64)
 	for _, n := range previous.DataNodes {
 		starts[n.ID] = n.Incarnation
@@ -301,9 +301,9 @@ func (o *Overview) noteStarts(previous, status *health.Status) {
 	for _, n := range status.DataNodes {
 		switch before, known := starts[n.ID]; {
 		case !known:
-			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s has joined, at %s.", n.ID, n.URL)})
+			o.record(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s has joined, at %s.", n.ID, n.URL)})
 		case before != n.Incarnation:
-			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s was started again.", n.ID)})
+			o.record(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s was started again.", n.ID)})
 		}
 	}
 }

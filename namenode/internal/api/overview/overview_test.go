@@ -29,7 +29,7 @@ func TestMergingIsAUnion(t *testing.T) {
 	for i := range 50 {
 		at := noon.Add(time.Duration(i) * health.TrafficInterval)
 		h := []*history{&a, &b}[i%2]
-		h.note(health.Event{Time: at, Observer: fmt.Sprint("nn", i%2), Kind: health.Joined})
+		h.record(health.Event{Time: at, Observer: fmt.Sprint("nn", i%2), Kind: health.Joined})
 		h.sample(health.Traffic{Time: at}, int64(i))
 	}
 	now := noon.Add(10 * time.Minute)
@@ -49,9 +49,9 @@ func TestMergingIsAUnion(t *testing.T) {
 func TestHistoryIsBounded(t *testing.T) {
 	var h history
 	long := strings.Repeat("\x01", 2*maxText)
-	h.note(health.Event{Time: noon, Kind: health.Elected})
+	h.record(health.Event{Time: noon, Kind: health.Elected})
 	for i := range 2000 {
-		h.note(health.Event{Time: noon.Add(time.Duration(i+1) * time.Second), Kind: []string{health.Ordered, health.Joined}[i%2]})
+		h.record(health.Event{Time: noon.Add(time.Duration(i+1) * time.Second), Kind: []string{health.Ordered, health.Joined}[i%2]})
 	}
 	if events := h.after(time.Time{}).Events; len(events) != maxOrdered+maxJoined+1 || events[0].Kind != health.Elected {
 		t.Errorf("a script has pushed out the election: %d events", len(events))
@@ -85,19 +85,19 @@ func TestFindingsBeginAndEndOnce(t *testing.T) {
 		return all
 	}
 	first := leader("nn1")
-	first.noteFindings(well, down)
-	first.noteFindings(down, well)
+	first.recordFindings(well, down)
+	first.recordFindings(down, well)
 	if got := kinds(first); got != "" {
 		t.Errorf("what one round has seen left %q", got)
 	}
-	first.noteFindings(down, down)
-	first.noteFindings(down, down)
+	first.recordFindings(down, down)
+	first.recordFindings(down, down)
 	second := leader("nn2")
 	now = noon.Add(-time.Hour) // its clock is behind
 	second.history.merge(first.history.after(time.Time{}), now)
-	second.noteFindings(down, down)
-	second.noteFindings(down, well)
-	second.noteFindings(well, well)
+	second.recordFindings(down, down)
+	second.recordFindings(down, well)
+	second.recordFindings(well, well)
 	if got := kinds(second); got != "began ended " {
 		t.Errorf("over two leaders: %q", got)
 	}
@@ -265,7 +265,7 @@ func TestADeadRackIsOneEvent(t *testing.T) {
 			status.Findings = append(status.Findings, health.Finding{Cause: health.RackDown, Subject: "b", Reason: "Rack b is down."})
 		}
 		now = now.Add(roundInterval)
-		o.noteFindings(previous, status)
+		o.recordFindings(previous, status)
 		previous = status
 	}
 	var got []string

@@ -94,12 +94,12 @@ func (w *Webhooks) register(c *api.Request, l *fsm.Listener, resumed bool) error
 		if !slices.Contains(l.Events, event) || iam.IsRead(event) && !hearsReads {
 			continue
 		}
-		if err := w.listeners.note(interest{event, l.Dir}); err != nil {
+		if err := w.listeners.record(interest{event, l.Dir}); err != nil {
 			return err
 		}
 	}
 	if hearsReads {
-		return w.listeners.noteReader(c.By, l)
+		return w.listeners.recordReader(c.By, l)
 	}
 	return nil
 }

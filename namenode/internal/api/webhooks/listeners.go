@@ -67,8 +67,8 @@ func (l *listeners) expire() {
 	maps.DeleteFunc(l.readers, func(_ readerID, r reader) bool { return now.After(r.until) })
 }
 
-// note renews an interest. Errors: dfs.OverLimit.
-func (l *listeners) note(i interest) error {
+// record renews an interest. Errors: dfs.OverLimit.
+func (l *listeners) record(i interest) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.until[i]; !known && len(l.until) >= maxInterests {
@@ -78,8 +78,8 @@ func (l *listeners) note(i interest) error {
 	return nil
 }
 
-// noteReader renews a listener for reads. Errors: dfs.OverLimit.
-func (l *listeners) noteReader(by access.Caller, listener *fsm.Listener) error {
+// recordReader renews a listener for reads. Errors: dfs.OverLimit.
+func (l *listeners) recordReader(by access.Caller, listener *fsm.Listener) error {
 	id := readerID{by.Key, listener.Root, listener.Dir, by.Credential, by.Context.Get(iam.Address), listener.Prefix, listener.Suffix, strings.Join(listener.Events, ",")}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,9 +11,9 @@ const (
 	readsPerEntry = 32 // each has 32 KiB at most
 )
 
-// NoteRead has a read announced, if anybody would get the event. It waits only while the queue is full. Reads are not in the log when
+// RecordRead has a read announced, if anybody would get the event. It waits only while the queue is full. Reads are not in the log when
 // they are answered, so a leader that fails loses the last ones.
-func (w *Webhooks) NoteRead(ctx context.Context, read *fsm.ObjectRead) {
+func (w *Webhooks) RecordRead(ctx context.Context, read *fsm.ObjectRead) {
 	if !w.Machine.WantsRead(read, w.listeners.allReaders) {
 		return
 	}

@@ -38,7 +38,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 			e.giveUp(now, "the DataNode has restarted")
 		case result != nil:
 			if result.Status != protocol.ResultBusy {
-				finished.note(e)
+				finished.record(e)
 			}
 			e.respond(now, result)
 		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received:

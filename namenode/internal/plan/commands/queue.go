@@ -138,7 +138,7 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 		needed, obstacle := check(work, e.result)
 		switch {
 		case !needed:
-			finished.note(e)
+			finished.record(e)
 			e.state, e.next = closed, now
 		case e.state < failed:
 			e.review(now, node, obstacle)
@@ -203,7 +203,7 @@ func (e *entry) giveUp(now time.Time, reason string) {
 // progress is, for each DataNode, the lowest ID of the commands that it has just finished.
 type progress map[fsm.NodeNum]uint64
 
-func (p progress) note(e *entry) {
+func (p progress) record(e *entry) {
 	if lowest, known := p[e.Node]; e.state == sent && (!known || e.id < lowest) {
 		p[e.Node] = e.id
 	}

@@ -27,9 +27,9 @@ type sample struct {
 // nothing noted: nothing is old enough yet.
 func NewGrace(period time.Duration) *Grace { return &Grace{period: period} }
 
-// Note takes in that the log was applied up to index (at least) at now, which
+// Record takes in that the log was applied up to index (at least) at now, which
 // must not be before index was read.
-func (g *Grace) Note(now time.Time, index uint64) {
+func (g *Grace) Record(now time.Time, index uint64) {
 	if last := len(g.samples) - 1; last >= 0 && now.Sub(g.samples[last].at) < g.period/graceSamples {
 		return
 	}

@@ -36,7 +36,7 @@ func TestGrace(t *testing.T) {
 		for i, s := range test.steps {
 			now := began.Add(s.at)
 			if s.index > 0 {
-				g.Note(now, s.index)
+				g.Record(now, s.index)
 			}
 			if got := g.Cutoff(now); got != s.want {
 				t.Errorf("%s: step %d: %d; want %d", test.name, i, got, s.want)
@@ -51,8 +51,8 @@ func TestGraceIsBounded(t *testing.T) {
 	g, none := NewGrace(24*time.Hour), NewGrace(0)
 	for i := range 3 * 24 * 3600 {
 		now = now.Add(time.Second)
-		g.Note(now, uint64(i+1))
-		none.Note(now, uint64(i+1))
+		g.Record(now, uint64(i+1))
+		none.Record(now, uint64(i+1))
 	}
 	if len(g.samples) > graceSamples+2 || len(none.samples) > 1 {
 		t.Errorf("%d and %d samples", len(g.samples), len(none.samples))

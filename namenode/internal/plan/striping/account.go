@@ -129,8 +129,8 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	return a.Account
 }
 
-// note tells whether a file is accounted for.
-func (a *account) note(file *fsm.File) bool {
+// record tells whether a file is accounted for.
+func (a *account) record(file *fsm.File) bool {
 	if !file.Within(a.path) {
 		return false
 	}

@@ -127,7 +127,7 @@ func NameDamaged(state *fsm.State, reply *protocol.FsckReply, bytes int) {
 		if !slices.ContainsFunc(file.Contents, func(c fsm.Chunk) bool { return s.isLost(&c) }) {
 			continue
 		}
-		state.NoteSnapshots(file, snapshots)
+		state.RecordSnapshots(file, snapshots)
 		if file.IsNoncurrent() {
 			add(&reply.DamagedVersions, &room, file.Path)
 		}
@@ -197,7 +197,7 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 // retained nodes returns the IDs of the snapshots that show a file, and its protocol.LostUse.KeptAs.
 func (p *lostPage) keepers(file *fsm.File) (snapshots []uint64, keptAs []string) {
 	found := make(map[uint64]string)
-	p.state.NoteSnapshots(file, found)
+	p.state.RecordSnapshots(file, found)
 	for id, name := range found {
 		snapshots = append(snapshots, id)
 		if p.snapshots[id] == "" {

@@ -146,7 +146,7 @@ func (s *scanner) wantedOf(file *fsm.File) wantedStorage {
 	d := s.policy
 	d.wanted = uint8(file.Replication)
 	d.due = d.due || d.code.Coded() && s.age(file.MTime) >= d.after
-	d.focused = s.account != nil && s.account.note(file)
+	d.focused = s.account != nil && s.account.record(file)
 	d.focusedCode = d.focused && d.code.Coded()
 	return d
 }
