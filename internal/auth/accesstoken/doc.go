@@ -6,7 +6,7 @@
 // access token, so a listener can repeat that request and make no other. The DataNode signs its
 // answer, so nobody else can say that a chunk is stored. No clock decides what is valid.
 //
-//   - ticket.go: what an access token is
+//   - token.go: what an access token is
 //   - mint.go: NameNodes make access tokens
 //   - sign.go: callers sign requests and check answers
 //   - ring.go: DataNodes check requests and sign answers

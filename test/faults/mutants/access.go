@@ -98,7 +98,7 @@ func ofCredentials() []Mutant {
 		in("internal/auth/accesstoken/sign.go", "internal/rpc/peer", "TestReplayedAnswer", "replay",
 			cut{"answer-without-nonce", `"answer", s.nonce,`, `"answer",`},
 		),
-		in("internal/auth/accesstoken/ticket.go", "internal/auth/accesstoken", "TestScopeOfTickets", "another",
+		in("internal/auth/accesstoken/token.go", "internal/auth/accesstoken", "TestScopeOfTickets", "another",
 			cut{"ticket-for-any-operation", `"ticket", head,`, `"ticket",`},
 			cut{"ticket-for-any-chunk", "chunk.String()", `""`},
 		),
