@@ -23,7 +23,7 @@ type upload struct {
 	partner    dfs.ChunkID // see protocol.HeaderPartner; 0 for none
 	size       int64
 	crc        dfs.Checksum // unless trailed
-	trailed    bool         // the checksum follows the data, in a accesstoken.Trailer
+	trailed    bool         // the checksum follows the data, in an accesstoken.Trailer
 	pipeline   []dfs.NodeID // to forward to, in order
 	trace      string       // "" for none
 	signatures string       // of the sender, for this node and for each of the pipeline

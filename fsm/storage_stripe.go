@@ -47,7 +47,7 @@ func (c *ReplaceStripe) apply(tx *transaction) (Result, error) {
 	return Result{First: id}, err
 }
 
-// SealStripe takes note that the parity was proved. Keepers hold the shards, and Checksums are
+// SealStripe takes note that the parity was proved. The Retained nodes hold the shards, and Checksums are
 // those of the parity chunks.
 type SealStripe struct {
 	Stripe    dfs.ChunkID

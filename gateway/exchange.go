@@ -42,7 +42,7 @@ const (
 // pace is lenient, because the time also runs while the cluster is what is slow.
 var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10, Wide: true}
 
-// Protocol speaks a protocol on top of HTTP.
+// Protocol serves S3 or WebDAV on top of HTTP.
 type Protocol interface {
 	// Serve answers, or returns why it cannot. An error cuts off a response that has begun.
 	Serve(x *Exchange) error

@@ -53,7 +53,7 @@ func (s *identityState) SetClusterID(id dfs.ClusterID) error {
 }
 
 // RaiseTerm notes, durably, that a NameNode was believed under a term of a
-// generation, so that orders of earlier ones are refused also after a restart.
+// generation, so that commands of earlier ones are refused also after a restart.
 // A higher generation takes any term. It writes only what is new. It fails with
 // Conflict for what a later leader has replaced, and with Internal when no disk
 // takes it.

@@ -32,7 +32,7 @@ import (
 // afterwards, and has not named the partner.
 
 const (
-	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its orders time out sooner.
+	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its commands time out sooner.
 	leaderLag = 5 * time.Minute
 	// responseLifetime is how long after the question to the leader a move may take effect.
 	responseLifetime = 5 * time.Minute

@@ -123,7 +123,7 @@ func (w *sweeper) dequeue() (pair, bool) {
 	return pair{}, false
 }
 
-// record records the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
+// record stores the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
 func (w *sweeper) record(id, partner dfs.ChunkID, undecided bool) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -46,7 +46,7 @@ type Config struct {
 	Logger   hclog.Logger
 }
 
-// Enrolment is that of one DataNode. Party and Admit may be called concurrently; the other
+// Enrolment is that of one DataNode. TLSIdentity and Admit may be called concurrently; the other
 // methods belong to the goroutine that sends heartbeats.
 type Enrolment struct {
 	config      Config

@@ -173,7 +173,7 @@ func (l *ChunkMap) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
 	return ok && n.Liveness != fleet.Down && l.Reader().Reported(num, id)
 }
 
-// SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. Keepers hold
+// SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. The retained nodes hold
 // its shards, and the checksums are those that the audit found for the parity.
 func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, retained []chunk.NodeNum, checksums []dfs.Checksum) error {
 	s, err := l.stripeIn(id, Encoding)

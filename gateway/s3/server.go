@@ -32,7 +32,7 @@ type Config struct {
 	TrimLeadingSlash bool
 }
 
-// Protocol is a gateway.Protocol.
+// Protocol implements gateway.Protocol for S3.
 type Protocol struct {
 	gateway *gateway.Gateway
 	config  Config

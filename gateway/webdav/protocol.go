@@ -21,7 +21,7 @@ type Config struct {
 	Root string // the directory that is shown as "/"; "" for the whole cluster
 }
 
-// Protocol implements gateway.Protocol.
+// Protocol implements gateway.Protocol for WebDAV.
 type Protocol struct {
 	gateway *gateway.Gateway
 	root    gateway.Root

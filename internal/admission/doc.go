@@ -18,5 +18,5 @@
 //
 // Memory is what a process may take in all; the sizes of the others follow from it.
 //
-// Where to start: Places.Take, Budget.Open, Pace.Body.
+// Where to start: Slots.Take, Budget.Open, Pace.Body.
 package admission

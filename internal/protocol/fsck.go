@@ -18,7 +18,7 @@ type FsckReply struct {
 	Draining        int64     `json:"draining"`   // enough replicas, but too few of them on DataNodes in service
 	Orphaned        int64     `json:"orphaned"`   // replicas on DataNodes that belong to no file or upload
 	KeptAside       int64     `json:"kept_aside"` // chunks of lost histories on DataNodes, which nobody deletes
-	Repairing       int64     `json:"repairing"`  // copies that have been ordered and not yet reported
+	Repairing       int64     `json:"repairing"`  // copies that have been issued and not yet reported
 	Problems        []Problem `json:"problems"`   // the worst first, at most MaxProblems
 	Truncated       bool      `json:"truncated,omitempty"`
 	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything

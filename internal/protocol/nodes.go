@@ -136,7 +136,7 @@ const CommandLifetime = 10 * time.Second
 // of a lower term than the highest it has seen. Each can be carried out twice
 // without harm. A later heartbeat has its CommandResult.
 //
-// A trim is the only order that can take a replica from a file, so the leader's
+// A trim is the only command that can take a replica from a file, so the leader's
 // word is not enough for it: just before it obeys, the DataNode asks the retained replicas
 // itself (POST /chunks/stat with verify), and needs Keep of them to have read
 // their replica again and found it as the command says.

@@ -28,7 +28,7 @@ const (
 var (
 	smallResponse = ResponseLimit{Bytes: 64 << 10} // a chunk, or one daemon about itself
 	usualResponse = ResponseLimit{Bytes: 1 << 20}
-	largeResponse = ResponseLimit{Bytes: 8 << 20}  // what of all DataNodes, orders of MaxCommandChunks, or MaxChunksPerReport chunks
+	largeResponse = ResponseLimit{Bytes: 8 << 20}  // what of all DataNodes, commands of MaxCommandChunks, or MaxChunksPerReport chunks
 	longResponse  = ResponseLimit{Bytes: 32 << 20} // all DataNodes with their disks, or all events
 	rawResponse   = ResponseLimit{}                // no JSON: whoever reads it knows how long it may be
 

@@ -2,7 +2,7 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Kinds of orders that are about a stripe. Each has Command.Stripe.
+// Kinds of commands that are about a stripe. Each has Command.Stripe.
 const (
 	CommandEncode      = "encode"      // compute the parity chunks, and store each on its holder
 	CommandAudit       = "audit"       // read all shards, and prove the parity by decoding
@@ -10,7 +10,7 @@ const (
 	CommandTrimShards  = "trim_shards" // give up the replicas of Chunks, if the holder of every shard confirms its own
 )
 
-// MaxStripeCommands is how many orders to encode or to audit a DataNode keeps at a time.
+// MaxStripeCommands is how many commands to encode or to audit a DataNode keeps at a time.
 const MaxStripeCommands = 256
 
 // HeaderStored, "1" with GET of a chunk, asks for a stored replica: nothing is reconstructed.

@@ -67,7 +67,7 @@ func (f *Protocols) Open(ctx context.Context) (err error) {
 	return nil
 }
 
-// s3Protocol passes each request to the S3 protocol of the moment.
+// s3Protocol passes each request to the current s3.Protocol.
 type s3Protocol struct{ current atomic.Pointer[s3.Protocol] }
 
 // Serve implements gateway.Protocol.

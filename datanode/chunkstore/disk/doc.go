@@ -10,7 +10,7 @@
 //   - A Task (tasks.go) is work that may hang. Who began it waits for a while and goes
 //     on without it; until the task has ended after all, the disk is stalled: it is
 //     given nothing new, and who reads is sent elsewhere at once.
-//   - Room (freespace.go, space.go, fullness.go): what the file system says is free, less a
+//   - Free space (freespace.go, space.go, fullness.go): what the file system says is free, less a
 //     reserve, plus the trash, which is given up for what needs the room (trash.go).
 //     What was refused all the same is remembered until it is taken again.
 //   - Trouble (disk.go, trial.go): a failed fsync ends writing for good; reads that

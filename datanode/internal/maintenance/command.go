@@ -30,7 +30,7 @@ const (
 	trimsInBatch = 64
 )
 
-// commands carries out what leaders order: heartbeats take them in, and the
+// commands carries out the commands of leaders: heartbeats take them in, and the
 // goroutine of run sees to them. Copies (and verifying), deletes and trims have
 // a lane each: a copy that is slow does not hold up what makes room for it.
 type commands struct {
@@ -47,10 +47,10 @@ type commands struct {
 	clients                             clientLoad
 	largeRest                           float64 // the restFactor of copies and reconstructions of large chunks
 
-	taken uint64 // orders so far; take alone uses it, and heartbeats come one at a time
+	taken uint64 // commands so far; take alone uses it, and heartbeats come one at a time
 }
 
-// command is a command with what is known of where it came from.
+// command is a protocol.Command with what is known of where it came from.
 type command struct {
 	protocol.Command
 	era      chunkstore.Era // of the leader that gave it
@@ -58,7 +58,7 @@ type command struct {
 	number   uint64
 }
 
-// task is what makes two orders the same.
+// task is what makes two commands the same.
 type task struct {
 	kind   string
 	chunk  dfs.ChunkID
@@ -181,7 +181,7 @@ func (o *commands) take(era chunkstore.Era, list []protocol.Command) {
 	}
 }
 
-// run carries out orders until ctx ends, and waits for what is under way.
+// run carries out commands until ctx ends, and waits for what is under way.
 func (o *commands) run(ctx context.Context) {
 	var lanes sync.WaitGroup
 	for _, l := range []*lane[task, command]{o.urgent, o.copies, o.deletes, o.trims, o.conversions} {
@@ -245,7 +245,7 @@ func (o *commands) carryOut(ctx context.Context, batch ...command) {
 
 // fence fails with a voidError when a command must not be carried out any more.
 // What cannot be undone asks right before it does it, and not only when the
-// order's turn comes.
+// command's turn comes.
 func (o *commands) fence(next command) error {
 	identity := o.store.Identity()
 	if now := identity.Era(); next.era.Before(now) {

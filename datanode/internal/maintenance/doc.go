@@ -1,5 +1,5 @@
 // Package maintenance looks after the chunks of a DataNode while others are served: it
-// carries out what the leader orders, searches for damage, and sees to the data
+// carries out the commands of the leader, searches for damage, and sees to the data
 // directories.
 //
 // Start reading at Worker, then command.go, with fetch.go, delete.go, trim.go and keep.go,
@@ -7,11 +7,11 @@
 //
 // # Commands
 //
-// Answers to heartbeats carry commands of the leader (command.go): to copy a chunk
+// Responses to heartbeats carry commands of the leader (command.go): to copy a chunk
 // from another node (fetch.go), to read one again, to delete chunks that nothing
 // uses (delete.go), or to trim: to give up a replica too many (trim.go). They
 // have the term of the response, and a response of a lower term than any seen
-// before is not believed, orders and all; the highest term is kept in the data
+// before is not believed, commands and all; the highest term is kept in the data
 // directory. Each command is answered in a later heartbeat with done, failed or busy
 // (results.go). None is repeated here: that is up to the leader's queue.
 //

@@ -2,7 +2,7 @@ package maintenance
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are about what is ordered, suspected and scrubbed.
+// metrics are about what is issued, suspected and scrubbed.
 type metrics struct {
 	commands        *prometheus.CounterVec
 	deleted         prometheus.Counter

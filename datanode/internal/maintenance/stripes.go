@@ -15,7 +15,7 @@ import (
 
 const conversionsAtATime = 2
 
-// isAboutStripe tells whether orders of a kind are carried out by a coder.
+// isAboutStripe tells whether commands of a kind are carried out by a coder.
 func isAboutStripe(kind string) bool {
 	return kind == protocol.CommandEncode || kind == protocol.CommandAudit || kind == protocol.CommandReconstruct || kind == protocol.CommandTrimShards
 }

@@ -64,7 +64,7 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 	return u
 }
 
-// Run looks after the data directories, carries out orders, and looks into what
+// Run looks after the data directories, carries out commands, and looks into what
 // readers suspect, until ctx ends. It returns when nothing of that is under way any
 // more. The steps tell whether it comes further with the directories.
 func (u *Worker) Run(ctx context.Context, steps *watchdog.Steps) {

@@ -38,7 +38,7 @@ func (s *Session) Encode(ctx context.Context) error {
 	for i, whole := range parity {
 		target := s.sources[data+i]
 		if s.Reserve && !target.local() {
-			continue // only an order opens a node's reserve, so that holder has one of its own
+			continue // only a command opens a node's reserve, so that holder has one of its own
 		}
 		whole = append(whole, describe(s.stripe, data+i, s.blocksRead())...)
 		storing.Go(func() error {

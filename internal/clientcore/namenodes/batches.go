@@ -87,7 +87,7 @@ func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page
 	return ask(ctx, c, c.trees, keys, alone)
 }
 
-// Put makes a small file in one call. Patience is that of a leader.Request.
+// Put makes a small file in one call. Timeout is the UnavailableTimeout of a leader.Request.
 func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, timeout time.Duration) (protocol.PutReply, error) {
 	id, puts := dfs.RequestIDIn(ctx), c.puts
 	if request.Conditions != nil && request.Conditions.Object != nil {

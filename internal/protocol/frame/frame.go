@@ -31,7 +31,7 @@ const (
 // by its plain call.
 var ErrAlone = errors.New("this request cannot be batched; send it alone")
 
-// Result is what became of one item. Answer counts only when Err is nil.
+// Result is what became of one item. Response counts only when Err is nil.
 type Result[A any] struct {
 	Response A
 	Err      error

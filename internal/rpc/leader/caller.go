@@ -78,7 +78,7 @@ type Request struct {
 	// is no end but that of the context.
 	UnavailableTimeout time.Duration
 	// Revise, unless nil, is called when a call that may have been carried out has been refused for
-	// Patience. It corrects Body in place, which is then sent under a new request ID. So it is only
+	// UnavailableTimeout. It corrects Body in place, which is then sent under a new request ID. So it is only
 	// for a request that takes effect once under any IDs, and it must fail once that has happened.
 	Revise func(context.Context) error
 	// Early sends protocol.HeaderEarly. Such a call goes into no batch.

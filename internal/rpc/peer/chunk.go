@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// PieceSize is how many bytes must arrive within Client.Patience.
+// PieceSize is how many bytes must arrive within ChunkClient.Timeout.
 const PieceSize = 128 << 10
 
 // ChunkClient reads chunks as background traffic.

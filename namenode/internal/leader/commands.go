@@ -22,7 +22,7 @@ const maxCommandBytes = 3 << 20
 // maxStripeCommands bounds the commands about stripes in one response.
 const maxStripeCommands = 64
 
-// UnderWay returns how many copies and trims have been ordered and are not
+// UnderWay returns how many copies and trims have been issued and are not
 // reported yet.
 func (d *Repair) UnderWay() (copies, trims int) {
 	pending := d.queue.Pending()
@@ -30,7 +30,7 @@ func (d *Repair) UnderWay() (copies, trims int) {
 }
 
 // Beat returns how long a DataNode may wait before its next heartbeat. Commands
-// travel with the responses, so it is less while there are orders or may be some soon.
+// travel with the responses, so it is less while there are commands or may be some soon.
 func (d *Leader) Beat() time.Duration {
 	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
 	report := d.Repair.Surveyed()

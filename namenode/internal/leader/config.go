@@ -18,7 +18,7 @@ type Config struct {
 	ForgetDrained     time.Duration // after which a drained DataNode that is down is forgotten
 
 	RepairInterval time.Duration // between looks at whether something is to be repaired
-	RepairBeat     time.Duration // between heartbeats while there is: orders travel with the responses
+	RepairBeat     time.Duration // between heartbeats while there is: commands travel with the responses
 	SurveyPause    time.Duration // between looks at all chunks while some lack replicas
 	SurveyCalm     time.Duration // between them when replicas are only to be removed or moved
 	SurveyAnyway   time.Duration // when nothing seems to be wrong
@@ -53,7 +53,7 @@ func (c *Config) SetDefaults() {
 	set(&c.SurveyPause, 500*time.Millisecond)
 	set(&c.SurveyCalm, 2*time.Second)
 	set(&c.SurveyAnyway, time.Minute)
-	// A DataNode has orders in hand for as long as its report of the first takes to
+	// A DataNode has commands in hand for as long as its report of the first takes to
 	// be answered: it carries out few at a time.
 	set(&c.Copies, repair.Limits{PerTarget: 16, PerSource: 16, InCluster: 256, TargetBytes: 128 << 20})
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})

@@ -68,7 +68,7 @@ func (d *reclaimer) round() {
 	if cutoff == 0 {
 		return
 	}
-	// What is ordered must follow from a state that is not stale.
+	// What is issued must follow from a state that is not stale.
 	if d.ReadIndex(d.ctx) != nil {
 		return
 	}

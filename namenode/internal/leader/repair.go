@@ -106,7 +106,7 @@ func (d *Repair) round() {
 	if idle {
 		return
 	}
-	// What is ordered must follow from a state that is not stale.
+	// What is issued must follow from a state that is not stale.
 	if err := d.ReadIndex(d.ctx); err != nil {
 		d.Unsettle()
 		return
@@ -129,7 +129,7 @@ func countDown(nodes []fsm.Node) (down int) {
 }
 
 // Refill plans again when a DataNode has reported: there may be
-// room for more orders, and its response can carry them. A DataNode that goes without
+// room for more commands, and its response can carry them. A DataNode that goes without
 // may run out of work until its next heartbeat, so only their cost limits refills.
 func (d *Repair) Refill() {
 	d.mu.Lock()
@@ -223,7 +223,7 @@ func (c *Config) surveyRest(took time.Duration) time.Duration {
 	return min(max(c.SurveyPause, surveyShare*took), c.SurveyAnyway)
 }
 
-// plan puts orders down for the heartbeats of the DataNodes. Trims are planned
+// plan puts commands down for the heartbeats of the DataNodes. Trims are planned
 // only right after this NameNode is known to lead. The caller holds mu.
 func (d *Repair) plan(now time.Time, trims bool) {
 	view := d.view()

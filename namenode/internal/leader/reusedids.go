@@ -65,7 +65,7 @@ func (d *comparer) round() {
 	}
 }
 
-// compare returns orders for the first replicas of a DataNode that differ from the namespace.
+// compare returns commands for the first replicas of a DataNode that differ from the namespace.
 func (d *comparer) compare(node fsm.Node) (cmds []commands.Command, _ error) {
 	state := d.Freeze()
 	var ids []dfs.ChunkID

@@ -98,7 +98,7 @@ func (d *salvager) round() {
 	d.attempts = attempts
 }
 
-// sourcesOf names what orders read, so that a new source is tried at once.
+// sourcesOf names what commands read, so that a new source is tried at once.
 func sourcesOf(commands []protocol.Command) string {
 	var holders []dfs.NodeID
 	for _, command := range commands {

@@ -67,7 +67,7 @@ func (d *Stripes) round() {
 	if due && !d.inUse && !d.needed(now) {
 		return
 	}
-	// What is ordered must follow from a state that is not stale.
+	// What is issued must follow from a state that is not stale.
 	if d.ReadIndex(d.ctx) != nil {
 		return
 	}

@@ -38,7 +38,7 @@ const (
 // Options say what a bed consists of.
 type Options struct {
 	// Servers are s1, s2, ... of a secured cluster of 'dfs server'. Of the other options, only
-	// Network, Binary, Patience and Encrypted apply to them.
+	// Network, Binary, Timeout and Encrypted apply to them.
 	Servers []Server
 
 	NameNodes, DataNodes         int // nn1, nn2, ... and dn1, dn2, ...

@@ -1,4 +1,4 @@
-// Package subcommand is what every subcommand of the command line stands on: a Run has the streams and
+// Package subcommand is the base of every subcommand of the command line: a Run has the streams and
 // the global flags of one run of a program, makes its client, and chooses its exit code.
 //
 // A subcommand parses its arguments, gets a client.Client from Run.With, calls it, and prints what

@@ -48,5 +48,5 @@
 //   - plan.go: Plan chooses replicas of garbage, and orphans, that are old enough
 //   - grace.go: Grace tells what is old enough, by the caller's own clock
 //   - hold.go: Hold tells what stays for longer, while a DataNode has space
-//   - command.go: Order is the work of a command to delete
+//   - command.go: Command lists the chunks that a DataNode is to delete
 package gc

@@ -168,7 +168,7 @@ func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
 	return p, true
 }
 
-// PlanCopies returns the copies to be ordered now, at most one of each chunk: those with the fewest
+// PlanCopies returns the copies to be issued now, at most one of each chunk: those with the fewest
 // replicas first, then those on too few racks, then those on draining nodes. What is on its way to the
 // nodes must have been taken from their room. A chunk that no DataNode can take is left to the next survey.
 func (b *Backlog) PlanCopies(view View, limits Limits, random *rand.Rand) (plan []Copy) {
@@ -203,7 +203,7 @@ func (b *Backlog) PlanCopies(view View, limits Limits, random *rand.Rand) (plan 
 	return plan
 }
 
-// PlanTrims returns the trims to be ordered now, at most one of each chunk. Nothing is trimmed
+// PlanTrims returns the trims to be issued now, at most one of each chunk. Nothing is trimmed
 // unless every holder is known to have its replica, and the surplus has been there, with all
 // holders steady, for the delay.
 func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {

@@ -85,7 +85,7 @@ func (b *Balancer) Look(view View) *Imbalance {
 	return imbalance
 }
 
-// PlanMoves returns the copies to be ordered now. It looks at a report that Look
+// PlanMoves returns the copies to be issued now. It looks at a report that Look
 // was asked for before, and does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
@@ -134,7 +134,7 @@ func waitsForSpace(report *Report, nodes []plan.Node, random *rand.Rand) (waits 
 }
 
 // scale settles the moves and weighs the nodes: all DataNodes in service that
-// take orders. It returns nil when one of them is not up, and decides whether
+// take commands. It returns nil when one of them is not up, and decides whether
 // there is something to do.
 func (b *Balancer) scale(view View) *scale {
 	f := newFleet(&view)

@@ -117,7 +117,7 @@ func (p *planner) excess(source fsm.NodeNum) int {
 
 func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk.Size }
 
-// full tells whether nothing more can be ordered, whatever the chunk.
+// full tells whether nothing more can be issued, whatever the chunk.
 func (p *planner) full() bool {
 	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n plan.Node) bool { return n.Takes(1) })
 }

@@ -57,7 +57,7 @@ func (s *step) dissolve() {
 	}
 }
 
-// setAside takes the room for those replicas of an active stripe that are not ordered yet.
+// setAside takes the room for those replicas of an active stripe that are not issued yet.
 func (s *step) setAside(stripe *fsm.Stripe) {
 	shards := s.State.ShardsOf(stripe)
 	for _, t := range s.active[stripe.ID].tasks {
@@ -112,7 +112,7 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 	return targets, fit
 }
 
-// placeAvoiding is placeReplicas without the node whose order has failed last, if there are others.
+// placeAvoiding is placeReplicas without the node whose command has failed last, if there are others.
 func (s *site) placeAvoiding(failed fsm.NodeNum, shards []fsm.Chunk, counts []int) [][]fsm.NodeNum {
 	if n := s.nodes[failed]; n != nil && n.Writable {
 		n.Writable = false

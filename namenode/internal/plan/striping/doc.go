@@ -12,7 +12,7 @@
 //  2. The planner gives each shard a DataNode, called its retained node: for a data chunk one that holds a
 //     replica already, if possible. fsm.BeginStripe issues the IDs of the parity. The stripe is in the
 //     phase Encoding, and its parity counts for nothing.
-//  3. Keepers that lack their data chunk fetch it. Then a retained node computes the parity, and stores it.
+//  3. Retained nodes that lack their data chunk fetch it. Then a retained node computes the parity, and stores it.
 //  4. A DataNode that has not encoded audits the parity. It decodes a data chunk from the other data
 //     chunks and one parity chunk, which succeeds only with the right parity, and does so for each.
 //  5. fsm.SealStripe records the checksums from the audit. The stripe is Sealed, and its parity counts.

@@ -170,7 +170,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	case w.reserve:
 		var tasks []*Task
 		for i, retainedNode := range w.retained[data:] {
-			if !slices.Contains(w.retained[data:data+i], retainedNode) { // one order stores both shards of a pair
+			if !slices.Contains(w.retained[data:data+i], retainedNode) { // one command stores both shards of a pair
 				tasks = append(tasks, &Task{kind: protocol.CommandEncode, node: retainedNode, shard: data, retained: w.retained})
 			}
 		}

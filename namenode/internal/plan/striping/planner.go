@@ -62,9 +62,9 @@ type work struct {
 	// Of a stripe that is not sealed:
 	replaces dfs.ChunkID
 	retained []fsm.NodeNum
-	encoder  fsm.NodeNum    // 0 before it is ordered
+	encoder  fsm.NodeNum    // 0 before it is issued
 	proved   []dfs.Checksum // by the audit; nil before
-	starts   uint64         // see site.startsOf; when the audit was ordered
+	starts   uint64         // see site.startsOf; when the audit was issued
 }
 
 // NewPlanner returns the planner of a leadership. It leaves DataNodes alone that differ by no more than slack bytes.

@@ -21,7 +21,7 @@ type Salvage struct {
 
 // Salvages looks at all files for chunks that can be neither copied nor decoded, but of which damaged
 // replicas or shards are left, or another chunk with the same digest. Able tells whether a DataNode
-// can take the order.
+// can take the command.
 func Salvages(state *fsm.State, able func(n *fsm.Node, size int64) bool) (all []Salvage) {
 	s := plainSite(state)
 	lost, twins := s.lostChunks()

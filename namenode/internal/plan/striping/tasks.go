@@ -12,7 +12,7 @@ import (
 
 const (
 	maxTasks     = 64        // of a kind, that one DataNode has at a time
-	maxTaskBytes = 128 << 20 // of the shards of those; orders to trim are void if they wait long
+	maxTaskBytes = 128 << 20 // of the shards of those; commands to trim are void if they wait long
 )
 
 // Task is the work of a command about a stripe. It does not change once it is assigned.
