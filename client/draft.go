@@ -17,7 +17,7 @@ func NewScratch(dir string, bytes int64, streams int) *Scratch {
 	return &Scratch{writebuffer.NewScratch(dir, bytes, streams)}
 }
 
-// Draft is a file with changes that nobody else sees until they are committed. It is read and
+// Draft is a write buffer: a file with changes that nobody else sees until they are committed. It is read and
 // written at any offset, as a local file is. It is for one goroutine at a time.
 //
 // What is written in ascending order goes to the DataNodes at once, and needs no local disk. All

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Room is how much lies in a directory, and how much more fits with the default replication. A bound
+// Room is the used and the free space of a directory, with the default replication. A bound
 // that does not exist, or that the caller may not know, is math.MaxInt64.
 type Room struct {
 	Used         Amount // zero in a snapshot, and where the caller may not read

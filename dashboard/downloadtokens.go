@@ -46,7 +46,7 @@ func failedWith(message string) downloadResult {
 // offer is a download for the page to start, unless some of it has failed already.
 type offer struct {
 	URL    string        `json:"url,omitempty"`
-	Ticket string        `json:"ticket,omitempty"`
+	Ticket string        `json:"ticket,omitempty"` // the download token
 	Failed []objectError `json:"failed,omitempty"`
 }
 

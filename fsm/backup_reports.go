@@ -97,7 +97,7 @@ func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.backups.Report(row, tx.clock)
 }
 
-// ReportOutcome notes how a run of a watched copy has ended or, with a Lease, that it has begun. A
+// ReportOutcome records how a run of a watched copy has ended or, with a Lease, that it has begun. A
 // run whose lease ends before its result is reported has failed.
 type ReportOutcome struct {
 	Path    dfs.Path

@@ -13,7 +13,7 @@ func (s *State) YoungGarbageSince() uint64 {
 	return s.YoungGarbage(s.Clock())
 }
 
-// NoteBackups has the log indexes of the newest namespace backup that a NameNode has begun, and of
+// NoteBackups records the log indexes of the newest namespace backup that a NameNode has begun, and of
 // the newest that one has completed. See storage.Backups.
 type NoteBackups struct{ Begun, Complete uint64 }
 

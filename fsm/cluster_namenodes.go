@@ -80,7 +80,7 @@ func (p *MemberProgress) code(x *codec.Coder) {
 	x.Uint(&p.Index)
 }
 
-// NoteProgress takes note of what members have made durable, so that one which
+// NoteProgress records what members have made durable, so that one which
 // comes back with less is known to have lost its memory. It never goes down.
 type NoteProgress struct {
 	Members []MemberProgress

@@ -10,7 +10,7 @@ import (
 // NameNodeUnfit is the cause of a finding about a voter that runs, and does not count.
 const NameNodeUnfit Cause = "namenode_unfit" // at risk: a voter could not lead: it lacks memory for the namespace, space for two snapshots, or a link to another voter
 
-// Fitness is what a NameNode reports so that it can be judged as the next leader.
+// Fitness is what a NameNode reports to show whether it is eligible to lead.
 type Fitness struct {
 	Applied       uint64   `json:"applied_index"`  // of the last log entry that has changed its state
 	Settled       uint64   `json:"settled_index"`  // the same, two to three seconds ago; all members should have come that far

@@ -89,7 +89,7 @@ func pace(usage []Usage) int64 {
 	return 0
 }
 
-// SilentMount is a mount that is dead or cut off, and keeps the space of deleted files that it had open.
+// SilentMount is an unresponsive mount, dead or cut off, that keeps the space of deleted files that it had open.
 type SilentMount struct {
 	Lease uint64 `json:"lease"`
 	Owner string `json:"owner"` // its machine and directory, as it has named them

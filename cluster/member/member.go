@@ -13,7 +13,7 @@ import (
 // Info is what a node tells anyone who connects to its Raft port.
 type Info struct {
 	ID           dfs.NodeID
-	Instance     string
+	Instance     string        // the random ID of its directory
 	ClusterID    dfs.ClusterID // "" while it belongs to no cluster
 	Term         uint64
 	LastIndex    uint64 // of its log
@@ -30,7 +30,7 @@ type Info struct {
 // cluster, and what it can read.
 type Standing struct {
 	Incarnation Incarnation
-	Generation  uint64
+	Generation  uint64 // the number of the cluster's history; a restore or a recovery raises it
 	Levels      Levels
 	Level       uint64 // of its state
 	LastTerm    uint64 // of the last entry of its log

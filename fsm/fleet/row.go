@@ -33,7 +33,7 @@ type Row struct {
 	ID            dfs.NodeID
 	URL           string
 	Rack          string
-	Instance      string
+	Instance      string // the random ID of its directory
 	Incarnation   uint64
 	Seq           uint64 // of the last report taken in
 	Capacity      int64

@@ -34,7 +34,7 @@ type Header struct {
 	Format     uint64
 	Needs      string
 	Level      uint64
-	Generation uint64
+	Generation uint64 // the number of the cluster's history; a restore or a recovery raises it
 	Cluster    dfs.ClusterID
 	Applied    uint64
 }

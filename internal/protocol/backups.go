@@ -107,7 +107,7 @@ type RestoreSettingsRequest struct {
 	Replace  bool               `json:"replace,omitempty"`
 }
 
-// OutcomeRequest is the body of POST /offsite/outcome.
+// OutcomeRequest is the body of POST /offsite/outcome, which reports the result of a run.
 type OutcomeRequest struct {
 	Path    string `json:"path" dfs:"required"`
 	Target  string `json:"target" dfs:"required"`

@@ -74,7 +74,7 @@ type StopScrubsReply struct {
 	Stopped int `json:"stopped"`
 }
 
-// PlacesRequest is the body of POST /places.
+// PlacesRequest is the body of POST /places, which asks where replicas are on the disks.
 type PlacesRequest struct {
 	Chunks []dfs.ChunkID `json:"chunks" dfs:"required,max=512"`
 }

@@ -50,7 +50,7 @@ type Config struct {
 	Ahead func(member.Info) bool
 }
 
-// seat is guarded by the mu of its seats.
+// seat is one process's claim to the ID of a Raft member. It is guarded by the mu of its seats.
 type seat struct {
 	taken    bool
 	instance string

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// lane is work that waits for its turn, and those who see to it, a few pieces
+// lane is a queue: work that waits for its turn, and those who see to it, a few pieces
 // at a time. Work that must not wait for work of another kind has a lane of its
 // own. The key says which pieces of work are the same.
 type lane[K comparable, W any] struct {

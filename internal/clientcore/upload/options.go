@@ -31,7 +31,7 @@ type Options struct {
 	Inode      uint64
 	Implicit   bool
 	Consume    string
-	Anchor     uint8
+	Anchor     uint8 // the required parent directory, as in dfs.Conditions
 	Describer  Describer
 	Append     bool                  // the commit chooses the offset
 	Object     *dfs.ObjectConditions // the path is then that of the bucket

@@ -21,7 +21,7 @@ const (
 	warmLife   = 20 * time.Second
 )
 
-// stock is chunks that the leader has handed out ahead, for small files of one replication.
+// stock is chunk IDs that the leader has preallocated, for small files of one replication.
 // It grows with the demand and is refilled beside the work; nobody waits for it.
 type stock struct {
 	start func(func()) bool // runs a function in the background

@@ -22,7 +22,7 @@ const flightRefresh = time.Second
 // It also bounds for how long uploads that find no space are told to wait for that.
 const codingWait = 10 * time.Second
 
-// Flights is what clients have been told to store and have not stored yet. It
+// Flights is the writes in flight: what clients have been told to store and have not stored yet. It
 // decides where chunks go, because that depends on it.
 type Flights struct {
 	*group

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// healed is the DataNodes that are down and that nobody misses, as far as only the
+// healed is the DataNodes that are down but fully re-replicated, as far as only the
 // leader knows it.
 type healed struct {
 	*group

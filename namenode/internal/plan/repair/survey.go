@@ -180,7 +180,7 @@ func (r *Report) Healthy() bool {
 // partition: most of them are likely to come back with all that they hold.
 func (r *Report) MassLoss() bool { return massLoss(r.Down, r.InService) }
 
-// Survey looks at every chunk and lists at most limit problems, of all degrees
+// Survey is the replication scan. It looks at every chunk and lists at most limit problems, of all degrees
 // that there are. When there are more of one degree, random, if not nil, decides
 // which, so that none is passed over for ever.
 func Survey(view View, limit int, random *rand.Rand) *Report {
@@ -275,6 +275,7 @@ func (s *sample) add(p Problem, limit int, random *rand.Rand) {
 	}
 }
 
+// surveyor holds the state of one replication scan.
 type surveyor struct {
 	fleet      *fleet
 	view       *View
