@@ -59,7 +59,7 @@ func ofProgress() []Mutant {
 		},
 		{
 			Name:     "standstill-is-healthy",
-			Edits:    []Edit{{File: "namenode/health.go", Old: "if err := n.progress.standstill(); err != nil {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable", New: "if err := n.progress.standstill(); err != nil && n.hasFailed() {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable"}},
+			Edits:    []Edit{{File: "namenode/health.go", Old: "if err := n.progress.standstill(); err != nil {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable", New: "if err := n.progress.standstill(); err != nil && n.member.HasFailed() {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable"}},
 			Scenario: "TestStandstillEndsTheProcess", Package: "namenode", Symptom: `probes are told only when it ends`,
 		},
 		{
