@@ -173,7 +173,7 @@ func layoutOf(file protocol.File) Layout {
 			layout.Chunks[i].Locations = make([]Location, len(chunk.Locations))
 		}
 		for j, target := range chunk.Locations {
-			layout.Chunks[i].Locations[j] = Location{ID: string(target.ID), URL: target.URL, Ticket: string(target.AccessToken)}
+			layout.Chunks[i].Locations[j] = Location{ID: string(target.ID), URL: target.URL, Ticket: string(target.Ticket)}
 		}
 	}
 	return layout

@@ -59,9 +59,9 @@ type CreateRequest struct {
 
 // Target is a DataNode that a chunk should be written to or can be read from.
 type Target struct {
-	ID          dfs.NodeID  `json:"id"`
-	URL         string      `json:"url"`
-	AccessToken AccessToken `json:"ticket,omitempty"` // for what is to be done there; none in an open cluster
+	ID     dfs.NodeID  `json:"id"`
+	URL    string      `json:"url"`
+	Ticket AccessToken `json:"ticket,omitempty"` // the access token for what is to be done there; none in an open cluster
 }
 
 // AllocatedChunk is a chunk ID and the DataNodes that should get the chunk, in

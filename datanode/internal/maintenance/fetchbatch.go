@@ -76,7 +76,7 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Command) []ch
 			requests.Go(func() error {
 				items := make([]frame.Wanted, len(reads))
 				for i, r := range reads {
-					items[i] = frame.Wanted{ID: wanted[r.at].Chunk, Proof: accesstoken.Prove(r.source.AccessToken, "")}
+					items[i] = frame.Wanted{ID: wanted[r.at].Chunk, Proof: accesstoken.Prove(r.source.Ticket, "")}
 				}
 				results, err := f.readBatch(ctx, reads[0].source, items)
 				if err != nil {

@@ -64,7 +64,7 @@ func (m *Mint) Targets(targets []protocol.Target, scope Scope) []protocol.Target
 	signed := make([]protocol.Target, 0, len(targets))
 	for _, target := range targets {
 		if _, enrolled := m.keys[target.ID]; enrolled || !m.required {
-			target.AccessToken = m.AccessToken(target.ID, scope)
+			target.Ticket = m.AccessToken(target.ID, scope)
 			signed = append(signed, target)
 		}
 	}

@@ -35,7 +35,7 @@ func BenchmarkSmallRead(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		targets := mint.Targets(replicas, accesstoken.Scope{Operation: accesstoken.Read, Chunk: 0xabc})
-		if err := ring.CheckItem(accesstoken.Prove(targets[0].AccessToken, ""), accesstoken.Read, 0xabc, nil); err != nil {
+		if err := ring.CheckItem(accesstoken.Prove(targets[0].Ticket, ""), accesstoken.Read, 0xabc, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

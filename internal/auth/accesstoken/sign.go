@@ -34,7 +34,7 @@ func (s Signature) of(r *http.Request) tag {
 func Sign(r *http.Request, first protocol.AccessToken, behind []protocol.Target) Signature {
 	entries, signature := entryFor(r, first)
 	for _, target := range behind {
-		entry, _ := entryFor(r, target.AccessToken)
+		entry, _ := entryFor(r, target.Ticket)
 		entries += "," + entry
 	}
 	if len(entries) > len(behind) {

@@ -86,7 +86,7 @@ func TestScopeOfTickets(t *testing.T) {
 
 func TestPipelineWithAGap(t *testing.T) {
 	mint := mintOf(1, 0)
-	r, _ := put(mint.AccessToken("dn1", writing), protocol.Target{}, protocol.Target{AccessToken: mint.AccessToken("dn2", writing)})
+	r, _ := put(mint.AccessToken("dn1", writing), protocol.Target{}, protocol.Target{Ticket: mint.AccessToken("dn2", writing)})
 	all := r.Header.Get(protocol.HeaderGrant)
 	for hops, want := range []error{accesstoken.ErrInvalid, accesstoken.ErrMissing, nil, accesstoken.ErrMissing} {
 		r.Header.Set(protocol.HeaderGrant, accesstoken.Behind(all, hops))

@@ -27,7 +27,7 @@ func NewTrailer(sum dfs.Checksum, pipeline []protocol.Target) (t Trailer) {
 	binary.BigEndian.PutUint32(t[:], uint32(sum))
 	rest := t[checksumBytes:]
 	for _, target := range pipeline {
-		if text := string(target.AccessToken); text != "" {
+		if text := string(target.Ticket); text != "" {
 			secret := text[strings.LastIndexByte(text, '.')+1:]
 			signed := trailerMAC([]byte(secret), sum)
 			rest = rest[copy(rest, signed[:]):]

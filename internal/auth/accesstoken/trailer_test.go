@@ -16,7 +16,7 @@ func TestTrailerIsSignedForEachNode(t *testing.T) {
 	for node := range dfs.MaxReplication {
 		key := []byte{byte(node), 1}
 		head := string(Scope{Operation: Write, MaxSize: size}.appendHead(nil, 1))
-		pipeline = append(pipeline, protocol.Target{AccessToken: protocol.AccessToken(head + "." + accessTokenSecret(key, head, chunk).String())})
+		pipeline = append(pipeline, protocol.Target{Ticket: protocol.AccessToken(head + "." + accessTokenSecret(key, head, chunk).String())})
 		rings = append(rings, Ring{Keys: [][]byte{key}, Epoch: 1})
 	}
 	admit := func(node int, length int64) (Signature, error) {
@@ -26,7 +26,7 @@ func TestTrailerIsSignedForEachNode(t *testing.T) {
 		}
 		r.ContentLength = length + int64(TrailerSize)
 		r.Header.Set(protocol.HeaderChecksum, TrailingChecksum)
-		Sign(r, pipeline[node].AccessToken, nil)
+		Sign(r, pipeline[node].Ticket, nil)
 		return rings[node].Check(r, Write, chunk)
 	}
 	if _, err := admit(0, size+1); err == nil {

@@ -14,7 +14,7 @@ func TestAVoucherIsForOneChunkAtOneDataNode(t *testing.T) {
 	mint := mintOf(1, 5)
 	shown := func(targets []protocol.Target) string {
 		r := httptest.NewRequest(http.MethodGet, "/chunks/7", nil)
-		accesstoken.Sign(r, targets[0].AccessToken, nil)
+		accesstoken.Sign(r, targets[0].Ticket, nil)
 		if _, err := (accesstoken.Ring{Keys: mint.Keys("dn1"), Epoch: 5}).Check(r, accesstoken.Read, 7); err != nil {
 			t.Fatal(err)
 		}

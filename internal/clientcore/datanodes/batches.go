@@ -71,7 +71,7 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 
 // send makes one request. It returns nothing at all when the DataNode takes no batch.
 func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Result[A], error) {
-	to.AccessToken = items[0].accessToken
+	to.Ticket = items[0].accessToken
 	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Timeout: l.nodes.stall})
 	if err != nil {
 		return nil, err
@@ -117,8 +117,8 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 	}
 	puts := make([]batchedPut, len(targets))
 	for i, target := range targets {
-		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: accesstoken.Prove(target.AccessToken, digest)}
-		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.AccessToken})
+		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: accesstoken.Prove(target.Ticket, digest)}
+		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.Ticket})
 	}
 	errs := make([]error, len(targets))
 	if !allStored(ctx, c, puts, limit/stragglerFactor) { // which needs no goroutines
@@ -177,8 +177,8 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 
 // getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
 func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
-	wanted := frame.Wanted{ID: p.ID, Proof: accesstoken.Prove(target.AccessToken, "")}
-	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.AccessToken})
+	wanted := frame.Wanted{ID: p.ID, Proof: accesstoken.Prove(target.Ticket, "")}
+	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
 	if err != nil {
 		return err
 	}
@@ -191,5 +191,5 @@ func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p byteran
 
 // HasAccessTokens tells whether the targets are those of a secured cluster.
 func HasAccessTokens(targets []protocol.Target) bool {
-	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.AccessToken != "" })
+	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.Ticket != "" })
 }

@@ -21,8 +21,8 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 	id := chunk.ID.Stored()
 	stored, err := []byte(nil), frame.ErrAlone
 	if chunk.Size <= dfs.BlockSize { // then it probably fits into a batch
-		wanted := frame.Wanted{ID: id, Proof: accesstoken.Prove(target.AccessToken, "")}
-		stored, err = d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, id, target.AccessToken})
+		wanted := frame.Wanted{ID: id, Proof: accesstoken.Prove(target.Ticket, "")}
+		stored, err = d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, id, target.Ticket})
 	}
 	if errors.Is(err, frame.ErrAlone) {
 		stored, err = d.getStored(ctx, target, id, chunk.Size, received)

@@ -22,7 +22,7 @@ func (d *Caller) InProcess(target protocol.Target, p byterange.Range) bool {
 
 // OpenReplica opens the replica of a piece for which InProcess holds. The caller must close it.
 func (d *Caller) OpenReplica(ctx context.Context, target protocol.Target, p byterange.Range) (byterange.LocalReplica, error) {
-	return d.Replicas(ctx, p.ID, accesstoken.Prove(target.AccessToken, ""))
+	return d.Replicas(ctx, p.ID, accesstoken.Prove(target.Ticket, ""))
 }
 
 // getInProcess is GetCounted for a piece for which InProcess holds. It fails with errUseHTTP if the DataNode

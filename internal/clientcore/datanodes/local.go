@@ -115,7 +115,7 @@ func (l *Local) FirstToWrite(targets []protocol.Target) []protocol.Target {
 // cluster nothing moves.
 func (l *Local) FirstToRead(locations []protocol.Target) []protocol.Target {
 	return toFront(locations, slices.IndexFunc(locations, func(t protocol.Target) bool {
-		return l.Has(t) && accesstoken.ReadsReplica(t.AccessToken)
+		return l.Has(t) && accesstoken.ReadsReplica(t.Ticket)
 	}))
 }
 

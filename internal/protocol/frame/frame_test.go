@@ -73,7 +73,7 @@ func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, response A) sample {
 
 func samples() map[string]sample {
 	at, wanted := time.UnixMilli(1893553445678).UTC(), frame.Wanted{ID: 300, Proof: "proof"}
-	targets := []protocol.Target{{ID: "dn1", URL: "http://a:1", AccessToken: "ticket"}}
+	targets := []protocol.Target{{ID: "dn1", URL: "http://a:1", Ticket: "ticket"}}
 	entry := protocol.Entry{Name: "b", Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024, Chunks: 1}
 	rich, first := entry, []byte{1}
 	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true

@@ -198,7 +198,7 @@ func codeTime(v *time.Time, x *codec.Coder) {
 func codeTarget(t *protocol.Target, x *codec.Coder) {
 	x.NodeID(&t.ID)
 	codec.Text(x, &t.URL, dfs.MaxURLLength)
-	codec.Text(x, &t.AccessToken, maxWord)
+	codec.Text(x, &t.Ticket, maxWord)
 }
 
 func codeChunkInfo(c *protocol.ChunkInfo, x *codec.Coder) {

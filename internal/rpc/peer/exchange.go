@@ -63,7 +63,7 @@ func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) 
 	}
 	request.Role = cmp.Or(request.Route.Server, request.Role)
 	if c.config.Mint != nil && request.Role == dfs.RoleDataNode {
-		request.To.AccessToken = c.config.Mint().AccessToken(request.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)})
+		request.To.Ticket = c.config.Mint().AccessToken(request.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)})
 	}
 	x := &Exchange{client: c, req: request}
 	if request.Timeout > 0 {
@@ -134,7 +134,7 @@ func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
 // SetJSON gives the request a body of JSON.
 func (x *Exchange) SetJSON(text []byte) {
 	x.SetBytes("application/json", text)
-	if x.req.To.AccessToken != "" {
+	if x.req.To.Ticket != "" {
 		x.Header.Set(protocol.HeaderDigest, accesstoken.Digest(text))
 	}
 }
@@ -152,7 +152,7 @@ func (x *Exchange) SetBytes(contentType string, text []byte) {
 // Failure), and dfs.Unauthenticated when somebody else has answered.
 func (x *Exchange) Send() (*http.Response, error) {
 	request := &x.req
-	signature := accesstoken.Sign(x.request, request.To.AccessToken, request.Behind)
+	signature := accesstoken.Sign(x.request, request.To.Ticket, request.Behind)
 	response, err := x.way().single.RoundTrip(x.request)
 	if err != nil || signature.IsZero() || !request.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err

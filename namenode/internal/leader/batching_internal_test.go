@@ -50,7 +50,7 @@ func TestOrdersFitTheResponse(t *testing.T) {
 	for range dfs.MaxReplication {
 		n := fsm.Node{ID: dfs.NodeID(strings.Repeat("n", dfs.MaxNodeIDLength)), URL: strings.Repeat("u", dfs.MaxURLLength)}
 		nodes = append(nodes, n)
-		command.Retained = append(command.Retained, protocol.Target{ID: n.ID, URL: n.URL, AccessToken: mint.AccessToken(n.ID, accesstoken.Scope{Operation: accesstoken.Stat})})
+		command.Retained = append(command.Retained, protocol.Target{ID: n.ID, URL: n.URL, Ticket: mint.AccessToken(n.ID, accesstoken.Scope{Operation: accesstoken.Stat})})
 		if text, err := json.Marshal(command); err != nil || len(text) >= largestCommand(nodes) {
 			t.Errorf("an order of %d bytes, where %d are expected at most; %v", len(text), largestCommand(nodes), err)
 		}

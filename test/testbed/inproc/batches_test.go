@@ -65,7 +65,7 @@ func TestEachItemIsJudged(t *testing.T) {
 		var files []frame.File
 		for i, id := range ids {
 			r, data := id.Response, inproc.Content(100, uint64(i))
-			chunks = append(chunks, frame.Chunk{ID: r.ID, Proof: accesstoken.Prove(r.Targets[0].AccessToken, accesstoken.Digest(data)), CRC32C: dfs.ChecksumOf(data), Data: data})
+			chunks = append(chunks, frame.Chunk{ID: r.ID, Proof: accesstoken.Prove(r.Targets[0].Ticket, accesstoken.Digest(data)), CRC32C: dfs.ChecksumOf(data), Data: data})
 			files = append(files, frame.File{RequestID: dfs.NewRequestID(),
 				Path: fmt.Sprint("/a/", i), Replication: new(1), Pool: r.Pool, Claim: r.Claim,
 				Chunk: &protocol.CommittedChunk{ID: r.ID, Size: 100, CRC32C: chunks[i].CRC32C, Nodes: []dfs.NodeID{"dn1"}}})
@@ -74,7 +74,7 @@ func TestEachItemIsJudged(t *testing.T) {
 			return visitor{sign: func(r *http.Request) { accesstoken.Sign(r, held, nil) }}
 		}
 		chunks[1].Proof, files[2].Path, files[3].Claim = "", "/b/2", files[0].Claim
-		inBatch(t, holder(ids[0].Response.Targets[0].AccessToken), dn+"chunks/"+chunks[0].ID.String(), &frame.Chunks, chunks, "", dfs.Unauthenticated, "", "", "")
+		inBatch(t, holder(ids[0].Response.Targets[0].Ticket), dn+"chunks/"+chunks[0].ID.String(), &frame.Chunks, chunks, "", dfs.Unauthenticated, "", "", "")
 		virtual.Eventually(t, "the DataNode answers in time", func() bool { return inBatch(t, alice, nn+"put", &frame.Put, files)[0].Err != frame.ErrAlone })
 		inBatch(t, alice, nn+"put", &frame.Put, files, "", dfs.Invalid, dfs.Forbidden, dfs.Forbidden, "") // as they were answered before
 
@@ -82,7 +82,7 @@ func TestEachItemIsJudged(t *testing.T) {
 		inBatch(t, alice, nn+"stat", &frame.Stat, paths, "", dfs.NotFound, dfs.NotFound, dfs.Invalid, "")
 		inBatch(t, alice, nn+"tree", &frame.Tree, []frame.Keys{{Path: "/a", Limit: 1}, {Path: "/hidden", Limit: 1}}, "", dfs.NotFound)
 		inBatch(t, alice, nn+"list", &frame.List, []frame.Page{{Path: "/a"}, {Path: "/hidden"}, {Path: "/a", Cursor: "/"}}, "", dfs.NotFound, dfs.Invalid)
-		held := inBatch(t, alice, nn+"get", &frame.Get, paths, "", dfs.NotFound, dfs.NotFound, dfs.Invalid, "")[0].Response.Chunks[0].Locations[0].AccessToken
+		held := inBatch(t, alice, nn+"get", &frame.Get, paths, "", dfs.NotFound, dfs.NotFound, dfs.Invalid, "")[0].Response.Chunks[0].Locations[0].Ticket
 		wanted := []frame.Wanted{{ID: chunks[0].ID, Proof: accesstoken.Prove(held, "")}, {ID: chunks[4].ID, Proof: accesstoken.Prove(held, "")}}
 		inBatch(t, holder(held), dn+"read/"+chunks[0].ID.String(), &frame.Read, wanted, "", dfs.Unauthenticated)
 		inproc.Expect(t, c, "/a/4", chunks[4].Data)
