@@ -25,7 +25,7 @@ const (
 	defaultParallelism  = 4
 	defaultTimeout      = 60 * time.Second
 	defaultStallTimeout = 10 * time.Second
-	defaultPatience     = 30 * time.Second
+	defaultWaitTimeout  = 30 * time.Second
 )
 
 // MaxParallelism is how many chunks of one transfer may be in flight.
@@ -115,7 +115,7 @@ type Client struct {
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
 func New(config Config) (*Client, error) {
 	c, err := newClient(config)
-	return c, outcome(err)
+	return c, resultOf(err)
 }
 
 func newClient(config Config) (*Client, error) {
@@ -135,12 +135,12 @@ func newClient(config Config) (*Client, error) {
 		config.Notice = func(string) {}
 	}
 	timeout := orDefault(config.Timeout, defaultTimeout)
-	party, err := credential.FollowParty(config.Credential, config.SecretFile)
+	tlsIdentity, err := credential.FollowTLSIdentity(config.Credential, config.SecretFile)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
 	var told sync.Once
-	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
+	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", TLSIdentity: tlsIdentity, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
 		told.Do(func() {
 			config.Notice(waiting.Notice("no NameNode responds yet ("+reason+")", timeout, ", see --timeout"))
 		})
@@ -148,7 +148,7 @@ func newClient(config Config) (*Client, error) {
 	var logins *namenodes.LoginFollower
 	if config.LatestLogin != nil && namenodes.IsLogin(config.Credential) {
 		logins = namenodes.FollowLogins(namenodes.LoginConfig{Latest: config.LatestLogin, NameNodes: nameNodes, Logger: config.Logger})
-		party, nameNodes.Party = logins.Party, logins.Party
+		tlsIdentity, nameNodes.TLSIdentity = logins.TLSIdentity, logins.TLSIdentity
 	}
 	names, err := leader.New(nameNodes)
 	if err != nil {
@@ -157,11 +157,11 @@ func newClient(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
-	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
-	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
+	parallelism, stallTimeout := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultWaitTimeout)
+	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Result: resultOf, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
 	c.internalsHandle = clientcore.NewHandle(internals{c.session, c})
 	c.names = namenodes.New(c.session, c.crew, log)
-	c.data = datanodes.New(config.Network, names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
+	c.data = datanodes.New(config.Network, names, tlsIdentity, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
 	longRunning := config.LongRunning || config.Relayed
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
@@ -174,11 +174,11 @@ func newClient(config Config) (*Client, error) {
 	}
 	c.uploads = upload.New(upload.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
-		Parallelism: parallelism, Timeout: timeout, Patience: patience, Warm: longRunning, Streams: config.Relayed, ChunkSize: names.ChunkSize,
+		Parallelism: parallelism, Timeout: timeout, StallTimeout: stallTimeout, Warm: longRunning, Streams: config.Relayed, ChunkSize: names.ChunkSize,
 	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
-		Parallelism: parallelism, Patience: patience, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
+		Parallelism: parallelism, Timeout: stallTimeout, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
 	})
 	c.edits = &writebuffer.Client{Session: c.session, Names: c.names, Uploads: c.uploads, Downloads: c.downloads, Buffers: &c.buffers}
 	return c, nil

@@ -31,15 +31,15 @@ type DownloadOptions struct {
 // replaced meanwhile. When ctx ends, Download returns without waiting for a
 // Write to w that blocks. Errors: ErrNotFound when the file, or what a replaced
 // file consisted of, is gone; ErrCorrupt or ErrUnavailable when no replica of a
-// chunk could be read for Config.Patience.
+// chunk could be read for Config.Timeout.
 func (c *Client) Download(ctx context.Context, name string, w io.Writer, options DownloadOptions) (Layout, error) {
 	v, err := c.downloads.Open(ctx, name)
 	if err != nil {
-		return Layout{}, outcome(err)
+		return Layout{}, resultOf(err)
 	}
 	defer v.Close()
 	if options.Start != nil {
 		options.Start(v.File.Size)
 	}
-	return layoutOf(v.File), outcome(v.Write(ctx, w, 0, v.File.Size, options.Progress))
+	return layoutOf(v.File), resultOf(v.Write(ctx, w, 0, v.File.Size, options.Progress))
 }

@@ -73,8 +73,8 @@ func QuotaExcessOf(err error) (QuotaExcess, bool) {
 // and all causes of the one within.
 type failure struct{ error }
 
-// outcome makes an error one that errors.Is knows by its code.
-func outcome(err error) error {
+// resultOf makes an error one that errors.Is knows by its code.
+func resultOf(err error) error {
 	if _, done := err.(*failure); err == nil || done {
 		return err
 	}
@@ -85,7 +85,7 @@ func outcome(err error) error {
 func (f *failure) Unwrap() error { return f.error }
 
 // Is compares codes. Only that of the failure as a whole counts: an upload of
-// which nothing is stored is not of unknown outcome because an answer was lost
+// which nothing is stored is not of unknown outcome because a response was lost
 // on the way.
 func (f *failure) Is(target error) bool {
 	code := dfs.CodeOf(f.error)

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/writebuffer"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // internals is what the other packages of this module get from clientcore.Of: the Session of a Client, and the
@@ -22,7 +22,7 @@ type internals struct {
 // The Handles of public types. The aliases keep an embedded field unexported.
 type (
 	internalsHandle = clientcore.Handle[internals]
-	replicasHandle  = clientcore.Handle[piece.LocalOpener]
+	replicasHandle  = clientcore.Handle[byterange.LocalOpener]
 )
 
 // Names makes metadata requests in batches, and follows symbolic links.
@@ -45,7 +45,7 @@ func (i internals) TakeLease(ctx context.Context, ttl time.Duration, request pro
 func (internals) Entry(e protocol.Entry) Entry { return entryOf(e) }
 
 // Room converts the free space of a response, and returns nil for nil.
-func (internals) Room(r *dfs.Room) *Room { return roomOf(r) }
+func (internals) Room(r *dfs.FreeSpace) *Room { return freeSpaceOf(r) }
 
 // Pack converts attributes for a request.
 func (internals) Pack(a Attributes) dfs.Attributes { return a.packed }
@@ -59,7 +59,7 @@ func (internals) Committed(e Entry) writebuffer.Committed {
 func (i internals) OpenDescribed(ctx context.Context, path dfs.Path, file protocol.File) (*File, error) {
 	v, err := i.c.downloads.NewVersion(ctx, path, file)
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	v.Pin(file.Inode)
 	return newFile(ctx, v), nil
@@ -73,11 +73,11 @@ func (internals) ReadChunk(f *File, p []byte, extent int, from int64) error {
 // NewWriteBuffer is Client.Edit without the wrapper. It sets options.Opened.
 func (i internals) NewWriteBuffer(ctx context.Context, entry Entry, opened *File, options writebuffer.Options) (*writebuffer.Buffer, error) {
 	if entry.Type != TypeFile || entry.Version == 0 || dfs.CheckChunkSize(entry.ChunkSize) != nil {
-		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s cannot be edited: it is no file", entry.Path))
+		return nil, resultOf(dfs.Errorf(dfs.Invalid, "%s cannot be edited: it is no file", entry.Path))
 	}
 	path, err := dfs.ParsePath(entry.Path)
 	if err != nil {
-		return nil, outcome(err)
+		return nil, resultOf(err)
 	}
 	if opened != nil {
 		options.Opened = &writebuffer.Opened{File: opened.v.File, Closer: opened}

@@ -72,7 +72,7 @@ func (c *Client) uploadItem(ctx context.Context, item UploadItem, large *upload.
 
 // DownloadMany is to Download what UploadMany is to Upload.
 func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem]) iter.Seq2[Entry, error] {
-	large := make(waiting.Turns, manyLarge)
+	large := make(waiting.Semaphore, manyLarge)
 	return many(ctx, items, func(ctx context.Context, item DownloadItem) (Entry, error) {
 		entry, err := c.downloadItem(ctx, item, large)
 		entry.Path = item.Path
@@ -80,10 +80,10 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 	})
 }
 
-func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Turns) (Entry, error) {
+func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Semaphore) (Entry, error) {
 	v, err := c.downloads.Open(ctx, item.Path)
 	if err == nil && v.File.Size > upload.MaxSmall {
-		v.Close() // by its turn the file may be another, and the tickets old
+		v.Close() // by its turn the file may be another, and the access tokens old
 		if err := large.Take(ctx); err != nil {
 			return Entry{}, v.Interrupted(ctx, err)
 		}
@@ -146,10 +146,10 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 		defer workers.Wait()
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		ended, running := make(chan frame.Outcome[R], manyFiles), 0
+		ended, running := make(chan frame.Result[R], manyFiles), 0
 		downTo := func(most int) bool {
 			for ; running > most || len(ended) > 0; running-- {
-				if one := <-ended; !yield(one.Answer, outcome(one.Err)) {
+				if one := <-ended; !yield(one.Response, resultOf(one.Err)) {
 					return false
 				}
 			}
@@ -160,7 +160,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			workers.Go(func() {
 				batch.GrowStack()
 				result, err := work(ctx, item)
-				ended <- frame.Outcome[R]{Answer: result, Err: err}
+				ended <- frame.Result[R]{Response: result, Err: err}
 			})
 			if !downTo(manyFiles - 1) {
 				return
@@ -170,7 +170,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			}
 		}
 		if downTo(0) && ctx.Err() != nil {
-			yield(*new(R), outcome(waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
+			yield(*new(R), resultOf(waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (m ObjectMatch) inside() dfs.ObjectMatch {
 // objectRef checks a key and a version ID.
 func objectRef(key, version string) (protocol.ObjectRef, error) {
 	id, badVersion := dfs.ParseVersionID(version)
-	return protocol.ObjectRef{Key: key, VersionID: id}, outcome(cmp.Or(dfs.CheckKey(key), badVersion))
+	return protocol.ObjectRef{Key: key, VersionID: id}, resultOf(cmp.Or(dfs.CheckKey(key), badVersion))
 }
 
 // Stat returns a version of an object: the current one for "". Errors: ErrNoSuchBucket, ErrNoSuchKey,
@@ -132,7 +132,7 @@ type PutObjectOptions struct {
 	Match ObjectMatch // of the current version; without one it is ErrNoSuchKey
 	Lock  ObjectLock  // without a Mode, the bucket's default retention applies
 
-	source dfs.VersionID // see dfs.ObjectTerms
+	source dfs.VersionID // see dfs.ObjectConditions
 }
 
 // Put is Client.Upload for an object. Its ETag and its metadata are attributes.
@@ -152,13 +152,13 @@ func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options P
 // store has write make an object.
 func (b Bucket) store(key string, options PutObjectOptions, write func(name string, options UploadOptions) (UploadResult, error)) (UploadResult, error) {
 	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
-	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
-	if err := terms.Check(); err != nil { // it would spoil a batch that others share
-		return UploadResult{}, outcome(err)
+	conditions := &dfs.ObjectConditions{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
+	if err := conditions.Check(); err != nil { // it would spoil a batch that others share
+		return UploadResult{}, resultOf(err)
 	}
 	upload := options.UploadOptions
 	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, ""
-	upload.object = terms
+	upload.object = conditions
 	return write(b.dir, upload)
 }
 
@@ -271,7 +271,7 @@ func (b Bucket) List(ctx context.Context, options ListObjectsOptions) iter.Seq2[
 			err = b.listInSnapshot(ctx, options, func(o Object) bool { return yield(o, nil) })
 		}
 		if err != nil {
-			yield(Object{}, outcome(err))
+			yield(Object{}, resultOf(err))
 		}
 	}
 }

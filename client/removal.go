@@ -14,11 +14,11 @@ const removalPause = 500 * time.Millisecond
 
 // removeMember takes a NameNode out of the Raft group. The leader refuses that as dfs.Conflict while the other
 // voters could not go on, as when one of them restarts. So the call is repeated until the timeout has passed.
-// That deadline cuts no call short, which would turn the refusal into an unknown outcome.
+// That deadline cuts no call short, which would turn the rejection into an unknown outcome.
 func (c *Client) removeMember(ctx context.Context, request protocol.MemberRequest) error {
 	deadline := time.Now().Add(c.session.Timeout)
 	remove := func() error {
-		return c.session.Call(ctx, protocol.RemoveMember, leader.Call{Body: request})
+		return c.session.Call(ctx, protocol.RemoveMember, leader.Request{Body: request})
 	}
 	err := remove()
 	if dfs.CodeOf(err) != dfs.Conflict || c.hasOneVoter(ctx) {
@@ -37,7 +37,7 @@ func (c *Client) removeMember(ctx context.Context, request protocol.MemberReques
 // hasOneVoter tells whether it is known that there is no other voter to wait for.
 func (c *Client) hasOneVoter(ctx context.Context) bool {
 	var group protocol.LeaderReply
-	if err := c.session.Call(ctx, protocol.GetLeader, leader.Call{Out: &group}); err != nil {
+	if err := c.session.Call(ctx, protocol.GetLeader, leader.Request{Out: &group}); err != nil {
 		return false
 	}
 	voters := 0

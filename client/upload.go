@@ -60,7 +60,7 @@ type UploadOptions struct {
 	Describe func() (Attributes, error)
 
 	appends bool
-	object  *dfs.ObjectTerms
+	object  *dfs.ObjectConditions
 }
 
 // editing makes the options those for new content of a file.
@@ -116,7 +116,7 @@ type UploadResult struct {
 
 // Upload stores what r gives, to its end, as the file path. The file appears
 // whole when Upload returns nil, and not at all when it fails; the one
-// exception is ErrUnknownOutcome, when the answer to the last request was
+// exception is ErrUnknownOutcome, when the response to the last request was
 // lost. Memory is bounded by the chunk size times (parallelism + 1), and 64 KiB:
 // unless more than that is announced, so much is read before anybody is asked
 // for anything, because a file of at most that size takes less work.
@@ -125,10 +125,10 @@ type UploadResult struct {
 func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
 	path, err := dfs.ParsePath(name)
 	if err != nil {
-		return UploadResult{}, outcome(err)
+		return UploadResult{}, resultOf(err)
 	}
 	result, err := c.upload(ctx, path, r, options, nil)
-	return result, outcome(err)
+	return result, resultOf(err)
 }
 
 // upload takes one of the turns for a file that is not small.

@@ -16,7 +16,7 @@ import (
 const enqueueTimeout = 5 * time.Second
 
 // Apply puts entry into the replicated log, waits until the state machine of
-// this node has applied it and returns its answer; an answer that is an error
+// this node has applied it and returns its response; a response that is an error
 // comes back as err. Other errors:
 //
 //   - dfs.NotLeader, dfs.Unavailable, dfs.Timeout, dfs.TooLarge, dfs.NoSpace: the entry
@@ -43,8 +43,8 @@ func (g *Group) Apply(ctx context.Context, entry []byte) (response any, err erro
 		return nil, applyError(err)
 	}
 	response = future.Response()
-	if refusal, ok := response.(error); ok {
-		return nil, refusal
+	if rejection, ok := response.(error); ok {
+		return nil, rejection
 	}
 	return response, nil
 }

@@ -137,7 +137,7 @@ type Config struct {
 	// HoldsBack tells a leader not to give a fit member its vote yet. Optional.
 	HoldsBack func(id dfs.NodeID) bool
 	// Check tells whether the directory is still the one that was opened. It is
-	// asked every second, and before each snapshot; an error, or no answer within DiskTimeout, is reported
+	// asked every second, and before each snapshot; an error, or no response within DiskTimeout, is reported
 	// to Fatal. Optional.
 	Check func() error
 	// Moved is told of each piece of a snapshot that was received, verified or written: what is
@@ -170,9 +170,9 @@ type Config struct {
 	freeBytes      func(dir string) (int64, error) // for tests; default: what the disk says
 	beforeHandOver func() error                    // for tests; an error is that of the attempt
 
-	// Party returns what this node shows and whom it believes. Without it the port talks
+	// TLSIdentity returns what this node shows and whom it believes. Without it the port talks
 	// to everybody, without TLS.
-	Party func() *credential.Party
+	TLSIdentity func() *credential.TLSIdentity
 }
 
 // prepared returns the configuration with defaults filled in, or the first

@@ -27,7 +27,7 @@ type Group struct {
 	*conflict          // committed entries that the others have lost
 	*identity          // which process acts as each member
 	*memoryLimits      // how much memory the voters have
-	*fitnessWatch      // whether each member could lead
+	*eligibilityWatch  // whether each member could lead
 	*leadership        // the current reign, leadership transfer
 	*leaderLease       // when a leader steps down
 	*readIndex         // leadership confirmation for reads
@@ -89,16 +89,16 @@ func (g *Group) open(ctx context.Context) error {
 		cfg: g.cfg, address: g.address, hadState: g.dir.HadState, logger: g.cfg.Logger, contacts: make(chan dfs.ClusterID, 1),
 	}
 	view := g.newView()
-	refused := &refusals{life: g.lifecycle, report: g.cfg.Refused}
-	view.Contradicted, view.DoubtsLeader = refused.note, g.cfg.DoubtsLeader
+	refused := &rejections{life: g.lifecycle, report: g.cfg.Refused}
+	view.Contradicted, view.DoubtsLeader = refused.record, g.cfg.DoubtsLeader
 	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
-	view.Connected = g.noteLimit
+	view.Connected = g.recordLimit
 	if g.cfg.NewLeader != nil {
 		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
 	}
 	g.port = raftport.New(raftport.Config{
 		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,
-		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, Party: g.cfg.Party,
+		Contact: g.formation.recordContact, Outcast: refused.record, Learn: g.formation.learn, TLSIdentity: g.cfg.TLSIdentity,
 	})
 	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))
 	g.timeouts = &electionTimeouts{
@@ -107,7 +107,7 @@ func (g *Group) open(ctx context.Context) error {
 	}
 	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal, configured: make(chan struct{}, 1)}
 	g.machine = machine
-	g.fitnessWatch = &fitnessWatch{
+	g.eligibilityWatch = &eligibilityWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
 		reached: make(map[raft.ServerID]sighting), limits: g.memoryLimits, logger: g.cfg.Logger,
 	}
@@ -158,7 +158,7 @@ func (g *Group) committedEarly() bool {
 // openRaft restores the newest good snapshot and reads the log behind it. All
 // damage that stands in the way comes back as an error.
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
-	transport := newPatientTransport(g.ctx, g.transport)
+	transport := newGraceTransport(g.ctx, g.transport)
 	g.snapshots = sentSnapshots{SnapshotStore: g.dir.Snapshots, leads: g.leads, expected: g.askRaft(lastSnapshot), unreadable: make(chan error, 1)}
 	machine.loading = g.cfg.Loading
 	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.snapshots, transport)
@@ -197,16 +197,16 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 		life: life, state: state, raft: g.raft, port: g.port, view: view,
 		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
-	g.leadership = &leadership{life: life, state: state, raft: g.raft, fitness: g.fitnessWatch, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
+	g.leadership = &leadership{life: life, state: state, raft: g.raft, eligibility: g.eligibilityWatch, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
 	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing)}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
-	g.succession = &succession{state: state, leader: g.leadership, fitness: g.fitnessWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
+	g.succession = &succession{state: state, leader: g.leadership, eligibility: g.eligibilityWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
 	g.snapshotter = &snapshotter{
 		life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval,
 		unreadable: g.snapshots.unreadable, logger: c.Logger,
 	}
 	g.membershipChanges = &membershipChanges{
-		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, fitness: g.fitnessWatch,
+		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, eligibility: g.eligibilityWatch,
 		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
 		logger: c.Logger, level: c.Level, version: c.Version, holdsBack: c.HoldsBack, changes: make(chan struct{}, 1),
 	}
@@ -239,7 +239,7 @@ func (g *Group) start(notify <-chan bool) {
 	})
 }
 
-// prepareToLead is part of duties.
+// prepareToLead is part of tasks.
 func (g *Group) prepareToLead(ctx context.Context) error {
 	if err := g.Barrier(ctx); err != nil {
 		return err
@@ -247,7 +247,7 @@ func (g *Group) prepareToLead(ctx context.Context) error {
 	return g.checkGeneration(ctx)
 }
 
-// lead is part of duties. It runs Config.Lead and the group's own tasks side by side.
+// lead is part of tasks. It runs Config.Lead and the group's own tasks side by side.
 func (g *Group) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var own sync.WaitGroup
@@ -260,7 +260,7 @@ func (g *Group) lead(ctx context.Context) error {
 			return err
 		}
 	}
-	<-ctx.Done() // done with its duties, still the leader
+	<-ctx.Done() // done with its tasks, still the leader
 	return nil
 }
 
@@ -288,7 +288,7 @@ func (g *Group) Probe(ctx context.Context, raftAddr string) (member.Info, error)
 // was let into a group has not, nor one that was started again.
 func (g *Group) Founded() bool { return g.formation.founded.Load() }
 
-// CheckPeers hangs up on those whom Config.Party does not believe any more.
+// CheckPeers hangs up on those whom Config.TLSIdentity does not believe any more.
 func (g *Group) CheckPeers() { g.port.CheckPeers() }
 
 // HasState tells whether this node has ever been a member of a group from this

@@ -26,21 +26,21 @@ const (
 // membershipChanges owns the right to change the Raft configuration: one change
 // at a time, on a leader that has just confirmed that it leads.
 type membershipChanges struct {
-	state     *raftState
-	leader    *leadership
-	reads     *readIndex
-	identity  *identity
-	space     *succession
-	fitness   *fitnessWatch
-	raft      *raft.Raft
-	port      *raftport.Port
-	transport *raftport.Transport
-	dir       *raftdir.Dir
-	machine   *stateMachine
-	logger    hclog.Logger
-	level     func() uint64         // Config.Level
-	version   string                // Config.Version
-	holdsBack func(dfs.NodeID) bool // Config.HoldsBack
+	state       *raftState
+	leader      *leadership
+	reads       *readIndex
+	identity    *identity
+	space       *succession
+	eligibility *eligibilityWatch
+	raft        *raft.Raft
+	port        *raftport.Port
+	transport   *raftport.Transport
+	dir         *raftdir.Dir
+	machine     *stateMachine
+	logger      hclog.Logger
+	level       func() uint64         // Config.Level
+	version     string                // Config.Version
+	holdsBack   func(dfs.NodeID) bool // Config.HoldsBack
 
 	changes chan struct{} // one token, held for the length of a change
 }
@@ -196,7 +196,7 @@ func (m *membershipChanges) change(ctx context.Context, plan func(membership) (b
 		return leaderError(ctx.Err())
 	}
 	// What cannot be stored costs this leader a new start.
-	if err := m.space.Room(); err != nil {
+	if err := m.space.CheckSpace(); err != nil {
 		return err
 	}
 	// A leader that was deposed without noticing knows an old configuration.
@@ -249,18 +249,18 @@ func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, r
 // checkRemaining refuses to remove id when too few of the other voters answer.
 func (m *membershipChanges) checkRemaining(ctx context.Context, id dfs.NodeID) error {
 	others := m.state.otherVoters(raft.ServerID(id))
-	var silent []string
-	for i, answer := range m.port.ProbeAll(ctx, others) {
-		if answer.Err != nil {
-			silent = append(silent, string(others[i].ID))
+	var unresponsive []string
+	for i, response := range m.port.ProbeAll(ctx, others) {
+		if response.Err != nil {
+			unresponsive = append(unresponsive, string(others[i].ID))
 		}
 	}
 	voters := len(others)
 	if id != m.state.id {
 		voters++ // this node stays, and can be reached
 	}
-	if reachable := voters - len(silent); reachable <= voters/2 {
-		return dfs.Errorf(dfs.Conflict, "%s is not removed: without it only %d of %d voters can be reached, fewer than a majority; first bring back %s", id, reachable, voters, strings.Join(silent, ", "))
+	if reachable := voters - len(unresponsive); reachable <= voters/2 {
+		return dfs.Errorf(dfs.Conflict, "%s is not removed: without it only %d of %d voters can be reached, fewer than a majority; first bring back %s", id, reachable, voters, strings.Join(unresponsive, ", "))
 	}
 	return nil
 }
@@ -288,7 +288,7 @@ func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// correctOwnAddress is a duty of the leader, which has nobody to tell that it has
+// correctOwnAddress is a task of the leader, which has nobody to tell that it has
 // moved.
 func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
 	reported := ""

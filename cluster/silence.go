@@ -24,9 +24,9 @@ const (
 	leaderGrace   = 400 * time.Millisecond // a follower's grace begins later, and an election follows it
 )
 
-// staysSilent waits until this process has run for grace, and tells whether contact has
+// staysUnresponsive waits until this process has run for grace, and tells whether contact has
 // not changed from last by then. It returns false when ctx ends.
-func staysSilent(ctx context.Context, grace time.Duration, last time.Time, contact func() time.Time) bool {
+func staysUnresponsive(ctx context.Context, grace time.Duration, last time.Time, contact func() time.Time) bool {
 	clock := runclock.New(graceTick)
 	for began := clock.Tick(); clock.Tick().Sub(began) < grace; {
 		if !contact().Equal(last) || dfs.Sleep(ctx, graceTick) != nil {
@@ -46,14 +46,14 @@ type leaderLease struct {
 	logger    hclog.Logger
 }
 
-// keepLease is part of duties. It steps down when no majority has responded for the lease
+// keepLease is part of tasks. It steps down when no majority has responded for the lease
 // and the grace period.
 func (l *leaderLease) keepLease(ctx context.Context) {
 	contact := func() time.Time { return l.transport.QuorumContact(l.state.otherVoters("")) }
 	for wait := l.length; dfs.Sleep(ctx, wait) == nil; {
 		last := contact()
 		wait = l.length - time.Since(last)
-		if wait > 0 || !staysSilent(ctx, leaderGrace, last, contact) {
+		if wait > 0 || !staysUnresponsive(ctx, leaderGrace, last, contact) {
 			continue
 		}
 		if term := termLed(l.raft); term != 0 {
@@ -64,22 +64,22 @@ func (l *leaderLease) keepLease(ctx context.Context) {
 	}
 }
 
-// patientTransport holds a follower's pre-vote back for the grace period. Without a
+// graceTransport holds a follower's pre-vote back for the grace period. Without a
 // pre-vote it enters no term, and follows again at the leader's next message.
-type patientTransport struct {
+type graceTransport struct {
 	*raftport.Transport
 	ctx context.Context
 
-	turn    chan struct{} // one token, held during a grace period
+	lock    chan struct{} // one token, held during a grace period
 	givenUp time.Time     // the last contact with a leader whose grace period is over
 }
 
-func newPatientTransport(ctx context.Context, t *raftport.Transport) *patientTransport {
-	return &patientTransport{Transport: t, ctx: ctx, turn: make(chan struct{}, 1)}
+func newGraceTransport(ctx context.Context, t *raftport.Transport) *graceTransport {
+	return &graceTransport{Transport: t, ctx: ctx, lock: make(chan struct{}, 1)}
 }
 
 // RequestPreVote is part of raft.WithPreVote.
-func (t *patientTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *graceTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !t.leaderIsGone() {
 		*resp = raft.RequestPreVoteResponse{Term: args.Term} // not granted
 		return nil
@@ -89,11 +89,11 @@ func (t *patientTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 
 // leaderIsGone waits once for each silence, because raft may have given up on an attempt
 // by then. A leader whose connection has ended gets no grace.
-func (t *patientTransport) leaderIsGone() bool {
+func (t *graceTransport) leaderIsGone() bool {
 	last := t.LeaderContact()
-	t.turn <- struct{}{}
-	defer func() { <-t.turn }()
-	if last.IsZero() || last.Equal(t.givenUp) || staysSilent(t.ctx, followerGrace, last, t.LeaderContact) {
+	t.lock <- struct{}{}
+	defer func() { <-t.lock }()
+	if last.IsZero() || last.Equal(t.givenUp) || staysUnresponsive(t.ctx, followerGrace, last, t.LeaderContact) {
 		t.givenUp = last
 		return true
 	}

@@ -8,30 +8,30 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 const (
-	roomInterval   = time.Second
+	spaceInterval  = time.Second
 	handoverPeriod = 30 * time.Second // from letting another member lead to doing it again
 	handoverRetry  = 2 * time.Second  // after an attempt that failed
 )
 
-// succession owns the reaction to becoming unfit: it looks at this member every second, and has a
-// leader that is not fit transfer the leadership.
+// succession owns the reaction to becoming ineligible: it looks at this member every second, and has a
+// leader that is not eligible transfer the leadership.
 type succession struct {
 	state          *raftState
 	leader         *leadership
-	fitness        *fitnessWatch
+	eligibility    *eligibilityWatch
 	dir            *raftdir.Dir
 	logger         hclog.Logger
 	beforeHandOver func() error // for tests; may be nil
 }
 
-// Room returns nil while this member has room for more log. Otherwise it says
+// CheckSpace returns nil while this member has room for more log. Otherwise it says
 // what to do: Unavailable while another member is about to take over the
 // leadership, NoSpace when there is no other.
-func (s *succession) Room() error {
+func (s *succession) CheckSpace() error {
 	switch {
 	case !s.dir.Full():
 		return nil
@@ -42,25 +42,25 @@ func (s *succession) Room() error {
 }
 
 // HandsOver tells whether another voter would serve better than this leader, and will lead in a moment.
-func (s *succession) HandsOver() bool { return s.fitness.hasSuccessor() }
+func (s *succession) HandsOver() bool { return s.eligibility.hasSuccessor() }
 
 // watchSelf runs until ctx ends.
 func (s *succession) watchSelf(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
-	for dfs.Sleep(ctx, roomInterval) == nil {
-		s.fitness.mark()
-		if s.lookForRoom() {
+	for dfs.Sleep(ctx, spaceInterval) == nil {
+		s.eligibility.mark()
+		if s.lookForSpace() {
 			next = time.Time{} // a disk that fills up anew is another matter
 		}
 		// It does not wait for the barrier: a leader that still replays its log serves nobody.
 		if !s.state.leads() {
 			continue
 		}
-		lack := s.fitness.ownLack()
+		lack := s.eligibility.ownLack()
 		if lack == "" {
 			continue
 		}
-		s.fitness.probe(ctx, s.fitness.followers())
+		s.eligibility.probe(ctx, s.eligibility.followers())
 		if !s.HandsOver() || time.Now().Before(next) {
 			continue
 		}
@@ -73,10 +73,10 @@ func (s *succession) watchSelf(ctx context.Context) {
 	}
 }
 
-// lookForRoom tells whether a full disk has got free space.
-func (s *succession) lookForRoom() (freed bool) {
+// lookForSpace tells whether a full disk has got free space.
+func (s *succession) lookForSpace() (freed bool) {
 	before := s.dir.Full()
-	now := s.dir.LookForRoom()
+	now := s.dir.LookForSpace()
 	switch {
 	case now && !before:
 		s.logger.Error("the disk of the meta-dir is full; free some space")
@@ -93,5 +93,5 @@ func (s *succession) handOver(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.leader.transfer(ctx, "", min(s.fitness.ownGrade()+1, fitness.Fit))
+	return s.leader.transfer(ctx, "", min(s.eligibility.ownGrade()+1, eligibility.Eligible))
 }

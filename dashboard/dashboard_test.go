@@ -101,7 +101,7 @@ func (s *site) send(line string, body io.Reader, headers ...string) *http.Respon
 	return response
 }
 
-// expect holds the headers and the body of an answer against a status and a text, and returns the body.
+// expect holds the headers and the body of a response against a status and a text, and returns the body.
 func (s *site) expect(status int, text, line string, body io.Reader, headers ...string) []byte {
 	s.t.Helper()
 	response := s.send(line, body, headers...)
@@ -113,12 +113,12 @@ func (s *site) expect(status int, text, line string, body io.Reader, headers ...
 	return content
 }
 
-func (s *site) ticket(path, key string) string {
+func (s *site) downloadToken(path, key string) string {
 	s.t.Helper()
 	return "GET " + decode[link](s, "POST download?path="+path, nil, key).URL
 }
 
-// breakUpload sends the start of a body and then fails, which must get no answer.
+// breakUpload sends the start of a body and then fails, which must get no response.
 func (s *site) breakUpload(target string, start []byte, key string) {
 	s.t.Helper()
 	body := io.MultiReader(bytes.NewReader(start), iotest.ErrReader(io.ErrClosedPipe))
@@ -232,8 +232,8 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 		}
 		reader := s.key("reader", "read:/")
 		s.expect(200, `"members":["https://`, "GET session", nil, reader)
-		if answer := s.expect(200, "", "GET session", nil, reader, "Host: dfs.example"); bytes.Contains(answer, []byte("members")) {
-			t.Errorf("a page under another name learns of members: %s", answer)
+		if response := s.expect(200, "", "GET session", nil, reader, "Host: dfs.example"); bytes.Contains(response, []byte("members")) {
+			t.Errorf("a page under another name learns of members: %s", response)
 		}
 		if layout := s.expect(200, `"locations"`, "GET layout?path=/private", nil, boss); bytes.Contains(layout, []byte("ticket")) {
 			t.Errorf("the page is given tickets for chunks: %s", layout)
@@ -252,14 +252,14 @@ func TestTransfers(t *testing.T) {
 			t.Errorf("a preview has %d bytes", len(got))
 		}
 
-		once := s.ticket("/a.html", alice)
+		once := s.downloadToken("/a.html", alice)
 		if got := s.expect(200, "attachment; filename=a.html", once+"&path=/other", nil); !bytes.Equal(got, content) {
 			t.Errorf("the download has %d other bytes", len(got))
 		}
 		s.expect(403, "works once", once, nil)
 		s.expect(403, "works once", "GET download?path=/a.html", nil, alice)
-		s.expect(403, "works once", s.ticket("/a.html", alice), nil, elsewhere)
-		late := s.ticket("/a.html", alice)
+		s.expect(403, "works once", s.downloadToken("/a.html", alice), nil, elsewhere)
+		late := s.downloadToken("/a.html", alice)
 		s.expect(200, "", "POST keys/remove?id=alice", nil, boss)
 		s.expect(401, "unauthenticated", late, nil)
 

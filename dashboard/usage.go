@@ -32,7 +32,7 @@ func (s space) together() int64 {
 	return s.Bytes + s.Trashed + s.SnapshotBytes
 }
 
-func (c *call) measure(s *space) error {
+func (c *request) measure(s *space) error {
 	used, err := c.client.Usage(c.ctx, s.Path)
 	if err == nil {
 		s.Usage, s.Trashed = &used, used.Trash.Bytes
@@ -56,55 +56,55 @@ type usagePage struct {
 
 // usage sorts usageNames names at a time. So its cursor is "ROW/NAME": the first row to return, of
 // the names after NAME. Without a path it begins at the top, or where the viewer's only grant leads.
-func usage(c *call) (any, error) {
+func usage(c *request) (any, error) {
 	row, after, _ := strings.Cut(cmp.Or(c.query.Get("after"), "0"), "/")
 	first, err := strconv.ParseUint(row, 10, 16)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "%.40q is not the cursor of a page", row)
 	}
-	answer := usagePage{Total: space{Path: cmp.Or(c.path(), "/")}}
-	if err := c.measure(&answer.Total); err != nil {
+	response := usagePage{Total: space{Path: cmp.Or(c.path(), "/")}}
+	if err := c.measure(&response.Total); err != nil {
 		return nil, err
 	}
-	for c.path() == "" && answer.Total.Usage == nil {
-		below, _, err := c.directoriesIn(answer.Total.Path, "")
+	for c.path() == "" && response.Total.Usage == nil {
+		below, _, err := c.directoriesIn(response.Total.Path, "")
 		if err != nil {
 			return nil, err
 		}
 		if len(below) != 1 {
 			break
 		}
-		answer.Total = below[0]
+		response.Total = below[0]
 	}
-	all, more, err := c.directoriesIn(answer.Total.Path, after)
+	all, more, err := c.directoriesIn(response.Total.Path, after)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.addTrash(&answer, all); err != nil {
+	if err := c.addTrash(&response, all); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(all, func(a, b space) int { return cmp.Compare(b.together(), a.together()) })
 	start := min(int(first), len(all))
 	end := min(start+pageSize, len(all))
-	answer.Rows, answer.Seen, answer.Grouped = all[start:end], len(all), after != "" || more != ""
+	response.Rows, response.Seen, response.Grouped = all[start:end], len(all), after != "" || more != ""
 	checks := c.checks()
-	answer.Total.MayLimit = checks.pass(checks.Limit(answer.Total.Path))
-	owns := checks.owns(answer.Total.Path)
-	for i := range answer.Rows {
-		answer.Rows[i].MayLimit = owns
+	response.Total.MayLimit = checks.pass(checks.Limit(response.Total.Path))
+	owns := checks.owns(response.Total.Path)
+	for i := range response.Rows {
+		response.Rows[i].MayLimit = owns
 	}
 	if end < len(all) {
-		answer.Next = strconv.Itoa(end) + "/" + after
+		response.Next = strconv.Itoa(end) + "/" + after
 	} else if more != "" {
-		answer.Next = "0/" + more
+		response.Next = "0/" + more
 	}
-	return answer, checks.failure()
+	return response, checks.failure()
 }
 
 // addTrash adds up the items that the viewer may see, by their original paths. The cluster keeps such
 // a sum only for the root and for directories with a quota; it also has the items of other keys.
-func (c *call) addTrash(answer *usagePage, rows []space) error {
-	top := path.Join("/", answer.Total.Path)
+func (c *request) addTrash(response *usagePage, rows []space) error {
+	top := path.Join("/", response.Total.Path)
 	byName, items := make(map[string]int64), 0
 	for item, err := range c.client.Trash(c.ctx, top, true) {
 		if refused(err) {
@@ -114,7 +114,7 @@ func (c *call) addTrash(answer *usagePage, rows []space) error {
 			return err
 		}
 		if items++; items > searchNames {
-			answer.MoreTrash = true
+			response.MoreTrash = true
 			break
 		}
 		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(item.Path, top), "/"), "/")
@@ -129,12 +129,12 @@ func (c *call) addTrash(answer *usagePage, rows []space) error {
 	for _, bytes := range byName {
 		sum += bytes
 	}
-	answer.Total.Trashed = max(answer.Total.Trashed, sum)
+	response.Total.Trashed = max(response.Total.Trashed, sum)
 	return nil
 }
 
 // directoriesIn measures those among usageNames names. If there are more, it returns the last name, too.
-func (c *call) directoriesIn(dir, after string) (_ []space, more string, _ error) {
+func (c *request) directoriesIn(dir, after string) (_ []space, more string, _ error) {
 	found, seen, last := []space{}, 0, ""
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{Shallow: true, After: after, GrantedOnly: true}) {
 		if err != nil {
@@ -152,7 +152,7 @@ func (c *call) directoriesIn(dir, after string) (_ []space, more string, _ error
 	return found, more, eachRow(found, c.measure)
 }
 
-func setQuota(c *call) (any, error) {
+func setQuota(c *request) (any, error) {
 	bytes, badBytes := c.number("bytes")
 	raw, badRaw := c.number("raw_bytes")
 	files, badFiles := c.number("files")
@@ -162,10 +162,10 @@ func setQuota(c *call) (any, error) {
 	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
 }
 
-// withWholeNeed has the refusal of an upload by a quota count all of the file. The cluster refuses it at
+// withWholeNeed has the rejection of an upload by a quota count all of the file. The cluster refuses it at
 // the first chunk that does not fit, and knows of no later ones.
-func withWholeNeed(upload func(*call) (any, error)) func(*call) (any, error) {
-	return func(c *call) (any, error) {
+func withWholeNeed(upload func(*request) (any, error)) func(*request) (any, error) {
+	return func(c *request) (any, error) {
 		result, err := upload(c)
 		if part := dfs.QuotaExcessOf(err); part != nil && c.r.ContentLength > 0 {
 			size := client.Amount{Bytes: c.r.ContentLength, Files: 1}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -33,8 +33,8 @@ const (
 	idleTimeout       = 60 * time.Second
 	maxHeaderBytes    = 64 << 10
 
-	// closePatience is how long a disk that hangs can hold up Close.
-	closePatience = 15 * time.Second
+	// closeTimeout is how long a disk that hangs can hold up Close.
+	closeTimeout = 15 * time.Second
 )
 
 // DataNode is one DataNode. Open it once, close it once.
@@ -56,7 +56,7 @@ type DataNode struct {
 	secrets   credential.Secrets
 	enrolment *enrolment.Enrolment
 
-	stopDuties context.CancelFunc
+	stopTasks  context.CancelFunc
 	goroutines sync.WaitGroup
 	done       chan struct{} // closed when the node has stopped, by itself or by Close
 	end        sync.Once
@@ -123,7 +123,7 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 		return errors.Join(err, d.store.Close())
 	}
 	d.caller, err = leader.New(leader.Config{
-		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, Party: d.enrolment.Party, Logger: d.log,
+		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, TLSIdentity: d.enrolment.TLSIdentity, Logger: d.log,
 		Network: d.config.Network,
 	})
 	if err != nil {
@@ -155,7 +155,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	n.metrics.registerProgress(progress, d.config.DroppedLogLines)
 	nodes := newDirectory(d.caller)
 	d.forward = newForwarder(n, nodes)
-	work := d.newUpkeep()
+	work := d.newMaintenance()
 	n.metrics.registry.MustRegister(append(work.Collectors(), d.enrolment.Collector(), syncs)...)
 	server := newServer(n, d.gate, d.forward, work)
 	connections := admission.NewConnections(d.config.Memory.Connections())
@@ -181,15 +181,15 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	heartbeats.scrubbed = func() health.Scrub { return scrubVitals(work) }
 	heartbeats.coded = n.layouts.coded.Store
 	heartbeats.encryptionRequired = sync.OnceFunc(func() { d.goroutines.Go(d.recordRequired) })
-	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.note
+	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.record
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
-	d.stopDuties = cancel
+	d.stopTasks = cancel
 	d.server, d.inspector = server, server.inspector
 	d.goroutines.Go(func() { progress.run(ctx, d.log) })
 	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) })
 	d.goroutines.Go(func() { heartbeats.run(ctx) })
-	d.goroutines.Go(func() { work.Run(ctx, &progress.upkeep) })
+	d.goroutines.Go(func() { work.Run(ctx, &progress.maintenance) })
 	d.goroutines.Go(func() {
 		err := d.store.WaitLoaded(ctx)
 		switch {
@@ -216,10 +216,10 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 // tlsConfig shows the certificate of the DataNode to daemons and clients, which check its ID. It names
 // no host, so other programs get the HostCertificate.
 func (d *DataNode) tlsConfig() *tls.Config {
-	config := credential.ServerConfig(d.enrolment.Party, "http/1.1")
+	config := credential.ServerConfig(d.enrolment.TLSIdentity, "http/1.1")
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		own := d.enrolment.Party().Certificate
-		if d.config.HostCertificate == nil || credential.IsOfParty(hello) {
+		own := d.enrolment.TLSIdentity().Certificate
+		if d.config.HostCertificate == nil || credential.IsOfTLSIdentity(hello) {
 			return own, nil
 		}
 		return cmp.Or(d.config.HostCertificate(), own), nil
@@ -227,11 +227,11 @@ func (d *DataNode) tlsConfig() *tls.Config {
 	return config
 }
 
-// newUpkeep prepares what looks after the chunks while others are served.
-func (d *DataNode) newUpkeep() *upkeep.Upkeep {
-	patience := d.config.Limits.ForwardTimeout
-	return upkeep.New(upkeep.Config{
-		Self: d.config.ID, Copies: d.config.Limits.Copies, Patience: patience, Allowed: paceOf(patience).allowed,
+// newMaintenance prepares what looks after the chunks while others are served.
+func (d *DataNode) newMaintenance() *maintenance.Worker {
+	timeout := d.config.Limits.ForwardTimeout
+	return maintenance.New(maintenance.Config{
+		Self: d.config.ID, Copies: d.config.Limits.Copies, Timeout: timeout, Allowed: paceOf(timeout).allowed,
 		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval, CacheCopies: d.config.Cache.keeps(false), Now: d.config.Now,
 		RepairShare: d.config.RepairShare,
 	}, d.store, d.forward.peers, d.log)
@@ -266,7 +266,7 @@ func (d *DataNode) Close(ctx context.Context) error {
 		d.log.Warn("some transfers are cut off")
 	}
 	closed := d.http.Close()
-	d.stopDuties()
+	d.stopTasks()
 	left := d.awaitRest()
 	d.inspector.Close()
 	d.forward.close()
@@ -277,7 +277,7 @@ func (d *DataNode) Close(ctx context.Context) error {
 }
 
 // awaitRest waits for the requests that were cut off, which still hold files,
-// and for the duties.
+// and for the tasks.
 func (d *DataNode) awaitRest() error {
 	ended := make(chan struct{})
 	go func() { // ends with what it waits for, which may be when the disk answers
@@ -285,12 +285,12 @@ func (d *DataNode) awaitRest() error {
 		<-d.gate.close()
 		d.goroutines.Wait()
 	}()
-	patience := time.NewTimer(closePatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(closeTimeout)
+	defer timeout.Stop()
 	select {
 	case <-ended:
 		return nil
-	case <-patience.C:
+	case <-timeout.C:
 		return dfs.Errorf(dfs.Internal, "DataNode %s waits for a disk that does not respond; some requests are abandoned", d.config.ID)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -18,11 +18,11 @@ import (
 
 const (
 	decodesAtATime = 16
-	// decodePatience is with the holder of another shard. It is short: the reader waits, and further
+	// decodeTimeout is with the holder of another shard. It is short: the reader waits, and further
 	// shards may do.
-	decodePatience = 3 * time.Second
-	layoutLife     = 2 * time.Second // for which what the leader has said of a stripe serves further reads
-	maxLayouts     = 1024
+	decodeTimeout = 3 * time.Second
+	layoutLife    = 2 * time.Second // for which what the leader has said of a stripe serves further reads
+	maxLayouts    = 1024
 )
 
 // layouts asks the leader for the stripes of chunks that readers want.
@@ -47,10 +47,10 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	if found != nil {
 		return found, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, minPatience)
+	ctx, cancel := context.WithTimeout(ctx, minTimeout)
 	defer cancel()
 	found = new(protocol.Stripe)
-	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Call{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {
+	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Request{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {
 		if code := dfs.CodeOf(err); code == dfs.NotFound || code == dfs.Unauthenticated {
 			return nil, err
 		}
@@ -66,9 +66,9 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 }
 
 // mayDecode tells whether a chunk that is not held may be one to reconstruct for this request. A
-// ticket without a voucher was meant for a replica.
+// access token without a voucher was meant for a replica.
 func (s *server) mayDecode(r *http.Request) bool {
-	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && ticket.Voucher(r.Header) != "0"
+	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && accesstoken.Voucher(r.Header) != "0"
 }
 
 // getDecoded answers getChunk for a data chunk of a stripe of which this node holds parity. It has
@@ -82,7 +82,7 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 		return err
 	}
 	defer place.release()
-	layout, err := s.layouts.find(r.Context(), id.Stored(), ticket.Voucher(r.Header))
+	layout, err := s.layouts.find(r.Context(), id.Stored(), accesstoken.Voucher(r.Header))
 	if err != nil {
 		return err
 	}

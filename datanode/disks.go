@@ -20,10 +20,10 @@ const maxDirLength = 1024
 func (s *server) diskEndpoints() []endpoint {
 	return []endpoint{
 		{protocol.AddDisk, func(w http.ResponseWriter, r *http.Request) error {
-			return asked(s, protocol.AddDisk, func(q protocol.AddDiskRequest) (protocol.DiskReply, error) { return s.addDisk(r.Context(), q) })(w, r)
+			return jsonHandler(s, protocol.AddDisk, func(q protocol.AddDiskRequest) (protocol.DiskReply, error) { return s.addDisk(r.Context(), q) })(w, r)
 		}},
 		{protocol.RemoveDisk, func(w http.ResponseWriter, r *http.Request) error {
-			return asked(s, protocol.RemoveDisk, func(q protocol.RemoveDiskRequest) (protocol.DiskReply, error) { return s.removeDisk(r.Context(), q) })(w, r)
+			return jsonHandler(s, protocol.RemoveDisk, func(q protocol.RemoveDiskRequest) (protocol.DiskReply, error) { return s.removeDisk(r.Context(), q) })(w, r)
 		}},
 	}
 }
@@ -68,7 +68,7 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskReply, error) {
 	status, removed, err := s.store.Dir(ctx, dir)
 	reply := protocol.DiskReply{Dir: dir, Kind: string(status.Kind), State: protocol.DiskInService, Chunks: status.Chunks, Bytes: status.Used}
-	reply.InDoubt = status.Obstacle == disk.Silent || !s.losses.isUpToDate()
+	reply.InDoubt = status.Obstacle == disk.Unresponsive || !s.losses.isUpToDate()
 	switch {
 	case removed:
 		reply.State = protocol.DiskRemoved
@@ -87,8 +87,8 @@ type lossReports struct {
 	reported map[string]bool // by the ID of the volume; empty until the NameNodes know what this start has found
 }
 
-// note takes the directories as they were before a report that has left nothing to tell.
-func (l *lossReports) note(volumes []chunkstore.VolumeStatus) {
+// record takes the directories as they were before a report that has left nothing to tell.
+func (l *lossReports) record(volumes []chunkstore.VolumeStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, v := range volumes {

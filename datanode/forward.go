@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -37,7 +37,7 @@ func newForwarder(n node, nodes *directory) *forwarder {
 		IdlePerHost: forwardConnections,
 		MaxHead:     maxHeaderBytes,
 		ClusterID:   func() dfs.ClusterID { return n.store.Identity().ClusterID },
-		Party:       n.enrolment.Party, RefuseLinkLocal: !n.config.AllowLinkLocal,
+		TLSIdentity: n.enrolment.TLSIdentity, RefuseLinkLocal: !n.config.AllowLinkLocal,
 		Wrap: func(next http.RoundTripper) http.RoundTripper { return &noting{next, nodes} },
 	})
 	return &forwarder{nodes: nodes, timeout: n.config.Limits.ForwardTimeout, peers: peers, log: n.log.Named("forward")}
@@ -65,19 +65,19 @@ func (n *noting) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func (f *forwarder) close() { f.peers.Close() }
 
-// patience is how long a node that has the given number of nodes behind it may
+// stallTimeout is how long a node that has the given number of nodes behind it may
 // show no sign of life; see Limits.ForwardTimeout.
-func (f *forwarder) patience(behind int) time.Duration {
+func (f *forwarder) stallTimeout(behind int) time.Duration {
 	return f.timeout + time.Duration(behind)*f.timeout/4
 }
 
-// outcome says what became of a chunk below this node.
-type outcome struct {
+// result says what became of a chunk below this node.
+type result struct {
 	durable []dfs.NodeID
 	failed  []protocol.FailedHop
 }
 
-func (o *outcome) fail(id dfs.NodeID, err error) {
+func (o *result) fail(id dfs.NodeID, err error) {
 	o.failed = append(o.failed, protocol.FailedHop{ID: id, Error: protocol.BodyOf(err)})
 }
 
@@ -115,9 +115,9 @@ type transfer struct {
 	file   io.Closer // nil when the chunk is in memory
 	cancel context.CancelFunc
 	done   chan struct{}
-	result outcome // set before done is closed
+	result result // set before done is closed
 
-	trailer *ticket.Trailer // set before trailed is closed
+	trailer *accesstoken.Trailer // set before trailed is closed
 	trailed chan struct{}
 }
 
@@ -160,7 +160,7 @@ func (t *transfer) grow(n int64) {
 }
 
 // trail passes the trailer on, behind the data.
-func (t *transfer) trail(trailer *ticket.Trailer) {
+func (t *transfer) trail(trailer *accesstoken.Trailer) {
 	if t != nil {
 		t.trailer = trailer
 		close(t.trailed)
@@ -191,7 +191,7 @@ func (r *trailerReader) Read(p []byte) (int, error) {
 	case <-r.ctx.Done():
 		return 0, r.ctx.Err()
 	}
-	if r.offset == ticket.TrailerSize {
+	if r.offset == accesstoken.TrailerSize {
 		return 0, io.EOF
 	}
 	n := copy(p, r.of.trailer[r.offset:])
@@ -199,11 +199,11 @@ func (r *trailerReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// wait returns what became of the chunk. It takes no longer than the patience
+// wait returns what became of the chunk. It takes no longer than the timeout
 // with the nodes that hang.
-func (t *transfer) wait() outcome {
+func (t *transfer) wait() result {
 	if t == nil {
-		return outcome{}
+		return result{}
 	}
 	<-t.done
 	return t.result
@@ -223,8 +223,8 @@ func (t *transfer) stop() {
 
 // run sends the chunk to the first node of the pipeline that takes it; that one
 // sees to the nodes behind it.
-func (t *transfer) run(ctx context.Context) outcome {
-	var all outcome
+func (t *transfer) run(ctx context.Context) result {
+	var all result
 	for i, id := range t.up.pipeline {
 		behind := t.up.pipeline[i+1:]
 		reply, err := t.attempt(ctx, id, behind)
@@ -241,7 +241,7 @@ func (t *transfer) run(ctx context.Context) outcome {
 }
 
 // sort takes over what a node says of those behind it, and only of those.
-func (o *outcome) sort(reply protocol.ChunkReply, behind []dfs.NodeID) {
+func (o *result) sort(reply protocol.ChunkReply, behind []dfs.NodeID) {
 	for _, id := range behind {
 		if slices.Contains(reply.Nodes, id) {
 			o.durable = append(o.durable, id)
@@ -264,9 +264,9 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 	if err != nil {
 		return reply, err
 	}
-	limit := t.f.patience(len(behind))
-	x, err := t.f.peers.Begin(ctx, peer.Call{
-		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL}, Target: protocol.PutChunk.Path(t.up.id.String()), Patience: limit,
+	limit := t.f.stallTimeout(len(behind))
+	x, err := t.f.peers.Begin(ctx, peer.Request{
+		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL}, Target: protocol.PutChunk.Path(t.up.id.String()), Timeout: limit,
 	})
 	if err != nil {
 		return reply, dfs.Errorf(dfs.Internal, "the request to DataNode %s cannot be made%w", id, dfs.Private(err, ""))
@@ -277,11 +277,11 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 	if err != nil {
 		return reply, unreachable(x, id, limit, err)
 	}
-	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
+	defer response.Body.Close() // a response that was not read wholly costs the connection, nothing else
 	if response.StatusCode != http.StatusCreated {
 		return reply, ofAnother(id, protocol.ReadError(response))
 	}
-	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, &reply); err != nil {
+	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
 		return reply, dfs.Errorf(dfs.Unavailable, "DataNode %s sent an invalid response%w", id, dfs.Private(err, ""))
 	}
 	if reply.ID != t.up.id || reply.Size != t.up.size || !t.isChecksum(reply.CRC32C) || !slices.Contains(reply.Nodes, id) {
@@ -298,14 +298,14 @@ func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.
 		whole := func() io.ReadCloser {
 			return io.NopCloser(io.MultiReader(data(), &trailerReader{ctx: x.Context(), of: t}))
 		}
-		x.SetBodies(whole, t.up.size+int64(ticket.TrailerSize))
-		x.Header.Set(protocol.HeaderChecksum, ticket.TrailingChecksum)
+		x.SetBodies(whole, t.up.size+int64(accesstoken.TrailerSize))
+		x.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
 	} else {
 		x.SetBodies(data, t.up.size)
 		x.Header.Set(protocol.HeaderChecksum, t.up.crc.String())
 	}
 	x.Header.Set(protocol.HeaderForwarded, "1")
-	if signatures := ticket.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
+	if signatures := accesstoken.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
 		x.Header.Set(protocol.HeaderGrant, signatures)
 	}
 	if len(behind) > 0 {

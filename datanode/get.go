@@ -15,14 +15,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// readPatience is how much longer than its deadline a piece of an answer may take
+// readTimeout is how much longer than its deadline a piece of a response may take
 // before it is the disk that hangs: the peer would have been cut off.
-const readPatience = 10 * time.Second
+const readTimeout = 10 * time.Second
 
 // getChunk sends a chunk or one range of it, and answers HEAD. The data is not
 // verified here: the reader does that, against a checksum that it has from a
@@ -99,7 +99,7 @@ func wantedPart(w http.ResponseWriter, r *http.Request, chunk protocol.ChunkInfo
 	return part, err == nil
 }
 
-// writeHead begins the answer with a part of a chunk.
+// writeHead begins the response with a part of a chunk.
 func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int64, blocks []dfs.Checksum) {
 	header := w.Header()
 	if part.outer != nil {
@@ -118,7 +118,7 @@ func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int6
 }
 
 // send copies from the chunk in pieces, each with a deadline that follows from what
-// was taken so far; the last one holds until the answer is out.
+// was taken so far; the last one holds until the response is out.
 func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
 	if s.gathering.Take(place.address) == nil {
 		defer s.gathering.Give(place.address)
@@ -133,7 +133,7 @@ func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.Respon
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
-		done := s.store.Reading(chunk, s.limits.BodyTimeout+readPatience)
+		done := s.store.Reading(chunk, s.limits.BodyTimeout+readTimeout)
 		n, err := chunk.Send(w, at, edge.Gather(conn, min(end-at, transferBuffer)))
 		done()
 		at += n
@@ -159,7 +159,7 @@ func (s *server) sendBytes(w http.ResponseWriter, r *http.Request, place *slot, 
 	return nil
 }
 
-// sendError is for the log: the answer has begun, and cutting it off tells the
+// sendError is for the log: the response has begun, and cutting it off tells the
 // caller enough. A file that ends early or cannot be read is this node's fault.
 func sendError(id dfs.ChunkID, at int64, err error) error {
 	code := dfs.Unavailable
@@ -173,8 +173,8 @@ func sendError(id dfs.ChunkID, at int64, err error) error {
 type byteRange struct {
 	start   int64
 	length  int64
-	partial bool         // 206, even if it is everything
-	outer   *piece.Outer // of an exact range; else nil
+	partial bool             // 206, even if it is everything
+	outer   *byterange.Outer // of an exact range; else nil
 }
 
 // parseRange understands one range in its three forms. As RFC 9110 allows,

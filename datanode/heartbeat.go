@@ -24,16 +24,16 @@ import (
 const (
 	shortestInterval = 10 * time.Millisecond
 	longestInterval  = time.Minute
-	minPatience      = 4 * time.Second // with one heartbeat: long enough for an election
+	minTimeout       = 4 * time.Second // with one heartbeat: long enough for an election
 	refusedFactor    = 5               // a refused node tries that much less often
 
 	// urgentInterval is how soon after the last heartbeat the next may follow
 	// when something should be told at once: what comes together goes together.
 	urgentInterval = 200 * time.Millisecond
 
-	// loadPatience is how long the first heartbeat waits for the data
+	// loadTimeout is how long the first heartbeat waits for the data
 	// directories to be read: too short for anybody to miss it.
-	loadPatience = time.Second
+	loadTimeout = time.Second
 )
 
 // heartbeater reports to the NameNodes. All of it belongs to one goroutine.
@@ -44,7 +44,7 @@ type heartbeater struct {
 	nodes     *directory
 	standing  *standing
 	enrolment *enrolment.Enrolment
-	orders    orderTaker
+	commands  commandExecutor
 	scrubbed  func() health.Scrub
 	server    func() *health.Server // nil for a separate daemon
 	doubts    func() bool           // the leader; may be nil
@@ -57,7 +57,7 @@ type heartbeater struct {
 	interval  time.Duration
 	seq       uint64
 	era       chunkstore.Era // the latest seen, in earlier runs too
-	failures  int            // heartbeats without an answer, in a row
+	failures  int            // heartbeats without a response, in a row
 	silent    bool           // no disk answers
 	loading   bool           // the last report was made before the directories had been read
 	inventory inventory
@@ -69,11 +69,11 @@ type heartbeater struct {
 	encryptionRequired func() // is called whenever a response says so
 }
 
-// orderTaker carries out the orders of an era's leader.
-type orderTaker interface {
-	Take(chunkstore.Era, []protocol.Order)
-	Decline(_ *protocol.Order, why error)
-	Results() (list, stripes []protocol.OrderResult, acknowledge func())
+// commandExecutor carries out the commands of an era's leader.
+type commandExecutor interface {
+	Take(chunkstore.Era, []protocol.Command)
+	Decline(_ *protocol.Command, why error)
+	Results() (list, stripes []protocol.CommandResult, acknowledge func())
 }
 
 // inventory is how far the full inventory has got that a NameNode asked for.
@@ -82,14 +82,14 @@ type inventory struct {
 	after   uint64 // the last chunk ID reported
 }
 
-func newHeartbeater(n node, self string, caller caller, nodes *directory, orders orderTaker) *heartbeater {
+func newHeartbeater(n node, self string, caller caller, nodes *directory, commands commandExecutor) *heartbeater {
 	identity := n.store.Identity()
 	return &heartbeater{
 		self: protocol.HeartbeatRequest{
 			ID: n.config.ID, URL: self, Rack: n.config.Rack,
 			Instance: identity.Instance, Incarnation: identity.Incarnation, Batching: true, MaxLevel: maxLevel,
 		},
-		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
+		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, commands: commands, metrics: n.metrics,
 		scrubbed:   func() (none health.Scrub) { return none },
 		coded:      func(bool) {},
 		scrubbedIn: func(string) (none chunkstore.ScrubState) { return none },
@@ -104,8 +104,8 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 // run sends heartbeats until ctx ends, the first at once, or nearly so: a node
 // that has little to read says so with its first word.
 func (h *heartbeater) run(ctx context.Context) {
-	patience, cancel := context.WithTimeout(ctx, loadPatience)
-	_ = h.store.WaitLoaded(patience) // each heartbeat asks anew
+	timeout, cancel := context.WithTimeout(ctx, loadTimeout)
+	_ = h.store.WaitLoaded(timeout) // each heartbeat asks anew
 	cancel()
 	for ctx.Err() == nil {
 		started, pause := time.Now(), h.interval
@@ -120,7 +120,7 @@ func (h *heartbeater) run(ctx context.Context) {
 // answers is to be taken for one that is down, so that what it holds is copied from
 // elsewhere: to say that it lives would be all that it still can do.
 func (h *heartbeater) works() bool {
-	err := h.store.Answers()
+	err := h.store.Responds()
 	if (err != nil) != h.silent {
 		h.silent = err != nil
 		if h.silent {
@@ -157,7 +157,7 @@ func (h *heartbeater) rest(ctx context.Context, started time.Time, pause time.Du
 // the next.
 func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.steps.Begin()
-	results, stripes, acknowledge := h.orders.Results() // first, so that the report has what they speak of
+	results, stripes, acknowledge := h.commands.Results() // first, so that the report has what they speak of
 	volumes := h.store.Volumes()
 	reportIsComplete := h.store.BeginReport()
 	report := h.report()
@@ -165,15 +165,15 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	request.Commands = &protocol.CommandReport{Received: h.received, Results: results}
 	request.Stripes = stripes
 	h.steps.End()
-	patience, cancel := context.WithTimeout(ctx, max(minPatience, 2*h.interval))
+	timeout, cancel := context.WithTimeout(ctx, max(minTimeout, 2*h.interval))
 	defer cancel()
 	var reply protocol.HeartbeatReply
 	var err error
-	if request.Stamp, err = h.enrolment.Ensure(patience, h.caller); err == nil {
+	if request.Stamp, err = h.enrolment.Ensure(timeout, h.caller); err == nil {
 		if h.enrolment.Encrypts() {
 			request.URL = peer.WithTLS(request.URL)
 		}
-		err = h.caller.Do(patience, protocol.Heartbeat, leader.Call{Body: request, Out: &reply})
+		err = h.caller.Do(timeout, protocol.Heartbeat, leader.Request{Body: request, Out: &reply})
 	}
 	h.steps.Begin()
 	defer h.steps.End()
@@ -247,7 +247,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	reason, obstacle := h.store.Obstacle()
 	request.Unwritable, request.Reason = obstacle != nil, string(reason)
 	if !request.Unwritable && h.standing.standstill() != nil {
-		request.Unwritable, request.Reason = true, string(disk.Silent)
+		request.Unwritable, request.Reason = true, string(disk.Unresponsive)
 	}
 	if !request.Unwritable && !h.standing.isAccepted() { // it refuses chunks until the response has arrived
 		request.Unwritable, request.Reason, request.Starting = true, string(disk.Reading), true
@@ -272,7 +272,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	return request
 }
 
-// accept takes over what an answer says, or finds that it must not be believed.
+// accept takes over what a response says, or finds that it must not be believed.
 func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 	era := eraOf(reply)
 	if era.Before(h.era) {
@@ -337,34 +337,34 @@ func (h *heartbeater) planNext(report *chunkstore.Report, reply protocol.Heartbe
 	return h.interval
 }
 
-// eraOf is what the leader that gave an answer speaks under.
+// eraOf is what the leader that gave a response speaks under.
 func eraOf(reply protocol.HeartbeatReply) chunkstore.Era {
 	return chunkstore.Era{Generation: reply.Generation, Term: reply.Term}
 }
 
-// obey hands the orders of an answer on, once its term is noted where a restart
-// finds it: an order of an earlier one is refused from then on.
+// obey hands the commands of a response on, once its term is noted where a restart
+// finds it: a command of an earlier one is refused from then on.
 func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	era := eraOf(reply)
 	err := h.store.RaiseTerm(era.Generation, era.Term)
-	if len(reply.Orders) == 0 {
+	if len(reply.Commands) == 0 {
 		return
 	}
 	if err != nil { // to the leader, the response is lost
-		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Orders), "generation", era.Generation, "term", era.Term, "error", err)
+		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Commands), "generation", era.Generation, "term", era.Term, "error", err)
 		return
 	}
-	h.received = reply.Orders[len(reply.Orders)-1].ID
+	h.received = reply.Commands[len(reply.Commands)-1].ID
 	doubted := h.doubts != nil && h.doubts()
-	var taken []protocol.Order
-	for _, order := range reply.Orders {
-		if doubted && !order.Additive() {
-			h.orders.Decline(&order, errors.New("the leader may have been rolled back"))
+	var taken []protocol.Command
+	for _, command := range reply.Commands {
+		if doubted && !command.Additive() {
+			h.commands.Decline(&command, errors.New("the leader may have been rolled back"))
 			continue
 		}
-		taken = append(taken, order)
+		taken = append(taken, command)
 	}
-	h.orders.Take(era, taken)
+	h.commands.Take(era, taken)
 }
 
 // refused notes that the NameNodes do not accept who this node claims to be, or

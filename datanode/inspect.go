@@ -14,17 +14,17 @@ import (
 
 // inspection is what operators ask a DataNode, through a NameNode.
 func (s *server) inspection() []endpoint {
-	scrubs := s.upkeep.Scrubs()
+	scrubs := s.maintenance.Scrubs()
 	return []endpoint{
 		{protocol.GetLogLevel, told(func(*http.Request) (any, error) { return s.inspector.LogLevel(), nil })},
-		{protocol.SetLogLevel, asked(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},
+		{protocol.SetLogLevel, jsonHandler(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},
 		{protocol.About, told(func(*http.Request) (any, error) { return s.inspector.About(), nil })},
 		{protocol.RecentLog, s.recentLog},
 		{protocol.Profile, s.profile},
-		{protocol.BeginScrub, asked(s, protocol.BeginScrub, scrubs.Begin)},
+		{protocol.BeginScrub, jsonHandler(s, protocol.BeginScrub, scrubs.Begin)},
 		{protocol.GetScrub, told(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
 		{protocol.StopScrubs, told(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
-		{protocol.FindPlaces, asked(s, protocol.FindPlaces, s.places)},
+		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.slots)},
 	}
 }
 
@@ -45,10 +45,10 @@ func newInspector(n node) *inspect.Inspector {
 	})
 }
 
-// told makes the handler of a call without a body whose answer is JSON.
-func told(answer func(*http.Request) (any, error)) handler {
+// told makes the handler of a call without a body whose response is JSON.
+func told(respond func(*http.Request) (any, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		reply, err := answer(r)
+		reply, err := respond(r)
 		if err == nil {
 			protocol.WriteJSON(w, http.StatusOK, reply)
 		}
@@ -56,16 +56,16 @@ func told(answer func(*http.Request) (any, error)) handler {
 	}
 }
 
-// asked makes the handler of a call whose body and answer are JSON.
-func asked[Q, A any](s *server, route protocol.Route, answer func(Q) (A, error)) handler {
+// jsonHandler makes the handler of a call whose body and answer are JSON.
+func jsonHandler[Q, A any](s *server, route protocol.Route, respond func(Q) (A, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		var question Q
+		var request Q
 		account := s.budget.Open(admission.Address(r.RemoteAddr))
 		defer account.Close()
-		if err := s.decode(w, r, route, &account, &question); err != nil {
+		if err := s.decode(w, r, route, &account, &request); err != nil {
 			return err
 		}
-		return told(func(*http.Request) (any, error) { return answer(question) })(w, r)
+		return told(func(*http.Request) (any, error) { return respond(request) })(w, r)
 	}
 }
 
@@ -93,12 +93,12 @@ func (s *server) profile(w http.ResponseWriter, r *http.Request) error {
 func writeBytes(w http.ResponseWriter, contentType string, content []byte) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(content)))
-	_, _ = admission.Calls.Answer(w).Write(content) // fails when the caller is gone
+	_, _ = admission.Calls.Response(w).Write(content) // fails when the caller is gone
 }
 
-// places says where chunks lie, with paths that hold in any working directory.
-func (s *server) places(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
-	reply := protocol.PlacesReply{Places: []protocol.Place{}}
+// slots says where chunks lie, with paths that hold in any working directory.
+func (s *server) slots(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
+	reply := protocol.PlacesReply{Locations: []protocol.ReplicaLocation{}}
 	for _, id := range request.Chunks {
 		at, err := s.store.Locate(id)
 		if dfs.CodeOf(err) == dfs.NotFound {
@@ -112,7 +112,7 @@ func (s *server) places(request protocol.PlacesRequest) (protocol.PlacesReply, e
 		if err := errors.Join(badDir, badFile); err != nil {
 			return reply, err
 		}
-		reply.Places = append(reply.Places, protocol.Place{Chunk: id, Disk: dir, File: file, Packed: at.Packed, Offset: at.Offset})
+		reply.Locations = append(reply.Locations, protocol.ReplicaLocation{Chunk: id, Disk: dir, File: file, Packed: at.Packed, Offset: at.Offset})
 	}
 	return reply, nil
 }

@@ -9,10 +9,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 // localAddress stands for all readers in this process, which share the slots like one caller.
@@ -20,16 +20,16 @@ const localAddress = enrolment.InProcess
 
 var errNotCached = errors.New("the bytes are not in the page cache")
 
-var localBuffers = sync.Pool{New: func() any { return new([piece.ReplicaStep]byte) }}
+var localBuffers = sync.Pool{New: func() any { return new([byterange.ReplicaStep]byte) }}
 
-// OpenReplica is the piece.LocalOpener of this DataNode, for a gateway in its process. It may be called after
-// Open. It requires the same ticket as a GET, and also fails while the NameNodes refuse the DataNode.
-func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
+// OpenReplica is the byterange.LocalOpener of this DataNode, for a gateway in its process. It may be called after
+// Open. It requires the same access token as a GET, and also fails while the NameNodes refuse the DataNode.
+func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (byterange.LocalReplica, error) {
 	s := d.server
 	if err := s.standing.refused(); err != nil {
 		return nil, err
 	}
-	if err := s.enrolment.AdmitItem(proof, ticket.Read, id, nil); err != nil {
+	if err := s.enrolment.AdmitItem(proof, accesstoken.Read, id, nil); err != nil {
 		return nil, err
 	}
 	r := &localReplica{s: s}
@@ -60,13 +60,13 @@ type localReplica struct {
 	err   error             // of the last step
 }
 
-// Blocks implements piece.LocalReplica.
+// Blocks implements byterange.LocalReplica.
 func (r *localReplica) Blocks() []dfs.Checksum { return r.chunk.Blocks() }
 
-// WillRead implements piece.LocalReplica.
+// WillRead implements byterange.LocalReplica.
 func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset, length) }
 
-// ReadCached implements piece.LocalReplica.
+// ReadCached implements byterange.LocalReplica.
 func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) error {
 	var cached bool
 	err := r.read(ctx, p, func(data []byte) error {
@@ -83,7 +83,7 @@ func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) e
 	return nil
 }
 
-// Read implements piece.LocalReplica.
+// Read implements byterange.LocalReplica.
 func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
 	err := r.read(ctx, p, func(data []byte) error { return watchedChunk{r.s, r.chunk}.read(data, offset) })
 	if err == nil {
@@ -108,7 +108,7 @@ func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) err
 		defer end()
 		return fill(p)
 	}
-	buffer := localBuffers.Get().(*[piece.ReplicaStep]byte)
+	buffer := localBuffers.Get().(*[byterange.ReplicaStep]byte)
 	data := buffer[:len(p)]
 	if err := r.await(ctx, func() error { return fill(data) }); err != nil {
 		return err // the step may still have the buffer
@@ -118,7 +118,7 @@ func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) err
 	return nil
 }
 
-// await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readPatience.
+// await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readTimeout.
 func (r *localReplica) await(ctx context.Context, step func() error) error {
 	end, err := r.begin(ctx)
 	if err != nil {
@@ -130,7 +130,7 @@ func (r *localReplica) await(ctx context.Context, step func() error) error {
 		end()
 		done <- r.err
 	})
-	timeout := time.NewTimer(readPatience)
+	timeout := time.NewTimer(readTimeout)
 	defer timeout.Stop()
 	select {
 	case err := <-done:
@@ -149,20 +149,20 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 		return nil, err
 	}
 	if !s.gate.enter() {
-		s.reads.places.Give(localAddress)
+		s.reads.slots.Give(localAddress)
 		return nil, s.shuttingDown()
 	}
 	began := time.Now()
 	return func() {
 		took := time.Since(began)
 		r.took += took
-		s.upkeep.ServedClient(took)
-		s.reads.places.Give(localAddress)
+		s.maintenance.ServedClient(took)
+		s.reads.slots.Give(localAddress)
 		s.gate.leave()
 	}, nil
 }
 
-// Close implements piece.LocalReplica. To close a file may wait for its disk, too.
+// Close implements byterange.LocalReplica. To close a file may wait for its disk, too.
 func (r *localReplica) Close() {
 	s := r.s
 	entered := s.gate.enter()
@@ -178,7 +178,7 @@ func (r *localReplica) Close() {
 		if r.err != nil {
 			status = protocol.StatusOf(dfs.CodeOf(r.err))
 		}
-		s.metrics.answered(protocol.GetChunk.Pattern, status, r.took)
+		s.metrics.responded(protocol.GetChunk.Pattern, status, r.took)
 		if r.readWell { // only now: a disk that fails in the middle of each chunk must not seem well
 			s.store.ReadEnded(r.chunk, nil)
 		}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
@@ -32,7 +32,7 @@ import (
 const transferBuffer = 128 << 10
 
 const (
-	questionsAtATime = 64 // of NameNodes and other DataNodes
+	queriesAtATime = 64 // of NameNodes and other DataNodes
 
 	gatheringAtATime = edge.MaxGathering
 )
@@ -42,25 +42,25 @@ var wholeSizes = [...]int64{8 << 10, dfs.BlockSize, transferBuffer, chunkstore.P
 
 // server answers the requests. Each goes through answer.
 type server struct {
-	id        dfs.NodeID
-	now       func() time.Time // Config.Now
-	limits    Limits
-	cache     Cache
-	store     *chunkstore.Store
-	gate      *gate
-	standing  *standing
-	enrolment *enrolment.Enrolment
-	forward   *forwarder
-	upkeep    *upkeep.Upkeep
-	layouts   *layouts
-	losses    *lossReports
-	decoder   *stripe.Node
-	inspector *inspect.Inspector
-	metrics   *metrics
-	log       hclog.Logger
-	calls     *inspect.CallLog
-	nonce     uint64      // of this start
-	desk      *probe.Desk // where others ask what this node reaches
+	id          dfs.NodeID
+	now         func() time.Time // Config.Now
+	limits      Limits
+	cache       Cache
+	store       *chunkstore.Store
+	gate        *gate
+	standing    *standing
+	enrolment   *enrolment.Enrolment
+	forward     *forwarder
+	maintenance *maintenance.Worker
+	layouts     *layouts
+	losses      *lossReports
+	decoder     *stripe.Node
+	inspector   *inspect.Inspector
+	metrics     *metrics
+	log         hclog.Logger
+	requestLog  *inspect.RequestLog
+	nonce       uint64      // of this start
+	desk        *probe.Desk // where others ask what this node reaches
 
 	s3Endpoint string
 
@@ -69,10 +69,10 @@ type server struct {
 	reads         *slots
 	decodes       *slots
 	arrivals      arrivals
-	gathering     *admission.Places
+	gathering     *admission.Slots
 	confirmations *slots
 	separations   *slots
-	questions     *slots
+	queries       *slots
 	assemblies    *slots
 	buffers       sync.Pool                  // of *[transferBuffer]byte
 	wholeBuffers  [len(wholeSizes)]sync.Pool // of *[]byte
@@ -87,22 +87,22 @@ type endpoint struct {
 	serve handler
 }
 
-func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *server {
+func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker) *server {
 	limits := n.config.Limits
 	s := &server{
 		id: n.config.ID, now: n.config.Now, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
-		forward: forward, upkeep: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
-		calls:         inspect.NewCallLog(n.log.Named("http")),
+		forward: forward, maintenance: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
+		requestLog:    inspect.NewRequestLog(n.log.Named("http")),
 		s3Endpoint:    n.config.S3Endpoint,
 		nonce:         max(1, rand.Uint64()),
 		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers, Now: n.config.Now}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
 		decodes:       newSlots("reconstructed downloads", decodesAtATime, limits.ForwardTimeout/2),
-		gathering:     admission.NewPlaces("buffered downloads", gatheringAtATime),
+		gathering:     admission.NewSlots("buffered downloads", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		separations:   newSlots("moves between disks", separationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
-		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),
+		queries:       newSlots("questions", queriesAtATime, limits.ForwardTimeout/2),
 		assemblies:    newSlots("assemblies", assembliesAtATime, limits.ForwardTimeout/2),
 		budget:        admission.NewBudget(n.config.Memory.Bytes()),
 	}
@@ -110,7 +110,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		s.wholeBuffers[i].New = func() any { return new(make([]byte, size)) }
 	}
 	s.decoder = &stripe.Node{
-		Self: s.id, Store: s.store, Peers: forward.peers, Patience: decodePatience, Allowed: paceOf(decodePatience).allowed, Count: func(int) {},
+		Self: s.id, Store: s.store, Peers: forward.peers, Timeout: decodeTimeout, Allowed: paceOf(decodeTimeout).allowed, Count: func(int) {},
 	}
 	for behind := range s.writes {
 		s.writes[behind] = newSlots("uploads", limits.Writes, limits.ForwardTimeout/2)
@@ -151,7 +151,7 @@ func (s *server) handler() http.Handler {
 			if err != nil {
 				e = endpoint{protocol.Route{Pattern: pattern}, refuse(err)}
 			}
-			s.answer(w, r, e)
+			s.respond(w, r, e)
 		})
 	}
 	for _, pattern := range nameNodePatterns() {
@@ -168,7 +168,7 @@ func (s *server) handler() http.Handler {
 
 func (s *server) refuseUnknown(why func(path string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s.answer(w, r, endpoint{protocol.Route{Pattern: protocol.Unknown.Pattern}, refuse(why(r.URL.Path))})
+		s.respond(w, r, endpoint{protocol.Route{Pattern: protocol.Unknown.Pattern}, refuse(why(r.URL.Path))})
 	}
 }
 
@@ -210,8 +210,8 @@ func refuseDelete(http.ResponseWriter, *http.Request) error {
 	return dfs.Errorf(dfs.Forbidden, "only the NameNode leader can have chunks deleted; delete the file instead")
 }
 
-// answer is what every request goes through.
-func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
+// respond is what every request goes through.
+func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 	w.Header().Set(protocol.HeaderNodeID, string(s.id))
 	if cluster := s.store.Identity().ClusterID; cluster != "" {
 		w.Header().Set(protocol.HeaderClusterID, string(cluster))
@@ -230,15 +230,15 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 	started := time.Now()
 	var err error
 	defer func() {
-		// Connections may be closed as soon as the gate is empty, and an answer
+		// Connections may be closed as soon as the gate is empty, and a response
 		// must be on its way by then.
 		recorder.finish()
 		took := time.Since(started)
-		s.metrics.answered(e.Pattern, recorder.status, took)
+		s.metrics.responded(e.Pattern, recorder.status, took)
 		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
-			s.upkeep.ServedClient(took)
+			s.maintenance.ServedClient(took)
 		}
-		s.calls.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeCall, Status: recorder.status, Took: took, Err: err})
+		s.requestLog.Record(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Status: recorder.status, Took: took, Err: err})
 	}()
 	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {
 		protocol.WriteError(recorder, err)
@@ -256,7 +256,7 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 			s.log.Error("a handler panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 			err = errors.New("panic")
 			if w.status != 0 {
-				panic(http.ErrAbortHandler) // the answer has begun: only cutting it off tells of the failure
+				panic(http.ErrAbortHandler) // the response has begun: only cutting it off tells of the failure
 			}
 		}
 	}()

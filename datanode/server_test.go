@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/maintenance"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -32,13 +32,13 @@ func newTestServer(t testing.TB) (*server, *chunkstore.Store) {
 	log := hclog.NewNullLogger()
 	n := node{config, st, h.standing, h.metrics, log, h.enrolment, new(layouts), new(lossReports)}
 	f := newForwarder(n, h.nodes)
-	return newServer(n, newGate(), f, upkeep.New(upkeep.Config{Self: "dn1"}, st, f.peers, log)), st
+	return newServer(n, newGate(), f, maintenance.New(maintenance.Config{Self: "dn1"}, st, f.peers, log)), st
 }
 
 func TestPanicIsSurvived(t *testing.T) {
 	s, _ := newTestServer(t)
 	w := httptest.NewRecorder()
-	s.answer(w, httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(http.ResponseWriter, *http.Request) error { panic("oh") }})
+	s.respond(w, httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(http.ResponseWriter, *http.Request) error { panic("oh") }})
 	var reply protocol.ErrorReply
 	if err := json.Unmarshal(w.Body.Bytes(), &reply); err != nil || w.Code != 500 || reply.Error.Code != dfs.Internal {
 		t.Errorf("%d %s", w.Code, w.Body)
@@ -49,7 +49,7 @@ func TestPanicIsSurvived(t *testing.T) {
 				t.Error("an answer that has begun is not cut off")
 			}
 		}()
-		s.answer(httptest.NewRecorder(), httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(w http.ResponseWriter, _ *http.Request) error {
+		s.respond(httptest.NewRecorder(), httptest.NewRequest("GET", "/x", nil), endpoint{serve: func(w http.ResponseWriter, _ *http.Request) error {
 			w.WriteHeader(200)
 			panic("oh")
 		}})

@@ -27,9 +27,9 @@ const (
 // slots of its node, and waits only for those of uploads with fewer behind
 // them: pipelines that cross never wait for one another in a circle.
 type slots struct {
-	places   *admission.Places
-	count    int
-	patience time.Duration
+	slots   *admission.Slots
+	count   int
+	timeout time.Duration
 
 	mu      sync.Mutex
 	resting map[string]*list.List // of *slot, by address, the longest first; guarded by mu
@@ -45,8 +45,8 @@ type slot struct {
 	rest  *list.Element // nil when it does not, or is being cut off; guarded by of.mu
 }
 
-func newSlots(what string, count int, patience time.Duration) *slots {
-	return &slots{places: admission.NewPlaces(what, count), count: count, patience: patience, resting: make(map[string]*list.List)}
+func newSlots(what string, count int, timeout time.Duration) *slots {
+	return &slots{slots: admission.NewSlots(what, count), count: count, timeout: timeout, resting: make(map[string]*list.List)}
 }
 
 // take waits for a slot for a request. Cut must end whatever waits for the caller at
@@ -65,15 +65,15 @@ func (s *slots) take(w http.ResponseWriter, r *http.Request, cut func()) (*slot,
 }
 
 func (s *slots) wait(ctx context.Context, address string) error {
-	err := s.places.Take(address)
-	for deadline := time.Now().Add(s.patience); err != nil; {
+	err := s.slots.Take(address)
+	for deadline := time.Now().Add(s.timeout); err != nil; {
 		left := time.Until(deadline)
 		if dfs.CodeOf(err) != dfs.OverLimit || left <= 0 {
 			return err
 		}
 		s.cutResting(address)
 		began := time.Now()
-		err = s.places.Wait(ctx, address, min(left, cutInterval))
+		err = s.slots.Wait(ctx, address, min(left, cutInterval))
 		if pause := min(left, cutInterval) - time.Since(began); err != nil && pause > 0 {
 			select { // too many wait already
 			case <-ctx.Done():
@@ -87,7 +87,7 @@ func (s *slots) wait(ctx context.Context, address string) error {
 // cutResting cuts off one transfer that waits for its caller: of the address that wants
 // a slot, or else, when all are taken, of the address that has most of them.
 func (s *slots) cutResting(address string) {
-	full := s.places.Taken() >= s.count
+	full := s.slots.Taken() >= s.count
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cutOldest(s.resting[address]) || !full {
@@ -152,7 +152,7 @@ func (t *slot) leave() {
 // release gives the slot to others.
 func (t *slot) release() {
 	t.moves()
-	t.of.places.Give(t.address)
+	t.of.slots.Give(t.address)
 }
 
 // pace is how fast a chunk has to move: part of it may be on its way to a disk, so it

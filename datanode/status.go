@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -41,7 +41,7 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	if request.Partner != 0 {
 		return s.separatePair(w, r, request.IDs[0], request.Partner)
 	}
-	place, err := s.questions.take(w, r, func() {})
+	place, err := s.queries.take(w, r, func() {})
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *server) decode(w http.ResponseWriter, r *http.Request, route protocol.R
 	if err != nil {
 		return err
 	}
-	if err := ticket.CheckBody(r.Header, content); err != nil {
+	if err := accesstoken.CheckBody(r.Header, content); err != nil {
 		return err
 	}
 	return protocol.Decode(content, route.RefusesUnknown(), into)
@@ -111,7 +111,7 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 	if err := s.decode(w, r, protocol.Reach, &account, &request); err != nil {
 		return err
 	}
-	place, err := s.questions.take(w, r, func() {})
+	place, err := s.queries.take(w, r, func() {})
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 }
 
 // health is bad when a person has to do something before this node works.
-// While some directories serve it does work, and the answer names the others.
+// While some directories serve it does work, and the response names the others.
 func (s *server) health(w http.ResponseWriter, _ *http.Request) error {
 	err := s.standing.ill()
 	reading := s.store.Ready()

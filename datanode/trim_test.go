@@ -17,21 +17,21 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-func trimOrder(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target) protocol.Order {
-	return protocol.Order{
-		Kind: protocol.OrderTrim, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Keepers: keepers, Keep: keep,
+func trimCommand(id dfs.ChunkID, data []byte, keep int, retained ...protocol.Target) protocol.Command {
+	return protocol.Command{
+		Kind: protocol.CommandTrim, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Retained: retained, Keep: keep,
 	}
 }
 
-// newKeeper is a DataNode dn9 that answers as the test wants.
-func newKeeper(t *testing.T, serve http.HandlerFunc) protocol.Target {
+// newRetainedNode is a DataNode dn9 that answers as the test wants.
+func newRetainedNode(t *testing.T, serve http.HandlerFunc) protocol.Target {
 	t.Helper()
 	s := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var asked protocol.StatChunksRequest
-		err := protocol.DecodeJSON(r.Body, 1<<20, true, &asked)
-		if err != nil || r.URL.Path != "/chunks/stat" || !asked.Verify || len(asked.IDs) != 1 ||
+		var request protocol.StatChunksRequest
+		err := protocol.DecodeJSON(r.Body, 1<<20, true, &request)
+		if err != nil || r.URL.Path != "/chunks/stat" || !request.Verify || len(request.IDs) != 1 ||
 			r.Header.Get(protocol.HeaderNodeID) != "dn9" || r.Header.Get(protocol.HeaderClusterID) != string(clusterA) {
-			t.Errorf("asked %s for %+v with %v, %v", r.URL, asked, r.Header, err)
+			t.Errorf("asked %s for %+v with %v, %v", r.URL, request, r.Header, err)
 		}
 		w.Header().Set(protocol.HeaderNodeID, "dn9")
 		serve(w, r)
@@ -57,10 +57,10 @@ func TestTrimOrder(t *testing.T) {
 		put(t, nodes[0], 1, data, "dn2,dn3")
 		put(t, nodes[0], 2, data, "dn2")
 		n.reported(t, "dn1", 2, true)
-		checkPrompt := n.orderAndSlowDown(t, "dn1",
-			trimOrder(1, data, 2, target(nodes[1]), target(nodes[2])),
-			trimOrder(2, data, 1, target(nodes[1]), target(nodes[2])), // one is enough
-			trimOrder(99, data, 1, target(nodes[1])),                  // not held: done
+		checkPrompt := n.commandAndSlowDown(t, "dn1",
+			trimCommand(1, data, 2, target(nodes[1]), target(nodes[2])),
+			trimCommand(2, data, 1, target(nodes[1]), target(nodes[2])), // one is enough
+			trimCommand(99, data, 1, target(nodes[1])),                  // not held: done
 		)
 		n.reported(t, "dn1", 1, false)
 		n.reported(t, "dn1", 2, false)
@@ -81,58 +81,58 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := newNameNode(t)
 		d := start(t, config(t, n, "dn1"))
-		keeperConfig := config(t, n, "dn2")
-		keeper := start(t, keeperConfig)
-		ready(t, n, d, keeper)
+		schedulerConfig := config(t, n, "dn2")
+		retainedNode := start(t, schedulerConfig)
+		ready(t, n, d, retainedNode)
 		data, other := content(1, 200_000), content(2, 200_000)
-		rotten := chunkFile(keeperConfig, 2)
+		rotten := chunkFile(schedulerConfig, 2)
 		gone := nobodyListens(t)
 		const id = 7 // of what the liars are asked for
 		for name, c := range map[string]struct {
-			id     dfs.ChunkID
-			keeper protocol.Target
+			id           dfs.ChunkID
+			retainedNode protocol.Target
 		}{
-			"damaged":                   {2, target(keeper)},
-			"missing":                   {3, target(keeper)},
-			"other content":             {4, target(keeper)},
+			"damaged":                   {2, target(retainedNode)},
+			"missing":                   {3, target(retainedNode)},
+			"other content":             {4, target(retainedNode)},
 			"unreachable":               {5, protocol.Target{ID: "dn2", URL: gone}},
 			"no URL":                    {5, protocol.Target{ID: "dn2", URL: "file:///etc/passwd"}},
-			"under another name":        {6, protocol.Target{ID: "dn3", URL: keeper.URL()}},
+			"under another name":        {6, protocol.Target{ID: "dn3", URL: retainedNode.URL()}},
 			"itself under another name": {6, protocol.Target{ID: "dn3", URL: d.URL()}},
-			"answers for another chunk": {id, newKeeper(t, has(infoOf(8, data)))},
-			"another size":              {id, newKeeper(t, has(protocol.ChunkInfo{ID: id, Size: 1, CRC32C: dfs.ChecksumOf(data)}))},
-			"another checksum":          {id, newKeeper(t, has(protocol.ChunkInfo{ID: id, Size: int64(len(data))}))},
-			"nothing":                   {id, newKeeper(t, has())},
-			"twice":                     {id, newKeeper(t, has(infoOf(id, data), infoOf(id, data)))},
-			"a refusal": {id, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
+			"answers for another chunk": {id, newRetainedNode(t, has(infoOf(8, data)))},
+			"another size":              {id, newRetainedNode(t, has(protocol.ChunkInfo{ID: id, Size: 1, CRC32C: dfs.ChecksumOf(data)}))},
+			"another checksum":          {id, newRetainedNode(t, has(protocol.ChunkInfo{ID: id, Size: int64(len(data))}))},
+			"nothing":                   {id, newRetainedNode(t, has())},
+			"twice":                     {id, newRetainedNode(t, has(infoOf(id, data), infoOf(id, data)))},
+			"a refusal": {id, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) {
 				protocol.WriteError(w, dfs.Errorf(dfs.OverLimit, "too busy"))
 			})},
-			"an error page":  {id, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "<html>sorry</html>") })},
-			"an empty body":  {id, newKeeper(t, func(http.ResponseWriter, *http.Request) {})},
-			"a long answer":  {id, newKeeper(t, has(slices.Repeat([]protocol.ChunkInfo{infoOf(id, data)}, 10_000)...))},
-			"a hang-up":      {id, newKeeper(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })},
-			"another status": {id, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })},
-			"nobody": {id, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
+			"an error page":  {id, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "<html>sorry</html>") })},
+			"an empty body":  {id, newRetainedNode(t, func(http.ResponseWriter, *http.Request) {})},
+			"a long answer":  {id, newRetainedNode(t, has(slices.Repeat([]protocol.ChunkInfo{infoOf(id, data)}, 10_000)...))},
+			"a hang-up":      {id, newRetainedNode(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })},
+			"another status": {id, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })},
+			"nobody": {id, newRetainedNode(t, func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Del(protocol.HeaderNodeID)
 				has(infoOf(id, data))(w, r)
 			})},
-			"a redirect": {id, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
-				http.Redirect(w, r, keeper.URL()+"/chunks/stat", http.StatusTemporaryRedirect)
+			"a redirect": {id, newRetainedNode(t, func(w http.ResponseWriter, r *http.Request) {
+				http.Redirect(w, r, retainedNode.URL()+"/chunks/stat", http.StatusTemporaryRedirect)
 			})},
 		} {
 			put(t, d, c.id, data, "")
 			if c.id != 3 && c.id != 4 {
-				put(t, keeper, c.id, data, "")
+				put(t, retainedNode, c.id, data, "")
 			}
 			t.Log(name)
 			switch name {
 			case "damaged":
 				inproc.Flip(t, rotten, 150_000)
 			case "other content":
-				put(t, keeper, 4, other, "")
+				put(t, retainedNode, 4, other, "")
 			}
 			before := resultsOf(t, d, "trim", "failed")
-			n.order(t, "dn1", trimOrder(c.id, data, 1, c.keeper))
+			n.command(t, "dn1", trimCommand(c.id, data, 1, c.retainedNode))
 			came(t, d, "trim", "failed", before+1)
 			checkHolds(t, d, c.id, data)
 			if before == 0 && !metric(t, d, "dfs_datanode_trimmed_chunks_total 0") {
@@ -140,17 +140,17 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 			}
 		}
 		n.reported(t, "dn2", 2, false) // the damaged one was found
-		checkQuarantine(t, keeperConfig, 1)
+		checkQuarantine(t, schedulerConfig, 1)
 		n.checkCorrupt(t, "dn2", 2)
 		// An honest keeper beside such ones is enough, and one that hangs is not waited for.
-		hangs := newKeeper(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		n.order(t, "dn1", trimOrder(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(keeper)))
+		hangs := newRetainedNode(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		n.command(t, "dn1", trimCommand(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(retainedNode)))
 		n.reported(t, "dn1", 5, false)
-		checkHolds(t, keeper, 5, data)
+		checkHolds(t, retainedNode, 5, data)
 	})
 }
 
-// resultsOf is how many orders of a kind have come to a result.
+// resultsOf is how many commands of a kind have come to a result.
 func resultsOf(t *testing.T, d *datanode.DataNode, kind, result string) int {
 	t.Helper()
 	_, after, found := strings.Cut(string(get(t, d.URL()+"/metrics", nil).body), fmt.Sprintf("dfs_datanode_orders_total{kind=%q,result=%q} ", kind, result))
@@ -167,7 +167,7 @@ func TestTrimOfOtherContent(t *testing.T) {
 		data, other := content(1, 1000), content(2, 1000)
 		put(t, nodes[0], 1, other, "")
 		put(t, nodes[1], 1, data, "dn3")
-		n.order(t, "dn1", trimOrder(1, data, 1, target(nodes[1]), target(nodes[2])))
+		n.command(t, "dn1", trimCommand(1, data, 1, target(nodes[1]), target(nodes[2])))
 		came(t, nodes[0], "trim", "failed", 1)
 		checkHolds(t, nodes[0], 1, other)
 		if metric(t, nodes[1], `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
@@ -185,14 +185,14 @@ func TestTrimsOfEachOther(t *testing.T) {
 		data := content(1, 5000)
 		trimmed := 0
 		for round := range rounds {
-			var orders [2][]protocol.Order
+			var commands [2][]protocol.Command
 			for i := range chunks {
 				id := dfs.ChunkID(round*chunks + i + 1)
 				put(t, nodes[0], id, data, "dn2")
-				orders[0] = append(orders[0], trimOrder(id, data, 1, target(nodes[1])))
-				orders[1] = append(orders[1], trimOrder(id, data, 1, target(nodes[0])))
+				commands[0] = append(commands[0], trimCommand(id, data, 1, target(nodes[1])))
+				commands[1] = append(commands[1], trimCommand(id, data, 1, target(nodes[0])))
 			}
-			n.set(func(n *nameNode) { n.orders["dn1"], n.orders["dn2"] = orders[0], orders[1] })
+			n.set(func(n *nameNode) { n.commands["dn1"], n.commands["dn2"] = commands[0], commands[1] })
 			for _, d := range nodes[:2] {
 				virtual.Eventually(t, "all trims", func() bool { return trimsOver(t, d) == (round+1)*chunks })
 			}
@@ -215,17 +215,17 @@ func TestTrimsOfThree(t *testing.T) {
 		n, nodes := three(t, nil)
 		const chunks = 40
 		data := content(1, 5000)
-		orders := map[dfs.NodeID][]protocol.Order{}
+		commands := map[dfs.NodeID][]protocol.Command{}
 		for id := dfs.ChunkID(1); id <= chunks; id++ {
 			put(t, nodes[0], id, data, "dn2,dn3")
 			for i, d := range nodes {
-				orders[d.ID()] = append(orders[d.ID()], trimOrder(id, data, 2, target(nodes[(i+1)%3]), target(nodes[(i+2)%3])))
+				commands[d.ID()] = append(commands[d.ID()], trimCommand(id, data, 2, target(nodes[(i+1)%3]), target(nodes[(i+2)%3])))
 			}
 		}
 		for round := range 3 {
 			n.set(func(n *nameNode) {
-				for id, list := range orders {
-					n.orders[id] = slices.Clone(list)
+				for id, list := range commands {
+					n.commands[id] = slices.Clone(list)
 					slices.Reverse(list)
 				}
 			})
@@ -267,7 +267,7 @@ func trimsOver(t *testing.T, d *datanode.DataNode) (sum int) {
 	return sum
 }
 
-func verifying(t *testing.T, d *datanode.DataNode, ids ...dfs.ChunkID) answer {
+func verifying(t *testing.T, d *datanode.DataNode, ids ...dfs.ChunkID) reply {
 	t.Helper()
 	body, err := json.Marshal(protocol.StatChunksRequest{IDs: ids, Verify: true})
 	succeeds(t, err)
@@ -312,27 +312,27 @@ func TestConfirmations(t *testing.T) {
 			t.Errorf("too many chunks: code %q", code)
 		}
 
-		good := newKeeper(t, has(infoOf(1, data)))
-		n.order(t, "dn1", trimOrder(1, data, 1, good)) // promised a moment ago
+		good := newRetainedNode(t, has(infoOf(1, data)))
+		n.command(t, "dn1", trimCommand(1, data, 1, good)) // promised a moment ago
 		came(t, d, "trim", "failed", 1)
 		checkHolds(t, d, 1, data)
 
-		answerNow, asked := make(chan struct{}), make(chan struct{})
-		n.order(t, "dn1", trimOrder(4, data, 1, newKeeper(t, func(w http.ResponseWriter, _ *http.Request) {
+		responseNow, asked := make(chan struct{}), make(chan struct{})
+		n.command(t, "dn1", trimCommand(4, data, 1, newRetainedNode(t, func(w http.ResponseWriter, _ *http.Request) {
 			close(asked)
-			<-answerNow
+			<-responseNow
 			protocol.WriteError(w, dfs.Errorf(dfs.Unavailable, "not now"))
 		})))
 		<-asked
 		if got := confirmed(t, d, 4, 2); !slices.Equal(got, []protocol.ChunkInfo{infoOf(2, data)}) {
 			t.Errorf("while chunk 4 is going: confirmed %v", got)
 		}
-		close(answerNow)
+		close(responseNow)
 		came(t, d, "trim", "failed", 2)
 		if got := confirmed(t, d, 4); !slices.Equal(got, []protocol.ChunkInfo{infoOf(4, data)}) {
 			t.Errorf("after all chunk 4 stays: confirmed %v", got)
 		}
-		n.order(t, "dn1", deleteOrder(4, 1)) // garbage is garbage, promised or not
+		n.command(t, "dn1", deleteCommand(4, 1)) // garbage is garbage, promised or not
 		n.reported(t, "dn1", 4, false)
 		n.reported(t, "dn1", 1, false)
 	})
@@ -344,16 +344,16 @@ func TestTermEndsDuringATrim(t *testing.T) {
 		n, d, _ := one(t)
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
-		answerNow, asked := make(chan struct{}), make(chan struct{})
-		n.order(t, "dn1", trimOrder(1, data, 1, newKeeper(t, func(w http.ResponseWriter, r *http.Request) {
+		responseNow, asked := make(chan struct{}), make(chan struct{})
+		n.command(t, "dn1", trimCommand(1, data, 1, newRetainedNode(t, func(w http.ResponseWriter, r *http.Request) {
 			close(asked)
-			<-answerNow
+			<-responseNow
 			has(infoOf(1, data))(w, r)
 		})))
 		<-asked
 		n.set(func(n *nameNode) { n.term++ })
-		n.order(t, "dn1")
-		close(answerNow)
+		n.command(t, "dn1")
+		close(responseNow)
 		came(t, d, "trim", "refused", 1)
 		checkHolds(t, d, 1, data)
 	})
@@ -366,7 +366,7 @@ func TestCloseDuringTrim(t *testing.T) {
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		asked := make(chan struct{})
-		n.order(t, "dn1", trimOrder(1, data, 1, newKeeper(t, func(_ http.ResponseWriter, r *http.Request) {
+		n.command(t, "dn1", trimCommand(1, data, 1, newRetainedNode(t, func(_ http.ResponseWriter, r *http.Request) {
 			close(asked)
 			<-r.Context().Done()
 		})))

@@ -38,7 +38,7 @@ func (c *CreateBucket) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if _, err := (&Mkdir{Path: c.Path, Parents: true, Terms: &MkdirTerms{Attributes: c.Attributes}}).apply(tx); err != nil {
+	if _, err := (&Mkdir{Path: c.Path, Parents: true, Conditions: &MkdirConditions{Attributes: c.Attributes}}).apply(tx); err != nil {
 		return Result{}, err
 	}
 	dir, err := tx.tree.Directory(c.Path)
@@ -53,17 +53,17 @@ func (c *CreateBucket) permit(v View) error {
 		return dfs.Errorf(dfs.Invalid, "a bucket gets its lifecycle and CORS rules after it is created")
 	}
 	if inner := v.request(iam.PutObject, dfs.RightAdd, c.Path, ""); len(inner.Above) > 0 && inner.Above[0].Dir != c.Path && v.Denies(inner) {
-		return v.refusal(inner)
+		return v.rejection(inner)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
-	err := cmp.Or(v.demand(q), v.demandImpliedByBucket(c))
+	err := cmp.Or(v.authorize(q), v.authorizeImpliedByBucket(c))
 	b := &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key()), Ownership: c.Ownership}
 	q.Right, q.Above = dfs.RightOwn, append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
 	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {
-		err = cmp.Or(err, v.demand(q))
+		err = cmp.Or(err, v.authorize(q))
 	}
 	if _, q.Action = iam.SettingOwnership.Actions(); b.ObjectACLs() { // they let each writer publish
-		err = cmp.Or(err, v.demand(q))
+		err = cmp.Or(err, v.authorize(q))
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func (c *SetBucketAccess) permit(v View) error {
 	if c.Value == "" && v.settingOf(c.Path, c.Setting) == "" {
 		right = dfs.RightWrite
 	}
-	return v.demand(v.request(action, right, c.Path, ""))
+	return v.authorize(v.request(action, right, c.Path, ""))
 }
 
 func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
@@ -111,7 +111,7 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if before := orZero(old); c.Setting != iam.SettingNotifications && b.Get(c.Setting) != before.Get(c.Setting) {
-		tx.endTickets()
+		tx.endAccessTokens()
 	}
 	if b.Owner == "" && b.Bytes() == 0 {
 		tx.buckets.Delete(dir.ID)
@@ -200,7 +200,7 @@ func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership
 		q.Right = dfs.RightOwn
 	}
 	if value = v.settingOf(path, setting); value != "" || setting != "" && v.Denies(q) {
-		if err := v.demand(q); err != nil {
+		if err := v.authorize(q); err != nil {
 			return "", "", "", err
 		}
 	} else if _, err := v.Stat(path); err != nil {

@@ -41,7 +41,7 @@ func (r *rig) key(id dfs.KeyID, granted ...string) access.Caller {
 // as applies a command for a key, and expects a code.
 func (r *rig) as(by access.Caller, want dfs.Code, c Command) Result {
 	r.t.Helper()
-	result, err := r.applyAsked(Asked{By: by}, c)
+	result, err := r.applyAsked(RequestInfo{By: by}, c)
 	if dfs.CodeOf(err) != want {
 		r.t.Errorf("%s: %T %+v: %v; want %q", by.Key, c, c, err, want)
 	}
@@ -93,18 +93,18 @@ func TestKeyWithoutGrantsChangesNothing(t *testing.T) {
 	}
 }
 
-// etcd CVE-2026-44283: the refusal of a change is the same whatever stands at the path.
+// etcd CVE-2026-44283: the rejection of a change is the same whatever stands at the path.
 func TestRefusalsTellNothing(t *testing.T) {
 	r := securedRig(t)
 	k := r.key("k", "write:/t1")
-	answers := func() (all []string) {
+	responses := func() (all []string) {
 		for _, text := range []string{"/t12", "/t12/f", "/t12/f/below"} {
 			p := r.path(text)
 			for _, c := range []Command{
 				&Mkdir{Path: p}, r.empty(text, false), &Delete{Path: p}, &SetReplication{Path: p, Replication: 1},
 				&Rename{From: r.path("/t1/f"), To: p}, &Rename{From: p, To: r.path("/t1/g")},
 			} {
-				_, err := r.applyAsked(Asked{By: k}, c)
+				_, err := r.applyAsked(RequestInfo{By: k}, c)
 				all = append(all, fmt.Sprint(err))
 			}
 			_, base := r.view(k).Base(begin(p, 0))
@@ -113,9 +113,9 @@ func TestRefusalsTellNothing(t *testing.T) {
 		}
 		return all
 	}
-	with := answers()
+	with := responses()
 	_, err := r.apply(&Delete{Path: r.path("/t12"), Recursive: true})
-	if without := answers(); err != nil || !slices.Equal(with, without) {
+	if without := responses(); err != nil || !slices.Equal(with, without) {
 		t.Errorf("the answers differ (%v):\n%q\n%q", err, with, without)
 	}
 }

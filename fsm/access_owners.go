@@ -163,7 +163,7 @@ func (tx *transaction) ownFile(d *destination, a dfs.Attributes) (dfs.Attributes
 
 // ownDirectory is ownNew for a Mkdir. The directory of a multipart upload has the key and the content of its
 // object, so it is private if anything guards that.
-func (tx *transaction) ownDirectory(at tree.Place, path dfs.Path, a dfs.Attributes) (dfs.Attributes, error) {
+func (tx *transaction) ownDirectory(at tree.Location, path dfs.Path, a dfs.Attributes) (dfs.Attributes, error) {
 	guarded := false
 	if key, _ := a.Get(dfs.AttrUploadKey); tx.hasPrivate() && isUploadDir(path) && dfs.CheckKey(key) == nil {
 		bucket := path.Parent().Parent()
@@ -211,7 +211,7 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	if samePermissions(old, next) {
 		return next, nil
 	}
-	if err := v.demandOwner(n, path, next); err != nil {
+	if err := v.authorizeOwner(n, path, next); err != nil {
 		return "", err
 	}
 	switch {
@@ -223,8 +223,8 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	return v.claim(next)
 }
 
-// demandOwner refuses other permissions for n that the caller may not give it.
-func (v View) demandOwner(n *tree.Inode, path string, next dfs.Attributes) error {
+// authorizeOwner refuses other permissions for n that the caller may not give it.
+func (v View) authorizeOwner(n *tree.Inode, path string, next dfs.Attributes) error {
 	if v.AllUsers() {
 		return nil
 	}

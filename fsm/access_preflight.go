@@ -15,7 +15,7 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 	switch c.Op {
 	case dfs.PlanDelete:
 		_, more, _ := tx.page(c.Path, "", min(max(c.Emptied, 0), maxEmptied)) // check tells what is wrong with the path
-		command := &Delete{c.Path, c.Recursive || !more || c.Emptied > maxEmptied, &DeleteTerms{Trash: !c.Permanent}}
+		command := &Delete{c.Path, c.Recursive || !more || c.Emptied > maxEmptied, &DeleteConditions{Trash: !c.Permanent}}
 		_, err := command.check(tx)
 		return cmp.Or(v.Permit(command), unlessFileByFile(err))
 	case dfs.PlanRename:
@@ -37,12 +37,12 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 		if !source.Directory || !source.InSnapshot() {
 			c.Size, _ = tx.tree.Usage(source.Inode)
 		}
-		if err := v.demandTagsOf(source.Inode, c.To); err != nil {
+		if err := v.authorizeTagsOf(source.Inode, c.To); err != nil {
 			return err
 		}
 		return tx.tree.PlanGrowth(pending, c.To, c.Size, true, nil)
 	}
-	if err := v.demandPlanned(c); err != nil || c.Op != dfs.PlanPut {
+	if err := v.authorizePlanned(c); err != nil || c.Op != dfs.PlanPut {
 		return err
 	}
 	if c.Size.Raw == 0 { // the caller leaves the replication to the storage policy
@@ -54,7 +54,7 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 // maxEmptied is how many names of a directory Preflight counts.
 const maxEmptied = 1024
 
-// unlessFileByFile drops the refusal after which a client goes on file by file.
+// unlessFileByFile drops the rejection after which a client goes on file by file.
 func unlessFileByFile(err error) error {
 	if dfs.CodeOf(err) == dfs.CrossDevice {
 		return nil
@@ -62,8 +62,8 @@ func unlessFileByFile(err error) error {
 	return err
 }
 
-// demandPlanned is for the changes whose path need not exist yet.
-func (v View) demandPlanned(c dfs.Planned) (err error) {
+// authorizePlanned is for the changes whose path need not exist yet.
+func (v View) authorizePlanned(c dfs.Planned) (err error) {
 	right := dfs.RightAdd
 	switch c.Op {
 	case dfs.PlanPut:
@@ -72,7 +72,7 @@ func (v View) demandPlanned(c dfs.Planned) (err error) {
 		err = v.Permit(&Mkdir{Path: c.Path})
 	case dfs.PlanEdit:
 		right = dfs.RightWrite
-		err = v.Demand(right, c.Path)
+		err = v.Authorize(right, c.Path)
 	case dfs.PlanStage:
 		right = dfs.RightWrite
 		err = cmp.Or(v.Permit(&Rename{From: c.Path, To: c.Path}), v.undenied(v.requestAt(iam.DeleteObject, right, c.Path, v.at(c.Path))))
@@ -90,18 +90,18 @@ func (v View) demandPlanned(c dfs.Planned) (err error) {
 	return err
 }
 
-// Room returns what the quotas at and above a path leave free. They bound whoever may add there, so
+// FreeSpace returns what the quotas at and above a path leave free. They bound whoever may add there, so
 // it needs no right on their directories. Used is zero unless Usage would tell it.
-func (v View) Room(path dfs.Path) (dfs.Room, error) {
-	if err := v.Demand(dfs.RightRead, path); err != nil && !v.May(dfs.RightAdd, path) && !v.shown(path) {
-		return dfs.Room{}, err
+func (v View) FreeSpace(path dfs.Path) (dfs.FreeSpace, error) {
+	if err := v.Authorize(dfs.RightRead, path); err != nil && !v.May(dfs.RightAdd, path) && !v.shown(path) {
+		return dfs.FreeSpace{}, err
 	}
-	room := v.state.tree.RoomAt(path)
-	room.Used, _, _, _ = v.Usage(path)
-	return room, nil
+	freeSpace := v.state.tree.FreeSpaceAt(path)
+	freeSpace.Used, _, _, _ = v.Usage(path)
+	return freeSpace, nil
 }
 
-// Space is Room as df shows it, as far as the quotas go. The caller must have asked for Room.
+// Space is FreeSpace as df shows it, as far as the quotas go. The caller must have asked for FreeSpace.
 func (v View) Space(path dfs.Path, replication int) dfs.Space {
 	space := v.state.tree.SpaceAt(path, replication)
 	if _, _, _, err := v.Usage(path); err != nil {

@@ -13,7 +13,7 @@ func (s *State) YoungGarbageSince() uint64 {
 	return s.YoungGarbage(s.Clock())
 }
 
-// NoteBackups has the log indexes of the newest namespace backup that a NameNode has begun, and of
+// NoteBackups records the log indexes of the newest namespace backup that a NameNode has begun, and of
 // the newest that one has completed. See storage.Backups.
 type NoteBackups struct{ Begun, Complete uint64 }
 
@@ -26,7 +26,7 @@ func (c *NoteBackups) apply(tx *transaction) (Result, error) {
 	if newest := max(c.Begun, c.Complete); newest > tx.applied {
 		return Result{}, dfs.Errorf(dfs.Invalid, "there can be no backup of log entry %d yet", newest)
 	}
-	tx.store.NoteBackups(tx.now(), c.Begun, c.Complete)
+	tx.store.RecordBackups(tx.now(), c.Begun, c.Complete)
 	return Result{}, nil
 }
 

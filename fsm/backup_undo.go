@@ -17,9 +17,9 @@ import (
 // hidesUndo is asked before any grant or policy.
 func (v View) hidesUndo(path dfs.Path) bool { return !v.Admin() && v.state.tree.InUndo(path) }
 
-// undoRefusal is what the caller would get if the snapshot did not exist.
-func (v View) undoRefusal(right dfs.Right, path dfs.Path) error {
-	return cmp.Or(v.Rights.Demand(right, path), dfs.Errorf(dfs.NotFound, "there is no %s", path))
+// undoRejection is what the caller would get if the snapshot did not exist.
+func (v View) undoRejection(right dfs.Right, path dfs.Path) error {
+	return cmp.Or(v.Rights.Authorize(right, path), dfs.Errorf(dfs.NotFound, "there is no %s", path))
 }
 
 // listsUndo tells whether the caller's listing of a directory has the undo snapshots.

@@ -16,10 +16,10 @@ import (
 )
 
 // applyAsked applies the next entry for a request of which a digest is known.
-func (r *rig) applyAsked(request Asked, c Command) (Result, error) {
+func (r *rig) applyAsked(request RequestInfo, c Command) (Result, error) {
 	r.t.Helper()
 	r.now = r.now.Add(1)
-	return r.applyEntry(EncodeAsked(c, request, r.now))
+	return r.applyEntry(EncodeRequest(c, request, r.now))
 }
 
 // One request ID is for one request: what was asked with it first.
@@ -42,7 +42,7 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 				if test.level > 1 {
 					r.raiseTo(2)
 				}
-				first, err := r.applyAsked(Asked{ID: "once", Digest: test.first}, &Mkdir{Path: r.path("/a")})
+				first, err := r.applyAsked(RequestInfo{ID: "once", Digest: test.first}, &Mkdir{Path: r.path("/a")})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -50,12 +50,12 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 					r.m = restored(t, r.m)
 				}
 				other := &Mkdir{Path: r.path("/b")}
-				result, err := r.applyAsked(Asked{ID: "once", Digest: test.second}, other)
+				result, err := r.applyAsked(RequestInfo{ID: "once", Digest: test.second}, other)
 				if refused := dfs.CodeOf(err) == dfs.Invalid; refused != test.refused || !refused && result.Index != first.Index {
 					t.Fatalf("the second is answered %+v, %v; want a refusal: %t", result, err, test.refused)
 				}
-				if _, answer, known := r.m.Freeze().Answer(Asked{ID: "once", Digest: test.second}, other); !known || (answer != nil) != test.refused {
-					t.Fatalf("it is remembered as %v, %t", answer, known)
+				if _, response, known := r.m.Freeze().Response(RequestInfo{ID: "once", Digest: test.second}, other); !known || (response != nil) != test.refused {
+					t.Fatalf("it is remembered as %v, %t", response, known)
 				}
 				r.wantTree("/a")
 			})
@@ -66,7 +66,7 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 // A digest of zero says that there is none: an entry cannot have it twice.
 func TestEntryWithDigest(t *testing.T) {
 	c := &Mkdir{Path: path(t, "/a/b"), Parents: true}
-	entry := EncodeAsked(c, Asked{ID: "abc", Digest: 0x0123456789abcdef}, epoch)
+	entry := EncodeRequest(c, RequestInfo{ID: "abc", Digest: 0x0123456789abcdef}, epoch)
 	if want := "\x03\x02\x80\xd0\xad\xac\x9b\x6e\x03abc\xef\xcd\xab\x89\x67\x45\x23\x01\x04/a/b\x01"; string(entry) != want {
 		t.Errorf("%q; want %q: it lies on disks", entry, want)
 	}
@@ -93,14 +93,14 @@ func TestRememberedAnswersAreSmall(t *testing.T) {
 	if err != nil || first.Path != deep || first.Parent != 0 {
 		t.Fatalf("%+v, %v", first, err)
 	}
-	_, refusal := r.applyAs("mkdir", &Mkdir{Path: r.path(deep)})
+	_, rejection := r.applyAs("mkdir", &Mkdir{Path: r.path(deep)})
 	if _, err := r.applyAs("beat", &Heartbeats{Reports: []NodeReport{{Node: 1, Incarnation: 1, Seq: 1, Count: 5}}}); err != nil {
 		t.Fatal(err)
 	}
 	check := func() {
 		t.Helper()
 		r.m.Read(func(s *State) {
-			s.requests.Scan(func(known *request.Answer) bool {
+			s.requests.Scan(func(known *request.Response) bool {
 				size := len(known.Result.Path) + 8*len(known.Result.NeedInventory)
 				if known.Err != nil {
 					size += len(known.Err.Message)
@@ -120,7 +120,7 @@ func TestRememberedAnswersAreSmall(t *testing.T) {
 	}
 	_, again := r.applyAs("mkdir", &Mkdir{Path: r.path(deep)})
 	message := dfs.MessageOf(again)
-	if whole := dfs.MessageOf(refusal); dfs.CodeOf(again) != dfs.CodeOf(refusal) || len(message) > request.MaxSentence || !utf8.ValidString(message) ||
+	if whole := dfs.MessageOf(rejection); dfs.CodeOf(again) != dfs.CodeOf(rejection) || len(message) > request.MaxSentence || !utf8.ValidString(message) ||
 		!strings.HasPrefix(whole, message[:40]) || !strings.HasSuffix(whole, message[len(message)-40:]) {
 		t.Errorf("the refusal is %q again, first %q", message, whole)
 	}

@@ -93,7 +93,7 @@ func (c *Write) tailLevel() uint64 {
 func (c *Write) permit(v View) error {
 	found, path, err := v.find(dfs.RightWrite, c.Target)
 	if err == nil {
-		err = v.demandUndenied(path, found.Inode, c.Attributes)
+		err = v.authorizeUndenied(path, found.Inode, c.Attributes)
 	}
 	if err == nil && c.Source != nil {
 		_, _, err = v.find(dfs.RightRead, *c.Source)
@@ -165,7 +165,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 		tx.notifyCreated(path)
 	} else {
 		tx.tree.ReleasePlaceholder(&w.file)
-		tx.noteSaving(c.Session, old.ID, true)
+		tx.recordSaving(c.Session, old.ID, true)
 	}
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }

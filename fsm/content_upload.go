@@ -18,7 +18,7 @@ type BeginUpload struct {
 	ChunkSize   int64
 	Overwrite   bool
 	Targets     [][]NodeNum
-	Terms       *dfs.Terms // from level 4 on: makes it late, and is judged again by the Commit
+	Conditions  *dfs.Conditions // from level 4 on: makes it late, and is judged again by the Commit
 }
 
 func (c *BeginUpload) code(x *codec.Coder) {
@@ -27,16 +27,18 @@ func (c *BeginUpload) code(x *codec.Coder) {
 	x.Int(&c.ChunkSize)
 	x.Bool(&c.Overwrite)
 	codec.Targets(x, &c.Targets)
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Conditions)
 }
 
-func (c *BeginUpload) tailLevel() uint64 { return levelOfTerms(c.Terms) }
+func (c *BeginUpload) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
-func (c *BeginUpload) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Terms) }
+func (c *BeginUpload) permit(v View) error {
+	return v.authorizeWrite(c.Path, c.Overwrite, c.Conditions)
+}
 
 func (c *BeginUpload) grows() bool { return true }
 
-func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
+func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Conditions) }
 
 func (c *BeginUpload) apply(tx *transaction) (Result, error) { return c.begin(tx, false) }
 
@@ -47,7 +49,7 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 	if err := tx.store.CheckTargets(c.Targets, 0); err != nil {
 		return Result{}, err
 	}
-	d, err := tx.destination(c.Path, c.Overwrite, c.Terms)
+	d, err := tx.destination(c.Path, c.Overwrite, c.Conditions)
 	if err != nil {
 		return Result{}, err
 	}
@@ -60,10 +62,10 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
 		OwnReplication: ownReplication,
 	}
-	if c.Terms != nil {
-		u.Late, u.Object = c.Path, orZero(c.Terms.Object).Key
+	if c.Conditions != nil {
+		u.Late, u.Object = c.Path, orZero(c.Conditions.Object).Key
 	} else {
-		u.Parent, u.Base = tx.makeParents(d.Place, c.Path.Parent(), false), d.Old.Version()
+		u.Parent, u.Base = tx.makeParents(d.Location, c.Path.Parent(), false), d.Old.Version()
 	}
 	id, first := tx.store.Begin(u, c.Targets)
 	return Result{Upload: id, First: first, Count: len(c.Targets)}, nil
@@ -92,7 +94,7 @@ func (c *AddChunks) code(x *codec.Coder) {
 	codec.Targets(x, &c.Targets)
 }
 
-func (c *AddChunks) permit(v View) error { return v.demandUpload(c.Upload, nil) }
+func (c *AddChunks) permit(v View) error { return v.authorizeUpload(c.Upload, nil) }
 
 func (c *AddChunks) grows() bool { return true }
 
@@ -115,11 +117,11 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 // those from Position on. A file with many chunks is committed by several
 // commands; the last, with Final, makes the file appear.
 type Commit struct {
-	Upload   dfs.UploadID
-	Position int
-	Chunks   []StoredChunk
-	Final    bool
-	Terms    *dfs.Terms // from level 4 on, of the final one of a late upload
+	Upload     dfs.UploadID
+	Position   int
+	Chunks     []StoredChunk
+	Final      bool
+	Conditions *dfs.Conditions // from level 4 on, of the final one of a late upload
 }
 
 func (c *Commit) code(x *codec.Coder) {
@@ -127,18 +129,20 @@ func (c *Commit) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	x.Bool(&c.Final)
 	codec.List(x, &c.Chunks, (*StoredChunk).Code)
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Conditions)
 }
 
-func (c *Commit) tailLevel() uint64 { return levelOfTerms(c.Terms) }
+func (c *Commit) tailLevel() uint64 { return levelOfConditions(c.Conditions) }
 
-func (c *Commit) permit(v View) error { return v.committing(c.Terms).demandUpload(c.Upload, c.Terms) }
+func (c *Commit) permit(v View) error {
+	return v.committing(c.Conditions).authorizeUpload(c.Upload, c.Conditions)
+}
 
-func (c *Commit) grows() bool { return c.Terms != nil }
+func (c *Commit) grows() bool { return c.Conditions != nil }
 
 func (c *Commit) settleACL(tx *transaction) error {
 	if u, err := tx.store.Open.Get(c.Upload); err == nil && !u.Late.IsZero() {
-		return tx.settleWrite(u.Late, c.Terms)
+		return tx.settleWrite(u.Late, c.Conditions)
 	}
 	return nil
 }
@@ -168,9 +172,9 @@ func (c *Commit) apply(tx *transaction) (Result, error) {
 	return result, nil
 }
 
-// checkPlace makes sure that the file can appear where the upload began: the
+// checkLocation makes sure that the file can appear where the upload began: the
 // directory still exists, and what stands there is what stood there.
-func (tx *transaction) checkPlace(u *upload.Upload) error {
+func (tx *transaction) checkLocation(u *upload.Upload) error {
 	dir, ok := tx.tree.PathOf(u.Parent)
 	if !ok {
 		return dfs.Errorf(dfs.NotFound, "the directory in which the upload of %q began was deleted", u.Name)

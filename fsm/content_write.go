@@ -16,8 +16,8 @@ import (
 
 // destination is where content goes.
 type destination struct {
-	tree.Place
-	dfs.Terms
+	tree.Location
+	dfs.Conditions
 	path       string // below level 2 it can be longer than a dfs.Path
 	inPlace    bool   // Old gets the content, and stays what it is
 	unfinished bool   // see Unfinished
@@ -43,17 +43,17 @@ func orZero[T any](tail *T) (value T) {
 	return value
 }
 
-func (tx *transaction) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
-	if orZero(terms).Object != nil {
-		return tx.objectDestination(path, overwrite, terms)
+func (tx *transaction) destination(path dfs.Path, overwrite bool, conditions *dfs.Conditions) (d destination, err error) {
+	if orZero(conditions).Object != nil {
+		return tx.objectDestination(path, overwrite, conditions)
 	}
-	if d.Terms = orZero(terms); d.Inode != 0 {
+	if d.Conditions = orZero(conditions); d.Inode != 0 {
 		if _, path, err = tx.tree.Changeable(path, d.Inode); err != nil {
 			return d, err
 		}
 	}
 	edits := d.Append || d.Inode != 0
-	d.Place, err = tx.tree.PlaceOf(path, overwrite || edits)
+	d.Location, err = tx.tree.LocationOf(path, overwrite || edits)
 	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
 		err = d.Old.CheckFile(path)
 	}
@@ -78,33 +78,33 @@ func (tx *transaction) findConsumed(d *destination, path dfs.Path) (err error) {
 	return cmp.Or(tx.tree.CheckDiscard(d.consumed, d.Consume), tx.checkLocks(&d.If, d.Consume, true))
 }
 
-// termsOf returns the terms, which may be nil, of a command for an open upload. One that was begun
+// conditionsOf returns the terms, which may be nil, of a command for an open upload. One that was begun
 // by key goes on by that key.
-func termsOf(u *upload.Upload, terms *dfs.Terms) *dfs.Terms {
-	if terms == nil && u.Object != "" {
-		return &dfs.Terms{Object: &dfs.ObjectTerms{Key: u.Object}}
+func conditionsOf(u *upload.Upload, conditions *dfs.Conditions) *dfs.Conditions {
+	if conditions == nil && u.Object != "" {
+		return &dfs.Conditions{Object: &dfs.ObjectConditions{Key: u.Object}}
 	}
-	return terms
+	return conditions
 }
 
 // destinationOf is destination for an open upload.
-func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destination, error) {
+func (tx *transaction) destinationOf(u *upload.Upload, conditions *dfs.Conditions) (destination, error) {
 	if !u.Late.IsZero() {
-		return tx.destination(u.Late, u.Overwrite, termsOf(u, terms))
+		return tx.destination(u.Late, u.Overwrite, conditionsOf(u, conditions))
 	}
-	dir, _ := tx.tree.PathOf(u.Parent) // checkPlace looks
-	return destination{Place: tx.tree.PlaceIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkPlace(u)
+	dir, _ := tx.tree.PathOf(u.Parent) // checkLocation looks
+	return destination{Location: tx.tree.LocationIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkLocation(u)
 }
 
 // destination judges a final commit, whose chunks are checked.
 func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, err error) {
-	if u.Late.IsZero() != (c.Terms == nil) {
+	if u.Late.IsZero() != (c.Conditions == nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
 	}
-	if orZero(orZero(c.Terms).Object).Key != u.Object {
+	if orZero(orZero(c.Conditions).Object).Key != u.Object {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with the key that it was begun with", c.Upload)
 	}
-	d, err = tx.destinationOf(u, c.Terms)
+	d, err = tx.destinationOf(u, c.Conditions)
 	if err != nil {
 		return d, err
 	}
@@ -199,7 +199,7 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	if owned != attributes {
 		file.SetAttributes(owned)
 	}
-	return cmp.Or(tx.checkDisplaced(d.Place, file, d.path), tx.tree.CheckRoom(d.Place, file, d.consumed), tx.checkPart(d))
+	return cmp.Or(tx.checkDisplaced(d.Location, file, d.path), tx.tree.CheckSpace(d.Location, file, d.consumed), tx.checkPart(d))
 }
 
 // extends tells whether the content goes behind that of a file, as extents.
@@ -253,15 +253,15 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.replaceContent(d, sealed)
 	} else {
 		if d.Object != nil && len(d.Missing) > 0 && d.Attributes.HasPermissions() && tx.tree.Latest(&d.slot) != nil {
-			d.Place = tx.tree.ParentsOfVersion(d.Place, file)
+			d.Location = tx.tree.ParentsOfVersion(d.Location, file)
 		}
 		tx.clearSlot(&d.slot)
 		tx.emitParents(path.Parent(), len(d.Missing))
 		how := tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock}
 		if d.source != nil {
-			file = tx.tree.Revive(d.Place, file, how)
+			file = tx.tree.Revive(d.Location, file, how)
 		} else {
-			tx.tree.Supersede(d.Place, file, how)
+			tx.tree.Supersede(d.Location, file, how)
 		}
 	}
 	if d.unfinished {
@@ -319,7 +319,7 @@ func (c *Adopt) code(x *codec.Coder) {
 
 func (c *Adopt) permit(v View) error {
 	_, _, err := v.findReadable(c.Source)
-	return cmp.Or(v.demandUpload(c.Upload, nil), err)
+	return cmp.Or(v.authorizeUpload(c.Upload, nil), err)
 }
 
 func (c *Adopt) grows() bool { return true }

@@ -17,13 +17,13 @@ import (
 )
 
 // FuzzApply applies an arbitrary entry to machines with some of everything, at the
-// first level and at the highest: no panic, the invariants hold, and a refusal
+// first level and at the highest: no panic, the invariants hold, and a rejection
 // changes nothing.
 func FuzzApply(f *testing.F) {
 	for _, c := range everyCommand(f) {
 		f.Add(Encode(c, "", epoch))
 		f.Add(Encode(c, "request-0", epoch.Add(time.Hour)))
-		f.Add(EncodeAsked(c, Asked{ID: "request-0", Digest: 7}, epoch))
+		f.Add(EncodeRequest(c, RequestInfo{ID: "request-0", Digest: 7}, epoch))
 	}
 	driver := newDriver(f, busyRig(f).m)
 	for range 90 {
@@ -49,19 +49,19 @@ func applyFuzzed(t *testing.T, snapshot, data []byte) {
 	m := machineOf(state)
 	before := content(t, m.Freeze())
 	entries, _ := decodeEntries(data)
-	outcomes, err := m.ApplyGroup(state.AppliedIndex()+1, data)
+	results, err := m.ApplyGroup(state.AppliedIndex()+1, data)
 	if invariant := checkInvariants(m.Freeze()); invariant != nil {
 		t.Fatalf("%+v: %v", entries, invariant)
 	}
-	if err == nil && len(outcomes) != len(entries) {
-		t.Fatalf("%d commands have %d outcomes", len(entries), len(outcomes))
+	if err == nil && len(results) != len(entries) {
+		t.Fatalf("%d commands have %d outcomes", len(entries), len(results))
 	}
-	mayChange := false // a refusal is remembered, too
-	for i := range outcomes {
-		mayChange = mayChange || outcomes[i].Err == nil || entries[i].Request != ""
+	mayChange := false // a rejection is remembered, too
+	for i := range results {
+		mayChange = mayChange || results[i].Err == nil || entries[i].Request != ""
 	}
 	if !mayChange && !bytes.Equal(before, content(t, m.Freeze())) {
-		t.Fatalf("%+v were refused (%v, %+v) and changed the state", entries, err, outcomes)
+		t.Fatalf("%+v were refused (%v, %+v) and changed the state", entries, err, results)
 	}
 	compare(t, m.Freeze(), restored(t, m).Freeze())
 }
@@ -72,7 +72,7 @@ func applyFuzzed(t *testing.T, snapshot, data []byte) {
 func FuzzDecodeEntry(f *testing.F) {
 	for i, c := range everyCommand(f) {
 		f.Add(Encode(c, "request", epoch))
-		f.Add(EncodeAsked(c, Asked{ID: "request", Digest: uint64(i + 1)}, epoch))
+		f.Add(EncodeRequest(c, RequestInfo{ID: "request", Digest: uint64(i + 1)}, epoch))
 	}
 	f.Add([]byte{})
 	for _, c := range []Command{&Heartbeats{}, &ExpireUploads{}, &SetLiveness{}, &NoteProgress{}} { // that say they are long
@@ -81,7 +81,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	}
 	f.Add([]byte{envelope.PlainFormat})
 	f.Add([]byte{envelope.GroupFormat})
-	f.Add([]byte{envelope.AskedFormat + 1})
+	f.Add([]byte{envelope.RequestDigestFormat + 1})
 	var all [][]byte
 	for _, c := range everyCommand(f) {
 		all = append(all, Encode(c, "request", epoch))
@@ -99,7 +99,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		}
 		var encoded [][]byte
 		for _, e := range entries {
-			encoded = append(encoded, EncodeAsked(e.command, Asked{ID: e.Request, Digest: e.Digest}, time.UnixMilli(e.Stamp)))
+			encoded = append(encoded, EncodeRequest(e.command, RequestInfo{ID: e.Request, Digest: e.Digest}, time.UnixMilli(e.Stamp)))
 		}
 		again, err := decodeEntries(EncodeGroup(encoded))
 		if err != nil || !reflect.DeepEqual(again, entries) {
@@ -199,7 +199,7 @@ func FuzzApplySequence(f *testing.F) {
 			}
 			index++
 			entry := d.next()
-			first, second := answerOf(straight.Apply(index, entry)), answerOf(broken.Apply(index, entry))
+			first, second := respondOf(straight.Apply(index, entry)), respondOf(broken.Apply(index, entry))
 			if !reflect.DeepEqual(first, second) {
 				t.Fatalf("entry %d, %q: one answers %+v and one %+v", index, entry, first, second)
 			}

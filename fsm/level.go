@@ -81,27 +81,27 @@ func levelOf(n number, command Command) uint64 {
 	return kinds[n].level
 }
 
-func levelOfTail(terms, anchor bool) uint64 {
+func levelOfTail(conditions, anchor bool) uint64 {
 	switch {
 	case anchor:
-		return FacesLevel
-	case terms:
+		return ProtocolsLevel
+	case conditions:
 		return NamespaceLevel
 	}
 	return MinLevel
 }
 
-func levelOfTerms(terms *dfs.Terms) uint64 {
-	if object := orZero(terms).Object; object != nil && object.Source != 0 {
+func levelOfConditions(conditions *dfs.Conditions) uint64 {
+	if object := orZero(conditions).Object; object != nil && object.Source != 0 {
 		return dfs.Level012
 	} else if object != nil {
 		return ObjectsLevel
 	}
-	return levelOfTail(terms != nil, orZero(terms).Anchor != 0)
+	return levelOfTail(conditions != nil, orZero(conditions).Anchor != 0)
 }
 
-// AskedLevel is the level from which entries may say what was asked.
-const AskedLevel uint64 = dfs.AskedLevel
+// RequestDigestLevel is the level from which entries may say what was asked.
+const RequestDigestLevel uint64 = dfs.RequestDigestLevel
 
 // AccessLevel is the level from which the state says who may do what.
 const AccessLevel uint64 = dfs.AccessLevel
@@ -109,8 +109,8 @@ const AccessLevel uint64 = dfs.AccessLevel
 // NamespaceLevel is the level from which the namespace has more than plain files and directories.
 const NamespaceLevel uint64 = dfs.NamespaceLevel
 
-// FacesLevel is the level that gateways and mounts need.
-const FacesLevel uint64 = dfs.FacesLevel
+// ProtocolsLevel is the level that gateways and mounts need.
+const ProtocolsLevel uint64 = dfs.ProtocolsLevel
 
 // GrantsLevel is the level from which copies and restores are checked against stricter grants.
 // Every other change that 0.6.0 makes to the state machine begins there, too.

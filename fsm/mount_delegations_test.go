@@ -22,7 +22,7 @@ func (r *rig) mounting(by access.Caller) access.Caller {
 // recalls wants a command to be refused for exactly these delegations.
 func (r *rig) recalls(by access.Caller, c Command, tokens ...uint64) {
 	r.t.Helper()
-	_, err := r.applyAsked(Asked{By: by}, c)
+	_, err := r.applyAsked(RequestInfo{By: by}, c)
 	conflict := new(Delegated)
 	errors.As(err, &conflict)
 	if !slices.Equal(conflict.Tokens, tokens) {
@@ -69,8 +69,8 @@ func TestWhatIsDelegated(t *testing.T) {
 	r.must(&SetQuota{r.path("/v/data"), dfs.Quota{Bytes: 9}})
 	ask(one, dfs.Locked, "/v", true)
 	r.must(&EndLease{ask(one, "", "/v/data/below", true)})
-	if terms := r.view(one).DelegationTerms(r.path("/v/data/below")); terms != (DelegationTerms{Quota: true}) {
-		t.Errorf("under a quota on bytes the terms are %+v", terms)
+	if conditions := r.view(one).DelegationConditions(r.path("/v/data/below")); conditions != (DelegationConditions{Quota: true}) {
+		t.Errorf("under a quota on bytes the terms are %+v", conditions)
 	}
 	r.must(&SetQuota{r.path("/v/data"), dfs.Quota{Files: 9}})
 	ask(one, dfs.Locked, "/v/data/below", true)
@@ -115,12 +115,12 @@ func TestWhatRecallsADelegation(t *testing.T) {
 	r.recalls(operator, &TakeSnapshot{r.path("/v"), "s1"})
 	r.recalls(holder, &Mkdir{Path: r.path("/v/data/own")})
 
-	asked := Asked{ID: "again"}
-	if _, err := r.applyAsked(asked, inside); dfs.CodeOf(err) != dfs.OverLimit {
+	request := RequestInfo{ID: "again"}
+	if _, err := r.applyAsked(request, inside); dfs.CodeOf(err) != dfs.OverLimit {
 		t.Fatal(err)
 	}
 	r.as(holder, "", &EndLease{token})
-	if _, err := r.applyAsked(asked, inside); err != nil {
+	if _, err := r.applyAsked(request, inside); err != nil {
 		t.Errorf("the refusal was remembered: %v", err)
 	}
 
@@ -191,11 +191,11 @@ func (d *driver) delegations(s *State, at dfs.Path, token uint64) []Command {
 	}
 	batch := &ApplyOperations{token, held.Applied, operations, nil}
 	if s.level >= dfs.ReplayLevel && d.chance(2) {
-		terms := make([]OperationTerms, len(operations))
-		for i := range terms {
-			terms[i] = OperationTerms{Time: s.clock - d.rng.Int64N(1000), Version: ref.Inode}
+		conditions := make([]OperationConditions, len(operations))
+		for i := range conditions {
+			conditions[i] = OperationConditions{Time: s.clock - d.rng.Int64N(1000), Version: ref.Inode}
 		}
-		batch.Terms = &terms
+		batch.Conditions = &conditions
 	}
 	return []Command{&Delegate{at, d.chance(2), 4}, batch}
 }
@@ -230,7 +230,7 @@ func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 	recalled := 0
 	for range *stepsFlag / 30 {
 		for range 20 {
-			_, _ = r.apply(d.command()) // refusals are fine
+			_, _ = r.apply(d.command()) // rejections are fine
 		}
 		var holder access.Caller
 		session, _ := r.apply(&TakeLease{Seconds: 30})
@@ -239,12 +239,12 @@ func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 		if !top.IsRoot() && d.chance(2) {
 			top = top.Parent()
 		}
-		granted, err := r.applyAsked(Asked{By: holder}, &Delegate{Dir: top})
+		granted, err := r.applyAsked(RequestInfo{By: holder}, &Delegate{Dir: top})
 		before := reliedOn(r.m.Freeze(), top)
 		for i := 0; i < 60 && err == nil && len(r.m.Freeze().Delegations()) > 0; i++ {
 			c := d.command()
-			_, refusal := r.apply(c)
-			if errors.As(refusal, new(*Delegated)) {
+			_, rejection := r.apply(c)
+			if errors.As(rejection, new(*Delegated)) {
 				recalled++
 			}
 			after := reliedOn(r.m.Freeze(), top)

@@ -39,7 +39,7 @@ func (d *driver) mount(s *State, session uint64) Command {
 	all := []Command{
 		&MakeNode{At: to, Directory: d.chance(2)}, &MakeNode{At: to, Session: session}, &MakeNode{At: dfs.Ref{Dir: to.Dir}, Session: session},
 		&LinkName{from, to}, &RemoveName{from, d.chance(4), keep}, &MoveName{to, from, true, keep}, &MoveName{from, to, d.chance(2), keep},
-		&ChangeNode{At: from, Set: d.terms(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}, nil}, &LockFile{from, lock},
+		&ChangeNode{At: from, Set: d.conditions(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}, nil}, &LockFile{from, lock},
 	}
 	if s.level >= dfs.SavesLevel {
 		file := Target{Path: d.existing(s)}
@@ -118,7 +118,7 @@ func TestChangesByInodeFollowTheDirectory(t *testing.T) {
 
 	r.must(&Rename{From: r.path("/shared/b"), To: r.path("/secret/b")})
 	for _, c := range []Command{&MakeNode{At: f}, &MakeNode{At: hidden}, &RemoveName{At: g}, &MoveName{From: g, To: r.ref("/shared/g")}, &ChangeNode{At: g}, &LinkName{g, r.ref("/shared/g")}} {
-		if _, err := r.applyAsked(Asked{By: k}, c); dfs.CodeOf(err) != dfs.Conflict || strings.Contains(err.Error(), "secret") {
+		if _, err := r.applyAsked(RequestInfo{By: k}, c); dfs.CodeOf(err) != dfs.Conflict || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%T where the key has no grant: %v", c, err)
 		}
 	}

@@ -15,70 +15,72 @@ import (
 // maxPurge bounds the work of one Purge.
 const maxPurge = 1 << 16
 
-// MkdirTerms are the tail of Mkdir.
-type MkdirTerms struct {
+// MkdirConditions are the tail of Mkdir.
+type MkdirConditions struct {
 	If         dfs.Condition
 	Attributes dfs.Attributes // of the directory, if it is new
-	Anchor     *uint8         // from level 5 on, as in dfs.Terms; the parents that are made below it are implicit
+	Anchor     *uint8         // from level 5 on, as in dfs.Conditions; the parents that are made below it are implicit
 }
 
-func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
+func codeMkdirConditions(x *codec.Coder, t *MkdirConditions) {
 	x.Condition(&t.If)
 	x.Attributes(&t.Attributes)
-	codec.Tail(x, FacesLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
+	codec.Tail(x, ProtocolsLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
 }
 
 // Mkdir makes a directory; with Parents also those above it, and then a
 // directory that exists is no error.
 type Mkdir struct {
-	Path    dfs.Path
-	Parents bool
-	Terms   *MkdirTerms // from level 4 on
+	Path       dfs.Path
+	Parents    bool
+	Conditions *MkdirConditions // from level 4 on
 }
 
 func (c *Mkdir) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.Bool(&c.Parents)
-	codec.Tail(x, NamespaceLevel, &c.Terms, codeMkdirTerms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, codeMkdirConditions)
 }
 
-func (c *Mkdir) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != nil) }
+func (c *Mkdir) tailLevel() uint64 {
+	return levelOfTail(c.Conditions != nil, orZero(c.Conditions).Anchor != nil)
+}
 
 func (c *Mkdir) permit(v View) error {
-	if begins, err := v.demandMultipart(c); begins || err != nil {
+	if begins, err := v.authorizeMultipart(c); begins || err != nil {
 		return err
 	}
-	attributes := orZero(c.Terms).Attributes
+	attributes := orZero(c.Conditions).Attributes
 	if _, object := attributes.Get(dfs.AttrETag); object {
-		if err := v.demandTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
+		if err := v.authorizeTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
 			return err
 		}
 	}
 	_, expires := attributes.Get(dfs.AttrLifecycle)
-	if expires && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
-		return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
+	if expires && v.state.level >= ProtocolsLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
+		return cmp.Or(v.Authorize(dfs.RightWrite, c.Path), v.authorizeSettings(c.Path, attributes))
 	}
-	return v.Demand(dfs.RightAdd, c.Path)
+	return v.Authorize(dfs.RightAdd, c.Path)
 }
 
 func (c *Mkdir) grows() bool { return true }
 
 func (c *Mkdir) settleACL(tx *transaction) error {
-	if c.Terms == nil || !isUploadDir(c.Path) {
+	if c.Conditions == nil || !isUploadDir(c.Path) {
 		return nil
 	}
-	key, _ := c.Terms.Attributes.Get(dfs.AttrUploadKey)
-	if err := tx.settleACL(&c.Terms.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
+	key, _ := c.Conditions.Attributes.Get(dfs.AttrUploadKey)
+	if err := tx.settleACL(&c.Conditions.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
 		return err
 	}
-	return tx.demandSharing(c.Terms.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
+	return tx.authorizeSharing(c.Conditions.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
 }
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
-	terms := orZero(c.Terms)
-	at, err := tx.tree.PlaceBelow(c.Path, c.Parents)
-	attributes, refusal := dfs.Attributes("").Change(terms.Attributes, nil)
-	if err := cmp.Or(err, refusal, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+	conditions := orZero(c.Conditions)
+	at, err := tx.tree.LocationBelow(c.Path, c.Parents)
+	attributes, rejection := dfs.Attributes("").Change(conditions.Attributes, nil)
+	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(conditions.Anchor), len(at.Missing)-1), tx.checkCondition(&conditions.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
 	bare := !attributes.HasPermissions()
@@ -87,7 +89,7 @@ func (c *Mkdir) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 	}
-	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, terms.Anchor != nil))
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, conditions.Anchor != nil))
 	if len(at.Missing) == 0 {
 		attributes = dir.Attributes()
 	} else if bare && dir.Private() && !isUploadDir(c.Path) { // a versioned bucket had it, and it guards versions
@@ -108,14 +110,14 @@ func (tx *transaction) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
 	}
 }
 
-// DeleteTerms are the tail of Delete.
-type DeleteTerms struct {
+// DeleteConditions are the tail of Delete.
+type DeleteConditions struct {
 	If    dfs.Condition
 	Trash bool // keep it for Restore
 	Prune bool // also delete the implicit directories above it that are empty then; from level 5 on, one that is not empty becomes implicit
 }
 
-func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
+func codeDeleteConditions(x *codec.Coder, t *DeleteConditions) {
 	x.Condition(&t.If)
 	x.Bool(&t.Trash)
 	x.Bool(&t.Prune)
@@ -124,49 +126,49 @@ func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
 // Delete removes a file or a directory; a directory that is not empty only
 // when Recursive.
 type Delete struct {
-	Path      dfs.Path
-	Recursive bool
-	Terms     *DeleteTerms // from level 4 on
+	Path       dfs.Path
+	Recursive  bool
+	Conditions *DeleteConditions // from level 4 on
 }
 
 func (c *Delete) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.Bool(&c.Recursive)
-	codec.Tail(x, NamespaceLevel, &c.Terms, codeDeleteTerms)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, codeDeleteConditions)
 }
 
-func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
+func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, false) }
 
 func (c *Delete) permit(v View) error {
-	terms := orZero(c.Terms)
-	err := v.demandUploadAction(iam.AbortMultipartUpload, c.Path)
-	if err != nil || !terms.Trash && v.ownsMultipart(c.Path) {
+	conditions := orZero(c.Conditions)
+	err := v.authorizeUploadAction(iam.AbortMultipartUpload, c.Path)
+	if err != nil || !conditions.Trash && v.ownsMultipart(c.Path) {
 		return err
 	}
-	if terms.Prune {
-		return cmp.Or(v.demandRemoval(c.Path), v.demandImplicit(c.Path))
+	if conditions.Prune {
+		return cmp.Or(v.authorizeRemoval(c.Path), v.authorizeImplicit(c.Path))
 	}
-	return v.demandRemoval(c.Path)
+	return v.authorizeRemoval(c.Path)
 }
 
 // check finds what is to be deleted. It changes nothing.
 func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
-	terms := orZero(c.Terms)
+	conditions := orZero(c.Conditions)
 	if dir := tx.emptyFolder(c.Path); dir != nil {
-		return dir, tx.checkCondition(&terms.If, dir, c.Path, true)
+		return dir, tx.checkCondition(&conditions.If, dir, c.Path, true)
 	}
 	n, err := tx.tree.Deletable(c.Path, c.Recursive)
-	if err == nil && !terms.Trash {
+	if err == nil && !conditions.Trash {
 		err = tx.tree.CheckDiscard(n, c.Path)
 	}
-	return n, cmp.Or(err, tx.checkCondition(&terms.If, n, c.Path, true))
+	return n, cmp.Or(err, tx.checkCondition(&conditions.If, n, c.Path, true))
 }
 
 func (c *Delete) apply(tx *transaction) (Result, error) {
-	terms := orZero(c.Terms)
+	conditions := orZero(c.Conditions)
 	n, err := c.check(tx)
-	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= FacesLevel {
-		return Result{}, tx.pruneLater(c.Path, &terms.If)
+	if dfs.CodeOf(err) == dfs.NotEmpty && conditions.Prune && tx.level >= ProtocolsLevel {
+		return Result{}, tx.pruneLater(c.Path, &conditions.If)
 	}
 	if err == nil && tx.emptyFolder(c.Path) != nil {
 		n, err = tx.removeFolder(c.Path)
@@ -174,9 +176,9 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	tx.remove(n, c.Path, terms.Trash)
-	for path := c.Path.Parent(); terms.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
-		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.prunable(n, path) || tx.checkLocks(&terms.If, path, false) != nil {
+	tx.remove(n, c.Path, conditions.Trash)
+	for path := c.Path.Parent(); conditions.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
+		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.prunable(n, path) || tx.checkLocks(&conditions.If, path, false) != nil {
 			break
 		}
 		tx.remove(n, path, false)
@@ -187,7 +189,7 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 // prunable tells whether a directory goes with the last thing in it. A bucket with an owner or access
 // settings does not, nor one that the caller may not delete.
 func (tx *transaction) prunable(dir *tree.Inode, path dfs.Path) bool {
-	return tx.tree.Prunable(dir) && tx.buckets.Get(dir.ID) == nil && tx.acting.demandImplicit(path) == nil
+	return tx.tree.Prunable(dir) && tx.buckets.Get(dir.ID) == nil && tx.acting.authorizeImplicit(path) == nil
 }
 
 // pruneLater makes a directory implicit, so that it goes with the last thing in it.
@@ -218,31 +220,31 @@ func (c *Purge) apply(tx *transaction) (Result, error) {
 	return Result{More: tx.tree.Purgeable()}, nil
 }
 
-// Rename moves a file or directory to a path that does not exist, unless Terms
+// Rename moves a file or directory to a path that does not exist, unless Conditions
 // let it replace something.
 type Rename struct {
-	From, To dfs.Path
-	Terms    *dfs.Placing // from level 4 on
+	From, To   dfs.Path
+	Conditions *dfs.Placing // from level 4 on
 }
 
 func (c *Rename) code(x *codec.Coder) {
 	x.Path(&c.From)
 	x.Path(&c.To)
-	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Placing)
+	codec.Tail(x, NamespaceLevel, &c.Conditions, (*codec.Coder).Placing)
 }
 
-func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
+func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, false) }
 
 func (c *Rename) permit(v View) error {
-	err := cmp.Or(v.demandDeparture(c.From, c.To), v.demandRemoval(c.To))
+	err := cmp.Or(v.authorizeDeparture(c.From, c.To), v.authorizeRemoval(c.To))
 	if dir, missing := v.state.tree.Directory(c.From); missing == nil && v.state.level >= GrantsLevel {
-		err = cmp.Or(err, v.demandQuotas(dir, c.To)) // it brings none to where the caller could set none
+		err = cmp.Or(err, v.authorizeQuotas(dir, c.To)) // it brings none to where the caller could set none
 	}
-	return cmp.Or(err, v.demandTransfer(nil, c.From, c.To, dfs.RightWrite))
+	return cmp.Or(err, v.authorizeTransfer(nil, c.From, c.To, dfs.RightWrite))
 }
 
 func (c *Rename) apply(tx *transaction) (Result, error) {
-	return Result{}, tx.rename(c.From, c.To, orZero(c.Terms), false)
+	return Result{}, tx.rename(c.From, c.To, orZero(c.Conditions), false)
 }
 
 // RenameWithTrash is a Rename that moves what it replaces into the trash.
@@ -264,7 +266,7 @@ func (c *RenameWithTrash) apply(tx *transaction) (Result, error) {
 }
 
 // checkRename finds what is to be moved, nil for nothing, and its place. It changes nothing.
-func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bool) (_ *tree.Inode, at tree.Place, _ error) {
+func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bool) (_ *tree.Inode, at tree.Location, _ error) {
 	if from.IsRoot() || to.IsRoot() {
 		return nil, at, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
 	}
@@ -278,7 +280,7 @@ func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bo
 	if _, err := tx.tree.Directory(to.Parent()); err != nil {
 		return nil, at, err
 	}
-	at, err = tx.placeFor(n, from, to, how, trash)
+	at, err = tx.locationFor(n, from, to, how, trash)
 	switch {
 	case err != nil:
 		return n, at, err
@@ -313,11 +315,11 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	return nil
 }
 
-// placeFor judges the target of a rename or a copy; with trash, what it replaces is kept.
-func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing, trash bool) (tree.Place, error) {
-	find := tx.tree.PlaceFor
+// locationFor judges the target of a rename or a copy; with trash, what it replaces is kept.
+func (tx *transaction) locationFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing, trash bool) (tree.Location, error) {
+	find := tx.tree.LocationFor
 	if trash {
-		find = tx.tree.PlaceKeepingOld
+		find = tx.tree.LocationKeepingOld
 	}
 	at, err := find(n, to, how)
 	if err == nil && from.Within(to) {
@@ -337,7 +339,7 @@ func (c *SetReplication) code(x *codec.Coder) {
 	x.Small(&c.Replication)
 }
 
-func (c *SetReplication) permit(v View) error { return v.Demand(dfs.RightWrite, c.Path) }
+func (c *SetReplication) permit(v View) error { return v.Authorize(dfs.RightWrite, c.Path) }
 
 func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if err := dfs.CheckReplication(c.Replication); err != nil {
@@ -352,7 +354,7 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if tx.level >= ReconcileLevel {
 		changed.SetOwnReplication(tx.overridesPolicy(n, c.Replication))
 	}
-	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Place(), &changed, nil)); err != nil {
+	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckSpaceExactly(n.Location(), &changed, nil)); err != nil {
 		return Result{}, err
 	}
 	tx.store.AbandonWeaker(tx.now(), c.Replication)
@@ -388,11 +390,11 @@ func (c *SetAttributes) permit(v View) error {
 		q := v.requestAt(action, dfs.RightWrite, path, n)
 		q.Name = strings.TrimSuffix(q.Name, "/")
 		if action != "" && !v.Allows(q) {
-			return cmp.Or(edit, v.refusal(q))
+			return cmp.Or(edit, v.rejection(q))
 		}
 	}
 	if n.Directory {
-		if err := v.demandSettings(path, c.Set, c.Remove...); err != nil {
+		if err := v.authorizeSettings(path, c.Set, c.Remove...); err != nil {
 			return cmp.Or(edit, err)
 		}
 	}
@@ -437,7 +439,7 @@ func (c *Symlink) code(x *codec.Coder) {
 	x.Attributes(&c.Attributes)
 }
 
-func (c *Symlink) permit(v View) error { return v.demandFile(c.Path, c.Overwrite) }
+func (c *Symlink) permit(v View) error { return v.authorizeFile(c.Path, c.Overwrite) }
 
 func (c *Symlink) grows() bool { return true }
 
@@ -479,7 +481,7 @@ func (c *SetQuota) code(x *codec.Coder) {
 	x.Int(&c.Files)
 }
 
-func (c *SetQuota) permit(v View) error { return v.demandQuota(c.Path) }
+func (c *SetQuota) permit(v View) error { return v.authorizeQuota(c.Path) }
 
 func (c *SetQuota) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.SetQuota(c.Path, c.Quota)
@@ -497,7 +499,7 @@ func (c *TakeSnapshot) code(x *codec.Coder) {
 }
 
 func (c *TakeSnapshot) permit(v View) error {
-	err := v.demandSnapshot(c.Path, c.Name)
+	err := v.authorizeSnapshot(c.Path, c.Name)
 	if err == nil && c.isUndo(v.state.level) {
 		err = dfs.Errorf(dfs.Forbidden, "key %s may not create the snapshot %s of /: such names belong to undo; choose another", v.Key(), c.Name)
 	}
@@ -526,7 +528,7 @@ type DeleteSnapshot TakeSnapshot
 func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
 
 func (c *DeleteSnapshot) permit(v View) error {
-	err := v.demandSnapshot(c.Path, c.Name)
+	err := v.authorizeSnapshot(c.Path, c.Name)
 	if err == nil && c.Path.IsRoot() && v.state.tree.IsUndoSnapshot(c.Name) {
 		err = tree.NoSnapshot(c.Path, c.Name)
 	}

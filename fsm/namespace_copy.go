@@ -16,7 +16,7 @@ const (
 )
 
 // Copy copies without moving a byte, also out of a snapshot, and makes missing parents. A file
-// takes one command. For a directory the answer has More and an ID, and the same Copy is
+// takes one command. For a directory the response has More and an ID, and the same Copy is
 // proposed with that as its Job until More is gone. The last one shows the whole tree, as it
 // was at the first. A job is a lease, so one that nobody goes on with leaves nothing behind.
 type Copy struct {
@@ -37,9 +37,9 @@ func (c *Copy) code(x *codec.Coder) {
 }
 
 func (c *Copy) permit(v View) error {
-	err := cmp.Or(v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd))
+	err := cmp.Or(v.Authorize(dfs.RightRead, c.From), v.Authorize(dfs.RightAdd, c.To), v.authorizeTransfer(nil, c.From, c.To, dfs.RightAdd))
 	if _, missing := v.state.tree.Lookup(c.To); missing == nil && c.Replaces() {
-		err = cmp.Or(err, v.demandRemoval(c.To))
+		err = cmp.Or(err, v.authorizeRemoval(c.To))
 	}
 	if c.Job != 0 {
 		err = cmp.Or(err, v.ownLease(c.Job))
@@ -50,7 +50,7 @@ func (c *Copy) permit(v View) error {
 func (c *Copy) grows() bool { return true }
 
 // check finds the source and the place of the copy. It changes nothing.
-func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Place, err error) {
+func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Location, err error) {
 	source, err = tx.tree.Resolve(c.From)
 	switch {
 	case err != nil:
@@ -60,9 +60,9 @@ func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Place, err error
 	case c.To.Within(c.From):
 		return source, at, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
 	}
-	at, err = tx.placeFor(source.Inode, c.From, c.To, &c.Placing, false)
+	at, err = tx.locationFor(source.Inode, c.From, c.To, &c.Placing, false)
 	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
-		err = tx.tree.CheckRoom(at, source.Inode, nil)
+		err = tx.tree.CheckSpace(at, source.Inode, nil)
 	}
 	return source, at, cmp.Or(err, checkVersion(&c.If, source.Inode, c.From))
 }
@@ -78,7 +78,7 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	if source.Directory {
 		return c.begin(tx, source)
 	}
-	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.demandTagsOf(source.Inode, c.To)); err != nil {
+	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.authorizeTagsOf(source.Inode, c.To)); err != nil {
 		return Result{}, err
 	}
 	original := *tx.copyAdapter(c)(source.Inode)
@@ -122,9 +122,9 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		tx.tree.AdvanceAdaptedCopy(job, c.Limit, tx.copyAdapter(c))
 		return Result{ID: job, More: true}, nil
 	}
-	at, err := tx.placeFor(top, c.From, c.To, &c.Placing, false)
-	buckets, refusal := tx.revivals(c, job)
-	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To), refusal); err != nil {
+	at, err := tx.locationFor(top, c.From, c.To, &c.Placing, false)
+	buckets, rejection := tx.revivals(c, job)
+	if err := cmp.Or(err, tx.acting.authorizeTagsOf(top, c.To), rejection); err != nil {
 		return Result{}, err
 	}
 	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {

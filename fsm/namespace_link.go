@@ -22,14 +22,14 @@ func (c *Link) code(x *codec.Coder) {
 
 // permit asks for write on both names: through the new one, a reader could change the file.
 func (c *Link) permit(v View) error {
-	if err := v.Demand(dfs.RightWrite, c.To); err != nil {
+	if err := v.Authorize(dfs.RightWrite, c.To); err != nil {
 		return err
 	}
 	source, path, err := v.find(dfs.RightWrite, c.Source)
 	if err == nil && v.editsByPolicy(path, source.Inode) { // the new name would outlast the policy
 		q := v.requestAt(iam.PutObject, dfs.RightWrite, path, source.Inode)
 		q.GrantsOnly = true
-		return v.demand(q)
+		return v.authorize(q)
 	}
 	return err
 }
@@ -47,7 +47,7 @@ func (c *Link) apply(tx *transaction) (Result, error) {
 		return Result{}, dfs.Errorf(dfs.Exists, "/ exists; choose another name")
 	}
 	dir, err := tx.tree.Directory(c.To.Parent())
-	at, taken := tx.tree.PlaceFor(file, c.To, new(dfs.Placing))
+	at, taken := tx.tree.LocationFor(file, c.To, new(dfs.Placing))
 	if err := cmp.Or(err, taken, tx.checkLinked(file, from, c.To)); err != nil {
 		return Result{}, err
 	}

@@ -49,7 +49,7 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 			var command Command = &Copy{From: r.path(fmt.Sprint("/source/", rng.IntN(4))), To: name(), Replace: true}
 			switch rng.IntN(8) {
 			case 0, 1, 2:
-				command = &Delete{Path: name(), Terms: &DeleteTerms{Trash: true}}
+				command = &Delete{Path: name(), Conditions: &DeleteConditions{Trash: true}}
 			case 3:
 				command = &Rename{From: name(), To: name()}
 			}
@@ -58,12 +58,12 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 			after := func(by access.Caller, purged []string) (map[string]Trashed, error) {
 				model := &rig{t: t, m: restored(t, machineOf(before)), index: r.index, now: r.now}
 				model.as(by, "", &EmptyTrash{IDs: purged})
-				_, err := model.applyAsked(Asked{By: by}, command)
+				_, err := model.applyAsked(RequestInfo{By: by}, command)
 				return trashOf(model.m.Freeze()), err
 			}
 			purging := by
 			purging.PurgesTrash = true
-			_, err := r.applyAsked(Asked{By: purging}, command)
+			_, err := r.applyAsked(RequestInfo{By: purging}, command)
 			r.check()
 
 			var own, gone []string
@@ -112,7 +112,7 @@ func TestARestorePurgesNothing(t *testing.T) {
 		r.mkdir(dir)
 		r.must(&SetQuota{r.path(dir), dfs.Quota{Files: 1}})
 		r.as(alice, "", &Symlink{Path: r.path(dir + "/a"), To: "x"})
-		r.as(alice, "", &Delete{Path: r.path(dir + "/a"), Terms: &DeleteTerms{Trash: true}})
+		r.as(alice, "", &Delete{Path: r.path(dir + "/a"), Conditions: &DeleteConditions{Trash: true}})
 	}
 	for id, item := range trashOf(r.m.Freeze()) {
 		if strings.HasPrefix(item.Path.String(), "/elsewhere") {

@@ -29,7 +29,7 @@ func (r *ObjectRef) code(x *codec.Coder) {
 	x.VersionID(&r.Version)
 }
 
-// missing is the refusal for a version that is not there.
+// missing is the rejection for a version that is not there.
 func (r *ObjectRef) missing() error {
 	if r.Version != 0 {
 		return dfs.Errorf(dfs.NoSuchVersion, "%.200q in %s has no version %s", r.Key, r.Bucket, r.Version)
@@ -71,13 +71,13 @@ func (c *SetBucket) code(x *codec.Coder) {
 
 func (c *SetBucket) permit(v View) error {
 	if c.ObjectLock {
-		return v.demandObject(iam.PutBucketObjectLockConfiguration, dfs.RightOwn, c.Path, "", nil)
+		return v.authorizeObject(iam.PutBucketObjectLockConfiguration, dfs.RightOwn, c.Path, "", nil)
 	}
 	right := dfs.RightOwn
 	if c.Versioning == dfs.VersioningEnabled { // it takes nothing away
 		right = dfs.RightWrite
 	}
-	return v.demandObject(iam.PutBucketVersioning, right, c.Path, "", nil)
+	return v.authorizeObject(iam.PutBucketVersioning, right, c.Path, "", nil)
 }
 
 func (c *SetBucket) grows() bool { return true }
@@ -91,11 +91,11 @@ func (c *SetBucket) apply(tx *transaction) (Result, error) {
 }
 
 // objectDestination is destination for a write by key.
-func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
-	if terms.Inode != 0 || terms.Append || terms.Anchor != 0 || !terms.If.IsZero() {
+func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, conditions *dfs.Conditions) (d destination, err error) {
+	if conditions.Inode != 0 || conditions.Append || conditions.Anchor != 0 || !conditions.If.IsZero() {
 		return d, dfs.Errorf(dfs.Invalid, "a write by key takes no inode, append, anchor or if; its conditions are in match")
 	}
-	d.Terms = *terms
+	d.Conditions = *conditions
 	d.Implicit = true
 	ref := ObjectRef{Bucket: bucket, Key: d.Object.Key}
 	if d.slot, err = tx.tree.Locate(bucket, ref.Key); err != nil {
@@ -113,7 +113,7 @@ func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, terms 
 		}
 	}
 	var path dfs.Path
-	if d.Place, path, err = tx.tree.Claim(&d.slot); err != nil {
+	if d.Location, path, err = tx.tree.Claim(&d.slot); err != nil {
 		return d, err
 	}
 	d.path = path.String()
@@ -155,7 +155,7 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 	if d.slot.Blocker != nil {
 		tx.clearSlot(&d.slot)
 	}
-	dir, _ := tx.tree.DirectoryByID(tx.makeParents(d.Place, d.slot.Dir, true))
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(d.Location, d.slot.Dir, true))
 	attributes, err := dir.Attributes().Change(d.file.Attributes(), dir.Attributes().OfObject())
 	if err != nil { // together they are too many
 		attributes = d.file.Attributes()
@@ -193,8 +193,8 @@ func (c *DeleteObject) code(x *codec.Coder) {
 
 func (c *DeleteObject) permit(v View) error {
 	n := v.versionOf(&c.ObjectRef)
-	err := v.demandObject(c.action(iam.DeleteObject), dfs.RightWrite, c.Bucket, c.Key, n)
-	return cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n), v.demandFolder(c.Bucket, c.Key, ""))
+	err := v.authorizeObject(c.action(iam.DeleteObject), dfs.RightWrite, c.Bucket, c.Key, n)
+	return cmp.Or(err, v.authorizeBypass(&c.ObjectRef, c.Release, n), v.authorizeFolder(c.Bucket, c.Key, ""))
 }
 
 func (c *DeleteObject) apply(tx *transaction) (Result, error) {
@@ -316,11 +316,11 @@ func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.
 		return nil
 	}
 	at, path, err := tx.tree.Claim(slot)
-	room := at
+	freeSpace := at
 	if !how.TrashAs.IsZero() {
-		room.Old = nil
+		freeSpace.Old = nil
 	}
-	if err := cmp.Or(err, tx.tree.CheckPromotion(room, heir)); err != nil {
+	if err := cmp.Or(err, tx.tree.CheckPromotion(freeSpace, heir)); err != nil {
 		return err
 	}
 	tx.tree.DestroyVersion(n, how)
@@ -363,7 +363,7 @@ func (c *UpdateObject) permit(v View) (err error) {
 	v.Rights = v.WithLock(&dfs.ObjectLock{Retention: orZero(c.Retention), Hold: orZero(c.Hold)})
 	n := v.versionOf(&c.ObjectRef)
 	demand := func(action string, right dfs.Right) {
-		err = cmp.Or(err, v.demandObject(action, right, c.Bucket, c.Key, n))
+		err = cmp.Or(err, v.authorizeObject(action, right, c.Bucket, c.Key, n))
 	}
 	actions := attributeActionsOf(false, c.Set, c.Remove)
 	if actions == nil && c.Retention == nil && c.Hold == nil {
@@ -380,19 +380,19 @@ func (c *UpdateObject) permit(v View) (err error) {
 			continue
 		}
 		demand(iam.PutObject, dfs.RightWrite)
-		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
+		err = cmp.Or(err, v.Authorize(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
 	}
 	if n != nil && n.Directory {
-		err = cmp.Or(err, v.demandSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set, c.Remove...))
+		err = cmp.Or(err, v.authorizeSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set, c.Remove...))
 	}
 	if c.Retention != nil {
 		demand(iam.PutObjectRetention, dfs.RightWrite)
-		err = cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n))
+		err = cmp.Or(err, v.authorizeBypass(&c.ObjectRef, c.Release, n))
 	}
 	if c.Hold != nil {
 		demand(iam.PutObjectLegalHold, dfs.RightWrite)
 		if !*c.Hold && n != nil && n.Lock().Hold {
-			err = cmp.Or(err, v.demandRelease(iam.PutObjectLegalHold, &c.ObjectRef, n))
+			err = cmp.Or(err, v.authorizeRelease(iam.PutObjectLegalHold, &c.ObjectRef, n))
 		}
 	}
 	return err

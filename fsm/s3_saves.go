@@ -42,7 +42,7 @@ func (tx *transaction) makePlaceholder(c *PutFile) error {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return err
 	}
-	d, err := tx.destination(c.Path, false, c.Terms)
+	d, err := tx.destination(c.Path, false, c.Conditions)
 	if err != nil {
 		return err
 	}
@@ -73,12 +73,12 @@ func (c *FinishSave) apply(tx *transaction) (Result, error) {
 	tx.tree.RetainPlaceholder(file, tx.clock)
 	tx.notifyCreated(path)
 	for _, p := range tx.open.PinsOf(file.ID) { // the event tells of all commits so far
-		tx.noteSaving(p.Session, file.ID, false)
+		tx.recordSaving(p.Session, file.ID, false)
 	}
 	return Result{}, nil
 }
 
-func (tx *transaction) noteSaving(session, inode uint64, saving bool) {
+func (tx *transaction) recordSaving(session, inode uint64, saving bool) {
 	tx.markPin(session, inode, func(p *openfiles.Pin) { p.Saving = saving })
 }
 
@@ -124,9 +124,9 @@ func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, pa
 	changed := *old
 	changed.Implicit = false
 	changed.SetAttributes(next)
-	if refusal := checkAttributes(old, next, path.String()); refusal != nil {
+	if rejection := checkAttributes(old, next, path.String()); rejection != nil {
 		if tx.level < dfs.SavesLevel || !tx.tree.RetainsByDefault(old) || !old.Attributes().SameObject(next) {
-			return refusal
+			return rejection
 		}
 		age := tx.clock - old.MTime
 		beforeSetClock := age < 0 && tx.level >= dfs.ClockLevel

@@ -123,7 +123,7 @@ func TestApplyPolicy(t *testing.T) {
 		"a locked version is not lowered": {func(r *rig) {
 			r.must(&SetBucket{Path: r.path("/d"), Versioning: dfs.VersioningEnabled, ObjectLock: true})
 			put := r.putKey("/d", "k", "e")
-			put.Replication, put.Terms.Object.Lock.Hold = 2, true
+			put.Replication, put.Conditions.Object.Lock.Hold = 2, true
 			r.must(put)
 			r.must(&Delete{Path: r.path("/d/k")})
 		}, "1", MatchDirectory, []int{2}},
@@ -144,7 +144,7 @@ func TestApplyPolicy(t *testing.T) {
 				t.Errorf("the replications are %v, want %v", got, test.want)
 			}
 			r.view(access.Caller{}).PolicyGaps(r.path("/d"), test.mode, func(gap PolicyGap) bool {
-				if !gap.Own && gap.Refusal == nil {
+				if !gap.Own && gap.Rejection == nil {
 					t.Errorf("%+v is left", gap)
 				}
 				return true

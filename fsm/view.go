@@ -11,7 +11,7 @@ import (
 )
 
 // View is a state as one caller may see and change it. Its queries are those of State, and
-// refuse as access.Rights.Demand does.
+// refuse as access.Rights.Authorize does.
 type View struct {
 	access.Rights
 	state   *State
@@ -54,7 +54,7 @@ func (v View) Upload(id dfs.UploadID) (Upload, error) {
 // Base judges the beginning of an upload without making one, and returns the version that it
 // would replace, 0 for none.
 func (v View) Base(c *BeginUpload) (uint64, error) {
-	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Terms != nil {
+	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Conditions != nil {
 		return 0, err // terms are for Apply to judge
 	}
 	return v.state.Base(c.Path, c.Overwrite)
@@ -63,7 +63,7 @@ func (v View) Base(c *BeginUpload) (uint64, error) {
 // find is tree.Tree.Find with a right on the path that is named and on the one that is meant. A
 // deleted file is judged by where the caller has pinned it, and is said to be there.
 func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
-	if err := v.Demand(right, t.Path); err != nil {
+	if err := v.Authorize(right, t.Path); err != nil {
 		return tree.Ref{}, t.Path, err
 	}
 	found, path, err := v.state.tree.Find(t.Path, t.Inode)
@@ -74,7 +74,7 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 		err = tree.ReplacedMeanwhile(t.Path)
 	}
 	if err == nil && t.Inode != 0 {
-		err = v.demandInode(found.Inode, path)
+		err = v.authorizeInode(found.Inode, path)
 	}
 	return found, path, err
 }
@@ -131,7 +131,7 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 
 // Keys is State.ListKeys. It does not descend into a closed directory.
 func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	if err := v.DemandListing(path, prefix, shallow); err != nil {
+	if err := v.AuthorizeListing(path, prefix, shallow); err != nil {
 		return err
 	}
 	if !v.guarded() {
@@ -144,9 +144,9 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
 func (v View) Stat(path dfs.Path) (Entry, error) {
 	if v.hidesUndo(path) {
-		return Entry{}, v.undoRefusal(dfs.RightRead, path)
+		return Entry{}, v.undoRejection(dfs.RightRead, path)
 	}
-	hidden := v.upTo(onlyWay).demandRead(path)
+	hidden := v.upTo(onlyWay).authorizeRead(path)
 	if dfs.ReasonOf(hidden) == dfs.Closed {
 		return Entry{}, hidden
 	}
@@ -154,7 +154,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 	if hidden == nil || v.listed(path) {
 		return v.masked(entry), err
 	}
-	if entry.Directory && v.shown(path) && v.demandOperation(path) == nil {
+	if entry.Directory && v.shown(path) && v.authorizeOperation(path) == nil {
 		entry.Attributes = ""
 		return entry, nil
 	}
@@ -173,7 +173,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
 	if v.Strict() && v.operation().ListsBuckets {
 		if !v.SessionListsBuckets(path) {
-			return nil, false, sessionRefusal(iam.ListAllMyBuckets, path)
+			return nil, false, sessionRejection(iam.ListAllMyBuckets, path)
 		}
 		v.Rights = v.WithoutSession()
 	}
@@ -189,7 +189,7 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 	}
 	names, onTheWay := v.Ways(path)
 	if !onTheWay || v.Rights.May(dfs.RightRead, path) { // what a policy hides must not look empty
-		return nil, false, v.Demand(dfs.RightRead, path)
+		return nil, false, v.Authorize(dfs.RightRead, path)
 	}
 	if _, err := v.Stat(path); err != nil {
 		return nil, false, err

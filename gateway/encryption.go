@@ -7,10 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// EncryptionRequired tells whether the cluster is known to require encryption at rest. The gate
+// EncryptionRequired tells whether the cluster is known to require encryption at rest. The gateway
 // learns that within quorumInterval. With ask, it asks the leader before it says no.
 // Errors: those of any call.
-func (g *Gate) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
+func (g *Gateway) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
 	if g.encryptionRequired.Load() || !ask {
 		return g.encryptionRequired.Load(), nil
 	}
@@ -24,15 +24,15 @@ func (g *Gate) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	g.noteEncryption(group)
+	g.recordEncryption(group)
 	if !group.EncryptionRequired && !group.Leads() {
 		return false, dfs.Errorf(dfs.Unavailable, "the leader is changing; try again")
 	}
 	return group.EncryptionRequired, nil
 }
 
-// noteEncryption never forgets: the requirement cannot be undone.
-func (g *Gate) noteEncryption(group admin.Group) {
+// recordEncryption never forgets: the requirement cannot be undone.
+func (g *Gateway) recordEncryption(group admin.Group) {
 	if group.EncryptionRequired {
 		g.encryptionRequired.Store(true)
 	}

@@ -36,34 +36,34 @@ const (
 	maxDocument    = 4 << 20          // bytes of a body that is not the content of a file
 	freeDocument   = 32 << 10         // bytes of it that take nothing of the budget; a stranger may send no more
 	documentFactor = 8                // what it takes when it is decoded
-	stopPatience   = 10 * time.Second // for requests under way
+	stopTimeout    = 10 * time.Second // for requests under way
 )
 
 // pace is lenient, because the time also runs while the cluster is what is slow.
 var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10, Wide: true}
 
-// Face speaks a protocol on top of HTTP.
-type Face interface {
-	// Serve answers, or returns why it cannot. An error cuts off an answer that has begun.
+// Protocol serves S3 or WebDAV on top of HTTP.
+type Protocol interface {
+	// Serve answers, or returns why it cannot. An error cuts off a response that has begun.
 	Serve(x *Exchange) error
 	// Refuse answers with an error.
 	Refuse(x *Exchange, err error)
 }
 
-// Serve serves a face until ctx ends, and gives the requests under way ten seconds more.
-func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
+// Serve serves a protocol until ctx ends, and gives the requests under way ten seconds more.
+func (g *Gateway) Serve(ctx context.Context, listener net.Listener, name string, protocol Protocol) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		received := r.Host
 		r, err := edge.TrustedProxies(g.config.TrustedProxies).Resolve(w, r)
-		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
-		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
+		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gateway: g, w: w}
+		x.Record = Record{Protocol: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())
 		defer x.end()
-		x.run(face, err)
+		x.run(protocol, err)
 	}))
 }
 
-func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
+func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	var serving iolock.Mutex // held for reading by each request
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -82,7 +82,7 @@ func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Ha
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Serve(listener) })
 	<-ctx.Done()
-	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopPatience)
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if server.Shutdown(stopping) != nil {
 		_ = server.Close() // the listener is closed already
@@ -95,37 +95,37 @@ func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Ha
 	return nil
 }
 
-// Exchange is one request and its answer. It is the io.Reader of the body and the
+// Exchange is one request and its response. It is the io.Reader of the body and the
 // http.ResponseWriter, and holds both to a pace. A transfer that fails may leave a Read or a Write
 // behind; that does no harm.
 type Exchange struct {
-	Record  // the face says Operation
+	Record  // the protocol says Operation
 	Request *http.Request
 	// ReceivedHost is the header Host. The Host of Request differs if a trusted proxy has named another.
 	ReceivedHost string
 	Context      context.Context
-	Account      admission.Account // for what the face holds in memory
+	Account      admission.Account // for what the protocol holds in memory
 
-	gate    *Gate
+	gateway *Gateway
 	serving context.Context // ends when the gateway is to stop
 	cleanup []func()
 	objects []audit.Object
 
-	reading         iolock.Mutex // guards body, bodyErr and Record.In
-	body            admission.Body
-	bodyErr         error
-	expected        bool
-	streams         bool
-	whole, answered atomic.Bool
-	stalled         atomic.Bool // the body has not kept the pace
+	reading          iolock.Mutex // guards body, bodyErr and Record.In
+	body             admission.Body
+	bodyErr          error
+	expected         bool
+	streams          bool
+	whole, responded atomic.Bool
+	stalled          atomic.Bool // the body has not kept the pace
 
-	writing iolock.Mutex        // guards what follows, and Record.Out
-	w       http.ResponseWriter // nil after the end
-	answer  *admission.Answer
+	writing  iolock.Mutex        // guards what follows, and Record.Out
+	w        http.ResponseWriter // nil after the end
+	response *admission.Response
 }
 
 // run serves the request, unless there is a reason to refuse it already.
-func (x *Exchange) run(face Face, refusal error) {
+func (x *Exchange) run(protocol Protocol, rejection error) {
 	var err error
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
@@ -134,24 +134,24 @@ func (x *Exchange) run(face Face, refusal error) {
 		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
 		x.w.WriteHeader(http.StatusContinue)
 	}
-	err = cmp.Or(err, refusal)
-	if err == nil && x.gate.LocalOnly() && edge.CheckLocal(x.Request, x.gate.hosts) != nil {
+	err = cmp.Or(err, rejection)
+	if err == nil && x.gateway.LocalOnly() && edge.CheckLocal(x.Request, x.gateway.hosts) != nil {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
 	if err == nil {
-		err = face.Serve(x)
+		err = protocol.Serve(x)
 	}
 	if err != nil && x.stalled.Load() { // whatever a parser or an upload has made of it
 		err = x.BodyErr()
 	}
 	if err != nil {
-		if x.Err = err; x.answered.Load() {
+		if x.Err = err; x.responded.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool {
 			return name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
 		})
-		face.Refuse(x, err)
+		protocol.Refuse(x, err)
 	}
 	if x.WriteHeader(http.StatusOK); !x.whole.Load() {
 		admission.Linger(x.w, x.Request)
@@ -168,12 +168,12 @@ func (x *Exchange) end() {
 		undo()
 	}
 	x.Account.Close()
-	x.gate.note(&x.Record, x.objects)
+	x.gateway.record(&x.Record, x.objects)
 }
 
-// NoteObject adds an object to the request's line in the audit log. The version and the note may be "".
-func (x *Exchange) NoteObject(bucket, key, version, note string) {
-	if x.gate.audit.On() {
+// RecordObject adds an object to the request's line in the audit log. The version and the note may be "".
+func (x *Exchange) RecordObject(bucket, key, version, note string) {
+	if x.gateway.audit.On() {
 		x.objects = append(x.objects, audit.Object{Bucket: bucket, Key: fmt.Sprintf("%.1024s", key), VersionID: fmt.Sprintf("%.64s", version), Note: note})
 	}
 }
@@ -184,7 +184,7 @@ func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
 // Admit says who asks. The connection of somebody with a key is not closed to make room for others.
 func (x *Exchange) Admit(user User) {
 	x.Key, x.Person = user.Name, user.Person
-	if x.Key != "" || x.gate.Keyless() {
+	if x.Key != "" || x.gateway.Keyless() {
 		admission.ConnectionOf(x.Context).Busy()
 		x.Expect()
 	}
@@ -195,7 +195,7 @@ func (x *Exchange) Expect() { x.expected = true }
 
 // Private tells whether a password may travel on this connection.
 func (x *Exchange) Private() bool {
-	return x.Request.TLS != nil || x.gate.config.Insecure || edge.CheckLocal(x.Request, x.gate.hosts) == nil
+	return x.Request.TLS != nil || x.gateway.config.Insecure || edge.CheckLocal(x.Request, x.gateway.hosts) == nil
 }
 
 // Stream says that the rest of the body is the content of a file. Until then it is taken for a
@@ -212,7 +212,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		return 0, x.bodyErr
 	case x.whole.Load():
 		return 0, io.EOF
-	case x.answered.Load():
+	case x.responded.Load():
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := x.body.Read(p)
@@ -252,7 +252,7 @@ func (x *Exchange) Header() http.Header { return x.w.Header() }
 func (x *Exchange) WriteHeader(status int) {
 	x.writing.Lock()
 	defer x.writing.Unlock()
-	if x.w == nil || x.answered.Swap(true) {
+	if x.w == nil || x.responded.Swap(true) {
 		return
 	}
 	if !x.whole.Load() {
@@ -262,7 +262,7 @@ func (x *Exchange) WriteHeader(status int) {
 		x.Header().Set("Retry-After", "1")
 	}
 	x.Header().Set("X-Content-Type-Options", "nosniff")
-	x.Code, x.answer = strconv.Itoa(status), pace.Answer(edge.Gathering(x.w, x.Request))
+	x.Code, x.response = strconv.Itoa(status), pace.Response(edge.Gathering(x.w, x.Request))
 	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
 	x.w.WriteHeader(status)
 }
@@ -275,7 +275,7 @@ func (x *Exchange) Write(p []byte) (int, error) {
 	if x.w == nil {
 		return 0, net.ErrClosed
 	}
-	n, err := x.answer.Write(p)
+	n, err := x.response.Write(p)
 	x.Out += int64(n)
 	return n, untaken(err)
 }

@@ -24,22 +24,22 @@ const (
 
 var errNoQuorum = dfs.Errorf(dfs.Unavailable, "the cluster has no quorum: no NameNode leader responds; see 'dfs status'")
 
-// watchQuorum notes outages until the gate is closed.
-func (g *Gate) watchQuorum() {
-	patience := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
+// watchQuorum notes outages until the gateway is closed.
+func (g *Gateway) watchQuorum() {
+	timeout := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
 	for {
 		select {
 		case <-g.ctx.Done():
 			return
 		case <-time.After(quorumInterval):
 		}
-		if g.hearsOfLeader() || g.leaderResponds(patience) || g.ctx.Err() != nil {
+		if g.hearsOfLeader() || g.leaderResponds(timeout) || g.ctx.Err() != nil {
 			continue
 		}
 		over := make(chan struct{})
 		g.outage.Store(&over)
 		g.Logger.Warn("the cluster has no quorum; requests get 503 until it is back")
-		for g.ctx.Err() == nil && !g.leaderResponds(patience) {
+		for g.ctx.Err() == nil && !g.leaderResponds(timeout) {
 			g.Logger.Debug("the cluster still has no quorum")
 		}
 		g.outage.Store(nil)
@@ -51,24 +51,24 @@ func (g *Gate) watchQuorum() {
 }
 
 // hearsOfLeader asks in a way that leaves no line in the audit log of a NameNode.
-func (g *Gate) hearsOfLeader() bool {
+func (g *Gateway) hearsOfLeader() bool {
 	ctx, cancel := context.WithTimeout(g.ctx, quorumInterval)
 	defer cancel()
 	group, err := admin.New(g.Own.Client).Leader(ctx)
 	if err != nil {
-		return !isSilence(err)
+		return !isUnresponsive(err)
 	}
-	g.noteEncryption(group)
+	g.recordEncryption(group)
 	return group.Leader != nil
 }
 
-// leaderResponds waits for a leader that has a quorum. A refusal is a response.
-func (g *Gate) leaderResponds(patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(g.ctx, patience)
+// leaderResponds waits for a leader that has a quorum. A rejection is a response.
+func (g *Gateway) leaderResponds(timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	defer cancel()
 	for ctx.Err() == nil { // the client's own timeout may be shorter
 		_, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
-		if !isSilence(err) {
+		if !isUnresponsive(err) {
 			return true
 		}
 		time.Sleep(retryPause)
@@ -76,14 +76,14 @@ func (g *Gate) leaderResponds(patience time.Duration) bool {
 	return false
 }
 
-func isSilence(err error) bool {
+func isUnresponsive(err error) bool {
 	code := dfs.CodeOf(err)
 	return code == dfs.Unavailable || code == dfs.Timeout || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
 // CheckQuorum refuses a request while the cluster is known to have none. Errors: dfs.Unavailable.
 func (x *Exchange) CheckQuorum() error {
-	over := x.gate.outage.Load()
+	over := x.gateway.outage.Load()
 	if over == nil {
 		return nil
 	}

@@ -24,7 +24,7 @@ const (
 var errSlowClient = errors.New("the client is slow")
 
 // Send answers with a range of a file. The status waits for the first bytes, so that a file that
-// cannot be read gets a refusal.
+// cannot be read gets a rejection.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
 	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
 		whole := shortBodies.Get().(*bytes.Buffer)
@@ -51,14 +51,14 @@ func (x *Exchange) Send(status int, file *client.File, offset, length int64) err
 // admitDownload counts the list of chunks as memory of transfers. In the request's account, slow
 // downloads would use up what listings need.
 func (x *Exchange) admitDownload(layout int64) error {
-	if err := x.gate.admitTransfer(x.Context, x.Address, x.Defer); err != nil {
+	if err := x.gateway.admitTransfer(x.Context, x.Address, x.Defer); err != nil {
 		return err
 	}
 	if beyond := layout - freeLayout; beyond > 0 {
-		if !x.gate.reserve.await(x.Context, beyond) {
+		if !x.gateway.reserve.await(x.Context, beyond) {
 			return errNoMemory
 		}
-		x.Defer(func() { x.gate.reserve.release(beyond) })
+		x.Defer(func() { x.gateway.reserve.release(beyond) })
 	}
 	x.Account.Give(layout)
 	return nil
@@ -92,7 +92,7 @@ func (w *download) round(file *client.File, offset, left int64) error {
 	memory := int64(leanBytes)
 	if !w.slow {
 		var giveBack func()
-		memory, giveBack = w.x.gate.borrowForDownload(left)
+		memory, giveBack = w.x.gateway.borrowForDownload(left)
 		defer giveBack()
 	}
 	w.borrowed = memory > leanBytes && left > leanBytes
@@ -122,13 +122,13 @@ func (w *download) Write(p []byte) (written int, _ error) {
 		if err != nil {
 			return written, err
 		}
-		w.judge(int64(n), time.Since(began))
+		w.evaluate(int64(n), time.Since(began))
 	}
 	return written, nil
 }
 
-// judge notes that the client has taken some bytes in some time.
-func (w *download) judge(bytes int64, took time.Duration) {
+// evaluate notes that the client has taken some bytes in some time.
+func (w *download) evaluate(bytes int64, took time.Duration) {
 	w.taken += bytes
 	w.waited += took
 	if w.waited >= rateWindow || w.taken >= leanRound {

@@ -15,7 +15,7 @@ const maxSubscriptions = 64
 // as the gateway is to stop. Errors: dfs.OverLimit.
 func (x *Exchange) Subscribe() (context.Context, error) {
 	address := admission.Address(x.Address)
-	if err := x.gate.subscriptions.Take(address); err != nil {
+	if err := x.gateway.subscriptions.Take(address); err != nil {
 		return nil, err
 	}
 	ctx, end := context.WithCancel(x.Context)
@@ -23,7 +23,7 @@ func (x *Exchange) Subscribe() (context.Context, error) {
 	x.Defer(func() {
 		stop()
 		end()
-		x.gate.subscriptions.Give(address)
+		x.gateway.subscriptions.Give(address)
 	})
 	x.Header().Set("X-Accel-Buffering", "no") // or nginx holds the parts back
 	return ctx, nil
@@ -38,8 +38,8 @@ func (x *Exchange) Push(part []byte) error {
 	if x.w == nil {
 		return net.ErrClosed
 	}
-	x.answer.Restart()
-	n, err := x.answer.Write(part)
+	x.response.Restart()
+	n, err := x.response.Write(part)
 	x.Out += int64(n)
 	if err == nil {
 		err = http.NewResponseController(x.w).Flush()

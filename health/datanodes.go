@@ -9,16 +9,16 @@ import (
 // usualReplication is how many replicas a file has unless somebody says otherwise.
 const usualReplication = 3
 
-// answers tells whether its heartbeats arrive.
-func (n *DataNode) answers() bool { return n.State != "down" && n.State != "suspect" }
+// responds tells whether its heartbeats arrive.
+func (n *DataNode) responds() bool { return n.State != "down" && n.State != "suspect" }
 
-func (j *judge) dataNodes() {
+func (j *evaluator) dataNodes() {
 	serving := 0
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
 		j.dataNode(n)
 		j.maintenance(n)
-		if n.answers() {
+		if n.responds() {
 			j.disks(n)
 		}
 		if n.Service == "in_service" && !n.Healed {
@@ -37,7 +37,7 @@ func (j *judge) dataNodes() {
 	}
 }
 
-func (j *judge) dataNode(n *DataNode) {
+func (j *evaluator) dataNode(n *DataNode) {
 	p := j.ofDataNode(n)
 	lost := p.either(p.replaceServer(), fmt.Sprintf("If it is permanently lost, remove it with %s.", p.removal()))
 	switch {
@@ -45,7 +45,7 @@ func (j *judge) dataNode(n *DataNode) {
 		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
 			fmt.Sprintf("%s %s, or put it back into service with `dfs admin undrain %s`.", p.either("Remove it with", "Shut it down and run"), p.removal(), n.ID))
 	case n.Outdated: // it has a finding of its own
-	case n.Unreachable != "" && (n.answers() || n.Refused):
+	case n.Unreachable != "" && (n.responds() || n.Refused):
 		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s sends heartbeats, but cannot be reached: %s.", n.ID, n.Unreachable),
 			fmt.Sprintf("Open its port in the firewall, or set its %s that every node can reach; `dfs nodes` shows the result.", p.either("--advertise to a host", "-self to a URL")))
 	case n.State == "down" && n.Healed:
@@ -65,7 +65,7 @@ func (j *judge) dataNode(n *DataNode) {
 	}
 }
 
-func (j *judge) maintenance(n *DataNode) {
+func (j *evaluator) maintenance(n *DataNode) {
 	if n.MaintenanceUntil.IsZero() {
 		return
 	}
@@ -138,7 +138,7 @@ func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 }
 
 // disks makes one finding of all directories of a node that have the same trouble.
-func (j *judge) disks(n *DataNode) {
+func (j *evaluator) disks(n *DataNode) {
 	p := j.ofDataNode(n)
 	for _, trouble := range diskTroubles {
 		var dirs []string
@@ -168,10 +168,10 @@ func (j *judge) disks(n *DataNode) {
 }
 
 // diskless returns the DataNodes that run, and take no chunks because their disks have failed.
-func (j *judge) diskless() (ids []string) {
+func (j *evaluator) diskless() (ids []string) {
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
-		if n.answers() && n.Reason == "broken" {
+		if n.responds() && n.Reason == "broken" {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -180,7 +180,7 @@ func (j *judge) diskless() (ids []string) {
 
 // loading reports a DataNode that is reading its directories. Until it has, the cluster does not
 // learn of replicas that are gone from there.
-func (j *judge) loading(n *DataNode) {
+func (j *evaluator) loading(n *DataNode) {
 	var dirs []string
 	least := 100
 	for _, d := range n.Disks {
@@ -194,7 +194,7 @@ func (j *judge) loading(n *DataNode) {
 	}
 }
 
-func (j *judge) drainingDisks(n *DataNode) {
+func (j *evaluator) drainingDisks(n *DataNode) {
 	for _, d := range n.Disks {
 		switch {
 		case !d.Draining || d.Loading || d.Fault() != "":
@@ -209,7 +209,7 @@ func (j *judge) drainingDisks(n *DataNode) {
 }
 
 // absent names the DataNodes that are down and hold something that is needed.
-func (j *judge) absent() (ids []string) {
+func (j *evaluator) absent() (ids []string) {
 	for _, n := range j.DataNodes {
 		if n.State == "down" && !n.Healed && n.Service != "drained" {
 			ids = append(ids, n.ID)

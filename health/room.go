@@ -89,7 +89,7 @@ func pace(usage []Usage) int64 {
 	return 0
 }
 
-// SilentMount is a mount that is dead or cut off, and keeps the space of deleted files that it had open.
+// SilentMount is an unresponsive mount, dead or cut off, that keeps the space of deleted files that it had open.
 type SilentMount struct {
 	Lease uint64 `json:"lease"`
 	Owner string `json:"owner"` // its machine and directory, as it has named them
@@ -101,7 +101,7 @@ const (
 	LacksMemory = "memory"
 )
 
-func (j *judge) undo() {
+func (j *evaluator) undo() {
 	const reason = "No undo snapshots are taken, and the oldest are deleted, because "
 	switch j.NoUndo {
 	case LacksSpace:
@@ -111,7 +111,7 @@ func (j *judge) undo() {
 	}
 }
 
-func (j *judge) room() {
+func (j *evaluator) freeSpace() {
 	defer j.undo() // after what is worse
 	c := &j.Capacity
 	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."
@@ -131,7 +131,7 @@ func (j *judge) room() {
 	}
 }
 
-func (j *judge) silentMounts() {
+func (j *evaluator) unresponsiveMounts() {
 	for _, m := range j.SilentMounts {
 		owner := strings.ReplaceAll(m.Owner, "`", "'") // backticks mark commands
 		j.add(MountSilent, Healthy, "", fmt.Sprintf("The mount %.100q is silent, and keeps the space of deleted files that it had open.", owner),

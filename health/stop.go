@@ -28,10 +28,12 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		return "the cluster was rolled back, and must be recovered", false
 	}
 	var voters, stopping, remaining int
-	var absent, unfit, joining []string
+	var absent, ineligible, joining []string
 	needs := s.needs(nameNodes)
-	stopsFitVoter := func(n NameNode) bool { return slices.Contains(nameNodes, n.ID) && n.Role != "nonvoter" && s.isFit(&n) }
-	if !slices.ContainsFunc(s.NameNodes, stopsFitVoter) {
+	stopsEligibleVoter := func(n NameNode) bool {
+		return slices.Contains(nameNodes, n.ID) && n.Role != "nonvoter" && s.isEligible(&n)
+	}
+	if !slices.ContainsFunc(s.NameNodes, stopsEligibleVoter) {
 		// Whoever could lead stays, so the others only have to commit. Or else two voters that are too
 		// small could not be restarted with more.
 		needs.StateBytes = 0
@@ -55,7 +57,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		case !s.follows(n) || n.MetaFull || n.Fitness == nil:
 			absent = append(absent, n.ID)
 		default:
-			unfit = append(unfit, fmt.Sprintf("; %s does not count: %s", n.ID, lack))
+			ineligible = append(ineligible, fmt.Sprintf("; %s does not count: %s", n.ID, lack))
 		}
 	}
 	if stopping == 0 || remaining > voters/2 {
@@ -65,7 +67,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 	if len(absent) > 0 {
 		obstacle += "; down or behind: " + strings.Join(absent, ", ")
 	}
-	obstacle += strings.Join(unfit, "")
+	obstacle += strings.Join(ineligible, "")
 	if len(joining) > 0 {
 		obstacle += "; no vote yet: " + strings.Join(joining, ", ")
 	}
@@ -76,21 +78,21 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 // chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be.
 // It knows the margin of the last scan, and not which DataNodes hold the chunks that set it.
 func (s *Status) chunksWithout(dataNodes []string) string {
-	stopping, silent := 0, s.Chunks.NewlyDown
+	stopping, unresponsive := 0, s.Chunks.NewlyDown
 	for _, n := range s.DataNodes {
 		switch {
 		case n.Chunks == 0 || n.State == "down" || n.Service == "drained":
 		case slices.Contains(dataNodes, n.ID):
 			stopping++
 		case n.State == "suspect" || n.Reason == "reading" || n.Unreported:
-			silent++
+			unresponsive++
 		}
 	}
 	switch {
 	case stopping == 0:
 	case !s.Chunks.Surveyed:
 		return "the replicas are not counted yet"
-	case s.Margin != nil && *s.Margin < stopping+silent:
+	case s.Margin != nil && *s.Margin < stopping+unresponsive:
 		return "some chunks might have no other replica; `dfs admin reboot-check NAME` finds out"
 	}
 	return ""
@@ -103,7 +105,7 @@ type machineNodes struct {
 }
 
 // machines judges each machine on which something runs, by name.
-func (j *judge) machines() (machines []Machine) {
+func (j *evaluator) machines() (machines []Machine) {
 	all := make(map[string]*machineNodes)
 	of := func(p process) *machineNodes {
 		name := p.either(p.server, p.host)
@@ -122,7 +124,7 @@ func (j *judge) machines() (machines []Machine) {
 		n := &j.DataNodes[i]
 		m := of(j.ofDataNode(n))
 		m.dataNodes = append(m.dataNodes, n.ID)
-		m.running = m.running || n.answers()
+		m.running = m.running || n.responds()
 	}
 	for name, m := range all {
 		if !m.running {
@@ -149,7 +151,7 @@ func (s *Status) writesWithout() string {
 	var writable []string
 	for i := range s.DataNodes {
 		n := &s.DataNodes[i]
-		if n.answers() && n.Writable && n.Service == "in_service" {
+		if n.responds() && n.Writable && n.Service == "in_service" {
 			writable = append(writable, n.ID)
 		}
 	}

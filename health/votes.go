@@ -24,7 +24,7 @@ type JoinFailure struct {
 }
 
 // votes reports a Raft group that is too small, and the spares that could not complete it.
-func (j *judge) votes() {
+func (j *evaluator) votes() {
 	all, down := j.voters()
 	wanted, keptOut := 0, 0
 	if j.Votes != nil {
@@ -47,14 +47,14 @@ func (j *judge) votes() {
 	}
 }
 
-func (j *judge) failedSpares(needed bool) {
+func (j *evaluator) failedSpares(needed bool) {
 	state := Healthy
 	if needed {
 		state = AtRisk
 	}
 	for _, failure := range j.Votes.Failures {
 		for _, s := range j.servers {
-			if s.Name != failure.Server || s.DataNode == nil || !s.DataNode.answers() {
+			if s.Name != failure.Server || s.DataNode == nil || !s.DataNode.responds() {
 				continue
 			}
 			p := j.ofDataNode(s.DataNode)
@@ -65,13 +65,13 @@ func (j *judge) failedSpares(needed bool) {
 }
 
 // keptOut names the servers that wait for an operator before they vote again, and returns how many they are.
-func (j *judge) keptOut(needed bool) (count int) {
+func (j *evaluator) keptOut(needed bool) (count int) {
 	state := Healthy
 	if needed {
 		state = AtRisk
 	}
 	for _, s := range j.servers {
-		if !s.Report.KeptOut || s.NameNode != nil || !s.DataNode.answers() || s.DataNode.Service != "in_service" {
+		if !s.Report.KeptOut || s.NameNode != nil || !s.DataNode.responds() || s.DataNode.Service != "in_service" {
 			continue
 		}
 		j.add(ServerKeptOut, state, s.Name, fmt.Sprintf("Server %s takes no vote: it was removed from the Raft group, or the cluster was recovered or restored without it.", s.Name),
@@ -81,7 +81,7 @@ func (j *judge) keptOut(needed bool) (count int) {
 	return count
 }
 
-func (j *judge) unwantedVotes() {
+func (j *evaluator) unwantedVotes() {
 	for i := range j.servers {
 		if s := &j.servers[i]; s.GivesUpVote() {
 			j.add(VoteUnwanted, Healthy, s.Name, fmt.Sprintf("Server %s has --voters 0, and keeps its vote until a spare server has taken it.", s.Name),

@@ -117,8 +117,8 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	return client.NewAttributes(all)
 }
 
-// catchUp returns the view of a node after its draft has followed the newest version, unless the
-// draft is busy, and after the kernel has dropped outdated pages. With the new size and the old last
+// catchUp returns the view of a node after its write buffer has followed the newest version, unless the
+// write buffer is busy, and after the kernel has dropped outdated pages. With the new size and the old last
 // page, it would read zeros. The caller has no turn.
 func (fs *fileSystem) catchUp(n *node) inodes.View {
 	v := fs.nodes.View(n)
@@ -155,7 +155,7 @@ func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
 	out.Generation = uint64(fs.generation)
 	if v.IsDir() && valid > 0 {
-		fs.nodes.NoteEntry(n, valid)
+		fs.nodes.RecordEntry(n, valid)
 	} else {
 		valid = 0
 	}
@@ -190,13 +190,13 @@ func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 // restat asks the cluster for a node, and says ESTALE if it does not find it. A root that was deleted
 // gives way to the directory that has its path now.
 func (fs *fileSystem) restat(ctx context.Context, n *node) error {
-	at, asked := fs.nodes.PlaceOf(n), time.Now()
+	at, requestedAt := fs.nodes.LocationOf(n), time.Now()
 	info, err := fs.cluster.Stat(ctx, at)
 	if n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
 		info, err = fs.requests.Stat(ctx, dfs.Ref{Name: at.Path})
 	}
 	switch {
-	case err == nil && fs.nodes.Refresh(n, info, asked):
+	case err == nil && fs.nodes.Refresh(n, info, requestedAt):
 		return nil
 	case err == nil || missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE:
 		if n.ID != inodes.RootID {
@@ -220,7 +220,7 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		if err := fs.checkPath(t, f.Node); err != nil {
 			return err
 		}
-		return f.InTurn(ctx, func() error { return fs.setAttr(ctx, f, t, &request) })
+		return f.WithLock(ctx, func() error { return fs.setAttr(ctx, f, t, &request) })
 	}
 	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE { // only truncate(2) is known to have a path
 		return fs.serveChange(&in.InHeader, fs.nodes.LastName(f.Node), set)
@@ -307,7 +307,7 @@ func keepATime(set map[string]string, info inodes.Inode) {
 // setAttributes changes some at once, whatever else is not committed. The caller has the turn.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	n := f.Node
-	at, info, asked := fs.nodes.PlaceOf(n), fs.nodes.Info(n), time.Now()
+	at, info, requestedAt := fs.nodes.LocationOf(n), fs.nodes.Info(n), time.Now()
 	if at.InSnapshot() {
 		return syscall.EROFS
 	}
@@ -319,9 +319,9 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 	if err != nil {
 		return err
 	}
-	var outcome inodes.Touched
+	var result inodes.Touched
 	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) { // else only this mount knows it still
-		outcome, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
+		result, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {
 		return syscall.ENOSPC // as setxattr(2) says it
@@ -330,6 +330,6 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return fs.nodes.Failed(n, err)
 	}
 	fs.nodes.AttributesSet(n, set, remove)
-	fs.nodes.Touched(outcome, asked)
+	fs.nodes.Touched(result, requestedAt)
 	return nil
 }

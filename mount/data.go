@@ -27,11 +27,11 @@ type pendingWrite struct {
 	openfile.Write
 	dropsSetID bool
 	by         fuse.Caller
-	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
+	// decided is set by whoever comes first: the write buffer that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
-	// answered is set by whoever comes first then: the draft that has its outcome, or the caller that reports a success.
-	answered atomic.Bool
-	ended    atomic.Bool // the draft has taken the bytes, or refused them
+	// responded is set by whoever comes first then: the write buffer that has its result, or the caller that reports a success.
+	responded atomic.Bool
+	ended     atomic.Bool // the write buffer has taken the bytes, or refused them
 }
 
 // Write implements fuse.RawFileSystem.
@@ -78,7 +78,7 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	return uint32(n), status
 }
 
-// submit has the draft take a copy of a write, and returns how many bytes are accepted.
+// submit has the write buffer take a copy of a write, and returns how many bytes are accepted.
 func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, data []byte, forced bool) (int, error) {
 	buffer := buffers.Get().(*[maxRequest]byte)
 	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
@@ -87,11 +87,11 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	buffered := !w.Synchronous
 	var n int
 	var failure error
-	err := h.InTurn(ctx, func() error {
+	err := h.WithLock(ctx, func() error {
 		defer buffers.Put(buffer)
 		defer w.ended.Store(true)
 		n, failure = fs.write(ctx, h, w)
-		if w.answered.Swap(true) && failure != nil {
+		if w.responded.Swap(true) && failure != nil {
 			h.LoseWrite(&w.Write, failure)
 		}
 		return failure
@@ -105,14 +105,14 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	h.overdue.Store(w)
 	switch {
 	case !buffered:
-		return 0, err // its outcome is not known
-	case w.answered.Swap(true):
+		return 0, err // its result is not known
+	case w.responded.Swap(true):
 		return n, failure
 	}
-	return len(data), nil // the draft waits for the cluster, and is going to have the bytes
+	return len(data), nil // the write buffer waits for the cluster, and is going to have the bytes
 }
 
-// write returns how many bytes the draft has taken. The caller has the turn.
+// write returns how many bytes the write buffer has taken. The caller has the turn.
 func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (int, error) {
 	if fs.stopped.Load() && !w.Mapped {
 		return 0, syscall.ENOTCONN // as after the end of the process
@@ -137,7 +137,7 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 	if w.Mapped || !h.Direct {
 		fs.nodes.Caching(h.Node)
 	}
-	if w.Appends && h.noteAppend(w) { // the kernel follows the last part with an fsync
+	if w.Appends && h.recordAppend(w) { // the kernel follows the last part with an fsync
 		w.Synchronous = false
 	}
 	n, err := h.Write(ctx, h.Handle, &w.Write)
@@ -161,14 +161,14 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	punches, made := mode&holes != 0, h.refills.beginHole(offset, length)
 	defer h.refills.reset()
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		err := h.InTurn(ctx, func() error {
+		err := h.WithLock(ctx, func() error {
 			err := h.Allocate(ctx, h.Handle, offset, length, mode&unix.FALLOC_FL_KEEP_SIZE == 0, punches)
 			made.Store(punches && err == nil)
 			return err
 		})
 		// The kernel makes the hole in its pages only after the response, and writes them back until then.
 		if err == nil && punches && h.collect(ctx, fs, pagesOf(offset, int(length))) == nil && h.backlog.oldest() != nil {
-			_ = h.InTurn(ctx, func() error { // the hole is stored in any case
+			_ = h.WithLock(ctx, func() error { // the hole is stored in any case
 				fs.writeBacklog(h.file)
 				return nil
 			})
@@ -185,16 +185,16 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 	}
 	mapped := fs.mayBeMappedByAny(h.file)
 	var found int64
-	seek := func(draft *writebuffer.Buffer) (err error) {
+	seek := func(writeBuffer *writebuffer.Buffer) (err error) {
 		switch {
 		case offset < 0:
 			err = io.EOF
-		case mapped || h.State() == openfile.Held: // the kernel may have dirty pages where the draft has holes, and refused appends have no place yet
-			found, err = seekWithoutHoles(offset, whence, draft.Size())
+		case mapped || h.State() == openfile.Held: // the kernel may have dirty pages where the write buffer has holes, and refused appends have no place yet
+			found, err = seekWithoutHoles(offset, whence, writeBuffer.Size())
 		case whence == unix.SEEK_DATA:
-			found, err = draft.SeekData(offset)
+			found, err = writeBuffer.SeekData(offset)
 		default:
-			found, err = draft.SeekHole(offset)
+			found, err = writeBuffer.SeekHole(offset)
 		}
 		if err == io.EOF {
 			return syscall.ENXIO
@@ -202,7 +202,7 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 		return err
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		err := h.InTurn(ctx, func() error { return h.Read(h.Handle, seek) })
+		err := h.WithLock(ctx, func() error { return h.Read(h.Handle, seek) })
 		if err == nil {
 			out.Offset = uint64(found)
 		}
@@ -240,7 +240,7 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 	}
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		var copied int64
-		err := first.InTurn(ctx, func() (err error) {
+		err := first.WithLock(ctx, func() (err error) {
 			if second != first {
 				if err := second.Take(fs.ctx); err != nil {
 					return err

@@ -13,8 +13,8 @@ import (
 
 // exchange is RENAME_EXCHANGE.
 func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
-	placeA, errA := fs.writablePlace(t, a)
-	placeB, errB := fs.writablePlace(t, b)
+	locationA, errA := fs.writableLocation(t, a)
+	locationB, errB := fs.writableLocation(t, b)
 	if err := cmp.Or(errA, errB); err != nil {
 		return err
 	}
@@ -24,16 +24,16 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 	if err := fs.prepareMove(ctx, b, a, openfile.Linked); err != nil {
 		return err
 	}
-	asked := time.Now()
-	var outcome inodes.Touched
+	requestedAt := time.Now()
+	var result inodes.Touched
 	err := fs.cluster.Alone(ctx, func() (err error) {
-		outcome, err = expecting(fs.requests, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
+		result, err = expecting(fs.requests, locationA, locationB).Exchange(ctx, locationA.Ref, locationB.Ref)
 		return err
 	})
 	if err != nil {
 		return fs.failedIn(ctx, a.Dir, fs.failedIn(ctx, b.Dir, err))
 	}
-	fs.nodes.Touched(outcome, asked, a.Dir, b.Dir)
-	fs.nodes.Exchanged(a, b, outcome)
+	fs.nodes.Touched(result, requestedAt, a.Dir, b.Dir)
+	fs.nodes.Exchanged(a, b, result)
 	return nil
 }

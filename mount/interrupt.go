@@ -20,7 +20,7 @@ import (
 // file system, and a database takes it for a failed disk. So a request is given up only for a signal
 // that kills, whose program never sees the error. The mount looks for one after it has waited for patience.
 const (
-	patience   = time.Second
+	timeout    = time.Second
 	signalPoll = 100 * time.Millisecond
 )
 
@@ -42,7 +42,7 @@ func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) f
 
 // isHidden tells whether the key has no right at a path. The cluster then calls its inode stale, as if that were deleted.
 func isHidden(ctx context.Context, c *client.Client, path string) bool {
-	if _, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !waiting.IsRefusal(err) {
+	if _, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !waiting.IsRejection(err) {
 		return false
 	}
 	return errors.Is(c.Preflight(ctx).Put(path, client.Amount{}, true), client.ErrForbidden) // a key that may only add sees no file either
@@ -60,7 +60,7 @@ func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) e
 	ctx, cancel := context.WithCancelCause(fs.ctx)
 	defer cancel(nil)
 	began := time.Now()
-	timer := time.AfterFunc(patience, func() {
+	timer := time.AfterFunc(timeout, func() {
 		for !givesUp(thread) {
 			if fs.outages.TimedOut(began) {
 				cancel(errTimedOut)

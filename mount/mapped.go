@@ -18,7 +18,7 @@ import (
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
 // So a page may be as old as file.cleanAt when it arrives, and its commit is late by that time.
 
-// collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
+// collectMapped has the kernel write the dirty pages of a file into its write buffer. The only way to ask for that is
 // to drop all its pages. The caller has no turn.
 func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
 	return fs.nodes.FileOf(n).collect(ctx, fs, allPages)
@@ -74,9 +74,9 @@ func (fs *fileSystem) mayBeMappedByAny(f *file) bool {
 	return len(threads) > 0 && (f.inherited.Load() || fs.mayBeMapped(f, threads[0]))
 }
 
-// noteFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
+// recordFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
 // a child that maps an inherited descriptor.
-func (h *handle) noteFiller(thread uint32) {
+func (h *handle) recordFiller(thread uint32) {
 	if h.Mappable && thread != h.Opener && !h.inherited.Load() && !sameProcess(h.Opener, thread) {
 		h.inherited.Store(true)
 	}
@@ -183,5 +183,5 @@ func (fs *fileSystem) commitMapped(ctx context.Context, f *file) error {
 	if err := fs.collectMapped(ctx, f.Node); err != nil {
 		return err
 	}
-	return f.InTurn(ctx, f.CommitMapped)
+	return f.WithLock(ctx, f.CommitMapped)
 }

@@ -33,9 +33,9 @@ func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error 
 // Forget implements fuse.RawFileSystem.
 func (fs *fileSystem) Forget(id, lookups uint64) { fs.nodes.Forget(id, lookups) }
 
-// writablePlace is placeIn for a name that is to change.
-func (fs *fileSystem) writablePlace(t try, at name) (place, error) {
-	p, err := fs.nodes.PlaceIn(at)
+// writableLocation is placeIn for a name that is to change.
+func (fs *fileSystem) writableLocation(t try, at name) (location, error) {
+	p, err := fs.nodes.LocationIn(at)
 	if err != nil {
 		return p, err
 	}
@@ -61,44 +61,44 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 		return nil, err
 	}
 	options := inodes.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
-	return fs.arrive(ctx, t, at, out, func(p place) (outcome inodes.Touched, err error) {
+	return fs.arrive(ctx, t, at, out, func(p location) (result inodes.Touched, err error) {
 		if !what.pinned {
 			return fs.cluster.Create(ctx, p, options)
 		}
 		err = fs.session.with(ctx, func(token uint64) (err error) {
 			options.Session = token
 			options.Unfinished = true
-			if outcome, err = fs.cluster.Create(ctx, p, options); err == nil {
-				fs.session.note(token, outcome.Inode, true)
-				fs.files.NoteRoom(p.Path, outcome.Room)
+			if result, err = fs.cluster.Create(ctx, p, options); err == nil {
+				fs.session.record(token, result.Inode, true)
+				fs.files.RecordSpace(p.Path, result.FreeSpace)
 			}
 			return err
 		})
 		if errors.Is(err, client.ErrTooLarge) { // the session is full
 			err = syscall.ENFILE
 		}
-		return outcome, err
+		return result, err
 	})
 }
 
 // arrive has do give a name to something, and tells the kernel of its node.
-func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(place) (inodes.Touched, error)) (*node, error) {
-	p, err := fs.writablePlace(t, at)
+func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(location) (inodes.Touched, error)) (*node, error) {
+	p, err := fs.writableLocation(t, at)
 	if err != nil {
 		return nil, err
 	}
-	asked := time.Now()
-	outcome, err := do(p)
+	requestedAt := time.Now()
+	result, err := do(p)
 	if err != nil {
 		return nil, fs.failedIn(ctx, at.Dir, err)
 	}
-	fs.nodes.Touched(outcome, asked, at.Dir)
-	i := slices.IndexFunc(outcome.Inodes, func(info inodes.Inode) bool { return info.Inode == outcome.Inode })
+	fs.nodes.Touched(result, requestedAt, at.Dir)
+	i := slices.IndexFunc(result.Inodes, func(info inodes.Inode) bool { return info.Inode == result.Inode })
 	if i < 0 { // somebody has removed it already
 		return nil, syscall.ENOENT
 	}
-	n := fs.nodes.Learn(at, outcome.Inodes[i], asked)
-	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(asked), out)
+	n := fs.nodes.Learn(at, result.Inodes[i], requestedAt)
+	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(requestedAt), out)
 	return n, nil
 }
 
@@ -140,7 +140,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if err := fs.settle(ctx, n, openfile.Linked); err != nil {
 			return openfile.NeverStale(err)
 		}
-		source := fs.nodes.PlaceOf(n)
+		source := fs.nodes.LocationOf(n)
 		if source.InSnapshot() {
 			return syscall.EXDEV
 		}
@@ -155,9 +155,9 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if err := fs.storeLongName(ctx, n, text); err != nil {
 			return err
 		}
-		_, err = fs.arrive(ctx, t, at, out, func(to place) (inodes.Touched, error) {
-			outcome, err := fs.cluster.Link(ctx, source, to)
-			return outcome, fs.nodes.Failed(n, err)
+		_, err = fs.arrive(ctx, t, at, out, func(to location) (inodes.Touched, error) {
+			result, err := fs.cluster.Link(ctx, source, to)
+			return result, fs.nodes.Failed(n, err)
 		})
 		return err
 	})
@@ -179,17 +179,17 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 	if orphaned || f != nil && f.State() != openfile.Closed {
 		keep = protocol.Keeping{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
 	}
-	outcome, err := free(keep)
-	if outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
-		fs.session.note(keep.Session, keep.Inode, false)
+	result, err := free(keep)
+	if result.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
+		fs.session.record(keep.Session, keep.Inode, false)
 	}
-	if orphaned && outcome.Inode != keep.Inode {
+	if orphaned && result.Inode != keep.Inode {
 		fs.orphans.release(n.ID)
 	}
 	if err != nil {
 		return err
 	}
-	fs.nodes.Unnamed(at, n, outcome)
+	fs.nodes.Unnamed(at, n, result)
 	if f != nil {
 		f.Removed()
 	}
@@ -200,28 +200,28 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	return fs.serveChange(in, at, func(ctx context.Context, t try) error {
-		return fs.displace(ctx, at, func(keep protocol.Keeping) (outcome inodes.Touched, err error) {
+		return fs.displace(ctx, at, func(keep protocol.Keeping) (result inodes.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
-				return outcome, err
+				return result, err
 			}
-			p, err := fs.writablePlace(t, at)
-			asked := time.Now()
+			p, err := fs.writableLocation(t, at)
+			requestedAt := time.Now()
 			if err == nil {
-				outcome, err = fs.cluster.Remove(ctx, p, directory, keep)
+				result, err = fs.cluster.Remove(ctx, p, directory, keep)
 			}
 			if err != nil {
-				return outcome, fs.failedAt(ctx, at, asked, err)
+				return result, fs.failedAt(ctx, at, requestedAt, err)
 			}
-			fs.nodes.Touched(outcome, asked, at.Dir)
-			return outcome, nil
+			fs.nodes.Touched(result, requestedAt, at.Dir)
+			return result, nil
 		})
 	})
 }
 
 // failedAt is failedIn for a change of a name, which may not be what the kernel takes it for.
-func (fs *fileSystem) failedAt(ctx context.Context, at name, asked time.Time, err error) error {
+func (fs *fileSystem) failedAt(ctx context.Context, at name, requestedAt time.Time, err error) error {
 	if errors.Is(err, client.ErrNotFound) {
-		fs.nodes.Vanished(at, asked)
+		fs.nodes.Vanished(at, requestedAt)
 	}
 	return fs.failedIn(ctx, at.Dir, err)
 }
@@ -313,22 +313,22 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	return fs.setAttributes(ctx, f, map[string]string{attribute: value}, former...)
 }
 
-func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (outcome inodes.Touched, err error) {
-	source, err := fs.writablePlace(t, from)
-	target, bad := fs.writablePlace(t, to)
-	asked := time.Now()
+func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (result inodes.Touched, err error) {
+	source, err := fs.writableLocation(t, from)
+	target, bad := fs.writableLocation(t, to)
+	requestedAt := time.Now()
 	if err = cmp.Or(err, bad); err == nil {
 		err = fs.moveUnder(ctx, fs.nodes.Child(from), func() (err error) {
-			outcome, err = fs.cluster.Move(ctx, source, target, replace, keep)
+			result, err = fs.cluster.Move(ctx, source, target, replace, keep)
 			return err
 		})
 	}
 	if err != nil {
-		return outcome, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, asked, err))
+		return result, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, requestedAt, err))
 	}
-	fs.nodes.Touched(outcome, asked, from.Dir, to.Dir)
-	fs.nodes.Moved(from, to, outcome)
-	return outcome, nil
+	fs.nodes.Touched(result, requestedAt, from.Dir, to.Dir)
+	fs.nodes.Moved(from, to, result)
+	return result, nil
 }
 
 // moveUnder calls move for a node, which may be nil, when a delegation allows that.

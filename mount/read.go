@@ -20,8 +20,8 @@ import (
 //
 //   - A handle has a writebuffer.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - A version, an overdue write or an overdue backlog that the draft has yet to take, and locks that are lost, send the read to the file's lock.
-//   - The node is marked as cached before the draft is looked at, and the kernel keeps a page locked
+//   - A version, an overdue write or an overdue backlog that the write buffer has yet to take, and locks that are lost, send the read to the file's lock.
+//   - The node is marked as cached before the write buffer is looked at, and the kernel keeps a page locked
 //     until its read is answered. So dropping the pages also drops what a read under way will put there.
 //   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
 
@@ -35,9 +35,9 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	buffer = buffer[:min(int(in.Size), len(buffer))]
 	fillsPages := in.ReadFlags&fuse.READ_LOCKOWNER == 0 // only a read that bypasses the page cache names its owner
 	if fillsPages {
-		done := h.noteRefill(pagesOf(offset, len(buffer)))
+		done := h.recordRefill(pagesOf(offset, len(buffer)))
 		defer done()
-		h.noteFiller(in.Pid)
+		h.recordFiller(in.Pid)
 	}
 	for logged := false; ; logged = true {
 		var result fuse.ReadResult
@@ -45,7 +45,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		err := fs.await(&in.InHeader, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.Node) // also a direct handle can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
-			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) { // the draft may have an old path
+			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) { // the write buffer may have an old path
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
 			}
 			unavailable = unanswered(err) && h.Reader() != nil || context.Cause(ctx) == errTimedOut
@@ -55,7 +55,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 			return result, fuse.OK
 		}
 		// An error would be SIGBUS, for a page that collectMapped has taken from the program, or while a login has ended.
-		refused := waiting.IsRefusal(err) && h.Reader() != nil
+		refused := waiting.IsRejection(err) && h.Reader() != nil
 		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
 		// Of a thread in another PID namespace, only that it has some signal is known.
 		if !waits || givesUp(in.Pid) || in.Pid == 0 && isClosed(interrupted) || fs.ctx.Err() != nil {
@@ -96,15 +96,15 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 	return fuse.ReadResultData(buffer[:n]), nil
 }
 
-// readLocked brings the draft up to date, and reads through it. It may outlast its request, so it has
+// readLocked brings the write buffer up to date, and reads through it. It may outlast its request, so it has
 // memory of its own.
 func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offset int64) (fuse.ReadResult, error) {
 	data := make([]byte, size)
 	var n int
-	err := h.InTurn(ctx, func() error {
-		return h.Read(h.Handle, func(draft *writebuffer.Buffer) (err error) {
+	err := h.WithLock(ctx, func() error {
+		return h.Read(h.Handle, func(writeBuffer *writebuffer.Buffer) (err error) {
 			fs.nodes.Caching(h.Node)
-			if n, err = draft.ReadAt(data, offset); err == io.EOF {
+			if n, err = writeBuffer.ReadAt(data, offset); err == io.EOF {
 				err = nil
 			}
 			return err

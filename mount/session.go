@@ -44,25 +44,25 @@ type session struct {
 
 	calls chan struct{} // held while the lease is renewed or replaced
 
-	mu      sync.Mutex
-	token   uint64   // 0 while there is none
-	file    *os.File // of the token; nil if it has none
-	renewed time.Time
-	denial  error         // of the last request for one; nil if that has succeeded
-	refusal error         // of the last renewal, for the sake of the key; may be nil
-	awake   time.Duration // on the clock, when the process was last seen running
-	sleeps  int
-	pins    map[uint64]*pin // by inode
-	revoked []uint64        // the inodes that it has lost, as of the last renewal; sorted
+	mu        sync.Mutex
+	token     uint64   // 0 while there is none
+	file      *os.File // of the token; nil if it has none
+	renewed   time.Time
+	denial    error         // of the last request for one; nil if that has succeeded
+	rejection error         // of the last renewal, for the sake of the key; may be nil
+	awake     time.Duration // on the clock, when the process was last seen running
+	sleeps    int
+	pins      map[uint64]*pin // by inode
+	revoked   []uint64        // the inodes that it has lost, as of the last renewal; sorted
 }
 
 // pin is a file that is open, or was until lately.
 type pin struct {
-	users   int
-	asked   uint64        // the session that may have pinned it
-	held    uint64        // the session that has
-	idle    time.Time     // since when it has no users
-	leaving chan struct{} // not nil while it is being unpinned; closed then
+	users     int
+	requested uint64        // the session that may have pinned it
+	held      uint64        // the session that has
+	idle      time.Time     // since when it has no users
+	leaving   chan struct{} // not nil while it is being unpinned; closed then
 }
 
 func newSession(clock func() time.Duration, c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
@@ -88,11 +88,11 @@ func (s *session) Term() openfile.Term {
 	return openfile.Term{Token: s.token, Sleeps: s.sleeps}
 }
 
-// Refusal implements openfile.Session.
-func (s *session) Refusal() error {
+// Rejection implements openfile.Session.
+func (s *session) Rejection() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refusal
+	return s.rejection
 }
 
 // isPossible tells whether the mount has a session or can get one later. An anonymous client cannot, and can never write.
@@ -106,8 +106,8 @@ func (s *session) rejectsAnonymous(err error) bool {
 	return !clientcore.Of(s.c).HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
 }
 
-// noteDenial takes the outcome of a request for a session. A key that may not read gets none, and has no use for one.
-func (s *session) noteDenial(err error) {
+// recordDenial takes the result of a request for a session. A key that may not read gets none, and has no use for one.
+func (s *session) recordDenial(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	needless := errors.Is(err, client.ErrForbidden) || s.rejectsAnonymous(err)
@@ -132,11 +132,11 @@ func (s *session) Renew(ctx context.Context) uint64 {
 		return s.current()
 	}
 	token, began := s.current(), time.Now()
-	var refusal error
+	var rejection error
 	if token != 0 {
 		err := s.sendRenewal(ctx, token, 0)
 		if errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden) {
-			refusal = err
+			rejection = err
 		}
 		if errors.Is(err, client.ErrConflict) {
 			s.log.Warn("the session has ended: its locks are lost, and so are open files that were moved or deleted", "error", err)
@@ -149,13 +149,13 @@ func (s *session) Renew(ctx context.Context) uint64 {
 	if token == 0 {
 		lease, err := s.requests.NewSession(ctx, s.ttl, s.label)
 		token = lease.Token
-		s.noteDenial(err)
+		s.recordDenial(err)
 		if errors.Is(err, client.ErrUnauthenticated) && clientcore.Of(s.c).HasCredential() {
-			refusal = err
+			rejection = err
 		}
 	}
 	s.mu.Lock()
-	s.refusal = refusal
+	s.rejection = rejection
 	s.mu.Unlock()
 	s.set(token, began)
 	return token
@@ -282,31 +282,31 @@ func (s *session) Done(inode uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pins[inode]
-	if p.users, p.idle = p.users-1, time.Now(); p.users == 0 && p.asked == 0 {
+	if p.users, p.idle = p.users-1, time.Now(); p.users == 0 && p.requested == 0 {
 		delete(s.pins, inode)
 	}
 }
 
-// note says that a request has asked a session to pin a file, and whether it is known to have.
-func (s *session) note(token, inode uint64, held bool) {
+// record says that a request has asked a session to pin a file, and whether it is known to have.
+func (s *session) record(token, inode uint64, held bool) {
 	if token == 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pinOf(inode)
-	if p.asked = max(p.asked, token); held {
+	if p.requested = max(p.requested, token); held {
 		p.held = token
 	}
 }
 
 // state tells whether the session has been asked to pin a file, and whether it is known to have.
 // Both are true when there is no session.
-func (s *session) state(inode uint64) (asked, held bool) {
+func (s *session) state(inode uint64) (requested, held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pins[inode]
-	return s.token == 0 || p != nil && p.asked == s.token, s.token == 0 || p != nil && p.held == s.token
+	return s.token == 0 || p != nil && p.requested == s.token, s.token == 0 || p != nil && p.held == s.token
 }
 
 // pin pins at most dfs.MaxPinsPerRequest files that are in use, and tells whether it has found all.
@@ -321,7 +321,7 @@ func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error
 		count, err := s.requests.KeepOpen(ctx, token, nil, refs)
 		all = err == nil && count == len(refs)
 		for _, ref := range refs {
-			s.note(token, ref.Inode, all)
+			s.record(token, ref.Inode, all)
 		}
 		return err
 	})
@@ -330,19 +330,19 @@ func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error
 
 // editable is a file that is pinned and may be written, with the room of its directory if that is known.
 type editable struct {
-	File *client.File
-	Room *client.Room
+	File      *client.File
+	FreeSpace *client.Room
 }
 
 // openToEdit opens and pins a file that is in use. Its result has no File unless both have succeeded.
-func (s *session) openToEdit(ctx context.Context, at place) (granted editable, err error) {
+func (s *session) openToEdit(ctx context.Context, at location) (granted editable, err error) {
 	err = s.with(ctx, func(token uint64) (err error) {
 		if token == 0 {
 			return nil
 		}
 		_, held := s.state(at.Inode)
-		granted.File, granted.Room, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
-		s.note(token, at.Inode, err == nil && !held)
+		granted.File, granted.FreeSpace, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
+		s.record(token, at.Inode, err == nil && !held)
 		return err
 	})
 	return granted, err
@@ -401,7 +401,7 @@ func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct
 	for inode, p := range s.pins {
 		switch {
 		case p.users > 0 || time.Since(p.idle) < pinLinger:
-		case p.asked != s.token || s.token == 0: // it has ended with its session
+		case p.requested != s.token || s.token == 0: // it has ended with its session
 			delete(s.pins, inode)
 		case len(inodes) < dfs.MaxPinsPerRequest:
 			p.leaving, inodes = leaving, append(inodes, inode)

@@ -23,7 +23,7 @@ import (
 
 const (
 	encryptionInterval = 2 * time.Second // between looks at whether the cluster requires it
-	maxNamedDirs       = 20              // in a refusal
+	maxNamedDirs       = 20              // in a rejection
 )
 
 // unlockMetaDir comes before anything else looks at the meta-dir. It writes nothing.
@@ -69,10 +69,10 @@ func (c *Config) backupKey() func() *agekey.Key {
 	return c.Keyring.Master
 }
 
-// freezeForKeeper fails a scheduled backup that would leave a cluster which requires encryption in plain.
-func (n *NameNode) freezeForKeeper() (*fsm.State, backup.Header, error) {
+// freezeForScheduler fails a scheduled backup that would leave a cluster which requires encryption in plain.
+func (n *NameNode) freezeForScheduler() (*fsm.State, backup.Header, error) {
 	state, header, err := n.backups.freeze()
-	if err != nil || !state.RequiresEncryption() || n.keeper.Key != nil {
+	if err != nil || !state.RequiresEncryption() || n.backupScheduler.Key != nil {
 		return state, header, err
 	}
 	if isBucket := strings.Contains(n.config.BackupDir, "://"); !isBucket && encryption.Protects(n.config.BackupDir) {
@@ -85,10 +85,10 @@ func (n *NameNode) freezeForKeeper() (*fsm.State, backup.Header, error) {
 // key, it names that one: operators delete a key when no directory shows it any more.
 func (n *NameNode) describeEncryption() health.Encryption {
 	report := n.config.Keyring.Report(n.config.MetaDir)
-	if n.keeper == nil || n.backupInterval() == 0 || report.KeyLost() {
+	if n.backupScheduler == nil || n.backupInterval() == 0 || report.KeyLost() {
 		return report
 	}
-	if previous := n.keeper.PreviousKey(); previous != "" {
+	if previous := n.backupScheduler.PreviousKey(); previous != "" {
 		report.Key = previous
 	}
 	return report
@@ -125,7 +125,7 @@ func (n *NameNode) followEncryption(ctx context.Context) {
 }
 
 // requireEncryption has the cluster refuse plain directories for good.
-func (n *NameNode) requireEncryption(c *api.Call) (api.Reply, error) {
+func (n *NameNode) requireEncryption(c *api.Request) (api.Reply, error) {
 	if err := c.Decode(&protocol.Empty{}); err != nil {
 		return api.Reply{}, err
 	}
@@ -143,7 +143,7 @@ func (n *NameNode) requireEncryption(c *api.Call) (api.Reply, error) {
 	if err := checkAllEncrypted(status.Directories()); err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.member.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.member.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil
@@ -179,7 +179,7 @@ func (n *NameNode) proposeEncryption(ctx context.Context) {
 	if n.machine.Policy().EncryptedAtRest {
 		return
 	}
-	if _, err := n.member.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
 		n.logger.Debug("encryption at rest is required later", "error", err)
 	}
 }

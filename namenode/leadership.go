@@ -57,7 +57,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 	}
 	l.UndoClockJump()
 	if n.member.ClusterID() == "" {
-		if _, err := n.member.State.Propose(ctx, &fsm.InitCluster{ClusterID: dfs.NewClusterID()}, fsm.Asked{}); err != nil {
+		if _, err := n.member.State.Propose(ctx, &fsm.InitCluster{ClusterID: dfs.NewClusterID()}, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 func (n *NameNode) runTasks(ctx context.Context, tasks *errgroup.Group, l *leader.Leader) {
 	l.RunTasks(tasks)
 	l.WatchNodes(tasks)
-	tasks.Go(func() error { return l.Votes.Run(ctx, n.overview.NoteAutomatic) })
+	tasks.Go(func() error { return l.Votes.Run(ctx, n.overview.RecordAutomatic) })
 	tasks.Go(func() error { return l.WatchClocks(n.config.MembersChanged) })
 	everySecond := func(round func(context.Context)) {
 		tasks.Go(func() error {
@@ -101,7 +101,7 @@ func (n *NameNode) markServers(ctx context.Context) {
 	if n.machine.Read(func(s *fsm.State) { marked = s.Servers() }); marked {
 		return
 	}
-	if _, err := n.member.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
 		n.logger.Debug("the cluster is marked as one of servers later", "error", err)
 	}
 }

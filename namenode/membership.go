@@ -28,22 +28,22 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	caller, err := leader.New(leader.Config{Endpoints: n.others(), ClusterID: group, Party: n.guard.Party, Network: n.config.Network, Logger: n.logger})
+	caller, err := leader.New(leader.Config{Endpoints: n.others(), ClusterID: group, TLSIdentity: n.guard.TLSIdentity, Network: n.config.Network, Logger: n.logger})
 	if err != nil {
 		return err
 	}
 	defer caller.Close()
-	refusal := n.announceTo(ctx, caller, cluster.EntryID{})
-	if dfs.CodeOf(refusal) != dfs.Conflict || len(n.config.Join) == 0 {
-		return refusal
+	rejection := n.announceTo(ctx, caller, cluster.EntryID{})
+	if dfs.CodeOf(rejection) != dfs.Conflict || len(n.config.Join) == 0 {
+		return rejection
 	}
 	// The leader gives that code also to one that it has not added yet, which only has to wait.
 	var view protocol.LeaderReply
-	if err := caller.Do(ctx, protocol.GetLeader, leader.Call{Out: &view}); err != nil {
+	if err := caller.Do(ctx, protocol.GetLeader, leader.Request{Out: &view}); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(view.Members, func(m protocol.Member) bool { return m.ID == n.config.ID }) {
-		return dfs.Errorf(dfs.NotFound, "%s", dfs.MessageOf(refusal))
+		return dfs.Errorf(dfs.NotFound, "%s", dfs.MessageOf(rejection))
 	}
 	return n.announceTo(ctx, caller, cluster.EntryID{}) // it may have been added in between
 }
@@ -51,7 +51,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed cluster.EntryID) error {
 	url, guessed := n.member.AdvertisedURL()
 	var reply protocol.AnnounceReply
-	err := caller.Do(ctx, protocol.Announce, leader.Call{Out: &reply, Body: protocol.AnnounceRequest{
+	err := caller.Do(ctx, protocol.Announce, leader.Request{Out: &reply, Body: protocol.AnnounceRequest{
 		ID: n.config.ID, Instance: n.member.Meta.Current().Instance, URL: url, GuessedURL: guessed, RaftAddr: n.group.RaftAddr(),
 		Incarnation: n.member.Incarnation.Count, Nonce: n.member.Incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
 		LastCommitted: n.member.DescribeCommitted(committed),
@@ -68,7 +68,7 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 
 // caller reaches the other NameNodes this one knows of.
 func (n *self) caller() (*leader.Caller, error) {
-	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.member.ClusterID(), Party: n.guard.Party, Network: n.config.Network, Logger: n.logger})
+	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.member.ClusterID(), TLSIdentity: n.guard.TLSIdentity, Network: n.config.Network, Logger: n.logger})
 }
 
 // others returns the base URLs of the other NameNodes.
@@ -121,8 +121,8 @@ func (n *NameNode) DoubtsLeader() bool {
 	return n.member.Doubts.Any() || n.group.Preserved()
 }
 
-// noteOutcast makes this NameNode ask the leader at once whether it may go on.
-func (w *membershipWatch) noteOutcast(err error) {
+// recordOutcast makes this NameNode ask the leader at once whether it may go on.
+func (w *membershipWatch) recordOutcast(err error) {
 	w.logger.Warn("another NameNode rejects this one's membership claim, or contradicts its log", "error", err)
 	select {
 	case w.outcast <- struct{}{}:
@@ -185,7 +185,7 @@ func (w *membershipWatch) comparePeers() {
 }
 
 // announceOnce makes the address known; what fails is tried again later, but
-// for the refusal of a member that has lost its memory.
+// for the rejection of a member that has lost its memory.
 func (w *membershipWatch) announceOnce(ctx context.Context) {
 	known := w.announced || w.knownAsIs() && !w.group.NeedsAddressUpdate()
 	if known && !w.member.Doubts.Any() {
@@ -196,7 +196,7 @@ func (w *membershipWatch) announceOnce(ctx context.Context) {
 	}
 }
 
-// announce tells the leader where this NameNode is, and learns from its answer
+// announce tells the leader where this NameNode is, and learns from its response
 // when it may not go on: it was removed, or it has lost its memory. The leader
 // answers that only after it has made sure that it leads.
 func (w *membershipWatch) announce(ctx context.Context) (done bool) {

@@ -50,7 +50,7 @@ func newMetrics(n *NameNode) *metrics {
 	})
 	m.registry.MustRegister(m.commits, inspect.BuildInfo(), deletes, compacted, m.backupFailures, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n))
-	m.registry.MustRegister(n.calls.Collectors()...)
+	m.registry.MustRegister(n.apiServer.Collectors()...)
 	m.registry.MustRegister(n.guard.Collectors()...)
 	m.registry.MustRegister(m.syncs,
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -197,7 +197,7 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	gauge(s.orphans, float64(orphans))
 	gauge(s.kept, float64(kept))
 	if s.n.backupInterval() > 0 {
-		if created, ok := s.n.keeper.Newest(); ok {
+		if created, ok := s.n.backupScheduler.Newest(); ok {
 			gauge(s.backupAge, s.n.config.Now().Sub(created).Seconds())
 		}
 	}

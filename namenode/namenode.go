@@ -42,19 +42,19 @@ import (
 // NameNode is one NameNode of a group.
 type NameNode struct {
 	*self
-	metrics   *metrics
-	calls     *api.Server
-	dataNodes *dataNodeClient
-	namespace *namespace.Namespace // set before opened is closed
-	nodes     *nodes.Table         // likewise
-	members   *nodes.Members       // likewise
-	webhooks  *webhooks.Webhooks   // likewise
-	security  *security.Security   // likewise
-	overview  *overview.Overview   // likewise
-	settings  *settings.Settings   // likewise
-	applied   *appliedSettings     // likewise
-	backups   *backups
-	keeper    *backup.Keeper // nil when none are kept
+	metrics         *metrics
+	apiServer       *api.Server
+	dataNodes       *dataNodeClient
+	namespace       *namespace.Namespace // set before opened is closed
+	nodes           *nodes.Table         // likewise
+	members         *nodes.Members       // likewise
+	webhooks        *webhooks.Webhooks   // likewise
+	security        *security.Security   // likewise
+	overview        *overview.Overview   // likewise
+	settings        *settings.Settings   // likewise
+	applied         *appliedSettings     // likewise
+	backups         *backups
+	backupScheduler *backup.Scheduler // nil when none are kept
 
 	progress   *progress
 	inspection *nodes.Inspection
@@ -110,7 +110,7 @@ func New(config Config) (*NameNode, error) {
 	}
 	n.member.Peers = peer.New(peer.Config{
 		DialTimeout: time.Second, IdlePerHost: 32, ClusterID: n.member.ClusterID, Wrap: config.carry, Network: config.Network,
-		Party: n.guard.Party, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
+		TLSIdentity: n.guard.TLSIdentity, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
 	})
 	n.member.Dialer = &probe.Dialer{Peers: n.member.Peers, Now: config.Now}
 	n.dataNodes = &dataNodeClient{ctx: n.ctx, peers: n.member.Peers, guard: n.guard}
@@ -119,16 +119,16 @@ func New(config Config) (*NameNode, error) {
 	n.backups = newBackups(n.self)
 	n.progress = newProgress(n.self, &n.background)
 	n.membership = newMembershipWatch(n.self)
-	n.calls = api.NewServer(api.Config{Backend: n.backend(), Guard: n.guard, Memory: config.Memory, Serving: n.serving})
+	n.apiServer = api.NewServer(api.Config{Backend: n.backend(), Guard: n.guard, Memory: config.Memory, Serving: n.serving})
 	n.metrics = newMetrics(n)
 	if config.BackupDir != "" {
 		own := n.member.Settings()
-		n.keeper = backup.NewKeeper(backup.KeeperConfig{
+		n.backupScheduler = backup.NewScheduler(backup.SchedulerConfig{
 			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Key: config.backupKey(),
 			Interval: own.Duration(clusterconfig.BackupInterval), Keep: int(own.Number(clusterconfig.BackupKeep)),
-			ClusterID: n.clusterToBackUp, Freeze: n.freezeForKeeper, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
+			ClusterID: n.clusterToBackUp, Freeze: n.freezeForScheduler, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
-		n.member.Backups.Scheduler = n.keeper
+		n.member.Backups.Scheduler = n.backupScheduler
 	}
 	return n, nil
 }
@@ -167,7 +167,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		return err
 	}
 	cleanup = append(cleanup, n.member.Meta.Close)
-	n.member.Meta.NoteSnapshot()
+	n.member.Meta.RecordSnapshot()
 	n.member.Incarnation = newIncarnation(n.member.Meta.Current().Incarnation)
 	auditLog, err := n.openGuard()
 	if err != nil {
@@ -178,7 +178,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.member.ListenURL = guessedURL(listener.Addr(), n.guard.Party().Mode)
+	n.member.ListenURL = guessedURL(listener.Addr(), n.guard.TLSIdentity().Mode)
 	load := newLoading(n.self, n.progress.steps)
 	n.serveHTTP(listener, load)
 	watching, endWatch := context.WithCancel(n.ctx)
@@ -195,11 +195,11 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	n.member.Raft = &raftGroup{Group: n.group, seconds: n.metrics.commits, room: n.config.room}
+	n.member.Raft = &raftGroup{Group: n.group, seconds: n.metrics.commits, checkSpace: n.config.checkSpace}
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
-	load.finish(n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
+	load.finish(n.withPage(n.apiServer.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() { n.membership.run(n.ctx) })
 	n.background.Go(func() { n.progress.run(n.ctx) })
 	n.background.Go(func() { n.member.State.Recollect(n.ctx) })
@@ -209,10 +209,10 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.background.Go(func() { n.followEncryption(n.ctx) })
 	n.background.Go(func() { n.settings.Run(n.ctx) })
 	n.background.Go(func() { auditLog.Run(n.ctx) })
-	if n.keeper != nil {
-		n.background.Go(func() { n.keeper.Run(n.serving) })
+	if n.backupScheduler != nil {
+		n.background.Go(func() { n.backupScheduler.Run(n.serving) })
 	}
-	n.background.Go(func() { n.calls.Relieve(n.ctx) })
+	n.background.Go(func() { n.apiServer.Relieve(n.ctx) })
 	n.logger.Info("NameNode started", "id", n.config.ID, "url", n.member.URL(), "raft", n.group.RaftAddr(), "meta_dir", n.config.MetaDir)
 	return nil
 }
@@ -230,7 +230,7 @@ func (n *NameNode) openHandlers() {
 	n.nodes = &nodes.Table{Backend: backend, Security: n.security}
 	n.members = &nodes.Members{Backend: backend, Table: n.nodes}
 	n.overview = overview.New(overview.Config{
-		Backend: backend, Server: n.calls, Security: n.security, Settings: n.settings, Others: n.member.Peers, Vitals: n.vitals,
+		Backend: backend, Server: n.apiServer, Security: n.security, Settings: n.settings, Others: n.member.Peers, Vitals: n.vitals,
 	})
 	n.metrics.registry.MustRegister(n.overview.Collector())
 }
@@ -249,7 +249,7 @@ func (n *NameNode) listen(ctx context.Context) (net.Listener, error) {
 }
 
 func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group, error) {
-	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check, OnState: n.learnCluster, Saved: n.member.Meta.NoteSnapshot, Steps: &n.progress.applies}
+	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check, OnState: n.learnCluster, Saved: n.member.Meta.RecordSnapshot, Steps: &n.progress.applies}
 	return cluster.Open(ctx, cluster.Config{
 		ID:                n.config.ID,
 		Instance:          n.member.Meta.Current().Instance,
@@ -261,7 +261,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Peers:             n.config.Peers,
 		BootstrapWithAll:  n.config.Server,
 		MovedTo:           n.config.MovedTo,
-		Party:             n.guard.Party,
+		TLSIdentity:       n.guard.TLSIdentity,
 		Incarnation:       n.member.Incarnation,
 		Version:           dfs.Version,
 		Levels:            cluster.Levels{Min: fsm.MinLevel, Max: cmp.Or(n.config.maxLevel, fsm.MaxLevel)},
@@ -271,13 +271,13 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Known:             n.knownMember,
 		Memory:            n.memory,
 		Foresee:           n.foresight.Read,
-		Refused:           n.membership.noteOutcast,
+		Refused:           n.membership.recordOutcast,
 		NewLeader:         n.member.Doubts.Add,
 		DoubtsLeader:      n.member.Doubts.Any,
 		Join:              len(n.config.Join) > 0,
 		FSM:               n.wrapped(machine),
 		VerifySnapshot:    func(r io.Reader) error { return machine.Verify(r, n.member.ClusterID(), n.progress.received.Moved) },
-		Loading:           func(read, size int64) error { return load.note(ctx, read, size) },
+		Loading:           func(read, size int64) error { return load.record(ctx, read, size) },
 		CheckEntry:        fsm.CheckGroup,
 		ClusterID:         n.member.ClusterID,
 		Admit:             n.askForAdmission,
@@ -299,8 +299,8 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 // raftGroup is the Raft group, with a metric of how long its entries take.
 type raftGroup struct {
 	*cluster.Group
-	seconds prometheus.Histogram
-	room    func() error // Config.room
+	seconds    prometheus.Histogram
+	checkSpace func() error // Config.checkSpace
 }
 
 // Apply is part of member.Raft.
@@ -313,12 +313,12 @@ func (g *raftGroup) Apply(ctx context.Context, entry []byte) (any, error) {
 	return response, err
 }
 
-// Room is part of member.Raft.
-func (g *raftGroup) Room() error {
-	if g.room != nil {
-		return g.room()
+// CheckSpace is part of member.Raft.
+func (g *raftGroup) CheckSpace() error {
+	if g.checkSpace != nil {
+		return g.checkSpace()
 	}
-	return g.Group.Room()
+	return g.Group.CheckSpace()
 }
 
 // learnCluster is called by the state machine when it first sees the ID, and
@@ -336,7 +336,7 @@ func (n *NameNode) serveHTTP(listener net.Listener, handler http.Handler) {
 	if n.certificate != nil {
 		n.background.Go(func() { n.certificate.Run(n.ctx, n.logger) })
 	}
-	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.behindProxies(handler))
+	n.server, listener = n.apiServer.HTTPServer(n.ctx, listener, n.behindProxies(handler))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			n.member.Fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))

@@ -21,7 +21,7 @@ func (n *NameNode) vitals() health.NameNode {
 	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.member.AppliedIndex()
 	v.Conflict = n.group.Preserved()
 	disk := n.group.Disk()
-	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.member.Raft.Room() != nil, disk.Unsaved, disk.SnapshotOverdue
+	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.member.Raft.CheckSpace() != nil, disk.Unsaved, disk.SnapshotOverdue
 	v.FsyncMedian, v.FsyncLongest = disk.SyncMedian.Seconds(), disk.SyncLongest.Seconds()
 	v.Fitness = (*health.Fitness)(n.group.Facts())
 	v.Steps = n.progress.steps()
@@ -29,10 +29,10 @@ func (n *NameNode) vitals() health.NameNode {
 	own := n.member.OwnBackups()
 	v.Backup.BegunIndex, v.Backup.CompleteIndex = own.Begun, own.Complete
 	if interval := n.backupInterval(); interval > 0 {
-		v.Backup.Interval, v.Backup.Failure = interval.Seconds(), n.keeper.Failure()
+		v.Backup.Interval, v.Backup.Failure = interval.Seconds(), n.backupScheduler.Failure()
 	}
-	if n.keeper != nil {
-		v.Backup.At, _ = n.keeper.Newest()
+	if n.backupScheduler != nil {
+		v.Backup.At, _ = n.backupScheduler.Newest()
 	}
 	return v
 }

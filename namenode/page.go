@@ -20,7 +20,7 @@ type Page interface {
 type Site struct{ n *self }
 
 // Mode says whom the NameNode answers.
-func (s Site) Mode() dfs.Mode { return s.n.guard.Party().Mode }
+func (s Site) Mode() dfs.Mode { return s.n.guard.TLSIdentity().Mode }
 
 // Members returns the base URLs of the group as far as they are known, the NameNode's own first.
 func (s Site) Members() []string {
@@ -42,7 +42,7 @@ func (s Site) CA() (string, error) { return s.n.guard.Keyring().Issuer.Roots() }
 
 // Fingerprint names the CA of the cluster; "" if it has no secret.
 func (s Site) Fingerprint() dfs.Fingerprint {
-	if believed := s.n.guard.Party().Believed; len(believed) > 0 {
+	if believed := s.n.guard.TLSIdentity().Believed; len(believed) > 0 {
 		return believed[0]
 	}
 	return ""
@@ -51,7 +51,7 @@ func (s Site) Fingerprint() dfs.Fingerprint {
 // CheckLocal is edge.CheckLocal with the names of the NameNode.
 func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.guard.Hosts) }
 
-// Admit judges who has made a request, and counts and audits a refusal, as for any call.
+// Admit judges who has made a request, and counts and audits a rejection, as for any call.
 func (s Site) Admit(r *http.Request) error {
 	route := protocol.Route{Method: r.Method, Pattern: protocol.DashboardPrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
 	if r.Method == http.MethodPost && r.URL.Path == protocol.DashboardPrefix+"api/logout" {
@@ -59,7 +59,7 @@ func (s Site) Admit(r *http.Request) error {
 	}
 	caller, err := s.n.guard.Admit(r, &route)
 	if err != nil {
-		s.n.guard.Audit(&api.Call{Request: r, Caller: caller}, &route, err)
+		s.n.guard.Audit(&api.Request{Request: r, Caller: caller}, &route, err)
 	}
 	return err
 }

@@ -106,7 +106,7 @@ func TestAnExclusionWaitsForNoDataNode(t *testing.T) {
 	})
 }
 
-// Refusals of a hand-out are those of an upload, and take nothing from the log.
+// Rejections of a hand-out are those of an upload, and take nothing from the log.
 func TestHandOutRefusals(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
@@ -157,7 +157,7 @@ func TestFullLeaderHandsNothingOut(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		var full atomic.Bool
 		n := single(t, func(config *namenode.Config) {
-			config.SetRoom(func() error {
+			config.SetSpace(func() error {
 				if full.Load() {
 					return dfs.Errorf(dfs.NoSpace, "the disk is full")
 				}
@@ -235,7 +235,7 @@ func TestPutFileRefusals(t *testing.T) {
 					t.Errorf("%s: %+v; want %q", name, failure, test.code)
 				}
 			}
-			n.must(http.MethodPut, "/files", good, nil) // a refusal spoils nothing
+			n.must(http.MethodPut, "/files", good, nil) // a rejection spoils nothing
 			n.must(http.MethodDelete, "/files?path=/new", nil, nil)
 		}
 	})
@@ -305,7 +305,7 @@ func TestCrowdAtTheStock(t *testing.T) {
 				for j := range each {
 					path := fmt.Sprintf("/d/%d-%d", i, j)
 					var allocation protocol.Allocation
-					err := caller.Do(t.Context(), protocol.CreateFile, leader.Call{
+					err := caller.Do(t.Context(), protocol.CreateFile, leader.Request{
 						Body: protocol.CreateRequest{Path: path, NumChunks: 1, Single: true}, Out: &allocation,
 					})
 					if err != nil || len(allocation.Chunks) != 1 {

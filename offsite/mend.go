@@ -44,7 +44,7 @@ type StillDamaged struct {
 // mender stores lost chunks again under their IDs, which makes all files whole that share them. If
 // the archive has only the used part of a chunk, it rewrites that part of the current files instead.
 //
-// It works on one page of the leader's list at a time. Of earlier pages it keeps only the outcome: the
+// It works on one page of the leader's list at a time. Of earlier pages it keeps only the result: the
 // names for the report, and the IDs of the chunks that the leader will list again. It is safe for
 // concurrent use.
 type mender struct {
@@ -55,17 +55,17 @@ type mender struct {
 	packs   archive.Listing
 	dir     string // that the points are of
 
-	working   iolock.Mutex // guards what follows
-	top       string
-	read      rangeReader           // with the caches of one page
-	tried     map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
-	back      map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
-	rewritten map[rewrite]bool
-	refusals  map[string]error // of rewrites, by path: a file in use has another version each time
-	states    map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
-	damaged   map[string]error // by path, as last listed; in a dry run, as they would be
-	snapshots map[string]bool  // those that are damaged, likewise
-	mended    []string         // paths; in order after a round
+	working    iolock.Mutex // guards what follows
+	top        string
+	read       rangeReader           // with the caches of one page
+	tried      map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
+	back       map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
+	rewritten  map[rewrite]bool
+	rejections map[string]error // of rewrites, by path: a file in use has another version each time
+	states     map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
+	damaged    map[string]error // by path, as last listed; in a dry run, as they would be
+	snapshots  map[string]bool  // those that are damaged, likewise
+	mended     []string         // paths; in order after a round
 }
 
 // rewrite says that a version of a file was given the bytes that it had in a lost chunk.
@@ -78,7 +78,7 @@ func newMender(r *restore, a *archive.Archive, points []archive.Object, pages, p
 	return &mender{
 		restore: r, archive: a, points: points, pages: pages, packs: packs, dir: dir,
 		tried: make(map[dfs.ChunkID]error), back: make(map[dfs.ChunkID]int),
-		rewritten: make(map[rewrite]bool), refusals: make(map[string]error),
+		rewritten: make(map[rewrite]bool), rejections: make(map[string]error),
 	}
 }
 
@@ -122,7 +122,7 @@ func (m *mender) pass(ctx context.Context) (tried bool, _ error) {
 			}
 		}
 		for _, c := range chunks {
-			m.note(c, page.Snapshots)
+			m.record(c, page.Snapshots)
 		}
 		if cursor = page.Cursor; cursor == "" {
 			return tried, nil
@@ -200,10 +200,10 @@ func (m *mender) whyDamaged(u use) error {
 	if u.current() && m.rewritten[rewrite{u.Version, c.ID}] {
 		return nil
 	}
-	return cmp.Or(m.refusals[u.Path], c.why)
+	return cmp.Or(m.rejections[u.Path], c.why)
 }
 
-func (m *mender) note(c *lostChunk, snapshots map[uint64]string) {
+func (m *mender) record(c *lostChunk, snapshots map[uint64]string) {
 	for _, u := range c.uses() {
 		if why := m.whyDamaged(u); why != nil {
 			m.damaged[u.Path] = why
@@ -363,7 +363,7 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 		for _, u := range uses {
 			m.rewritten[rewrite{version, u.chunk.ID}] = err == nil
 			if err != nil {
-				m.refusals[u.Path] = err
+				m.rejections[u.Path] = err
 			}
 		}
 	}
@@ -373,12 +373,12 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 // rewrite takes all lost extents of one file.
 func (m *mender) rewrite(ctx context.Context, uses []use) error {
 	slices.SortFunc(uses, func(a, b use) int { return cmp.Compare(a.Extent.Offset, b.Extent.Offset) })
-	content := archive.Ahead(1, uses, func(u use) (Piece, error) {
+	content := archive.Ahead(1, uses, func(u use) (Range, error) {
 		data, err := u.chunk.gather(m.read, u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
 		if data == nil && err == nil {
 			err = dfs.Errorf(dfs.Corrupt, "%w", u.chunk.why)
 		}
-		return Piece{u.Extent.Offset, data}, err
+		return Range{u.Extent.Offset, data}, err
 	})
 	if !m.DryRun {
 		return m.cluster.Rewrite(ctx, uses[0].Path, uses[0].Version, content)

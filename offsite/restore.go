@@ -17,14 +17,14 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Piece is bytes of a file from At on.
-type Piece struct {
+// Range is bytes of a file from At on.
+type Range struct {
 	At   int64
 	Data []byte
 }
 
 // Content yields the data of a file in order. An error is the last thing it yields.
-type Content = iter.Seq2[Piece, error]
+type Content = iter.Seq2[Range, error]
 
 // Replacing says what becomes of a file that is in the way.
 type Replacing struct {
@@ -191,7 +191,7 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 		err = r.mender.report(ctx)
 	}
 	if err == nil && len(r.damaged) > 0 && !r.DryRun {
-		_ = noteDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
+		_ = recordDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
 	}
 	return r.Restored, err
 }
@@ -348,8 +348,8 @@ type unreadable struct{ error }
 
 func (u unreadable) Unwrap() error { return u.error }
 
-// outcome reports an error that concerns only one entry, and returns any other.
-func (r *restore) outcome(e *archive.Entry, err error) error {
+// result reports an error that concerns only one entry, and returns any other.
+func (r *restore) result(e *archive.Entry, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -420,7 +420,7 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 		err = r.to.Write(ctx, e, r.content(e, e.Content), found.how)
 	}
 	if errors.Is(err, posix.ErrNotKept) {
-		err = r.outcome(e, err)
+		err = r.result(e, err)
 	}
 	if err != nil {
 		return err
@@ -477,9 +477,9 @@ func (r *restore) plan(e *archive.Entry, found finding) {
 }
 
 func (r *restore) content(e *archive.Entry, ranges []archive.Range) Content {
-	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Piece, error) {
+	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Range, error) {
 		data, err := r.readRange(r.reader, part)
-		return Piece{part.At, data}, err
+		return Range{part.At, data}, err
 	})
 }
 
@@ -504,7 +504,7 @@ func (r *restore) finish(ctx context.Context) error {
 		var err error
 		for _, dir := range r.dirs[depth] {
 			if err == nil && dir.ok && !dir.entry.MTime.IsZero() {
-				err = workers.Go(0, func() error { return r.outcome(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
+				err = workers.Go(0, func() error { return r.result(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
 			}
 		}
 		if err := workers.Wait(err); err != nil {

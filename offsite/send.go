@@ -61,9 +61,9 @@ type packer struct {
 	pack    *archive.Pack
 	claims  []int32 // of its blobs
 
-	noting  iolock.Mutex // guards what follows
-	unnoted []archive.Blob
-	noted   time.Time
+	noting   iolock.Mutex // guards what follows
+	unnoted  []archive.Blob
+	recorded time.Time
 }
 
 // depthFor returns how many pieces of a file are read ahead.
@@ -73,12 +73,12 @@ func depthFor(e *archive.Entry) int {
 
 func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, extents []Extent) error {
 	reused := false
-	for piece, err := range archive.Ahead(depthFor(e), extents, func(x Extent) (piece, error) { return p.read(file, x) }) {
+	for piece, err := range archive.Ahead(depthFor(e), extents, func(x Extent) (readRange, error) { return p.read(file, x) }) {
 		switch {
 		case err != nil:
 			return dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Label(), err)
 		case piece.stored != nil:
-			err = p.note(ctx, []int32{piece.claim}, []archive.Blob{*piece.stored})
+			err = p.record(ctx, []int32{piece.claim}, []archive.Blob{*piece.stored})
 		case piece.claim != 0:
 			err = p.add(ctx, piece.claim, piece.frame)
 		}
@@ -93,28 +93,28 @@ func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, exten
 	return p.addUnused(ctx, e, file, extents)
 }
 
-// piece is an extent that was read.
-type piece struct {
+// readRange is an extent that was read.
+type readRange struct {
 	claim    int32         // 0 when there is nothing to do
 	stored   *archive.Blob // an unverified blob that has turned out to hold it
 	frame    archive.Frame // otherwise
 	reusedID bool          // an unverified blob with its chunk's ID holds other bytes
 }
 
-func (p *packer) read(file File, x Extent) (piece, error) {
+func (p *packer) read(file File, x Extent) (readRange, error) {
 	claim := p.index.claim(x)
 	if claim == 0 {
-		return piece{}, nil
+		return readRange{}, nil
 	}
 	blob, found := p.index.candidate(x)
 	if found {
 		same, err := blob.Holds(io.NewSectionReader(file, x.At, int64(x.Size)))
 		if err != nil || same {
-			return piece{claim: claim, stored: &blob}, err
+			return readRange{claim: claim, stored: &blob}, err
 		}
 	}
 	frame, err := archive.Compress(x.Chunk, int64(x.From), io.NewSectionReader(file, x.At, int64(x.Size)), int(x.Size))
-	return piece{claim: claim, frame: frame, reusedID: found}, err
+	return readRange{claim: claim, frame: frame, reusedID: found}, err
 }
 
 func (p *packer) add(ctx context.Context, claim int32, frame archive.Frame) (err error) {
@@ -149,16 +149,16 @@ func (p *packer) flush(ctx context.Context) {
 			return err
 		}
 		p.Progress.Bytes.Add(blobs[0].PackSize)
-		return p.note(ctx, claims, blobs)
+		return p.record(ctx, claims, blobs)
 	})
 }
 
-// note enters where claimed blobs are stored into the index, and into the next checkpoint.
-func (p *packer) note(ctx context.Context, claims []int32, blobs []archive.Blob) error {
+// record enters where claimed blobs are stored into the index, and into the next checkpoint.
+func (p *packer) record(ctx context.Context, claims []int32, blobs []archive.Blob) error {
 	p.index.settle(claims, blobs)
 	p.noting.Lock()
 	p.unnoted = append(p.unnoted, blobs...)
-	due := time.Since(p.noted) >= cmp.Or(p.checkpointEvery, checkpointEvery) || len(p.unnoted) >= packBlobs
+	due := time.Since(p.recorded) >= cmp.Or(p.checkpointEvery, checkpointEvery) || len(p.unnoted) >= packBlobs
 	p.noting.Unlock()
 	if due {
 		return p.checkpoint(ctx)
@@ -174,7 +174,7 @@ func (p *packer) checkpoint(ctx context.Context) error {
 	}
 	err := p.archive.PutCheckpoint(ctx, p.point.Previous, &archive.Checkpoint{Cluster: p.point.Cluster, Blobs: p.unnoted})
 	if err == nil {
-		p.unnoted, p.noted = nil, time.Now()
+		p.unnoted, p.recorded = nil, time.Now()
 	}
 	return err
 }

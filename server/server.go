@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
@@ -83,7 +83,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	tlsNames := s.record.TLSNames
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
 	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
-	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gate.CertFile != ""})
+	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gateway.CertFile != ""})
 	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
 	s.shareAddresses()
 	s.restoreNames()
@@ -153,8 +153,8 @@ func (s *server) openRoles(ctx context.Context) error {
 	return s.dir.Save(s.record) // it writes only when a flag has changed
 }
 
-// openReplica is the piece.LocalOpener of the gateway and the dashboard, which may serve before the DataNode is open.
-func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
+// openReplica is the byterange.LocalOpener of the gateway and the dashboard, which may serve before the DataNode is open.
+func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (byterange.LocalReplica, error) {
 	node := s.dataNode.Load()
 	if node == nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the DataNode of this server is still starting")
@@ -227,8 +227,8 @@ func (s *server) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			logged = ""
-		case loading && isSilentPeer(err): // the NameNode logs its progress, and a leader may depend on it
-		case ctx.Err() == nil && (late || !isSilentPeer(err)) && err.Error() != logged:
+		case loading && isUnresponsivePeer(err): // the NameNode logs its progress, and a leader may depend on it
+		case ctx.Err() == nil && (late || !isUnresponsivePeer(err)) && err.Error() != logged:
 			logged = err.Error()
 			s.logRetry(err)
 		}
@@ -280,8 +280,10 @@ type localFailure struct{ error }
 
 func (l localFailure) Unwrap() error { return l.error }
 
-// isSilentPeer tells whether a round has only waited in vain for other servers, which may be starting too.
-func isSilentPeer(err error) bool { return dfs.Unanswered(err) && !errors.As(err, new(localFailure)) }
+// isUnresponsivePeer tells whether a round has only waited in vain for other servers, which may be starting too.
+func isUnresponsivePeer(err error) bool {
+	return dfs.Unanswered(err) && !errors.As(err, new(localFailure))
+}
 
 // round returns the time until the next one.
 func (s *server) round(ctx context.Context) (time.Duration, error) {
@@ -335,7 +337,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 		s.followRequirement(group.Group),
 		s.secret.follow(ctx, r, s.voter.current()),
 		configErr,
-		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
+		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gateway.Load()),
 		s.startGateway(ctx, true))
 	if placed || r.Welcomed {
 		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
@@ -363,15 +365,15 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 		}
 	}
 	gateway := s.plan.gateway
-	gateway.Gate.Secured = !hasLeader
-	gateway.Gate.Starting = s.voter.loading.Load
-	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gate.Client.LocalReplicas = clientcore.NewHandle[piece.LocalOpener](s.openReplica)
-	gateway.Gate.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
-	if gateway.Gate.CertFile == "" {
-		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
+	gateway.Gateway.Secured = !hasLeader
+	gateway.Gateway.Starting = s.voter.loading.Load
+	gateway.Gateway.Client.LocalDataNode = string(s.record.DataNodeID)
+	gateway.Gateway.Client.LocalReplicas = clientcore.NewHandle[byterange.LocalOpener](s.openReplica)
+	gateway.Gateway.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
+	if gateway.Gateway.CertFile == "" {
+		gateway.Gateway.CertFile, gateway.Gateway.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}
-	if gateway.Gate.Client, err = s.clientConfig(gateway.Gate.Client); err == nil {
+	if gateway.Gateway.Client, err = s.clientConfig(gateway.Gateway.Client); err == nil {
 		err = s.config.prepare(&gateway)
 	}
 	if err == nil {
@@ -379,8 +381,8 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	}
 	s.serving = err == nil
 	if s.serving {
-		s.reporter.gate.Store(gateway.Opened)
-		s.config.faces = &gateway
+		s.reporter.gateway.Store(gateway.Opened)
+		s.config.protocols = &gateway
 	}
 	if err != nil && !dfs.Unanswered(err) && ctx.Err() == nil {
 		s.end(err)

@@ -26,7 +26,7 @@ import (
 
 const (
 	restartPause = 15 * time.Second // before a NameNode that has failed is started again
-	loadPatience = time.Second      // for which a start of the NameNode holds up the rest of the server
+	loadTimeout  = time.Second      // for which a start of the NameNode holds up the rest of the server
 )
 
 // voter owns the NameNode of a server: it starts and stops it, and has it join the Raft
@@ -73,15 +73,15 @@ func (v *voter) open(ctx context.Context) error {
 	if v.load != nil {
 		v.load.first = true
 	}
-	return v.judgeStart(err)
+	return v.evaluateStart(err)
 }
 
-// judgeStart returns the failure of the first start if the server must end for it.
-func (v *voter) judgeStart(failure error) error {
+// evaluateStart returns the failure of the first start if the server must end for it.
+func (v *voter) evaluateStart(failure error) error {
 	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
 		return failure
 	}
-	v.noteFailure(failure, true)
+	v.recordFailure(failure, true)
 	return nil
 }
 
@@ -90,7 +90,7 @@ func (v *voter) indispensable() bool {
 	return !v.record.Welcomed || slices.Equal(v.members(), []string{v.plan.self.URL()})
 }
 
-// start returns nil also while the NameNode still loads. Then reap takes the outcome.
+// start returns nil also while the NameNode still loads. Then reap takes the result.
 func (v *voter) start(ctx context.Context) error {
 	if err := v.freePort(); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (v *voter) start(ctx context.Context) error {
 	select {
 	case <-v.load.done:
 		return v.finishLoad()
-	case <-time.After(loadPatience):
+	case <-time.After(loadTimeout):
 		v.problem.Store(nil)
 		return nil
 	}
@@ -194,8 +194,8 @@ func (v *voter) reapLoad() {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled): // the server stops
 	case !first:
-		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
-	case v.judgeStart(err) != nil:
+		v.recordFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+	case v.evaluateStart(err) != nil:
 		v.end(err)
 	}
 }
@@ -208,11 +208,11 @@ func (v *voter) reap() error {
 		switch code := dfs.CodeOf(failure); {
 		case v.plan.wasRemoved():
 		case v.record.Peers != "" && code == dfs.Conflict: // an older cluster has refused it: see learnCluster
-			v.noteFailure(failure, false)
+			v.recordFailure(failure, false)
 		case v.indispensable():
 			v.end(fmt.Errorf("the NameNode: %w", failure))
 		default:
-			v.noteFailure(failure, code == dfs.Conflict || code == dfs.Corrupt)
+			v.recordFailure(failure, code == dfs.Conflict || code == dfs.Corrupt)
 		}
 		return err
 	default:
@@ -226,7 +226,7 @@ func (v *voter) restart(ctx context.Context) {
 		return
 	}
 	if err := v.start(ctx); err != nil {
-		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+		v.recordFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
 	}
 }
 

@@ -60,9 +60,9 @@ type Replica struct {
 // order, until that fails. Files lists only the file that a chunk was found by. The error is
 // client.ErrNotFound when nothing is at the path.
 func (c *Client) Locate(ctx context.Context, path string, fresh Freshness, visit func(Chunk) error) error {
-	silent := make(map[dfs.NodeID]error)
+	unresponsive := make(map[dfs.NodeID]error)
 	return c.replicasBelow(ctx, path, fresh, func(page []protocol.ReplicatedChunk) error {
-		for _, chunk := range c.place(ctx, page, silent) {
+		for _, chunk := range c.place(ctx, page, unresponsive) {
 			if err := visit(chunk); err != nil {
 				return err
 			}
@@ -80,7 +80,7 @@ func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (C
 		return Chunk{}, err
 	}
 	if len(found) == 0 {
-		return Chunk{}, c.session.Outcome(dfs.Errorf(dfs.NotFound, "the namespace has no chunk %s", id))
+		return Chunk{}, c.session.Result(dfs.Errorf(dfs.NotFound, "the namespace has no chunk %s", id))
 	}
 	return c.place(ctx, found, make(map[dfs.NodeID]error))[0], nil
 }
@@ -89,7 +89,7 @@ func (c *Client) replicasBelow(ctx context.Context, path string, fresh Freshness
 	for cursor := ""; ; {
 		page, err := c.replicas(ctx, url.Values{protocol.QueryPath: {path}, protocol.QueryCursor: {cursor}}, fresh)
 		if err == nil && page.Cursor != "" && page.Cursor == cursor {
-			err = c.session.Outcome(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not advance past %.80q", path, cursor))
+			err = c.session.Result(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not advance past %.80q", path, cursor))
 		}
 		if err == nil {
 			err = visit(page.Chunks)
@@ -109,25 +109,25 @@ func (c *Client) replicas(ctx context.Context, query url.Values, fresh Freshness
 	if fresh == Stale {
 		query.Set(protocol.QueryConsistency, protocol.Stale)
 	}
-	err = c.call(ctx, protocol.ListReplicas, leader.Call{Query: query, Out: &page})
+	err = c.call(ctx, protocol.ListReplicas, leader.Request{Query: query, Out: &page})
 	return page, err
 }
 
-// nodePlaces is a question to one DataNode, and its answer.
-type nodePlaces struct {
+// nodeLocations is a question to one DataNode, and its response.
+type nodeLocations struct {
 	protocol.PlacesRequest
-	found map[dfs.ChunkID]protocol.Place
+	found map[dfs.ChunkID]protocol.ReplicaLocation
 	err   error
 }
 
 // place asks the DataNodes where their replicas lie. Those that do not answer are noted in
 // silent, so that nobody waits for them again on the next page.
-func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, silent map[dfs.NodeID]error) []Chunk {
-	nodes := make(map[dfs.NodeID]*nodePlaces)
+func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, unresponsive map[dfs.NodeID]error) []Chunk {
+	nodes := make(map[dfs.NodeID]*nodeLocations)
 	for _, chunk := range page {
 		for _, r := range chunk.Replicas {
 			if nodes[r.Node] == nil {
-				nodes[r.Node] = &nodePlaces{found: make(map[dfs.ChunkID]protocol.Place), err: silent[r.Node]}
+				nodes[r.Node] = &nodeLocations{found: make(map[dfs.ChunkID]protocol.ReplicaLocation), err: unresponsive[r.Node]}
 			}
 			nodes[r.Node].Chunks = append(nodes[r.Node].Chunks, chunk.ID)
 			if r.NodeState == StateDown {
@@ -141,17 +141,17 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 		asking.Go(func() error {
 			var reply protocol.PlacesReply
 			if node.err == nil {
-				node.err = c.askDataNode(ctx, string(id), protocol.NodeFindPlaces, leader.Call{Body: node.PlacesRequest, Out: &reply})
+				node.err = c.askDataNode(ctx, string(id), protocol.NodeFindPlaces, leader.Request{Body: node.PlacesRequest, Out: &reply})
 			}
-			for _, place := range reply.Places {
-				node.found[place.Chunk] = place
+			for _, location := range reply.Locations {
+				node.found[location.Chunk] = location
 			}
 			return nil
 		})
 	}
 	_ = asking.Wait() // each node keeps its own error
 	for id, node := range nodes {
-		silent[id] = node.err
+		unresponsive[id] = node.err
 	}
 	chunks := make([]Chunk, len(page))
 	for i := range page {
@@ -166,7 +166,7 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 
 func errDown(node string) error { return dfs.Errorf(dfs.Unavailable, "DataNode %s is down", node) }
 
-func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodePlaces) Chunk {
+func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodeLocations) Chunk {
 	chunk := Chunk{ID: c.ID.String(), Size: c.Size, CRC32C: c.CRC32C.String(), Files: []Use{}, MoreFiles: c.MoreUses, Replicas: []Replica{}}
 	for _, use := range c.Uses {
 		chunk.Files = append(chunk.Files, Use(use))

@@ -42,7 +42,7 @@ type Node struct {
 	Problem       string    `json:"problem,omitempty"` // a sentence: it cannot be reached, or its clock is wrong
 }
 
-// Freshness says whose word an answer may be.
+// Freshness says whose word a response may be.
 type Freshness int
 
 const (
@@ -67,28 +67,28 @@ func (c *Client) NodesAs(ctx context.Context, fresh Freshness) ([]Node, error) {
 	var reply struct {
 		Nodes []Node `json:"nodes"`
 	}
-	err := c.call(ctx, protocol.ListNodes, leader.Call{Query: fresh.query(), Out: &reply})
+	err := c.call(ctx, protocol.ListNodes, leader.Request{Query: fresh.query(), Out: &reply})
 	return reply.Nodes, err
 }
 
 // CheckDataNode asks a DataNode whether it is well; what it says when it is not
 // is the error.
 func (c *Client) CheckDataNode(ctx context.Context, baseURL string) error {
-	return c.session.Outcome(c.session.CheckDataNode(ctx, baseURL))
+	return c.session.Result(c.session.CheckDataNode(ctx, baseURL))
 }
 
 // Metrics returns what a NameNode or DataNode measures of itself, in the text
 // format of Prometheus.
 func (c *Client) Metrics(ctx context.Context, baseURL string) (string, error) {
 	text, err := c.session.Metrics(ctx, baseURL)
-	return text, c.session.Outcome(err)
+	return text, c.session.Result(err)
 }
 
 // Drain has a DataNode emptied, for as long as it takes, and returns how it
 // stands. The error is client.ErrNotFound when there is none of this ID.
 func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 	var node Node
-	err := c.call(ctx, protocol.DrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
+	err := c.call(ctx, protocol.DrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
 	return node, err
 }
 
@@ -96,7 +96,7 @@ func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 // (client.ErrConflict) or too full (client.ErrNoSpace).
 func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
 	var node Node
-	err := c.call(ctx, protocol.DrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})
+	err := c.call(ctx, protocol.DrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})
 	if dfs.CodeOf(err) == dfs.Invalid { // the NameNode does not know the field
 		return c.Drain(ctx, id)
 	}
@@ -107,7 +107,7 @@ func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
 // when there is none of this ID.
 func (c *Client) Undrain(ctx context.Context, id string) (Node, error) {
 	var node Node
-	err := c.call(ctx, protocol.UndrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
+	err := c.call(ctx, protocol.UndrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})
 	return node, err
 }
 
@@ -123,5 +123,5 @@ func (c *Client) Forget(ctx context.Context, id string, lose *int64) error {
 			return err
 		}
 	}
-	return c.call(ctx, protocol.ForgetNode, leader.Call{Body: protocol.ForgetRequest{ID: dfs.NodeID(id), Lose: lose}})
+	return c.call(ctx, protocol.ForgetNode, leader.Request{Body: protocol.ForgetRequest{ID: dfs.NodeID(id), Lose: lose}})
 }

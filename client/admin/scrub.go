@@ -68,10 +68,10 @@ type Scrub struct {
 
 // nodeScrub is what one DataNode was asked for, in parts that fit into a call.
 type nodeScrub struct {
-	id      string
-	parts   []*scrubPart
-	failure error     // after which it is not asked any more
-	silent  time.Time // since when it has not answered; zero while it does
+	id                string
+	parts             []*scrubPart
+	failure           error     // after which it is not asked any more
+	unresponsiveSince time.Time // since when it has not answered; zero while it does
 }
 
 type scrubPart struct {
@@ -114,7 +114,7 @@ func (c *Client) nodesNamed(ctx context.Context, ids []string) ([]Node, error) {
 	}
 	for _, id := range ids {
 		if !slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == id }) {
-			return nil, c.session.Outcome(dfs.Errorf(dfs.NotFound, "there is no DataNode %s; 'dfs nodes' lists them", id))
+			return nil, c.session.Result(dfs.Errorf(dfs.NotFound, "there is no DataNode %s; 'dfs nodes' lists them", id))
 		}
 	}
 	return slices.DeleteFunc(nodes, func(n Node) bool { return !slices.Contains(ids, n.ID) }), nil
@@ -175,7 +175,7 @@ func (s *Scrub) begin(ctx context.Context) (*Scrub, error) {
 	slices.SortFunc(s.nodes, func(a, b *nodeScrub) int { return cmp.Compare(a.id, b.id) })
 	err := s.each(ctx, func(n *nodeScrub, part *scrubPart) error {
 		part.Name = dfs.NewRequestID()
-		n.failure = s.client.askDataNode(ctx, n.id, protocol.NodeBeginScrub, leader.Call{Body: part.ScrubRequest, Out: &part.state})
+		n.failure = s.client.askDataNode(ctx, n.id, protocol.NodeBeginScrub, leader.Request{Body: part.ScrubRequest, Out: &part.state})
 		part.Chunks = nil
 		return n.failure
 	})
@@ -203,7 +203,7 @@ func (s *Scrub) each(ctx context.Context, ask func(*nodeScrub, *scrubPart) error
 			return nil
 		})
 	}
-	return cmp.Or(asking.Wait(), s.client.session.Outcome(ctx.Err()))
+	return cmp.Or(asking.Wait(), s.client.session.Result(ctx.Err()))
 }
 
 // Wait asks the DataNodes until all are done or given up, and calls progress after each round.
@@ -228,16 +228,16 @@ func (s *Scrub) Wait(ctx context.Context, progress func(ScrubReport)) (ScrubRepo
 }
 
 func (s *Scrub) look(ctx context.Context, n *nodeScrub, part *scrubPart) error {
-	asked := time.Now()
-	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Call{Args: []string{string(part.Name)}, Out: &part.state})
+	requestedAt := time.Now()
+	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Request{Args: []string{string(part.Name)}, Out: &part.state})
 	if err == nil {
-		n.silent = time.Time{}
+		n.unresponsiveSince = time.Time{}
 		return nil
 	}
-	if n.silent.IsZero() {
-		n.silent = asked
+	if n.unresponsiveSince.IsZero() {
+		n.unresponsiveSince = requestedAt
 	}
-	if dfs.CodeOf(err) == dfs.NotFound || time.Since(n.silent) >= s.client.session.Timeout {
+	if dfs.CodeOf(err) == dfs.NotFound || time.Since(n.unresponsiveSince) >= s.client.session.Timeout {
 		n.failure = err
 	}
 	return err
@@ -306,6 +306,6 @@ func (s *Scrub) nameFiles(ctx context.Context, findings []Finding) {
 // those were. The scrubber that runs by itself goes on.
 func (c *Client) StopScrubs(ctx context.Context, id string) (int, error) {
 	var reply protocol.StopScrubsReply
-	err := c.askDataNode(ctx, id, protocol.NodeStopScrubs, leader.Call{Out: &reply})
+	err := c.askDataNode(ctx, id, protocol.NodeStopScrubs, leader.Request{Out: &reply})
 	return reply.Stopped, err
 }

@@ -24,30 +24,30 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer cancel()
-	type answer struct {
+	type response struct {
 		status health.Status
 		err    error
 	}
 	endpoints := c.session.NameNodes.Endpoints()
-	answers := make(chan answer, len(endpoints))
-	var best *answer
+	responses := make(chan response, len(endpoints))
+	var best *response
 	next := time.NewTimer(0)
 	defer next.Stop()
-	for asked, heard := 0, 0; heard < len(endpoints); {
+	for requested, heard := 0, 0; heard < len(endpoints); {
 		select {
 		case <-next.C:
-			if asked == len(endpoints) {
+			if requested == len(endpoints) {
 				continue
 			}
-			endpoint := endpoints[asked]
+			endpoint := endpoints[requested]
 			asking.Go(func() {
-				var a answer
-				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Call{Out: &a.status})
-				answers <- a
+				var a response
+				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Request{Out: &a.status})
+				responses <- a
 			})
-			asked++
+			requested++
 			next.Reset(time.Second / 2)
-		case a := <-answers:
+		case a := <-responses:
 			if a.err == nil && a.status.Leader != "" {
 				return a.status, nil
 			}
@@ -58,10 +58,10 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 			next.Reset(0)
 		}
 	}
-	return best.status, c.session.Outcome(best.err)
+	return best.status, c.session.Result(best.err)
 }
 
-// worth ranks answers without a leader: that of who reaches most, then a refusal, then silence.
+// worth ranks answers without a leader: that of who reaches most, then a rejection, then silence.
 func worth(s *health.Status, err error) (rank int) {
 	if err != nil {
 		if slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout}, dfs.CodeOf(err)) {
@@ -81,10 +81,10 @@ func worth(s *health.Status, err error) (rank int) {
 // week, as far as they are later than since. It needs the grant metrics, and no leader.
 func (c *Client) History(ctx context.Context, since time.Time) (health.History, error) {
 	var history health.History
-	call := leader.Call{Out: &history}
+	request := leader.Request{Out: &history}
 	if !since.IsZero() {
-		call.Query = url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}
+		request.Query = url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}
 	}
-	err := c.call(ctx, protocol.GetHistory, call)
+	err := c.call(ctx, protocol.GetHistory, request)
 	return history, err
 }

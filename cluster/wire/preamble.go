@@ -6,7 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
 // Every connection to a Raft port begins with one frame each way, before any
@@ -15,7 +15,7 @@ import (
 //	magic "DFSR" | version 1 byte | length of the body, 2 bytes | body
 //
 // Numbers are big-endian; a string is one length byte and its bytes. The body
-// from the dialler is a hello, the body of the answer a welcome.
+// from the dialler is a hello, the body of the response a welcome.
 //
 // Whoever reads a body ignores what follows the fields that it knows, so that
 // more can be said without another version.
@@ -72,7 +72,7 @@ const (
 	flagFacts        // its facts follow
 )
 
-// Code is what a refusal means to the dialler.
+// Code is what a rejection means to the dialler.
 func (s Status) Code() dfs.Code {
 	switch s {
 	case StatusWrongCluster:
@@ -97,11 +97,11 @@ type Hello struct {
 	Term      uint64
 	LastIndex uint64
 	member.Standing
-	About   dfs.NodeID // is this one a member? "" for no such question
+	About   dfs.NodeID // is this one a member? "" for no such request
 	Address string     // where the dialler can be dialled; "" when it does not say
 }
 
-// Welcome is the answer.
+// Welcome is the response.
 type Welcome struct {
 	Status Status
 	Reason string // a sentence, when refused
@@ -214,7 +214,7 @@ func ParseWelcome(body []byte) (Welcome, error) {
 	return w, d.err
 }
 
-func appendFacts(b []byte, f *fitness.Facts) []byte {
+func appendFacts(b []byte, f *eligibility.Facts) []byte {
 	if f == nil {
 		return b
 	}
@@ -229,8 +229,8 @@ func appendFacts(b []byte, f *fitness.Facts) []byte {
 	return b
 }
 
-func (d *decoder) facts() *fitness.Facts {
-	f := new(fitness.Facts)
+func (d *decoder) facts() *eligibility.Facts {
+	f := new(eligibility.Facts)
 	f.Applied = d.uint64()
 	f.Settled = d.uint64()
 	for _, size := range []*int64{&f.StateBytes, &f.StateLimit, &f.SnapshotBytes, &f.Free} {

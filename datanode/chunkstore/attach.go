@@ -40,7 +40,7 @@ func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []VolumeRe
 	mine.Role = dfs.RoleDataNode
 	mine.Incarnation++
 	records, err = set.begin(mine, found)
-	set.noteKinds()
+	set.recordKinds()
 	return mine, records, err
 }
 
@@ -73,7 +73,7 @@ func (set *volumeSet) lookAt() (attachment, error) {
 
 // named says of which directory a disk does not answer.
 func named(v *volume, err error) error {
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be used: %w; repair or exchange the disk, and start this DataNode again", v.Dir, err)
 	}
 	return err

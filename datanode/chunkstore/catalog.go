@@ -116,7 +116,7 @@ func (c *catalog) fileEntry(info Info, on *disk.Disk) inventory.Entry {
 func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.refusal(on); err != nil {
+	if err := c.rejection(on); err != nil {
 		return err
 	}
 	c.put(id, e)
@@ -128,15 +128,15 @@ func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 func (c *catalog) addIfUnknown(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, held := c.inventory.Get(id); held || c.claims[id] != nil || c.refusal(on) != nil {
+	if _, held := c.inventory.Get(id); held || c.claims[id] != nil || c.rejection(on) != nil {
 		return false
 	}
 	c.inventory.Add(id, e)
 	return true
 }
 
-// refusal tells why no chunk may be recorded on a disk. It is called under the lock.
-func (c *catalog) refusal(on *disk.Disk) error {
+// rejection tells why no chunk may be recorded on a disk. It is called under the lock.
+func (c *catalog) rejection(on *disk.Disk) error {
 	switch {
 	case !on.Serves():
 		return on.Failure()
@@ -172,17 +172,17 @@ func (c *catalog) unseal(volume uint8) {
 func (c *catalog) addPacked(writes []*segment.Write, on *disk.Disk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	refusal := c.refusal(on)
+	rejection := c.rejection(on)
 	for _, w := range writes {
 		switch {
-		case refusal != nil:
-			w.Err = refusal
+		case rejection != nil:
+			w.Err = rejection
 		case w.Moves():
 			if !c.inventory.Move(w.ID, w.From, w.At) {
 				w.Err = notHeld(w.ID)
 			}
 		default:
-			c.put(w.ID, inventory.Entry{Size: uint32(len(w.Data)), CRC32C: w.CRC32C, Place: w.At, Volume: on.Index})
+			c.put(w.ID, inventory.Entry{Size: uint32(len(w.Data)), CRC32C: w.CRC32C, Location: w.At, Volume: on.Index})
 		}
 	}
 }
@@ -206,11 +206,11 @@ func (c *catalog) remove(id dfs.ChunkID) bool {
 
 // removeDamaged forgets a chunk and reports it as corrupt, if it is still stored at
 // the place where the damage was found.
-func (c *catalog) removeDamaged(id dfs.ChunkID, volume uint8, where segment.Place) (inventory.Entry, bool) {
+func (c *catalog) removeDamaged(id dfs.ChunkID, volume uint8, where segment.Location) (inventory.Entry, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, held := c.inventory.Get(id)
-	if !held || e.Volume != volume || e.Place != where {
+	if !held || e.Volume != volume || e.Location != where {
 		return e, false
 	}
 	c.inventory.Condemn(id)
@@ -240,7 +240,7 @@ const lookedUpTogether = 512
 func (c *catalog) holdsAny(volume uint8, number uint32, records []segment.Record) bool {
 	held := func(r segment.Record) bool {
 		e, held := c.inventory.Get(r.ID)
-		return held && e.Volume == volume && e.Place == (segment.Place{Segment: number, At: r.At})
+		return held && e.Volume == volume && e.Location == (segment.Location{Segment: number, At: r.At})
 	}
 	for some := range slices.Chunk(records, lookedUpTogether) { // others want the lock, too
 		c.mu.Lock()

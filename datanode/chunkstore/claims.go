@@ -15,7 +15,7 @@ import (
 // Unavailable when somebody else hangs.
 func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 	mine := make(chan struct{})
-	var patience *time.Timer
+	var timeout *time.Timer
 	for {
 		c.mu.Lock()
 		other, busy := c.claims[id]
@@ -26,13 +26,13 @@ func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 		if !busy {
 			break
 		}
-		if patience == nil {
-			patience = time.NewTimer(disk.WriteTimeout)
-			defer patience.Stop()
+		if timeout == nil {
+			timeout = time.NewTimer(disk.WriteTimeout)
+			defer timeout.Stop()
 		}
 		select {
 		case <-other:
-		case <-patience.C:
+		case <-timeout.C:
 			return nil, disk.Unanswered(id)
 		}
 	}
@@ -72,8 +72,8 @@ func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, r
 
 // takeOut claims what can be removed together, and takes it out of what is held. The
 // removals are those of the IDs; where one is nil, its error is set.
-func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*leaving, map[uint8]*party) {
-	removals, parties := make([]*leaving, len(ids)), make(map[uint8]*party)
+func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*leaving, map[uint8]*removalBatch) {
+	removals, batches := make([]*leaving, len(ids)), make(map[uint8]*removalBatch)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	volumes := set.volumes() // under the lock, so that it has the volume of every entry
@@ -84,28 +84,28 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 		case c.unready != nil:
 			errs[i] = c.unready
 			continue
-		case busy, held && (!e.Packed() || !volumes[e.Volume].Answers()):
+		case busy, held && (!e.Packed() || !volumes[e.Volume].Responds()):
 			errs[i] = ErrAlone
 			continue
 		case !held:
 			errs[i] = notHeld(id)
 			continue
 		}
-		p := parties[e.Volume]
+		p := batches[e.Volume]
 		if p == nil {
-			p = &party{volume: volumes[e.Volume], claim: make(chan struct{})}
-			parties[e.Volume] = p
+			p = &removalBatch{volume: volumes[e.Volume], claim: make(chan struct{})}
+			batches[e.Volume] = p
 		}
 		c.claims[id] = p.claim
 		c.inventory.Remove(id)
 		removals[i] = &leaving{id: id, entry: e}
 		p.removals = append(p.removals, removals[i])
 	}
-	return removals, parties
+	return removals, batches
 }
 
 // letGo lets the claims of a party go.
-func (c *catalog) letGo(p *party) {
+func (c *catalog) letGo(p *removalBatch) {
 	c.mu.Lock()
 	for _, r := range p.removals {
 		delete(c.claims, r.id)

@@ -17,26 +17,26 @@ func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent)
 		lists = append(lists, contents[i].packed, contents[i].files)
 	}
 	kept := new(inventory.Inventory)
-	var keeper found
+	var retainedNode found
 	held := false
 	for next := range merged(lists) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if held && next.id == keeper.id {
+		if held && next.id == retainedNode.id {
 			var spare found
-			keeper, spare = set.rank(keeper, next)
+			retainedNode, spare = set.rank(retainedNode, next)
 			set.volumes()[spare.Volume].addSpare(spare)
 			continue
 		}
 		if held {
-			kept.Load(keeper.id, keeper.Entry)
+			kept.Load(retainedNode.id, retainedNode.Entry)
 		}
-		keeper = next
+		retainedNode = next
 		held = true
 	}
 	if held {
-		kept.Load(keeper.id, keeper.Entry)
+		kept.Load(retainedNode.id, retainedNode.Entry)
 	}
 	return kept, nil
 }
@@ -109,10 +109,10 @@ func (set *volumeSet) drop(f found, why string) {
 }
 
 // settling does something to a chunk that is not held. A disk that does not
-// answer costs the start its patience once: what is not done stays as it is.
+// answer costs the start its timeout once: what is not done stays as it is.
 func (v *volume) settling(what string, do func() error) error {
-	if !v.Answers() {
-		return &disk.NoAnswer{What: what}
+	if !v.Responds() {
+		return &disk.NoResponse{What: what}
 	}
 	return v.Within(disk.LoadTimeout, what, do)
 }

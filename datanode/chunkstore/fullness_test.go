@@ -275,13 +275,13 @@ func TestSilentForMinutes(t *testing.T) {
 	task := v.NewReading("a test")
 	_ = task.GiveUp() // it does not answer
 	defer task.End(nil)
-	for probes := 1; probes < disk.MaxSilence; probes++ {
+	for probes := 1; probes < disk.MaxUnresponsive; probes++ {
 		s.Probe()
 	}
-	if v := s.Volumes()[1]; v.Gone || v.Obstacle != disk.Silent {
+	if v := s.Volumes()[1]; v.Gone || v.Obstacle != disk.Unresponsive {
 		t.Fatalf("%+v", v)
 	}
-	if err := s.Answers(); err != nil {
+	if err := s.Responds(); err != nil {
 		t.Error(err) // the other disk does
 	}
 	s.Probe()
@@ -300,7 +300,7 @@ func TestSilenceIsForgotten(t *testing.T) {
 	for range 3 {
 		task := s.volumes()[1].NewTask("a test")
 		_ = task.GiveUp()
-		for probes := 1; probes < disk.MaxSilence; probes++ {
+		for probes := 1; probes < disk.MaxUnresponsive; probes++ {
 			s.Probe()
 		}
 		task.End(nil)
@@ -315,16 +315,16 @@ func TestAnswers(t *testing.T) {
 	s := openTrash(t, nil, t.TempDir())
 	reading, writing := s.volumes()[0].NewReading("a test"), s.volumes()[0].NewTask("a test")
 	_ = writing.GiveUp()
-	if err := s.Answers(); err != nil {
+	if err := s.Responds(); err != nil {
 		t.Error(err) // it is read from
 	}
 	_ = reading.GiveUp()
-	if dfs.CodeOf(s.Answers()) != dfs.Unavailable {
+	if dfs.CodeOf(s.Responds()) != dfs.Unavailable {
 		t.Error("no disk answers")
 	}
 	reading.End(nil)
 	writing.End(nil)
-	if err := s.Answers(); err != nil {
+	if err := s.Responds(); err != nil {
 		t.Error(err)
 	}
 }
@@ -376,14 +376,14 @@ func TestProbeAsksForWhatWasRefused(t *testing.T) {
 func TestAFullDiskIsPassedOver(t *testing.T) {
 	s := openTrash(t, nil, twoDirs(t)...)
 	full := s.volumes()[0]
-	room := int64(0)
-	full.Ask = func(string) (disk.Figures, error) { return disk.Figures{Capacity: 1, Available: room}, nil }
+	freeSpace := int64(0)
+	full.Ask = func(string) (disk.Figures, error) { return disk.Figures{Capacity: 1, Available: freeSpace}, nil }
 	for id := range dfs.ChunkID(20) {
-		room = 1 << 60 // and so it comes first
+		freeSpace = 1 << 60 // and so it comes first
 		if err := full.Measure(); err != nil {
 			t.Fatal(err)
 		}
-		room = 0
+		freeSpace = 0
 		mustPutBytes(t, s, id+1, 10)
 	}
 	if got := s.Volumes()[1].Chunks; got != 20 {

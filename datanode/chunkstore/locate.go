@@ -46,12 +46,12 @@ func (s *Store) Locate(id dfs.ChunkID) (Location, error) {
 // one of the disk. It fails with Unavailable when the disk does not answer, and else like
 // the system.
 func (l *Location) Uncache() error {
-	if err := l.volume.Silent(l.ID); err != nil {
+	if err := l.volume.Unresponsive(l.ID); err != nil {
 		return err
 	}
 	file := l.File
 	err := l.volume.NewReading("drop a chunk from the cache").Run(disk.HangTimeout, func(*disk.Task) error { return disk.Uncache(file) }, nil)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(l.ID)
 	}
 	return err

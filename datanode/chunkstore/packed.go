@@ -97,17 +97,17 @@ func (s *Store) putOn(v *volume, info Info, data []byte) error {
 // more than its blocks.
 func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
-	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v, start: e.Record(id).DataAt()}
+	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v, start: e.Record(id).DataAt()}
 	err := v.NewReading("open a chunk").Run(disk.HangTimeout, func(*disk.Task) (err error) {
 		c.file, c.blocks, err = v.segments.Open(e.Record(id), e.Segment)
 		return err
 	}, c.discard)
-	if errors.As(err, new(*disk.NoAnswer)) {
+	if errors.As(err, new(*disk.NoResponse)) {
 		return nil, disk.Unanswered(id)
 	}
 	if err != nil {
 		defer c.discard()
-		return nil, s.judgePacked(c, e, err)
+		return nil, s.classifyPacked(c, e, err)
 	}
 	return c, nil
 }
@@ -115,14 +115,14 @@ func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 // openPacked reads a packed chunk of one block, all of it, and checks it.
 func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
-	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v, buffers: s.buffers, buffer: s.buffers.Get().(*segment.Buffer)}
+	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v, buffers: s.buffers, buffer: s.buffers.Get().(*segment.Buffer)}
 	c.data = c.buffer.Data(e.Size)
 	err := v.segments.ReadNow(e.Record(id), e.Segment, c.buffer)
 	if errors.Is(err, segment.ErrNotCached) {
 		err = v.NewReading("read a chunk").Run(disk.HangTimeout, func(*disk.Task) error {
 			return v.segments.ReadInto(e.Record(id), e.Segment, c.buffer)
 		}, nil)
-		if errors.As(err, new(*disk.NoAnswer)) {
+		if errors.As(err, new(*disk.NoResponse)) {
 			return nil, disk.Unanswered(id) // and the buffer is the task's
 		}
 	}
@@ -131,12 +131,12 @@ func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 		return c, nil
 	}
 	defer c.discard()
-	return nil, s.judgePacked(c, e, err)
+	return nil, s.classifyPacked(c, e, err)
 }
 
-// judgePacked tells what it means that a packed chunk could not be read. It
+// classifyPacked tells what it means that a packed chunk could not be read. It
 // fails with segment.ErrGone when it is to be read again, elsewhere.
-func (s *Store) judgePacked(c *Chunk, e inventory.Entry, err error) error {
+func (s *Store) classifyPacked(c *Chunk, e inventory.Entry, err error) error {
 	if now, failure := s.entry(c.ID); failure == nil && now != e {
 		return segment.ErrGone // moved, or put anew
 	}
@@ -145,10 +145,10 @@ func (s *Store) judgePacked(c *Chunk, e inventory.Entry, err error) error {
 	case errors.Is(err, segment.ErrGone), disk.IsMissing(err):
 		return c.volume.fileVanished(c.ID, e)
 	case errors.As(err, &bad):
-		return c.volume.condemn(c.ID, e.Place, err)
+		return c.volume.condemn(c.ID, e.Location, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	}
-	c.volume.readFailed(spotOf(c.ID, e.Place), err)
+	c.volume.readFailed(spotOf(c.ID, e.Location), err)
 	return readError(c.ID, err)
 }

@@ -24,7 +24,7 @@ type fakeLeader struct {
 	away      atomic.Bool
 	undecided atomic.Bool // the node has further shards, so no partner is named
 	unsealed  atomic.Bool // the stripes do not rely on their pairs yet
-	questions atomic.Int64
+	queries   atomic.Int64
 }
 
 func partnerInTest(id dfs.ChunkID) dfs.ChunkID {
@@ -35,7 +35,7 @@ func partnerInTest(id dfs.ChunkID) dfs.ChunkID {
 }
 
 func (l *fakeLeader) siblings(_ context.Context, ids []dfs.ChunkID) (list []protocol.Siblings, _ error) {
-	l.questions.Add(1)
+	l.queries.Add(1)
 	if l.away.Load() {
 		return nil, errors.New("there is no leader")
 	}
@@ -134,9 +134,9 @@ func TestSlots(t *testing.T) {
 		}
 	}
 	for name, test := range map[string]struct {
-		change func(*managed, map[string]*atomic.Int64)
-		slots  int
-		room   int64
+		change    func(*managed, map[string]*atomic.Int64)
+		slots     int
+		freeSpace int64
 	}{
 		"two disks":                 {func(*managed, map[string]*atomic.Int64) {}, 2, 200},
 		"one is fuller":             {func(_ *managed, foreign map[string]*atomic.Int64) { foreign["a"].Store(70) }, 2, 60},
@@ -155,14 +155,14 @@ func TestSlots(t *testing.T) {
 				m, foreign := withPairs(t, 0, "a", "b")
 				test.change(m, foreign)
 				m.Probe()
-				if report := m.PairReport(); report.Slots != test.slots || (report.PairRoom+unit/2)/unit != test.room {
-					t.Errorf("%+v; want %d slots, and room for %d chunks", report, test.slots, test.room)
+				if report := m.PairReport(); report.Slots != test.slots || (report.PairSpace+unit/2)/unit != test.freeSpace {
+					t.Errorf("%+v; want %d slots, and room for %d chunks", report, test.slots, test.freeSpace)
 				}
 			})
 		})
 	}
 	t.Run("one file system", func(t *testing.T) {
-		if report := newManaged(t, "a", "b").PairReport(); report.Slots != 1 || report.PairRoom != 0 {
+		if report := newManaged(t, "a", "b").PairReport(); report.Slots != 1 || report.PairSpace != 0 {
 			t.Errorf("%+v", report)
 		}
 	})
@@ -180,7 +180,7 @@ func TestAddingADiskTakesNoRoomFromPairs(t *testing.T) {
 				m.must(m.AddDir(t.Context(), m.path(name), []disk.Kind{disk.SSD, disk.HDD}[hardDisks>>i&1]))
 				m.Probe()
 				report := m.PairReport()
-				if report.Slots < before.Slots || report.PairRoom < before.PairRoom || i >= 2 && report.Slots < 2 {
+				if report.Slots < before.Slots || report.PairSpace < before.PairSpace || i >= 2 && report.Slots < 2 {
 					t.Errorf("hard disks %04b: %+v before %s is added, and then %+v", hardDisks, before, name, report)
 				}
 				before = report
@@ -197,8 +197,8 @@ func TestAClusterWithoutPairsAsksNothing(t *testing.T) {
 		m.balance()
 		m.must(m.remove("a"))
 		m.expectPairs(m.beatFor(time.Minute), false)
-		if m.chunksIn("b") != 16 || m.leader.questions.Load() > 0 {
-			t.Errorf("%d chunks have moved, with %d questions", m.chunksIn("b"), m.leader.questions.Load())
+		if m.chunksIn("b") != 16 || m.leader.queries.Load() > 0 {
+			t.Errorf("%d chunks have moved, with %d questions", m.chunksIn("b"), m.leader.queries.Load())
 		}
 	})
 }
@@ -323,7 +323,7 @@ func TestNoSweepBeforeTheLeaderKnowsTheChunks(t *testing.T) {
 		m.BeginReport() // which fails
 		time.Sleep(time.Minute)
 		m.expectPairs(m.PairReport(), false)
-		if m.leader.questions.Load() > 0 {
+		if m.leader.queries.Load() > 0 {
 			t.Error("the leader was asked")
 		}
 	})
@@ -436,7 +436,7 @@ func TestAMoveYieldsToAConfirmation(t *testing.T) {
 	}
 }
 
-// The leader has begun the stripe only after its answer, and a moment later it has dropped it.
+// The leader has begun the stripe only after its response, and a moment later it has dropped it.
 func TestAConfirmedPairHoldsUpADrainOnlyWhileItsStripeMayExist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withPairs(t, 0, "a", "b")

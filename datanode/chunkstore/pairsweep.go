@@ -123,8 +123,8 @@ func (w *sweeper) dequeue() (pair, bool) {
 	return pair{}, false
 }
 
-// note records the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
-func (w *sweeper) note(id, partner dfs.ChunkID, undecided bool) (changed bool) {
+// record stores the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
+func (w *sweeper) record(id, partner dfs.ChunkID, undecided bool) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, wasUndecided := w.undecided[id]
@@ -202,9 +202,9 @@ func (s *Store) BeginReport() (complete func()) {
 // that it covers their chunks.
 func (s *Store) PairReport() protocol.PairReport {
 	free := freeByDevice(s.slotVolumes(nil))
-	report := protocol.PairReport{Slots: min(max(len(free), 1), dfs.MaxShardsPerNode), PairRoom: capacity.PairRoom(slices.Collect(maps.Values(free)))}
+	report := protocol.PairReport{Slots: min(max(len(free), 1), dfs.MaxShardsPerNode), PairSpace: capacity.PairSpace(slices.Collect(maps.Values(free)))}
 	for _, v := range s.leavingTheirDisks(nil) {
-		report.PairRoom = max(0, report.PairRoom-s.tally(v.Index).Used)
+		report.PairSpace = max(0, report.PairSpace-s.tally(v.Index).Used)
 	}
 	if !s.partners.enabled.Load() {
 		return report
@@ -335,7 +335,7 @@ func (s *Store) sweepPage(ctx context.Context, page []Info) error {
 			partner = 0
 		}
 		undecided := siblings.Undecided && slices.ContainsFunc(siblings.Others, sharesItsDisk)
-		if s.sweeper.note(chunk.ID, partner, undecided) {
+		if s.sweeper.record(chunk.ID, partner, undecided) {
 			s.Hurry()
 		}
 	}

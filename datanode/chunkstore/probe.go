@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-var errSilent = errors.New("its disk has not responded for minutes")
+var errUnresponsive = errors.New("its disk has not responded for minutes")
 
 // probeAll is Store.Probe. CatchUp brings the identity of a volume up to date.
 func (set *volumeSet) probeAll(catchUp func(*volume) error, alwaysWrite bool) {
@@ -20,8 +20,8 @@ func (set *volumeSet) probeAll(catchUp func(*volume) error, alwaysWrite bool) {
 		return nil
 	})
 	for _, v := range set.volumes() {
-		if v.StillSilent() {
-			v.lose(errSilent)
+		if v.StillUnresponsive() {
+			v.lose(errUnresponsive)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (v *volume) lose(why error) {
 
 const spotSize = 1 << 20 // bytes of a segment
 
-func spotOf(id dfs.ChunkID, where segment.Place) disk.Spot {
+func spotOf(id dfs.ChunkID, where segment.Location) disk.Spot {
 	if where.Packed() {
 		return disk.Spot{Segment: where.Segment, Part: where.At / spotSize}
 	}

@@ -87,8 +87,8 @@ func (set *volumeSet) addSlot(v *volume, current []*volume) {
 	set.slots.Store(&slots{volumes: append(slices.Clip(set.volumes()), v), disks: append(slices.Clip(set.disks()), v.Disk), current: current})
 }
 
-// noteKinds tells each disk whether there is a hard disk.
-func (set *volumeSet) noteKinds() {
+// recordKinds tells each disk whether there is a hard disk.
+func (set *volumeSet) recordKinds() {
 	listed := set.listed()
 	hasHDD := slices.ContainsFunc(listed, func(v *volume) bool { return v.Kind() == disk.HDD })
 	for _, v := range listed {
@@ -181,7 +181,7 @@ func (set *volumeSet) EmptyTrash(now time.Time) {
 // others: see segments.Compact. It is to be called every few seconds, and ends with ctx.
 func (set *volumeSet) Compact(ctx context.Context) {
 	for _, v := range set.volumes() {
-		if v.Answers() && v.Writable() == nil && !v.Draining() && set.chunks.Ready() == nil {
+		if v.Responds() && v.Writable() == nil && !v.Draining() && set.chunks.Ready() == nil {
 			set.compact(ctx, v)
 		}
 	}

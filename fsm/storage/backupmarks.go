@@ -12,7 +12,7 @@ import (
 )
 
 // A namespace backup can refer only to chunks that existed at its log index: their IDs were issued
-// before it, and they became garbage after it. From level 10 on, the ledger keeps a mark of each
+// before it, and they became garbage after it. From level 10 on, the chunk map keeps a mark of each
 // backup. Time removes no mark, so a wrong clock does not either: readers say which are recent.
 
 // maxBackupMarks is enough for the hourly backups of seven NameNodes. Beyond it marks are merged.
@@ -23,7 +23,7 @@ const maxBackupMarks = 256
 type backupMark struct {
 	first, last uint64
 	next        dfs.ChunkID // none of the backups has a chunk from this ID on
-	noted       int64       // the clock when the last of them was noted
+	recorded    int64       // the clock when the last of them was noted
 }
 
 // markFrom returns the position of the mark that has a log index, or else of the first after it.
@@ -47,16 +47,16 @@ func (t *backupTable) lacksMark(index uint64) bool {
 	return t.marked && !has && index > t.incomplete
 }
 
-func (l *Ledger) markBackup(now Moment, index uint64) {
+func (l *ChunkMap) markBackup(now Moment, index uint64) {
 	t := &l.backups
 	if !t.lacksMark(index) {
 		return
 	}
-	mark := backupMark{first: index, last: index, next: l.NextChunk, noted: now.Clock}
+	mark := backupMark{first: index, last: index, next: l.NextChunk, recorded: now.Clock}
 	at, _ := t.markFrom(index)
 	if at < len(t.marks) { // another NameNode's later backup was reported first
 		mark.next = t.marks[at].next
-		mark.noted = t.marks[at].noted
+		mark.recorded = t.marks[at].recorded
 	}
 	t.marks = slices.Insert(slices.Clone(t.marks), at, mark)
 	if len(t.marks) > maxBackupMarks {
@@ -67,12 +67,12 @@ func (l *Ledger) markBackup(now Moment, index uint64) {
 // shortenMarks drops the oldest mark if nothing is held back for it. Otherwise it merges the two
 // that span the least time, which holds back more than they need.
 func (t *backupTable) shortenMarks(now Moment) {
-	if oldest := t.marks[0]; oldest.last < t.Complete && now.Clock-oldest.noted > GarbageHold.Milliseconds() {
+	if oldest := t.marks[0]; oldest.last < t.Complete && now.Clock-oldest.recorded > GarbageHold.Milliseconds() {
 		t.incomplete = max(t.incomplete, oldest.last)
 		t.marks = t.marks[1:]
 		return
 	}
-	span := func(i int) int64 { return t.marks[i+1].noted - t.marks[i-1].noted }
+	span := func(i int) int64 { return t.marks[i+1].recorded - t.marks[i-1].recorded }
 	best := 1
 	for i := 2; i+1 < len(t.marks); i++ {
 		if span(i) < span(best) {
@@ -83,8 +83,8 @@ func (t *backupTable) shortenMarks(now Moment) {
 	t.marks = slices.Delete(t.marks, best, best+1)
 }
 
-// noteDeleted is told of garbage that no DataNode holds any more.
-func (t *backupTable) noteDeleted(id dfs.ChunkID, since uint64) {
+// recordDeleted is told of garbage that no DataNode holds any more.
+func (t *backupTable) recordDeleted(id dfs.ChunkID, since uint64) {
 	mark, named := t.markNaming(id, since)
 	if !named {
 		return
@@ -103,8 +103,8 @@ func (t *backupTable) newestMayHave(id dfs.ChunkID, since uint64) bool {
 	return t.Complete > 0 && since > t.Complete && id < t.marks[at].next
 }
 
-// MarkBackups has the ledger keep a mark of each backup from now on. One mark stands for all so far.
-func (l *Ledger) MarkBackups(now Moment) {
+// MarkBackups has the chunk map keep a mark of each backup from now on. One mark stands for all so far.
+func (l *ChunkMap) MarkBackups(now Moment) {
 	t := &l.backups
 	t.marked = true
 	if t.Begun == 0 {
@@ -114,54 +114,54 @@ func (l *Ledger) MarkBackups(now Moment) {
 	if t.Complete > 0 {
 		first = min(first, t.Complete)
 	}
-	t.marks = []backupMark{{first: first, last: t.Begun, next: t.NextChunk, noted: now.Clock}}
+	t.marks = []backupMark{{first: first, last: t.Begun, next: t.NextChunk, recorded: now.Clock}}
 }
 
 // restartMarks has the backups that are whole count as new, because their dates are wrong.
 func (t *backupTable) restartMarks(now Moment) {
 	t.marks = slices.DeleteFunc(slices.Clone(t.marks), func(m backupMark) bool { return m.last <= t.incomplete && m.last < t.Complete })
 	for i := range t.marks {
-		t.marks[i].noted = now.Clock
+		t.marks[i].recorded = now.Clock
 	}
 }
 
-// KnowsBackups tells whether NoteBackups would add nothing.
+// KnowsBackups tells whether RecordBackups would add nothing.
 func (r Reader) KnowsBackups(begun, complete uint64) bool {
-	t := &r.ledger.backups
+	t := &r.chunkMap.backups
 	return begun <= t.Begun && complete <= t.Complete && !t.lacksMark(begun) && !t.lacksMark(complete)
 }
 
 // NewestBackupMayHave tells whether the newest complete namespace backup may refer to some garbage.
 func (r Reader) NewestBackupMayHave(g *Garbage) bool {
-	return r.ledger.backups.newestMayHave(g.ID, g.Since)
+	return r.chunkMap.backups.newestMayHave(g.ID, g.Since)
 }
 
 // RecentBackupMayHave tells whether a namespace backup that was begun after a time may refer to some
 // garbage. Below level 10 it knows only that the garbage is younger, and older than the newest backup.
 // An orphan has no date there, so it counts as younger.
 func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
-	t := &r.ledger.backups
+	t := &r.chunkMap.backups
 	if !t.marked {
-		_, dated := r.ledger.Garbage.Get(g.ID)
+		_, dated := r.chunkMap.Garbage.Get(g.ID)
 		return g.ID < t.NextChunk && (!dated || g.Since >= r.YoungGarbage(after.Add(GarbageHold)))
 	}
 	mark, named := t.markNaming(g.ID, g.Since)
-	return named && mark.noted > after.UnixMilli()
+	return named && mark.recorded > after.UnixMilli()
 }
 
 // IncompleteBackups returns the time up to which namespace backups may refer to chunks that are
 // deleted, or the zero time. Backups.Lost tells whether the newest is among them.
 func (r Reader) IncompleteBackups() time.Time {
-	t := &r.ledger.backups
+	t := &r.chunkMap.backups
 	after := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first > t.incomplete })
 	if after == 0 || t.incomplete == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(t.marks[after-1].noted)
+	return time.UnixMilli(t.marks[after-1].recorded)
 }
 
 // CodeBackupMarks is the section that files.json has from level 10 on.
-func (l *Ledger) CodeBackupMarks(x *document.Coder) {
+func (l *ChunkMap) CodeBackupMarks(x *document.Coder) {
 	t := &l.backups
 	if x.Reads() {
 		t.marked = true
@@ -177,7 +177,7 @@ func (l *Ledger) CodeBackupMarks(x *document.Coder) {
 			document.Number(x, "first_index", &m.first, math.MaxUint64)
 			document.Number(x, "last_index", &m.last, math.MaxUint64)
 			document.ID(x, "next_chunk", &m.next)
-			document.Int(x, "noted_ms", &m.noted)
+			document.Int(x, "noted_ms", &m.recorded)
 		}
 	}, func(m *backupMark) error {
 		last := len(t.marks) - 1

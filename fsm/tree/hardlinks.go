@@ -99,9 +99,9 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 
 // AddLink gives a file another name, at a place that is free and has its parents. A file that is
 // deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
-func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
+func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	if file.Parent == Unlinked || file.Parent == Discarded { // there, from the trash, until Purge sees its pin
-		err := t.CheckRoom(at, file, file)
+		err := t.CheckSpace(at, file, file)
 		if err == nil {
 			t.Supersede(at, file, Supersession{Now: now})
 		}
@@ -111,7 +111,7 @@ func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
 	if names > dfs.MaxLinks {
 		return dfs.Errorf(dfs.TooLarge, "a file can have %d names, those in the trash included; copy it instead", dfs.MaxLinks)
 	}
-	if err := cmp.Or(t.checkLink(file, at), checkLinkedChunks(names, file), t.CheckRoom(at, file, nil)); err != nil {
+	if err := cmp.Or(t.checkLink(file, at), checkLinkedChunks(names, file), t.CheckSpace(at, file, nil)); err != nil {
 		return err
 	}
 	if !file.Linked() {
@@ -169,26 +169,28 @@ func (t *Tree) updateAll(records []*Inode, changed *Inode) {
 }
 
 // CheckChange tells whether all quotas hold when the inode old becomes changed, under all its
-// names. A refusal tells only of directories above old. Errors: dfs.OverQuota, dfs.TooLarge.
-func (t *Tree) CheckChange(old, changed *Inode) (refusal error) {
+// names. A rejection tells only of directories above old. Errors: dfs.OverQuota, dfs.TooLarge.
+func (t *Tree) CheckChange(old, changed *Inode) (rejection error) {
 	records, growth := t.Records(old), changed.own().Plus(old.own().Negated())
 	if changed.ChunkCount() > old.ChunkCount() {
-		refusal = checkLinkedChunks(len(records), changed)
+		rejection = checkLinkedChunks(len(records), changed)
 	}
-	if refusal != nil || t.accounts.quotas.Len() == 0 {
-		return refusal
+	if rejection != nil || t.accounts.quotas.Len() == 0 {
+		return rejection
 	}
 	sums := make(map[uint64]dfs.Usage)
 	for _, n := range records {
 		t.accounts.addShares(&t.index, &t.trash, sums, n, growth)
 	}
-	t.climb(old.Parent, func(dir uint64) { refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir])) })
-	for dir, sum := range sums { // in any order: the refusal is the same
-		if refusal == nil && t.accounts.checkQuota(&t.index, &t.trash, dir, sum) != nil {
-			refusal = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
+	t.climb(old.Parent, func(dir uint64) {
+		rejection = cmp.Or(rejection, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir]))
+	})
+	for dir, sum := range sums { // in any order: the rejection is the same
+		if rejection == nil && t.accounts.checkQuota(&t.index, &t.trash, dir, sum) != nil {
+			rejection = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
 		}
 	}
-	return refusal
+	return rejection
 }
 
 // validate makes sure that the records of each linked inode are several, and hold the same.

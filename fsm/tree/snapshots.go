@@ -7,9 +7,9 @@ import (
 // Snapshots returns those of a directory, the oldest first, without those for undo.
 func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir, false) }
 
-// NoteSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
+// RecordSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
 // The path is for people, like that of a Holding.
-func (t *Tree) NoteSnapshots(h Holding, found map[uint64]string) {
+func (t *Tree) RecordSnapshots(h Holding, found map[uint64]string) {
 	note := func(s Snapshot) {
 		if s.Name != "" && found[s.id] == "" {
 			dir, _ := t.whereabouts(s.dir)
@@ -83,7 +83,7 @@ func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
 	return nil
 }
 
-// NoSnapshot is the refusal for one that a directory lacks.
+// NoSnapshot is the rejection for one that a directory lacks.
 func NoSnapshot(path dfs.Path, name string) error {
 	return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
 }

@@ -53,10 +53,10 @@ func (b *bed) gateway(change ...func(*gateway.Config)) string {
 }
 
 func (b *bed) gatewayWith(config Config, change ...func(*gateway.Config)) string {
-	gate := b.Gate(change...)
-	face, err := New(gate, config)
+	gateway := b.Gateway(change...)
+	protocol, err := New(gateway, config)
 	check(b.t, err)
-	return b.Serve(gate, "s3", face)
+	return b.Serve(gateway, "s3", protocol)
 }
 
 func (b *bed) user(name string, grants ...string) *caller {
@@ -114,11 +114,11 @@ func (c *caller) presign(method, target string, at time.Time) string {
 	return signed
 }
 
-func (c *caller) want(outcome, method, target string, body []byte, headers ...string) gateways.Answer {
+func (c *caller) want(result, method, target string, body []byte, headers ...string) gateways.Answer {
 	c.t.Helper()
 	a := c.Do(c.t.Context(), method, target, body, headers...)
-	if a.Outcome() != outcome {
-		c.t.Fatalf("%s %.100s %q: %s; want %s", method, target, headers, a, outcome)
+	if a.Result() != result {
+		c.t.Fatalf("%s %.100s %q: %s; want %s", method, target, headers, a, result)
 	}
 	return a
 }
@@ -142,7 +142,7 @@ func (c *caller) part(upload string, number int, content []byte, headers ...stri
 	return c.want("200", "PUT", fmt.Sprint(upload, "&partNumber=", number), content, headers...).Header.Get("ETag")
 }
 
-// multipart stores an object by an upload of one part, and returns the answer to its completion.
+// multipart stores an object by an upload of one part, and returns the response to its completion.
 func (c *caller) multipart(target string, content []byte, headers ...string) gateways.Answer {
 	c.t.Helper()
 	upload := c.begin(target, headers...)

@@ -25,18 +25,18 @@ import (
 // bucket is a bucket as one user may use it during one request. Its errors are those of S3.
 type bucket struct {
 	*gateway.Exchange
-	gate      *gateway.Gate
+	gateway   *gateway.Gateway
 	user      gateway.User
 	name, dir string
 }
 
-func (c *call) bucketNamed(name string) bucket {
-	return bucket{c.Exchange, c.face.gate, c.user, name, path.Join(c.face.root.String(), name)}
+func (c *request) bucketNamed(name string) bucket {
+	return bucket{c.Exchange, c.protocol.gateway, c.user, name, path.Join(c.protocol.root.String(), name)}
 }
 
 const maxBuckets = 10000 // of a page
 
-func (c *call) listBuckets() error {
+func (c *request) listBuckets() error {
 	limit, prefix, after := maxBuckets, c.query.Get("prefix"), c.query.Get("continuation-token")
 	if text := c.query.Get("max-buckets"); text != "" {
 		if limit, _ = strconv.Atoi(text); limit < 1 || limit > maxBuckets {
@@ -50,7 +50,7 @@ func (c *call) listBuckets() error {
 		if err != nil && !missing(err) {
 			return err
 		}
-		region := c.face.regionOf(e)
+		region := c.protocol.regionOf(e)
 		wanted := cmp.Or(c.query.Get("bucket-region"), region) == region
 		if !wanted || !e.IsDir() || !s3meta.IsBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
 			continue
@@ -82,7 +82,7 @@ type bucketConfiguration struct {
 	Ignored s3xml.Unknown `xml:",any"`
 }
 
-func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
+func (c *request) parseCreateBucket() (document bucketConfiguration, _ error) {
 	if !s3meta.IsNewBucketName(c.bucket.name) {
 		return document, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
@@ -91,7 +91,7 @@ func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 		err = s3xml.Decode(text, &document)
 	}
 	region := document.Region
-	served := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.face.config.Region, region) == region
+	served := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.protocol.config.Region, region) == region
 	if err == nil && region != "" && !served {
 		err = s3err.New(http.StatusBadRequest, "InvalidLocationConstraint", "The specified location-constraint is not valid").With("LocationConstraint", region)
 	}
@@ -100,17 +100,17 @@ func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 
 // mayRecreate tells whether CreateBucket succeeds for a bucket that the caller owns, as it does in
 // Amazon's us-east-1. Nothing is changed, so it must ask for no setting and have no ACL to reset.
-func (c *call) mayRecreate(document bucketConfiguration) bool {
+func (c *request) mayRecreate(document bucketConfiguration) bool {
 	_, hasACL, _ := headerACL(c.header) // one that is wrong counts too
 	asksForSettings := hasACL || document.Tags != nil || c.header.Get("X-Amz-Object-Ownership") != "" || c.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != ""
-	if asksForSettings || cmp.Or(document.Region, c.face.region()) != signature.DefaultRegion {
+	if asksForSettings || cmp.Or(document.Region, c.protocol.region()) != signature.DefaultRegion {
 		return false
 	}
 	found, err := c.bucket.access(iam.SettingACL)
 	return err == nil && found.Owner == nameOf(c.user) && found.Value == ""
 }
 
-func (c *call) createBucket() error {
+func (c *request) createBucket() error {
 	document, err := c.parseCreateBucket()
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (c *call) createBucket() error {
 	return err
 }
 
-func (c *call) deleteBucket() error {
+func (c *request) deleteBucket() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
@@ -160,22 +160,22 @@ func (c *call) deleteBucket() error {
 	return notEmpty
 }
 
-func (f *Face) regionOf(bucket client.Entry) string {
+func (f *Protocol) regionOf(bucket client.Entry) string {
 	return cmp.Or(f.config.Region, attribute(bucket, s3meta.AttrRegion), signature.DefaultRegion)
 }
 
-func (c *call) headBucket(bucket client.Entry) error {
-	c.out.set("x-amz-bucket-region", c.face.regionOf(bucket))
+func (c *request) headBucket(bucket client.Entry) error {
+	c.out.set("x-amz-bucket-region", c.protocol.regionOf(bucket))
 	c.out.set("x-amz-access-point-alias", "false")
 	return nil
 }
 
-func (c *call) getBucketLocation(bucket client.Entry) error {
+func (c *request) getBucketLocation(bucket client.Entry) error {
 	var document struct {
 		XMLName xml.Name `xml:"LocationConstraint"`
 		Region  string   `xml:",chardata"`
 	}
-	if region := c.face.regionOf(bucket); region != signature.DefaultRegion || region == attribute(bucket, s3meta.AttrRegion) {
+	if region := c.protocol.regionOf(bucket); region != signature.DefaultRegion || region == attribute(bucket, s3meta.AttrRegion) {
 		document.Region = region
 	}
 	return c.out.replyXML(document)
@@ -222,9 +222,9 @@ func (b bucket) configure(name, value string) error {
 	return b.denied(b.annotate(bucket, name, value))
 }
 
-func (c *call) bucketEntry() (client.Entry, error) { return c.bucket.entry() }
+func (c *request) bucketEntry() (client.Entry, error) { return c.bucket.entry() }
 
-func (c *call) getBucketTagging() error {
+func (c *request) getBucketTagging() error {
 	text, err := c.bucket.setting(dfs.AttrTags, s3err.New(http.StatusNotFound, "NoSuchTagSet", "The TagSet does not exist."))
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func (c *call) getBucketTagging() error {
 	return c.out.replyXML(s3xml.Tagging{Tags: s3meta.DecodeTags(text)})
 }
 
-func (c *call) putBucketTagging(document s3xml.Tagging) error {
+func (c *request) putBucketTagging(document s3xml.Tagging) error {
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxBucketTags)
 	if err != nil {
 		return err

@@ -25,8 +25,8 @@ type doomed struct {
 	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
 }
 
-func (c *call) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
-	key = c.face.objectKey(key)
+func (c *request) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
+	key = c.protocol.objectKey(key)
 	if err := cmp.Or(checkKeyText(key), checkVersionID("versionId", version)); err != nil {
 		return out, err
 	}
@@ -48,7 +48,7 @@ func (c *call) remove(ctx context.Context, key, version string, want conditions)
 	return out, c.bucket.denied(err)
 }
 
-func (c *call) deleteObject() error {
+func (c *request) deleteObject() error {
 	deleted, err := c.remove(c.Context, c.key, c.query.Get("versionId"), c.conditions())
 	if err != nil {
 		return err
@@ -71,19 +71,19 @@ type deletion struct {
 var errNotTried = s3err.New(http.StatusServiceUnavailable, "NotTried", "The request failed before it came to this object.")
 
 // removeItem has policies take the ETag of an item for its If-Match.
-func (c *call) removeItem(o doomed) (client.DeletedObject, error) {
+func (c *request) removeItem(o doomed) (client.DeletedObject, error) {
 	ctx := c.Context
 	if o.ETag != "" {
 		item := *c
 		item.header = c.header.Clone()
 		item.header.Set("If-Match", o.ETag)
-		ctx, _ = c.face.gate.ActFor(ctx, c.signed.Signer, string(item.facts()))
+		ctx, _ = c.protocol.gateway.ActFor(ctx, c.signed.Signer, string(item.facts()))
 	}
 	want := conditions{match: o.ETag, modified: o.LastModifiedTime, size: o.Size, unmodifiedSince: c.header.Get("If-Unmodified-Since")}
 	return c.remove(ctx, o.Key, o.VersionID, want)
 }
 
-func (c *call) deleteObjects() error {
+func (c *request) deleteObjects() error {
 	var list deletion
 	if err := c.readXML(maxListXML, &list); err != nil {
 		return err
@@ -116,7 +116,7 @@ func (c *call) deleteObjects() error {
 		if failures[i] != nil {
 			code = s3err.From(failures[i]).Code
 		}
-		c.NoteObject(c.bucket.dir, o.Key, cmp.Or(deleted[i].VersionID, o.VersionID), code)
+		c.RecordObject(c.bucket.dir, o.Key, cmp.Or(deleted[i].VersionID, o.VersionID), code)
 	}
 	if err != nil {
 		return err
@@ -133,9 +133,9 @@ func (c *call) deleteObjects() error {
 		w.Text("Key", o.Key)
 		w.Optional("VersionId", o.VersionID)
 		if failures[i] != nil {
-			answer := s3err.From(failures[i])
-			w.Text("Code", answer.Code)
-			w.Text("Message", answer.Message)
+			response := s3err.From(failures[i])
+			w.Text("Code", response.Code)
+			w.Text("Message", response.Message)
 		} else if deleted[i].DeleteMarker {
 			w.Flag("DeleteMarker", true)
 			w.Text("DeleteMarkerVersionId", deleted[i].VersionID)

@@ -42,7 +42,7 @@ type cachedRules struct {
 	read  time.Time
 }
 
-func (c *call) getBucketLifecycle(bucket client.Entry) error {
+func (c *request) getBucketLifecycle(bucket client.Entry) error {
 	rules := s3bucket.Lifecycle(bucket)
 	if len(rules) == 0 {
 		return s3err.New(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
@@ -51,7 +51,7 @@ func (c *call) getBucketLifecycle(bucket client.Entry) error {
 	return c.out.replyXML(s3doc.FormatLifecycle(rules))
 }
 
-func (c *call) putBucketLifecycle(bucket client.Entry) error {
+func (c *request) putBucketLifecycle(bucket client.Entry) error {
 	body, err := c.document(maxXML)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 	if minimum != transitionDefault && minimum != transitionOther {
 		return s3err.InvalidHeader(transitionHeader)
 	}
-	defer c.face.lifecycles.Remove(c.bucket.name)
+	defer c.protocol.lifecycles.Remove(c.bucket.name)
 	if minimum != transitionMinimum(bucket) {
 		if err := c.bucket.annotate(bucket, s3meta.AttrTransitionMinimum, strings.TrimPrefix(minimum, transitionDefault)); err != nil {
 			return c.bucket.denied(err)
@@ -74,21 +74,21 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 	return c.bucket.denied(c.bucket.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
 }
 
-func (c *call) deleteBucketLifecycle() error {
-	defer c.face.lifecycles.Remove(c.bucket.name)
+func (c *request) deleteBucketLifecycle() error {
+	defer c.protocol.lifecycles.Remove(c.bucket.name)
 	return c.bucket.configure(dfs.AttrLifecycle, "")
 }
 
 // rulesOf looks with the gateway's own key: a reader of objects need not see the bucket. The header
 // is only advice, so after a failure the last known rules stay.
-func (f *Face) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
+func (f *Protocol) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 	cached, _ := f.lifecycles.Get(b.name)
 	if time.Since(cached.read) < rulesTTL {
 		return cached.rules
 	}
 	ctx, cancel := context.WithTimeout(client.WithoutLinks(ctx), rulesTimeout)
 	defer cancel()
-	if dir, err := f.gate.Own.Stat(ctx, b.dir); err == nil {
+	if dir, err := f.gateway.Own.Stat(ctx, b.dir); err == nil {
 		cached.rules = s3bucket.Lifecycle(dir)
 	}
 	f.lifecycles.Add(strings.Clone(b.name), cachedRules{cached.rules, time.Now()})
@@ -96,8 +96,8 @@ func (f *Face) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 }
 
 // tellExpiration names the rule that expires the current version of the key first.
-func (c *call) tellExpiration(e client.Entry) {
-	rules := c.face.rulesOf(c.Request.Context(), c.bucket)
+func (c *request) tellExpiration(e client.Entry) {
+	rules := c.protocol.rulesOf(c.Request.Context(), c.bucket)
 	if len(rules) == 0 || e.IsDir() {
 		return
 	}

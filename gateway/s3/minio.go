@@ -14,7 +14,7 @@ import (
 // This file has what clients of MinIO expect beyond S3; listen.go has their stream of events.
 
 // keyPrefix returns the prefix of keys that a request means by one.
-func (f *Face) keyPrefix(given string) string {
+func (f *Protocol) keyPrefix(given string) string {
 	if f.config.TrimLeadingSlash {
 		return strings.TrimLeft(given, "/")
 	}
@@ -22,12 +22,12 @@ func (f *Face) keyPrefix(given string) string {
 }
 
 // objectKey is keyPrefix for a key. One of only slashes stays: without it, the request would be for the bucket.
-func (f *Face) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
+func (f *Protocol) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
 
 // marker is objectKey for the key after which a listing begins. A listing without a prefix also shows keys
 // that were stored with a slash at their start. If hasAny finds one, the marker may be such a key, and
 // stays as it is: trimmed, it would skip the keys in between.
-func (f *Face) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
+func (f *Protocol) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
 	trimmed := f.objectKey(given)
 	if trimmed == given || l.prefix != "" {
 		return trimmed, nil
@@ -41,7 +41,7 @@ func (f *Face) marker(l listing, given string, hasAny func(listing) (bool, error
 
 // isHealthProbe recognizes MinIO's paths, which load balancers and 'mc ready' ask for. A signed
 // request is for an object of a bucket with that name.
-func (c *call) isHealthProbe() bool {
+func (c *request) isHealthProbe() bool {
 	if c.bucket.name != "minio" || c.hostStyle || c.header.Get("Authorization") != "" || signature.IsPresigned(c.query) {
 		return false
 	}
@@ -49,12 +49,12 @@ func (c *call) isHealthProbe() bool {
 	return reads && slices.Contains([]string{"health/live", "health/ready", "health/cluster", "health/cluster/read"}, c.key)
 }
 
-func (c *call) serveHealth() error {
+func (c *request) serveHealth() error {
 	c.Operation = "Health"
 	if c.query.Get("maintenance") == "true" {
 		return s3err.NotImplemented("Asking here whether a server may be stopped")
 	}
-	if c.key != "health/live" && !c.face.gate.Ready() {
+	if c.key != "health/live" && !c.protocol.gateway.Ready() {
 		c.WriteHeader(http.StatusServiceUnavailable)
 	}
 	return nil
@@ -107,11 +107,11 @@ func adminCommand(key string) string {
 
 // isMinIOAdmin recognizes a request of 'mc admin' and its libraries. As one for an object in a bucket
 // named minio, it could succeed and do nothing.
-func (c *call) isMinIOAdmin() bool {
+func (c *request) isMinIOAdmin() bool {
 	return c.bucket.name == "minio" && !c.hostStyle && (adminCommand(c.key) != "" || strings.Contains(c.Request.UserAgent(), "madmin-go"))
 }
 
-func (c *call) refuseMinIOAdmin() error {
+func (c *request) refuseMinIOAdmin() error {
 	c.Operation = "MinIOAdmin"
 	command := cmp.Or(adminCommand(c.key), "dfs admin")
 	return s3err.New(http.StatusNotImplemented, "NotImplemented", "This is DFS-Go, which does not serve 'mc admin'. Use "+command+"; see docs/migrate.md")

@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/lru"
 )
 
-// Config says how the face looks.
+// Config says how the protocol looks.
 type Config struct {
 	Root   string // the directory that holds the buckets; "" for /s3
 	Region string // that requests are signed for; "" for any
@@ -32,37 +32,37 @@ type Config struct {
 	TrimLeadingSlash bool
 }
 
-// Face is a gateway.Face.
-type Face struct {
-	gate   *gateway.Gate
-	config Config
-	root   dfs.Path
+// Protocol implements gateway.Protocol for S3.
+type Protocol struct {
+	gateway *gateway.Gateway
+	config  Config
+	root    dfs.Path
 
 	verifier   *signature.Verifier
 	lifecycles lru.Cache[string, cachedRules] // by bucket
 	streams    atomic.Int32                   // large bodies that are being received
 }
 
-// New returns the face. Errors: dfs.Invalid.
-func New(gate *gateway.Gate, config Config) (*Face, error) {
+// New returns the protocol. Errors: dfs.Invalid.
+func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 	root, err := dfs.ParsePath(cmp.Or(config.Root, dfs.BucketsDir))
 	if err != nil {
 		return nil, err
 	}
-	if !gate.Keyless() && !gate.HasCredential() {
+	if !gw.Keyless() && !gw.HasCredential() {
 		return nil, dfs.Errorf(dfs.Invalid, "to check signatures of S3 the gateway must look keys up: give it --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
 	lifecycles := lru.New[string, cachedRules](cachedBuckets, nil)
-	return &Face{gate: gate, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gate, config.Region)}, nil
+	return &Protocol{gateway: gw, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gw, config.Region)}, nil
 }
 
 // region returns the one that responses name.
-func (f *Face) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
+func (f *Protocol) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
 
-// Serve implements gateway.Face.
-func (f *Face) Serve(x *gateway.Exchange) error {
+// Serve implements gateway.Protocol.
+func (f *Protocol) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
-	c := &call{Exchange: x, face: f, header: x.Request.Header, out: response{Exchange: x}}
+	c := &request{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
 	c.out.values = c.out.firstValues[:0]
 	c.out.set("X-Amz-Request-Id", x.ID)
 	c.out.set("X-Amz-Id-2", x.ID)
@@ -70,34 +70,34 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 		c.out.set("Vary", "Origin") // else a cache would give a response without the headers of CORS to a page that needs them
 	}
 	if c.header[dfs.HeaderIdentity] != nil {
-		c.out.set(dfs.HeaderIdentity, f.gate.Own.ClusterID()+" "+f.root.String())
+		c.out.set(dfs.HeaderIdentity, f.gateway.Own.ClusterID()+" "+f.root.String())
 	}
 	err := c.serve()
 	if c.signed.AccessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
-		f.gate.ForgetSigner(c.signed.AccessKey)
+		f.gateway.ForgetSigner(c.signed.AccessKey)
 	}
 	if c.isSTS() {
 		return err
 	}
-	return c.signed.ExplainRefusal(err)
+	return c.signed.ExplainRejection(err)
 }
 
-// Refuse implements gateway.Face.
-func (f *Face) Refuse(x *gateway.Exchange, err error) {
+// Refuse implements gateway.Protocol.
+func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 	x.Header().Set("X-Amz-Request-Id", x.ID)
 	x.Header().Set("X-Amz-Id-2", x.ID)
-	if refusal, ok := errors.AsType[*sts.Error](err); ok {
+	if rejection, ok := errors.AsType[*sts.Error](err); ok {
 		x.Header().Set("X-Amzn-Requestid", x.ID)
-		x.Reply(refusal.Status, sts.ContentType, refusal.Document(x.ID))
+		x.Reply(rejection.Status, sts.ContentType, rejection.Document(x.ID))
 		return
 	}
-	answer := s3err.From(err)
-	for _, h := range answer.Headers {
+	response := s3err.From(err)
+	for _, h := range response.Headers {
 		x.Header().Set(h.Name, h.Value)
 	}
-	if answer.Status == http.StatusNotModified {
-		x.WriteHeader(answer.Status)
+	if response.Status == http.StatusNotModified {
+		x.WriteHeader(response.Status)
 		return
 	}
-	x.Reply(answer.Status, s3xml.ContentType, s3xml.Error(answer, x.ID))
+	x.Reply(response.Status, s3xml.ContentType, s3xml.Error(response, x.ID))
 }

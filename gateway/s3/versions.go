@@ -30,11 +30,11 @@ func (out *response) tellNewVersion(id string) {
 	}
 }
 
-func (c *call) listObjectVersions() error {
+func (c *request) listObjectVersions() error {
 	if limit := c.query.Get("max-keys"); strings.HasPrefix(limit, "-") {
 		return s3err.InvalidArgument("max-keys cannot be negative", "max-keys", limit)
 	}
-	l, err := c.face.parseListing(c.query, "max-keys")
+	l, err := c.protocol.parseListing(c.query, "max-keys")
 	key, version := c.query.Get("key-marker"), c.query.Get("version-id-marker")
 	if err := cmp.Or(err, checkVersionID("version-id-marker", version)); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (c *call) listObjectVersions() error {
 	if key == "" && version != "" {
 		return s3err.InvalidArgument("A version-id marker cannot be specified without a key marker.", "version-id-marker", version)
 	}
-	after, err := c.face.marker(l, key, c.bucket.hasAny(client.ListObjectsOptions{Versions: true}))
+	after, err := c.protocol.marker(l, key, c.bucket.hasAny(client.ListObjectsOptions{Versions: true}))
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (b bucket) config() (client.BucketConfig, error) {
 	return config, b.denied(err)
 }
 
-func (c *call) getBucketVersioning() error {
+func (c *request) getBucketVersioning() error {
 	config, err := c.bucket.config()
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (c *call) getBucketVersioning() error {
 	return c.out.replyXML(s3xml.Versioning{Status: map[string]string{client.VersioningEnabled: "Enabled", client.VersioningSuspended: "Suspended"}[config.Versioning]})
 }
 
-func (c *call) putBucketVersioning(document s3xml.Versioning) error {
+func (c *request) putBucketVersioning(document s3xml.Versioning) error {
 	switch {
 	case document.MfaDelete == "Enabled":
 		return s3err.NotImplemented("MFA delete")
@@ -110,7 +110,7 @@ func (c *call) putBucketVersioning(document s3xml.Versioning) error {
 	return c.bucket.stateError(c.bucket.objects().SetVersioning(c.Context, document.Status == "Enabled"))
 }
 
-// stateError puts the outcome of a change of versioning or object lock into the words of S3.
+// stateError puts the result of a change of versioning or object lock into the words of S3.
 func (b bucket) stateError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):

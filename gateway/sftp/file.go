@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	maxHead      = dfs.BlockSize // bytes of a new file that need no allowance
-	tidyPatience = 5 * time.Second
+	maxHead     = dfs.BlockSize // bytes of a new file that need no allowance
+	tidyTimeout = 5 * time.Second
 )
 
 // file is one that is open. One that exists is a draft. A new one is a plain upload for as long as it
@@ -121,7 +121,7 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 
 // create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
 func (f *file) create(flags sftp.FileOpenFlags) error {
-	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a refusal at the close
+	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a rejection at the close
 	writes := preflight.Edit(f.path) == nil
 	var err error
 	if !writes {
@@ -287,7 +287,7 @@ func (f *file) send(p []byte) error {
 		}
 		var err error
 		if u.allowance.Chunks == 0 {
-			u.allowance, err = f.s.gate.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
+			u.allowance, err = f.s.gateway.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
 			if err != nil {
 				return err
 			}
@@ -434,9 +434,9 @@ func (f *file) release() {
 
 // withdraw removes what was stored only for the draft, unless somebody has changed it since.
 func (f *file) withdraw() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyTimeout)
 	defer cancel()
 	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
-		f.s.gate.Logger.Warn("an abandoned upload may have left a partial file", "face", face, "path", f.path, "error", err)
+		f.s.gateway.Logger.Warn("an abandoned upload may have left a partial file", "face", protocolName, "path", f.path, "error", err)
 	}
 }

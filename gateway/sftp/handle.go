@@ -33,12 +33,12 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 	}
 	ctx, record := s.begin(operation, r.Filepath)
 	if err := s.handles.Take(s.address); err != nil {
-		return nil, s.note(record, err)
+		return nil, s.record(record, err)
 	}
 	f, err := s.open(ctx, r.Filepath, flags)
 	if err != nil {
 		s.handles.Give(s.address)
-		return nil, s.note(record, err)
+		return nil, s.record(record, err)
 	}
 	if s.file = f; changes(flags) {
 		f.writers++
@@ -99,16 +99,16 @@ func (h *handle) ReadAt(p []byte, offset int64) (n int, err error) {
 		err = dfs.Errorf(dfs.Conflict, "%w", err)
 	}
 	h.record.Err = cmp.Or(h.record.Err, err)
-	return n, refusalOf(err)
+	return n, rejectionOf(err)
 }
 
 // WriteAt implements io.WriterAt.
 func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
 	if err := h.allow(h.flags.Write, kindWrite); err != nil || len(p) == 0 {
-		return 0, refusalOf(err)
+		return 0, rejectionOf(err)
 	}
 	if err := h.file.write(p, offset, h.flags.Append); err != nil {
-		return 0, refusalOf(err)
+		return 0, rejectionOf(err)
 	}
 	h.record.In += int64(len(p))
 	return len(p), nil
@@ -129,6 +129,6 @@ func (h *handle) Close() (err error) {
 	}
 	h.file.release()
 	s.handles.Give(s.address)
-	_ = s.note(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
-	return refusalOf(err)
+	_ = s.record(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
+	return rejectionOf(err)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	face = "sftp"
+	protocolName = "sftp"
 
 	// The bounds follow from that of the gateway's transfers. A session counts as several of those, because
 	// it can have 2 MiB waiting, which is the window of SSH. There are as many connections, and as many more
@@ -27,10 +27,10 @@ const (
 	minSessions         = 128
 	minHandles          = 1024
 
-	loginPatience = time.Minute // somebody may be looking for the key
-	lastPatience  = time.Minute // for the requests of a client that has gone
-	pulse         = 30 * time.Second
-	acceptPause   = 100 * time.Millisecond
+	loginTimeout = time.Minute // somebody may be looking for the key
+	lastTimeout  = time.Minute // for the requests of a client that has gone
+	pulse        = 30 * time.Second
+	acceptPause  = 100 * time.Millisecond
 
 	layoutBytes  = 128 << 20 // of memory, for the lists of chunks of open files
 	spoolBytes   = 8 << 30   // of local disk, for what is not written in order
@@ -46,17 +46,17 @@ type Config struct {
 
 // Server serves SFTP. It is safe for concurrent use.
 type Server struct {
-	gate    *gateway.Gate
+	gateway *gateway.Gateway
 	root    gateway.Root
 	hostKey ssh.Signer
 
-	logins, connections, sessions, handles *admission.Places
+	logins, connections, sessions, handles *admission.Slots
 	layouts                                *admission.Budget
 	reading, writing                       *client.Scratch // apart, so that readers drive no writer to the disk
 }
 
 // New reads or makes the host key. Errors: dfs.Invalid.
-func New(gate *gateway.Gate, config Config) (*Server, error) {
+func New(gw *gateway.Gateway, config Config) (*Server, error) {
 	root, err := gateway.ParseRoot(config.Root)
 	if err != nil {
 		return nil, err
@@ -65,13 +65,13 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "--host-key must name a private SSH key without a passphrase, or a path where one can be created: %w", err)
 	}
-	gate.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
-	sessions := max(minSessions, gate.TransferCount()/transfersPerSession)
-	handles := max(minHandles, gate.TransferCount())
+	gw.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
+	sessions := max(minSessions, gw.TransferCount()/transfersPerSession)
+	handles := max(minHandles, gw.TransferCount())
 	return &Server{
-		gate: gate, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
-		logins: admission.NewPlaces("logins", sessions), connections: admission.NewPlaces("connections", sessions),
-		sessions: admission.NewPlaces("sessions", sessions), handles: admission.NewPlaces("open files and directories", handles),
+		gateway: gw, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
+		logins: admission.NewSlots("logins", sessions), connections: admission.NewSlots("connections", sessions),
+		sessions: admission.NewSlots("sessions", sessions), handles: admission.NewSlots("open files and directories", handles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
 	}, nil
 }
@@ -96,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default: // out of descriptors, say
-			s.gate.Logger.Warn("a connection could not be accepted", "face", face, "error", err)
+			s.gateway.Logger.Warn("a connection could not be accepted", "face", protocolName, "error", err)
 			time.Sleep(acceptPause)
 		}
 	}
@@ -117,14 +117,14 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	ctx, end := context.WithCancel(serving)
 	defer end()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // it may be closed already
-	c := &connection{Server: s, user: s.gate.Anonymous, remote: conn.RemoteAddr().String()}
+	c := &connection{Server: s, user: s.gateway.Anonymous, remote: conn.RemoteAddr().String()}
 	c.address = admission.Address(c.remote)
 
-	late := time.AfterFunc(loginPatience, end)
+	late := time.AfterFunc(loginTimeout, end)
 	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
 	late.Stop()
 	if s.logins.Give(c.address); err != nil {
-		s.gate.Logger.Debug("nobody has logged in", "face", face, "address", c.remote, "error", err)
+		s.gateway.Logger.Debug("nobody has logged in", "face", protocolName, "address", c.remote, "error", err)
 		return
 	}
 	tasks.Go(func() { ssh.DiscardRequests(requests) })
@@ -150,7 +150,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 
 // turnAway refuses a session for which there is no room.
 func (c *connection) turnAway(wish ssh.NewChannel, full error) {
-	c.gate.Note(&gateway.Record{Face: face, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
+	c.gateway.Record(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
 	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
 }
 
@@ -162,25 +162,25 @@ func watch(ctx context.Context, conn ssh.Conn, end func()) {
 			return
 		case <-time.After(pulse):
 		}
-		silent := time.AfterFunc(4*pulse, end)
-		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any answer will do
-		silent.Stop()
+		unresponsive := time.AfterFunc(4*pulse, end)
+		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any response will do
+		unresponsive.Stop()
 	}
 }
 
 func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfig {
 	admit := func(who ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
-		record := gateway.Record{Face: face, Operation: "login", Address: c.remote, Began: time.Now()}
+		record := gateway.Record{Protocol: protocolName, Operation: "login", Address: c.remote, Began: time.Now()}
 		err := c.login(ctx, conn, who.User(), string(password))
 		record.Key, record.Person = c.user.Name, c.user.Person
 		record.Code, record.Err = codeOf(err), err
-		if c.gate.Note(&record); err != nil {
+		if c.gateway.Record(&record); err != nil {
 			return nil, &ssh.BannerError{Err: err, Message: dfs.Printable(dfs.MessageOf(err)) + "\n"}
 		}
 		return nil, nil
 	}
 	config := &ssh.ServerConfig{
-		ServerVersion: "SSH-2.0-dfs", PasswordCallback: admit, NoClientAuth: c.gate.Keyless(),
+		ServerVersion: "SSH-2.0-dfs", PasswordCallback: admit, NoClientAuth: c.gateway.Keyless(),
 		NoClientAuthCallback: func(who ssh.ConnMetadata) (*ssh.Permissions, error) { return admit(who, nil) },
 	}
 	safe := ssh.SupportedAlgorithms() // the defaults still have SHA-1
@@ -190,21 +190,21 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 }
 
 func (c *connection) login(ctx context.Context, conn net.Conn, name, password string) error {
-	if c.gate.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
+	if c.gateway.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
 		return dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
-	user, err := c.gate.Login(ctx, password)
-	if err != nil || c.gate.Keyless() {
+	user, err := c.gateway.Login(ctx, password)
+	if err != nil || c.gateway.Keyless() {
 		return err
 	}
 	if user.Name != name {
 		return dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
 	}
-	// The gate remembers a key that was removed since, which is not to hold a connection.
+	// The gateway remembers a key that was removed since, which is not to hold a connection.
 	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
 		return err
 	}
-	ctx, user, err = c.gate.Vouch(ctx, user, password, c.remote, true)
+	ctx, user, err = c.gateway.Vouch(ctx, user, password, c.remote, true)
 	if err == nil {
 		c.user, c.behalf = user, dfs.BehalfIn(ctx)
 	}
@@ -229,7 +229,7 @@ func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
 			session.Go(func() { c.serveSession(ctx, channel) })
 		}
 	}
-	// What has come is still served: sshfs sends its last close and leaves without the answer.
-	defer time.AfterFunc(lastPatience, end).Stop()
+	// What has come is still served: sshfs sends its last close and leaves without the response.
+	defer time.AfterFunc(lastTimeout, end).Stop()
 	session.Wait()
 }

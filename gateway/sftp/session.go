@@ -41,7 +41,7 @@ func (c *connection) serveSession(ctx context.Context, channel ssh.Channel) {
 	var exit struct{ Status uint32 }
 	if err := c.speak(ctx, channel); !errors.Is(err, io.EOF) {
 		exit.Status = 1
-		c.gate.Logger.Debug("a session was cut off", "face", face, "address", c.remote, "error", err)
+		c.gateway.Logger.Debug("a session was cut off", "face", protocolName, "address", c.remote, "error", err)
 	}
 	// They fail only when the client has gone. Without a status, scp says that it has failed.
 	_, _ = channel.SendRequest("exit-status", false, ssh.Marshal(exit))
@@ -55,7 +55,7 @@ func (c *connection) speak(ctx context.Context, channel io.ReadWriter) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	s := &session{connection: c, ctx: dfs.OnBehalf(ctx, c.behalf), files: make(map[string]*file)}
-	t := &turnstile{channel: channel, enter: s.enter, leave: s.leave, turn: make(chan struct{}, 1)}
+	t := &turnstile{channel: channel, enter: s.enter, leave: s.leave, lock: make(chan struct{}, 1)}
 	resting.Go(func() {
 		for {
 			select {
@@ -95,9 +95,9 @@ func (s *session) enter(request packet) packet {
 	return nil
 }
 
-func (s *session) leave(answer packet) {
-	if answer.kind() == kindHandle && s.file != nil {
-		handle, _ := answer.subject()
+func (s *session) leave(response packet) {
+	if response.kind() == kindHandle && s.file != nil {
+		handle, _ := response.subject()
 		s.files[handle] = s.file
 	}
 }
@@ -114,38 +114,38 @@ func (s *session) sync(f *file) error {
 func do[T any](s *session, operation, subject string, serve func(context.Context) (T, error)) (T, error) {
 	ctx, record := s.begin(operation, subject)
 	result, err := serve(ctx)
-	return result, s.note(record, err)
+	return result, s.record(record, err)
 }
 
 func (s *session) begin(operation, subject string) (context.Context, *gateway.Record) {
 	ctx, id := dfs.WithTrace(s.ctx)
-	return ctx, &gateway.Record{Face: face, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
+	return ctx, &gateway.Record{Protocol: protocolName, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
 }
 
-// note returns what the library is to be told.
-func (s *session) note(record *gateway.Record, err error) error {
+// record returns what the library is to be told.
+func (s *session) record(record *gateway.Record, err error) error {
 	record.Code, record.Err = codeOf(err), err
-	s.gate.Note(record)
-	return refusalOf(err)
+	s.gateway.Record(record)
+	return rejectionOf(err)
 }
 
 func codeOf(err error) string { return string(cmp.Or(dfs.CodeOf(err), "ok")) }
 
-// refusal is an error without its causes: the library would take an io.EOF among them for the end
+// rejection is an error without its causes: the library would take an io.EOF among them for the end
 // of the file.
-type refusal struct {
+type rejection struct {
 	message string
 	status  error
 }
 
-func (r refusal) Error() string { return r.message }
-func (r refusal) Unwrap() error { return r.status }
+func (r rejection) Error() string { return r.message }
+func (r rejection) Unwrap() error { return r.status }
 
-func refusalOf(err error) error {
-	if _, done := err.(refusal); err == nil || done {
+func rejectionOf(err error) error {
+	if _, done := err.(rejection); err == nil || done {
 		return err
 	}
-	r := refusal{dfs.Printable(dfs.MessageOf(err)), sftp.ErrSSHFxFailure}
+	r := rejection{dfs.Printable(dfs.MessageOf(err)), sftp.ErrSSHFxFailure}
 	switch dfs.CodeOf(err) {
 	case dfs.NotFound, dfs.NotDirectory:
 		r.status = sftp.ErrSSHFxNoSuchFile
@@ -256,7 +256,7 @@ func (s *session) command(ctx context.Context, r *sftp.Request) error {
 	return dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
 }
 
-// forbidden returns the refusal of a path of a command that the user may not see, or nil. The
+// forbidden returns the rejection of a path of a command that the user may not see, or nil. The
 // NameNodes refuse a change there as if nothing were found.
 func (s *session) forbidden(ctx context.Context, r *sftp.Request) error {
 	for _, name := range []string{r.Filepath, r.Target} {
@@ -486,7 +486,7 @@ func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 		if err != nil {
 			return nil, err
 		}
-		used, free, err := s.user.Room(ctx, full)
+		used, free, err := s.user.FreeSpace(ctx, full)
 		left := uint64(free / blockSize)
 		return &sftp.StatVFS{Bsize: blockSize, Frsize: blockSize, Blocks: uint64(used/blockSize) + left, Bfree: left, Bavail: left, Namemax: dfs.MaxNameLength}, err
 	})

@@ -45,7 +45,7 @@ func newSite(t *testing.T, cluster inproc.Config, root string) *site {
 		s.key = s.Key("alice", "write:/")
 	}
 	var err error
-	s.server, err = New(s.Gate(), Config{Root: root, HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+	s.server, err = New(s.Gateway(), Config{Root: root, HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
 	s.must(err)
 	s.address = s.Listen(s.server.Serve)
 	return s
@@ -413,8 +413,8 @@ func TestTheWriteThatPassesAQuotaIsRefused(t *testing.T) {
 		s.put(c, "/few/one", nil)
 		refused(second(c.Create("/few/two")))
 		refused(c.Truncate("/few/one", 8193))
-		if room, err := c.StatVFS("/few"); err != nil || room.FreeSpace() != 8192 {
-			t.Fatal(room, err)
+		if freeSpace, err := c.StatVFS("/few"); err != nil || freeSpace.FreeSpace() != 8192 {
+			t.Fatal(freeSpace, err)
 		}
 	})
 }
@@ -616,7 +616,7 @@ func TestSessionsFollowFromMemory(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t, inproc.Config{}, "")
 		var err error
-		s.server, err = New(s.Gate(func(config *gateway.Config) { config.Memory = 4 << 30 }), Config{HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+		s.server, err = New(s.Gateway(func(config *gateway.Config) { config.Memory = 4 << 30 }), Config{HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
 		s.must(err)
 		s.address = s.Listen(s.server.Serve)
 		conn, err := s.dial("alice", s.key)
@@ -702,7 +702,7 @@ func FuzzTurnstile(f *testing.F) {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(input), io.Discard}
-		if n, err := (&turnstile{channel: channel, enter: enter, leave: s.leave, turn: make(chan struct{}, 1)}).Read(make([]byte, 1)); n > 0 || err == nil {
+		if n, err := (&turnstile{channel: channel, enter: enter, leave: s.leave, lock: make(chan struct{}, 1)}).Read(make([]byte, 1)); n > 0 || err == nil {
 			t.Fatal("a request that was answered has got through")
 		}
 	})

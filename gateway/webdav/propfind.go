@@ -47,7 +47,7 @@ func protected(name xml.Name) bool {
 
 // query is a PROPFIND, with what was fetched for it once and not for each entry.
 type query struct {
-	*call
+	*request
 	names          []xml.Name
 	all, onlyNames bool
 
@@ -56,9 +56,9 @@ type query struct {
 	quota    map[string]string            // of the directory of the request, by the name of the property
 }
 
-func (c *call) propfind() error {
-	q := query{call: c}
-	if err := cmp.Or(q.parse(), c.demandVisible()); err != nil {
+func (c *request) propfind() error {
+	q := query{request: c}
+	if err := cmp.Or(q.parse(), c.authorizeVisible()); err != nil {
 		return err
 	}
 	depth := strings.ToLower(cmp.Or(c.header("Depth"), "infinity"))
@@ -72,7 +72,7 @@ func (c *call) propfind() error {
 	if err := cmp.Or(q.fetchLocks(), q.fetchLockable(), q.fetchQuota()); err != nil {
 		return err
 	}
-	w := c.answer(http.StatusMultiStatus, xmlType)
+	w := c.respond(http.StatusMultiStatus, xmlType)
 	fmt.Fprintln(w, begin("multistatus"))
 	var batch []member
 	flush := func() error {
@@ -140,7 +140,7 @@ func (q *query) fetchQuota() error {
 	if !q.entry.IsDir() || !q.asks(quotaUsed) && !q.asks(quotaFree) {
 		return nil
 	}
-	used, free, err := q.user.Room(q.Context, q.path)
+	used, free, err := q.user.FreeSpace(q.Context, q.path)
 	if errors.Is(err, client.ErrInvalid) { // a snapshot has no totals
 		return nil
 	}

@@ -89,9 +89,9 @@ func (s site) beginPut(path, headers string) (port.Conn, func() int) {
 	s.t.Helper()
 	conn := port.Dial(s.t, strings.TrimPrefix(s.url, "http://"))
 	fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic %s\r\nExpect: 100-continue\r\n%s\r\n\r\n", path, base64.StdEncoding.EncodeToString([]byte(s.user+":"+s.key)), headers)
-	answers := bufio.NewReader(conn)
+	responses := bufio.NewReader(conn)
 	status := func() int {
-		response, err := http.ReadResponse(answers, nil)
+		response, err := http.ReadResponse(responses, nil)
 		s.must(err)
 		return response.StatusCode
 	}
@@ -434,12 +434,12 @@ func TestRootAndLinks(t *testing.T) {
 
 // visiting lists the root, and calls a function for each entry.
 type visiting struct {
-	*Face
+	*Protocol
 	visit func(string, client.Entry) error
 }
 
 func (v visiting) Serve(x *gateway.Exchange) (err error) {
-	c := &call{Exchange: x, face: v.Face, path: dfs.Root}
+	c := &request{Exchange: x, protocol: v.Protocol, path: dfs.Root}
 	if c.user, err = v.login(x); err != nil {
 		return err
 	}
@@ -453,11 +453,11 @@ func TestListingFailsWhenItsKeyIsRemoved(t *testing.T) {
 		s := newSite(t)
 		s.want(201, "PUT", "/file", "")
 		s.must(s.Operator.Symlink(t.Context(), "file", "/link", client.SymlinkOptions{}))
-		gate := s.Gate()
-		face, err := New(gate, Config{})
+		gateway := s.Gateway()
+		protocol, err := New(gateway, Config{})
 		s.must(err)
 		interrupted := s
-		interrupted.url = s.Serve(gate, "webdav", visiting{face, func(string, client.Entry) error {
+		interrupted.url = s.Serve(gateway, "webdav", visiting{protocol, func(string, client.Entry) error {
 			_, err := admin.New(s.Operator).RemoveKey(t.Context(), "alice", true)
 			return err
 		}})

@@ -88,7 +88,7 @@ func (d *door) dial(t *testing.T, from string) net.Conn {
 	}
 	before := count()
 	conn := port.Dial(t, d.address)
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		t.Fatal(err)
 	}
 	virtual.Eventually(t, "the connection counts", func() bool { return count() > before })
@@ -160,9 +160,9 @@ func TestBusyConnectionsStay(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		d := newDoor(t, 2)
 		first, second := d.dial(t, "a"), d.dial(t, "a")
-		answered := make(chan bool, 2)
+		responded := make(chan bool, 2)
 		for _, conn := range []net.Conn{first, second} {
-			go func() { answered <- get(conn, "/busy") }()
+			go func() { responded <- get(conn, "/busy") }()
 		}
 		virtual.Eventually(t, "both are served", func() bool { return d.busy.Load() == 2 })
 		third := d.dial(t, "b")
@@ -172,7 +172,7 @@ func TestBusyConnectionsStay(t *testing.T) {
 		d.release <- struct{}{}
 		d.release <- struct{}{}
 		for range 2 {
-			if !<-answered {
+			if !<-responded {
 				t.Error("a call that was being served was not answered")
 			}
 		}

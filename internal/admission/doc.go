@@ -3,12 +3,12 @@
 //
 // Four things run out, and each has a type that hands it out:
 //
-//   - Places bounds the calls of a class that are served at a time. A place is taken
+//   - Slots bounds the calls of a class that are served at a time. A place is taken
 //     only when the body of the call is here, so that nobody holds one by being slow.
 //   - Budget bounds the bytes that bodies, decoded requests and answers take.
 //   - Connections bounds the connections, and closes quiet ones for new ones. It also
 //     bounds what the kernel holds for each, with BoundUnsent.
-//   - Pace bounds the time that a body may take to come, or an answer to be taken, by
+//   - Pace bounds the time that a body may take to come, or a response to be taken, by
 //     what has moved, never by what was announced.
 //
 // All of them are shared in the same way: an address is let have more as long as it
@@ -18,5 +18,5 @@
 //
 // Memory is what a process may take in all; the sizes of the others follow from it.
 //
-// Where to start: Places.Take, Budget.Open, Pace.Body.
+// Where to start: Slots.Take, Budget.Open, Pace.Body.
 package admission

@@ -13,9 +13,9 @@ import (
 type Session struct {
 	NameNodes *leader.Caller
 	Timeout   time.Duration // of one metadata call with all its retries
-	// Outcome makes an error one that programs outside this module can ask
+	// Result makes an error one that programs outside this module can ask
 	// about. What a public package returns has gone through it.
-	Outcome func(error) error
+	Result func(error) error
 	// CheckDataNode asks the DataNode at a base URL whether it is well.
 	CheckDataNode func(ctx context.Context, baseURL string) error
 	// Metrics asks the daemon at a base URL what it measures of itself.
@@ -32,12 +32,12 @@ type Session struct {
 // clockReading is the time of the cluster, and a local time that is no earlier.
 type clockReading struct{ cluster, local time.Time }
 
-// NoteClusterTime takes the time of the cluster from a response that has just arrived.
-func (s *Session) NoteClusterTime(cluster time.Time) {
+// RecordClusterTime takes the time of the cluster from a response that has just arrived.
+func (s *Session) RecordClusterTime(cluster time.Time) {
 	s.clock.Store(&clockReading{cluster, time.Now()})
 }
 
-// ClusterTimeAt converts a local time. The result is not known before NoteClusterTime.
+// ClusterTimeAt converts a local time. The result is not known before RecordClusterTime.
 func (s *Session) ClusterTimeAt(local time.Time) (_ time.Time, known bool) {
 	clock := s.clock.Load()
 	if clock == nil {
@@ -47,8 +47,8 @@ func (s *Session) ClusterTimeAt(local time.Time) (_ time.Time, known bool) {
 }
 
 // Call makes one metadata call.
-func (s *Session) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+func (s *Session) Call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	return s.NameNodes.Do(ctx, route, call)
+	return s.NameNodes.Do(ctx, route, request)
 }

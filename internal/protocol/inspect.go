@@ -74,18 +74,18 @@ type StopScrubsReply struct {
 	Stopped int `json:"stopped"`
 }
 
-// PlacesRequest is the body of POST /places.
+// PlacesRequest is the body of POST /places, which asks where replicas are on the disks.
 type PlacesRequest struct {
 	Chunks []dfs.ChunkID `json:"chunks" dfs:"required,max=512"`
 }
 
 // PlacesReply lists those of the asked chunks that the DataNode holds.
 type PlacesReply struct {
-	Places []Place `json:"places"`
+	Locations []ReplicaLocation `json:"places"`
 }
 
-// Place is where the data of a replica lies.
-type Place struct {
+// ReplicaLocation is where the data of a replica lies.
+type ReplicaLocation struct {
 	Chunk  dfs.ChunkID `json:"chunk"`
 	Disk   string      `json:"disk"`   // the data directory
 	File   string      `json:"file"`   // absolute

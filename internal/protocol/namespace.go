@@ -7,13 +7,13 @@ import (
 )
 
 // MkdirRequest is the body of POST /mkdir. With Parents, missing parents are
-// made and a directory that exists is no error. The answer is a PathReply.
+// made and a directory that exists is no error. The response is a PathReply.
 type MkdirRequest struct {
 	Path       string         `json:"path" dfs:"required"`
 	Parents    bool           `json:"parents" dfs:"nullable"`
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitzero"`
-	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Terms; the parents that are made below it are implicit
+	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Conditions; the parents that are made below it are implicit
 }
 
 // PathReply names the path that a mutation made or changed.
@@ -44,24 +44,24 @@ type ReplicationRequest struct {
 
 // CreateRequest is the body of POST /files: it begins an upload. A nil
 // Replication or ChunkSize takes the default. Single says that one chunk is all
-// there will be: then the answer may be a chunk in stock for PUT /files.
+// there will be: then the response may be a chunk in stock for PUT /files.
 type CreateRequest struct {
-	Path        string       `json:"path" dfs:"required"`
-	NumChunks   int64        `json:"num_chunks" dfs:"nullable"`
-	Single      bool         `json:"single,omitempty" dfs:"nullable"`
-	Replication *int         `json:"replication,omitempty" dfs:"nullable"`
-	ChunkSize   *int64       `json:"chunk_size,omitempty" dfs:"nullable"`
-	Overwrite   bool         `json:"overwrite,omitempty" dfs:"nullable"`
-	Exclude     []dfs.NodeID `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
-	Terms       *dfs.Terms   `json:"terms,omitempty"`
-	Editing     bool         `json:"editing,omitempty"` // it is for a file that exists, so no policy changes the default replication
+	Path        string          `json:"path" dfs:"required"`
+	NumChunks   int64           `json:"num_chunks" dfs:"nullable"`
+	Single      bool            `json:"single,omitempty" dfs:"nullable"`
+	Replication *int            `json:"replication,omitempty" dfs:"nullable"`
+	ChunkSize   *int64          `json:"chunk_size,omitempty" dfs:"nullable"`
+	Overwrite   bool            `json:"overwrite,omitempty" dfs:"nullable"`
+	Exclude     []dfs.NodeID    `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
+	Conditions  *dfs.Conditions `json:"terms,omitempty"`
+	Editing     bool            `json:"editing,omitempty"` // it is for a file that exists, so no policy changes the default replication
 }
 
 // Target is a DataNode that a chunk should be written to or can be read from.
 type Target struct {
-	ID     dfs.NodeID `json:"id"`
-	URL    string     `json:"url"`
-	Ticket Ticket     `json:"ticket,omitempty"` // for what is to be done there; none in an open cluster
+	ID     dfs.NodeID  `json:"id"`
+	URL    string      `json:"url"`
+	Ticket AccessToken `json:"ticket,omitempty"` // the access token for what is to be done there; none in an open cluster
 }
 
 // AllocatedChunk is a chunk ID and the DataNodes that should get the chunk, in
@@ -101,7 +101,7 @@ type PutRequest struct {
 	Base        uint64          `json:"base,omitempty" dfs:"nullable"`
 	Chunk       *CommittedChunk `json:"chunk,omitempty" dfs:"nullable"`
 	Claim       string          `json:"claim,omitempty"`
-	Terms       *dfs.Terms      `json:"terms,omitempty"`
+	Conditions  *dfs.Conditions `json:"terms,omitempty"`
 }
 
 // PutReply answers PUT /files.
@@ -130,9 +130,9 @@ type CommittedChunk struct {
 // file in their order. Allocated chunks that it leaves out are given up. Chunks may be
 // missing only when none was allocated.
 type CommitRequest struct {
-	Chunks []CommittedChunk `json:"chunks" dfs:"nullable,max=131072"`
-	Terms  *dfs.Terms       `json:"terms,omitempty"`
-	Adopt  []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
+	Chunks     []CommittedChunk `json:"chunks" dfs:"nullable,max=131072"`
+	Conditions *dfs.Conditions  `json:"terms,omitempty"`
+	Adopt      []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
 }
 
 // CommitReply answers a commit.
@@ -150,7 +150,7 @@ const (
 	TypeSymlink   = "symlink"
 )
 
-// Entry is one name in a directory, and the answer of GET /stat.
+// Entry is one name in a directory, and the response of GET /stat.
 type Entry struct {
 	Name        string         `json:"name"`
 	Path        string         `json:"path"`

@@ -2,16 +2,16 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Kinds of orders that are about a stripe. Each has Order.Stripe.
+// Kinds of commands that are about a stripe. Each has Command.Stripe.
 const (
-	OrderEncode      = "encode"      // compute the parity chunks, and store each on its holder
-	OrderAudit       = "audit"       // read all shards, and prove the parity by decoding
-	OrderReconstruct = "reconstruct" // get the shard Chunk, from a holder or by decoding, and keep it
-	OrderTrimShards  = "trim_shards" // give up the replicas of Chunks, if the holder of every shard confirms its own
+	CommandEncode      = "encode"      // compute the parity chunks, and store each on its holder
+	CommandAudit       = "audit"       // read all shards, and prove the parity by decoding
+	CommandReconstruct = "reconstruct" // get the shard Chunk, from a holder or by decoding, and keep it
+	CommandTrimShards  = "trim_shards" // give up the replicas of Chunks, if the holder of every shard confirms its own
 )
 
-// MaxStripeOrders is how many orders to encode or to audit a DataNode keeps at a time.
-const MaxStripeOrders = 256
+// MaxStripeCommands is how many commands to encode or to audit a DataNode keeps at a time.
+const MaxStripeCommands = 256
 
 // HeaderStored, "1" with GET of a chunk, asks for a stored replica: nothing is reconstructed.
 const HeaderStored = "X-Dfs-Stored"
@@ -35,7 +35,7 @@ type Stripe struct {
 type Shard struct {
 	ChunkInfo
 	Holders []Target `json:"holders,omitempty"`
-	// Partner, in an order, is the other shard that the keeper of this one is to keep. It may not be
+	// Partner, in an order, is the other shard that the retained replica of this one is to keep. It may not be
 	// there yet. In an order to reconstruct it may be parity of the stripe that replaces this one.
 	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
@@ -47,7 +47,7 @@ const MaxShardHolders = 3
 func (s *Stripe) ID() dfs.ChunkID { return s.Shards[s.Data].ID }
 
 // StripeRequest is the body of POST /stripes, by which a DataNode that holds parity asks for the stripe
-// of a chunk that a reader wants. The answer is a Stripe.
+// of a chunk that a reader wants. The response is a Stripe.
 type StripeRequest struct {
 	ID      dfs.NodeID  `json:"id" dfs:"required"`
 	Chunk   dfs.ChunkID `json:"chunk" dfs:"required"`

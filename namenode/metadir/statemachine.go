@@ -33,7 +33,7 @@ type StateMachine struct {
 
 var _ raft.BatchingFSM = (*StateMachine)(nil)
 
-// Apply answers with the outcome of each command of the entry, or with an error
+// Apply answers with the result of each command of the entry, or with an error
 // when the entry as a whole was refused.
 func (s *StateMachine) Apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
@@ -42,27 +42,27 @@ func (s *StateMachine) Apply(l *raft.Log) any {
 	s.Steps.Begin()
 	defer s.Steps.End()
 	s.received.Store(nil)
-	outcomes, err := s.Machine.ApplyGroup(l.Index, l.Data)
-	s.noteCluster()
+	results, err := s.Machine.ApplyGroup(l.Index, l.Data)
+	s.recordCluster()
 	if err != nil {
 		return err
 	}
-	return outcomes
+	return results
 }
 
 // ApplyBatch applies entries in order. Barriers and configurations are mixed in.
 func (s *StateMachine) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	responses := make([]any, len(logs))
 	for i, l := range logs {
-		answers[i] = s.Apply(l)
+		responses[i] = s.Apply(l)
 	}
-	return answers
+	return responses
 }
 
 // Halted returns why no entry is carried out any more, nil while they are.
 func (s *StateMachine) Halted() error { return s.Machine.Halted() }
 
-func (s *StateMachine) noteCluster() {
+func (s *StateMachine) recordCluster() {
 	if s.cluster != "" {
 		return
 	}
@@ -86,7 +86,7 @@ func (s *StateMachine) Restore(r io.ReadCloser) error {
 	}
 	s.Machine.Replace(state)
 	s.cluster = "" // it may be of a later generation
-	s.noteCluster()
+	s.recordCluster()
 	return nil
 }
 

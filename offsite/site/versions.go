@@ -55,7 +55,7 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source
 		}
 	}
 	var reply protocol.ObjectReply
-	if err := call(ctx, d.Client, protocol.RestoreVersion, leader.Call{Body: request, Out: &reply}); err != nil {
+	if err := call(ctx, d.Client, protocol.RestoreVersion, leader.Request{Body: request, Out: &reply}); err != nil {
 		return err
 	}
 	if reply.VersionID != request.Version.ID() {
@@ -86,17 +86,17 @@ type lostVersion struct {
 	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
 }
 
-// noteStale takes the outcome of writeVersion, and returns it. It finds the older versions that
+// recordStale takes the result of writeVersion, and returns it. It finds the older versions that
 // become current in the place of one that failed.
-func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, outcome error) error {
+func (d *Destination) recordStale(ctx context.Context, e *archive.Entry, result error) error {
 	bucket, key, version := d.versionOf(e)
 	object := bucket + "/" + key
-	if outcome != nil && !e.Noncurrent() {
+	if result != nil && !e.Noncurrent() {
 		d.lost.Store(object, &lostVersion{bucket: bucket, key: key, serial: version.Serial})
 	}
 	value, isLost := d.lost.Load(object)
-	if outcome != nil || !isLost {
-		return outcome
+	if result != nil || !isLost {
+		return result
 	}
 	lost := value.(*lostVersion)
 	lost.mu.Lock()
@@ -123,7 +123,7 @@ func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 		var err error
 		if lost.serial > standIn.Serial+1 && marker.Check() == nil {
 			request := protocol.RestoreVersionRequest{Path: bucket, Key: lost.key, Version: marker, Replace: true}
-			err = call(ctx, d.Client, protocol.RestoreVersion, leader.Call{Body: request, Out: new(protocol.ObjectReply)})
+			err = call(ctx, d.Client, protocol.RestoreVersion, leader.Request{Body: request, Out: new(protocol.ObjectReply)})
 		} else {
 			_, err = d.Client.Bucket(bucket).Delete(ctx, lost.key, client.DeleteObjectOptions{})
 		}

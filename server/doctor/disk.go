@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	diskPatience = 30 * time.Second
-	syncs        = 9
-	slowSync     = 100 * time.Millisecond // at which every change is noticeably slow
+	diskTimeout = 30 * time.Second
+	syncs       = 9
+	slowSync    = 100 * time.Millisecond // at which every change is noticeably slow
 	// quickestTurn is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
 	quickestTurn = 2 * time.Millisecond
 	leastFree    = 128 << 20
@@ -39,8 +39,8 @@ func (e *exam) disks(ctx context.Context) {
 					e.add("disks", Warning, fmt.Sprintf("%s and %s are on the same file system, so they fail together.", other, dir), "Give a DataNode one directory on each disk.")
 				}
 				taken[device] = dir
-			case <-time.After(diskPatience):
-				e.add("disks", Failed, fmt.Sprintf("The disk of %s has not responded for %s.", dir, diskPatience), "Check `dmesg`.")
+			case <-time.After(diskTimeout):
+				e.add("disks", Failed, fmt.Sprintf("The disk of %s has not responded for %s.", dir, diskTimeout), "Check `dmesg`.")
 			case <-ctx.Done():
 				return
 			}
@@ -71,7 +71,7 @@ func (e *exam) directory(dir string, reserve int64) (device string) {
 		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and check with `findmnt -T "+there+"` that it is mounted read-write.")
 		return m.Device
 	}
-	e.room(dir, there, reserve)
+	e.freeSpace(dir, there, reserve)
 	e.honesty(dir, &m, took)
 	e.encryption(dir, m.Device, keyring.Report(dir))
 	return m.Device
@@ -102,7 +102,7 @@ func trySync(dir string) (median time.Duration, err error) {
 	return times[syncs/2], nil
 }
 
-func (e *exam) room(dir, there string, reserve int64) {
+func (e *exam) freeSpace(dir, there string, reserve int64) {
 	var figures syscall.Statfs_t
 	if err := syscall.Statfs(there, &figures); err != nil {
 		e.add("disks", Failed, fmt.Sprintf("The disk of %s does not report its free space: %s", dir, err), "Check `dmesg`.")

@@ -21,7 +21,7 @@ const (
 	Failed  Result = "failed"
 )
 
-// Finding is the outcome of one check of one thing.
+// Finding is the result of one check of one thing.
 type Finding struct {
 	Check   string   `json:"check"`
 	Result  Result   `json:"result"`
@@ -64,8 +64,8 @@ type Exam struct {
 	ReadDir  func(name string) ([]os.DirEntry, error) // for /sys; nil: os.ReadDir
 }
 
-// patience is for one lookup or one connection.
-const patience = 3 * time.Second
+// timeout is for one lookup or one connection.
+const timeout = 3 * time.Second
 
 // exam collects findings.
 type exam struct {

@@ -136,20 +136,20 @@ func everydayCall(i, k int) (method, target, body string) {
 	return "GET", "/stat?path=/", ""
 }
 
-// stallPatience is how long a client waits for a DataNode that says nothing, and
+// stallTimeout is how long a client waits for a DataNode that says nothing, and
 // a little more. After that it leaves the DataNode out.
-const stallPatience = 11 * time.Second
+const stallTimeout = 11 * time.Second
 
 // TestLiars: DataNodes that claim what honest clients have stored, and do not
 // give it.
 func TestLiars(t *testing.T) {
 	var attacks []attack
 	for _, mode := range []string{"silent", "wrong", "endless", "slow", "boastful"} {
-		patience := time.Duration(0)
+		timeout := time.Duration(0)
 		if mode == "silent" || mode == "slow" {
-			patience = stallPatience
+			timeout = stallTimeout
 		}
-		attacks = append(attacks, attack{name: mode, patience: patience, do: func(ctx context.Context, f *field, h *hostility) {
+		attacks = append(attacks, attack{name: mode, timeout: timeout, do: func(ctx context.Context, f *field, h *hostility) {
 			liar := newLiar(mode, f.cluster, h)
 			server := httptest.NewServer(liar)
 			context.AfterFunc(ctx, func() {
@@ -181,9 +181,9 @@ func (l *liar) claim(ctx context.Context, f *field, at string) {
 		ids := []dfs.ChunkID{}
 		for i := range honestWorkers {
 			for k := range honestFiles {
-				status, answer := l.h.ask(ctx, caller, "GET", fmt.Sprintf("%s%s?path=/honest-%d/f%d&consistency=stale", f.leader.url, protocol.GetFile.Path(), i+1, k), nil)
+				status, response := l.h.ask(ctx, caller, "GET", fmt.Sprintf("%s%s?path=/honest-%d/f%d&consistency=stale", f.leader.url, protocol.GetFile.Path(), i+1, k), nil)
 				var file protocol.File
-				if status == http.StatusOK && json.Unmarshal(answer, &file) == nil {
+				if status == http.StatusOK && json.Unmarshal(response, &file) == nil {
 					for _, chunk := range file.Chunks {
 						ids = append(ids, chunk.ID)
 					}

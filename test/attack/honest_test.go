@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	honestWorkers = 4
-	honestFiles   = 12                    // of each worker
-	honestDirs    = 300                   // of each worker at the start: their listing takes as much memory as an attacker's
-	honestSize    = 16 << 10              // bytes of a small file at most
-	honestPause   = 15 * time.Millisecond // between two calls: the machine has other work
-	movedSize     = 16 << 20
-	movePause     = 2 * time.Second
-	callTimeout   = 45 * time.Second // a call that takes longer has failed
+	honestWorkers  = 4
+	honestFiles    = 12                    // of each worker
+	honestDirs     = 300                   // of each worker at the start: their listing takes as much memory as an attacker's
+	honestSize     = 16 << 10              // bytes of a small file at most
+	honestPause    = 15 * time.Millisecond // between two calls: the machine has other work
+	movedSize      = 16 << 20
+	movePause      = 2 * time.Second
+	requestTimeout = 45 * time.Second // a call that takes longer has failed
 )
 
 // deed is one call of an honest client.
@@ -47,7 +47,7 @@ type diary struct {
 	seen  map[string]bool // states of the real DataNodes, as "dn1 is suspect"
 }
 
-func (d *diary) note(moved bool, done deed) {
+func (d *diary) record(moved bool, done deed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if moved {
@@ -178,11 +178,11 @@ func (h *honest) once() {
 
 // try does something, and notes how long it took and whether it was right.
 func (h *honest) try(what string, moved bool, do func(context.Context) error) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	began := time.Now()
 	err := do(ctx)
-	h.diary.note(moved, deed{what, began, time.Since(began), err})
+	h.diary.record(moved, deed{what, began, time.Since(began), err})
 	return err == nil
 }
 

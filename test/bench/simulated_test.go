@@ -58,7 +58,7 @@ func (c *cluster) simulateNodes() (nodes []*simulatedNode) {
 		n.held.Store(new(holding))
 		n.enrolment, err = enrolment.Open(enrolment.Config{ID: n.id, Secrets: secrets, Keep: func(dfs.Trust) error { return nil }, Logger: hclog.NewNullLogger()})
 		c.t.must(err)
-		caller, err := leader.New(leader.Config{Endpoints: c.urls(), Party: n.enrolment.Party, Logger: hclog.NewNullLogger()})
+		caller, err := leader.New(leader.Config{Endpoints: c.urls(), TLSIdentity: n.enrolment.TLSIdentity, Logger: hclog.NewNullLogger()})
 		c.t.must(err)
 		listener, err := net.Listen("tcp", net.JoinHostPort(c.Address("s1"), "0"))
 		c.t.must(err)
@@ -66,7 +66,7 @@ func (c *cluster) simulateNodes() (nodes []*simulatedNode) {
 		mux.HandleFunc(protocol.Identity.Pattern, n.identify)
 		server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 		running.Go(func() {
-			_ = server.Serve(edge.Listen(listener, credential.ServerConfig(n.enrolment.Party, "http/1.1"))) // until Close
+			_ = server.Serve(edge.Listen(listener, credential.ServerConfig(n.enrolment.TLSIdentity, "http/1.1"))) // until Close
 		})
 		running.Go(func() {
 			defer server.Close()
@@ -92,7 +92,7 @@ func (n *simulatedNode) identify(w http.ResponseWriter, r *http.Request) {
 		ID: n.id, Role: dfs.RoleDataNode, Instance: n.instance, Incarnation: 1, Version: dfs.Version, MinLevel: 1, MaxLevel: fsm.MaxLevel, Time: time.Now().UnixMilli(),
 	})
 	if !pass.Signature.IsZero() {
-		w.Header().Set(protocol.HeaderAnswerMAC, pass.Signature.OfAnswer(http.StatusOK, body))
+		w.Header().Set(protocol.HeaderResponseMAC, pass.Signature.OfResponse(http.StatusOK, body))
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(body) // it fails only when the caller has left
@@ -113,7 +113,7 @@ func (n *simulatedNode) beat(ctx context.Context, nameNodes *leader.Caller, url 
 		var reply protocol.HeartbeatReply
 		var err error
 		if request.Stamp, err = n.enrolment.Ensure(attempt, nameNodes); err == nil {
-			err = nameNodes.Do(attempt, protocol.Heartbeat, leader.Call{Body: request, Out: &reply})
+			err = nameNodes.Do(attempt, protocol.Heartbeat, leader.Request{Body: request, Out: &reply})
 		}
 		cancel()
 		n.enrolment.Heard(reply.Stamp)
@@ -121,7 +121,7 @@ func (n *simulatedNode) beat(ctx context.Context, nameNodes *leader.Caller, url 
 		if err == nil {
 			n.accepted.Store(true)
 		}
-		if reply.WantInventory && held == n.held.Load() || len(reply.Orders) > 0 {
+		if reply.WantInventory && held == n.held.Load() || len(reply.Commands) > 0 {
 			n.asked.Add(1)
 		}
 	}

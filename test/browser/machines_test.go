@@ -23,7 +23,7 @@ func TestAnAdministratorActsOnMachines(t *testing.T) {
 	bed := faults.New(t, faults.Options{Servers: []faults.Server{{}, {}, {Env: []string{"DFS_NAMENODE_TRASH_EXPIRY=720h"}}}})
 	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: bed.Key("ops", "admin")}
 	p.LogIn("s1", p.key)
-	p.MayFail(bed.Servers()...) // each refusal is a failed request
+	p.MayFail(bed.Servers()...) // each rejection is a failed request
 	perform(t, []step{
 		{"finds the way", p.findsTheWay}, {"watches S3", p.watchesS3}, {"changes settings", p.changesSettings},
 		{"starts maintenance", p.startsMaintenance}, {"changes disks", p.changesDisks}, {"only watches", p.onlyWatches},
@@ -121,24 +121,24 @@ func (p *person) changesSettings() {
 	p.isRefused("trash-expiry", "Set it", "value", "soon")
 
 	p.click(trash, "Change")
-	p.answer("Set it", "value", "7d")
+	p.respond("Set it", "value", "7d")
 	p.waitFor("dialog", "longer than 7 days is deleted for good")
-	p.answer("Change it")
+	p.respond("Change it")
 	p.done("trash-expiry is 30 days; its values still differ")
 	p.click(trash, "Change")
 	eval[string](p.Tab, `document.querySelector('dialog [name=override]').value = 'true'`)
-	p.answer("Set it")
+	p.respond("Set it")
 	p.waitFor("dialog", "from 30 days to 7 days")
-	p.answer("Change it")
+	p.respond("Change it")
 	p.done("trash-expiry is 7 days.")
 	p.waitFor(trash+" [data-label=Source]", "cluster")
 
 	p.click(row("backup-keep"), "Change")
-	p.answer("Set it", "value", " 48 ")
+	p.respond("Set it", "value", " 48 ")
 	p.done("backup-keep is 48.")
 	p.click(row("backup-keep"), "Unset")
 	p.waitFor("dialog", "deletes all backups but the newest 24")
-	p.answer("Unset it")
+	p.respond("Unset it")
 	p.done("backup-keep is 24.")
 	p.click(row("backup-keep"), "Take back")
 	p.done("backup-keep is 48.")
@@ -147,7 +147,7 @@ func (p *person) changesSettings() {
 func (p *person) startsMaintenance() {
 	p.visit("#server?name=s2")
 	p.click("main", "Maintenance")
-	p.answer("Start maintenance")
+	p.respond("Start maintenance")
 	p.done("s2 is in maintenance")
 	p.WaitForCause(string(health.Maintenance))
 	p.waitFor("dd", "in maintenance until")
@@ -173,12 +173,12 @@ func (p *person) changesDisks() {
 
 	p.must(os.Mkdir(added, 0o700))
 	p.click("main", "Add a disk")
-	p.answer("Add the disk", "dir", added)
+	p.respond("Add the disk", "dir", added)
 	p.done("disk is in service")
 	p.waitFor(row(added), "not encrypted")
 	p.click(row(added), "Remove")
 	p.inspect("remove-disk")
-	p.answer("Remove the disk")
+	p.respond("Remove the disk")
 	p.done("removed")
 	p.waitForTexts("[data-label=Directory] strong", old)
 }
@@ -207,7 +207,7 @@ func (p *person) isRefusedRemoval() {
 	p.visit("#server?name=s3")
 	p.click("main", "Remove server")
 	p.click("dialog", "Remove the server")
-	p.waitFor(":is(dialog [role=alert], .failures)", "s3 cannot be emptied") // a slow refusal comes after the dialog has closed
+	p.waitFor(":is(dialog [role=alert], .failures)", "s3 cannot be emptied") // a slow rejection comes after the dialog has closed
 	run(p.Tab, chromedp.KeyEvent("\x1b"))
 	if service := p.dataNode("s3").Service; service != admin.InService {
 		p.t.Errorf("s3 is %s", service)
@@ -220,11 +220,11 @@ func (p *person) addsServer() {
 	p.isRefused("not the secret of this cluster", "Make a join token", "secret", p.key)
 	p.click("main", "Add a server")
 	p.inspect("add-server")
-	p.answer("Make a join token", "secret", p.bed.ServerFile("s1", "secret"))
+	p.respond("Make a join token", "secret", p.bed.ServerFile("s1", "secret"))
 	p.waitFor("dialog [name=made]", "dfs-")
 	file := p.bed.Path("token")
 	p.must(os.WriteFile(file, []byte(eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)), 0o600))
-	p.answer("Done")
+	p.respond("Done")
 
 	id := p.bed.NewServer(faults.Server{})
 	p.mu.Lock()
@@ -240,7 +240,7 @@ func (p *person) addsServer() {
 	before, err := operator.Tokens(p.t.Context())
 	p.must(err)
 	p.click(row(before[0].ID), "Revoke")
-	p.answer("Revoke")
+	p.respond("Revoke")
 	p.done("token is revoked")
 	if after, err := operator.Tokens(p.t.Context()); err != nil || !slices.Equal(after, before[1:]) {
 		p.t.Errorf("the tokens were %v, and are %v: %v", before, after, err)
@@ -257,11 +257,11 @@ func (p *person) removesServer() {
 	p.visit("#server?name=s1")
 	p.click("main", "Remove server")
 	p.waitFor("dialog", "s1 has served this page")
-	p.answer("Close")
+	p.respond("Close")
 
 	p.visit("#server?name=s2")
 	p.click("main", "Remove server")
-	p.answer("Remove the server")
+	p.respond("Remove the server")
 	p.waitFor(".job", "Removing s2")
 	p.inspect("removing")
 	p.waitFor(".job[data-done]:not([data-failed])", "s2 is removed")

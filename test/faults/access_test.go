@@ -60,8 +60,8 @@ func TestSecuredUnderLoad(t *testing.T) {
 	b.WaitReady()
 	stranger := asker{&http.Client{Timeout: askTimeout, Transport: &http.Transport{DisableKeepAlives: true}}}
 	for _, id := range all {
-		if status, answer := stranger.ask(http.MethodGet, b.URL(id)+protocol.Identity.Pattern, ""); status != http.StatusUnauthorized {
-			t.Errorf("%s answers a stranger: %d %s", id, status, answer)
+		if status, response := stranger.ask(http.MethodGet, b.URL(id)+protocol.Identity.Pattern, ""); status != http.StatusUnauthorized {
+			t.Errorf("%s answers a stranger: %d %s", id, status, response)
 		}
 	}
 	for _, id := range b.NameNodes() {
@@ -92,7 +92,7 @@ func TestOnlyItsOwnMachine(t *testing.T) {
 }
 
 // TestKeysAndTicketsAcrossFailovers: a key that was removed is refused by every NameNode,
-// also after the leader that removed it was killed. HDFS-14305: no ticket is refused because
+// also after the leader that removed it was killed. HDFS-14305: no access token is refused because
 // another NameNode leads; each kill is followed by nine hand-overs.
 func TestKeysAndTicketsAcrossFailovers(t *testing.T) {
 	h := newHealing(t, 2, nil)

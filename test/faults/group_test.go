@@ -31,8 +31,8 @@ func TestFiveLoseTwo(t *testing.T) {
 	b.Kill(last[0])
 	a := newAsker(b, isolatedTimeout)
 	for range 3 { // a leader may take a moment to notice
-		if status, answer := a.ask(http.MethodPost, b.URL(next)+protocol.Mkdir.Pattern, `{"path":"/two-of-five"}`); status/100 == 2 {
-			t.Errorf("two of five acknowledged: %s", answer)
+		if status, response := a.ask(http.MethodPost, b.URL(next)+protocol.Mkdir.Pattern, `{"path":"/two-of-five"}`); status/100 == 2 {
+			t.Errorf("two of five acknowledged: %s", response)
 		}
 	}
 	b.StartAll()
@@ -114,12 +114,12 @@ func TestLateFollowerAndDeadLeader(t *testing.T) {
 // grow, the namespace not so much.
 func (w *worker) makeAndRemove(ctx context.Context) {
 	path := w.fresh("d")
-	outcome := w.l.try(change{path: directory}, nil)
+	result := w.l.try(change{path: directory}, nil)
 	err := w.c.Mkdir(ctx, path)
-	outcome(ctx, err)
+	result(ctx, err)
 	if err != nil || w.random.IntN(20) == 0 {
 		return
 	}
-	outcome = w.l.try(change{path: nothing}, nil)
-	outcome(ctx, w.c.Remove(ctx, path))
+	result = w.l.try(change{path: nothing}, nil)
+	result(ctx, w.c.Remove(ctx, path))
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
-// healing is a cluster whose duties come soon, with files in it that are read
+// healing is a cluster whose tasks come soon, with files in it that are read
 // and written all the time.
 type healing struct {
 	t       *testing.T
@@ -297,7 +297,7 @@ func TestFlippedBits(t *testing.T) {
 func TestAllReplicasBad(t *testing.T) {
 	h := newHealing(t, 3, func(o *faults.Options) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "1GiB", "-scrub-interval", "2s")
-		o.Patience = 2 * time.Second
+		o.Timeout = 2 * time.Second
 	})
 	h.fillWhole(9)
 	bad := h.located(h.paths[0]).Chunks[1].ID
@@ -681,7 +681,7 @@ func TestFullDataNodes(t *testing.T) {
 func (h *healing) checkLoad(l *ledger) {
 	h.t.Helper()
 	l.check(h.t, readLoad(h.t, h.c))
-	l.checkRefusals(h.t)
+	l.checkRejections(h.t)
 }
 
 // TestOldLeaderWakesWithWork: a leader that was stopped while another took over wakes up with

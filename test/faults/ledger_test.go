@@ -33,7 +33,7 @@ func contentOf(data []byte) content {
 }
 
 // ledger knows what each path may hold: the one content that was acknowledged
-// last, or, as long as the outcome of a change is not known, that and what the
+// last, or, as long as the result of a change is not known, that and what the
 // change was to make of it. Nobody else changes a path while a change is open.
 type ledger struct {
 	t       *testing.T
@@ -41,15 +41,15 @@ type ledger struct {
 	may     map[string][]content // the last one is what was tried last
 	moves   map[move]bool        // open renames
 	acks    []time.Time
-	refused []refusal
+	refused []rejection
 	eras    []*era
 	file    *os.File // every acknowledgement, for people
 }
 
 type move struct{ from, to string }
 
-// refusal is a change that ended with an error.
-type refusal struct {
+// rejection is a change that ended with an error.
+type rejection struct {
 	change change
 	err    error
 }
@@ -68,8 +68,8 @@ func newLedger(t *testing.T, b *faults.Bed) *ledger {
 }
 
 // try notes what is about to be asked for. It returns what to call with the
-// outcome; when that is never called, the outcome is unknown.
-func (l *ledger) try(c change, m *move) (outcome func(context.Context, error)) {
+// result; when that is never called, the outcome is unknown.
+func (l *ledger) try(c change, m *move) (result func(context.Context, error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for path, after := range c {
@@ -82,7 +82,7 @@ func (l *ledger) try(c change, m *move) (outcome func(context.Context, error)) {
 		l.moves[*m] = true
 	}
 	for _, e := range l.eras {
-		e.note(c)
+		e.record(c)
 	}
 	return func(ctx context.Context, err error) {
 		l.mu.Lock()
@@ -91,7 +91,7 @@ func (l *ledger) try(c change, m *move) (outcome func(context.Context, error)) {
 			return // the client gave up, as one does that dies
 		}
 		if err != nil {
-			l.refused = append(l.refused, refusal{c, err})
+			l.refused = append(l.refused, rejection{c, err})
 			return
 		}
 		l.acks = append(l.acks, time.Now())
@@ -113,7 +113,7 @@ type era struct {
 	ended   bool
 }
 
-func (e *era) note(c change) {
+func (e *era) record(c change) {
 	for path, after := range c {
 		e.touched[path] = true
 		switch {
@@ -258,8 +258,8 @@ func (l *ledger) faults(found map[string]content) (faults []string) {
 	return faults
 }
 
-// checkRefusals finds errors that no fault excuses: nobody else touched the paths.
-func (l *ledger) checkRefusals(t *testing.T) {
+// checkRejections finds errors that no fault excuses: nobody else touched the paths.
+func (l *ledger) checkRejections(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()

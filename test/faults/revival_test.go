@@ -50,7 +50,7 @@ func newRevival(t *testing.T) *revival {
 	h := newHealing(t, 3, func(o *faults.Options) {
 		o.NameNodeFlags = []string{"-suspect-after", "3s", "-down-after", "8s", "-heartbeat", "500ms", "-reclaim-grace", "1s", "-trim-delay", "2s", "-snapshot-threshold", "200", "-snapshot-interval", "1s"}
 		o.DataNodeFlags = []string{"-heartbeat", "500ms", "-trash-keep", "1s"}
-		o.Patience = time.Second
+		o.Timeout = time.Second
 	})
 	return &revival{healing: h, l: newLedger(t, h.b)}
 }
@@ -185,8 +185,8 @@ func (r *revival) denied(from map[string]int) {
 		address := r.b.URL(name) + protocol.Mkdir.Pattern
 		asking.Go(func() {
 			for ctx.Err() == nil {
-				if status, answer := a.ask(http.MethodPost, address, `{"path":"/forked","parents":true}`); status/100 == 2 {
-					r.t.Errorf("%s, of a history that was given up, has acknowledged: %s", name, answer)
+				if status, response := a.ask(http.MethodPost, address, `{"path":"/forked","parents":true}`); status/100 == 2 {
+					r.t.Errorf("%s, of a history that was given up, has acknowledged: %s", name, response)
 					return
 				}
 				time.Sleep(50 * time.Millisecond)
@@ -275,9 +275,9 @@ func (r *revival) readTouched(touched map[string]bool) (found map[string]content
 func (r *revival) removeLost(lost []string) {
 	r.t.Helper()
 	for _, path := range lost {
-		outcome := r.l.try(change{path: nothing}, nil)
+		result := r.l.try(change{path: nothing}, nil)
 		err := r.c.Remove(r.t.Context(), path)
-		outcome(r.t.Context(), err)
+		result(r.t.Context(), err)
 		if err != nil {
 			r.t.Errorf("remove %s, which has lost chunks: %v", path, err)
 		}

@@ -27,7 +27,7 @@ var importRules = []importRule{
 		instead: "IDs, paths and errors stand on nothing: move what needs the import to the package that uses it",
 	},
 	{
-		of: []string{"health", "internal/capacity", "internal/fitness"}, only: []string{"health", "internal/capacity", "internal/fitness"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
+		of: []string{"health", "internal/capacity", "internal/eligibility"}, only: []string{"health", "internal/capacity", "internal/eligibility"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
 		instead: "a finding is a pure function of the facts: let namenode/internal/api/overview gather them",
 	},
 	{
@@ -35,7 +35,7 @@ var importRules = []importRule{
 		instead: "shared code imports none of its users: move this package below its owner",
 	},
 	{
-		of: []string{"internal/auth/credential", "internal/auth/ticket"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol", "internal/textfile"}, stdlib: true, nor: []string{"math/rand/..."},
+		of: []string{"internal/auth/credential", "internal/auth/accesstoken"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol", "internal/textfile"}, stdlib: true, nor: []string{"math/rand/..."},
 		instead: "authentication stands on the standard library's cryptography alone",
 	},
 	{
@@ -170,7 +170,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/localfs/owner/x.go", module + "internal/dfs", true},
 		{"internal/localfs/owner/x.go", module + "datanode/chunkstore", false},
 		{"internal/serve/edge/x.go", module + "client", false},
-		{"internal/auth/ticket/x.go", "math/rand/v2", false},
+		{"internal/auth/accesstoken/x.go", "math/rand/v2", false},
 		{"health/x.go", "net/http", false},
 		{"fsm/x.go", module + "fsm/internal/document", true},
 		{"fsm/x.go", module + "internal/protocol", false},
@@ -196,7 +196,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"clients/x.go", module + "datanode", true},
 		{"gateway/s3/x.go", module + "fsm", false},
 		{"offsite/x.go", module + "namenode", false},
-		{"server/x.go", module + "cmd/internal/cli/verb", false},
+		{"server/x.go", module + "cmd/internal/cli/subcommand", false},
 		{"server/x.go", module + "test/testbed/inproc", false},
 		{"server/x.go", "github.com/spf13/cobra", false},
 		{"cmd/internal/cli/x.go", module + "client/admin", true},

@@ -36,7 +36,7 @@ func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
 	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
 		return nil, err
 	}
-	if err := p.answerTLS(conn); err != nil {
+	if err := p.respondTLS(conn); err != nil {
 		return nil, err
 	}
 	body, err = wire.ReadFrame(conn)
@@ -55,37 +55,37 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 		return h, false
 	}
 	me := p.view.Self()
-	answer := wire.Welcome{Info: me}
+	response := wire.Welcome{Info: me}
 	h, err = wire.ParseHello(body)
-	if refusal := p.checkPeer(conn, h.ID); refusal != nil {
+	if rejection := p.checkPeer(conn, h.ID); rejection != nil {
 		// A stranger learns the name of this node, and nothing of its state.
-		answer.Info, err = member.Info{ID: me.ID, Standing: nobody()}, refusal
+		response.Info, err = member.Info{ID: me.ID, Standing: nobody()}, rejection
 	}
 	if err != nil {
-		answer.Status, answer.Reason = wire.StatusInvalid, err.Error()
-	} else if answer.Status, answer.Reason = judge(h, me); answer.Status == wire.StatusOK {
-		answer.IsMember, answer.Answers = p.view.has(h.About)
-		answer.Status, answer.Reason = p.placeFor(conn, h)
+		response.Status, response.Reason = wire.StatusInvalid, err.Error()
+	} else if response.Status, response.Reason = validate(h, me); response.Status == wire.StatusOK {
+		response.IsMember, response.Answers = p.view.has(h.About)
+		response.Status, response.Reason = p.slotFor(conn, h)
 	}
-	if answer.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
+	if response.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
 		p.contact(h.Cluster)
 	}
-	if answer.Status == wire.StatusGeneration && h.Generation > me.Generation {
+	if response.Status == wire.StatusGeneration && h.Generation > me.Generation {
 		p.outcast(dfs.Errorf(dfs.Conflict, "%s", replacedHistory(h.ID, h.Generation, me.Generation)))
 	}
-	if answer.Status != wire.StatusOK {
-		p.logger.Debug("refused a Raft connection", "from", conn.RemoteAddr(), "node", h.ID, "reason", answer.Reason)
+	if response.Status != wire.StatusOK {
+		p.logger.Debug("refused a Raft connection", "from", conn.RemoteAddr(), "node", h.ID, "reason", response.Reason)
 	}
-	if _, err := conn.Write(answer.Marshal()); err != nil {
+	if _, err := conn.Write(response.Marshal()); err != nil {
 		return h, false
 	}
-	return h, p.connections.answered(conn) && answer.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
+	return h, p.connections.responded(conn) && response.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
 }
 
-// placeFor decides whether the dialler is a member, and the process that may act
+// slotFor decides whether the dialler is a member, and the process that may act
 // as that one. It gives up the connection that a member with too many has not
 // used for the longest time.
-func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	if err := p.view.checkFloor(h.Info()); err != nil && h.Kind == wire.KindRaft {
 		return wire.StatusLevel, err.Error()
 	}
@@ -99,13 +99,13 @@ func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	}
 	verdict, reason := p.seatFor(conn, h)
 	if verdict == wire.StatusOK && h.Kind == wire.KindRaft {
-		p.connections.makePlace(conn, h.ID)
+		p.connections.makeSlot(conn, h.ID)
 	}
 	return verdict, reason
 }
 
 // seatFor decides whether the dialler is the process that may act as the member
-// it says it is. Whoever only asks a question needs no seat.
+// it says it is. Whoever only asks a request needs no seat.
 func (p *Port) seatFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	info := h.Info()
 	if h.Kind != wire.KindRaft {

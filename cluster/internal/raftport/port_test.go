@@ -98,7 +98,7 @@ func TestJudge(t *testing.T) {
 		{"not ready for raft, but for questions", wire.Hello{Kind: wire.KindProbe, Cluster: clusterA, ID: "nn1"}, empty, wire.StatusOK},
 	}
 	for _, c := range cases {
-		if got, reason := judge(c.h, c.me); got != c.want || (reason == "") != (got == wire.StatusOK) {
+		if got, reason := validate(c.h, c.me); got != c.want || (reason == "") != (got == wire.StatusOK) {
 			t.Errorf("%s: status %d, %q", c.name, got, reason)
 		}
 	}
@@ -121,7 +121,7 @@ func (c *scriptedConn) RemoteAddr() net.Addr { return advertisedAddr("there:1") 
 
 // FuzzGreet lets anybody connect to the Raft port. Only who says to be another
 // member of the same cluster, and means this node, gets through to raft, and not
-// a byte of what follows is taken away; whoever sends a frame gets an answer that
+// a byte of what follows is taken away; whoever sends a frame gets a response that
 // can be read.
 func FuzzGreet(f *testing.F) {
 	say := func(h wire.Hello) []byte {
@@ -143,7 +143,7 @@ func FuzzGreet(f *testing.F) {
 		v := noView()
 		v.ID, v.Self = me.ID, func() member.Info { return me }
 		s := &Port{logger: hclog.NewNullLogger(), view: v, contact: func(dfs.ClusterID) { contacted = true }, outcast: func(error) {}, Seats: seat.New(seat.Config{Address: v.AddressOf}), ctx: t.Context(), connections: newConnections()}
-		s.party = func() *credential.Party { return &credential.Party{Mode: dfs.ModeOpen} }
+		s.tlsIdentity = func() *credential.TLSIdentity { return &credential.TLSIdentity{Mode: dfs.ModeOpen} }
 		conn := &scriptedConn{in: bytes.NewReader(data)}
 		_, through := s.greet(&trackedConn{Conn: conn, socket: conn, owner: s.connections})
 		body, err := wire.ReadFrame(bytes.NewReader(data))
@@ -153,16 +153,16 @@ func FuzzGreet(f *testing.F) {
 			}
 			return
 		}
-		answer, err := wire.ReadFrame(&conn.out)
+		response, err := wire.ReadFrame(&conn.out)
 		if err != nil {
 			t.Fatal(err)
 		}
-		w, err := wire.ParseWelcome(answer)
+		w, err := wire.ParseWelcome(response)
 		if err != nil || w.Info.ID != "nn2" || conn.out.Len() > 0 {
 			t.Fatalf("%x was answered with %+v, %v", data, w, err)
 		}
 		h, err := wire.ParseHello(body)
-		fits, _ := judgeStanding(h.Info(), me)
+		fits, _ := validateStanding(h.Info(), me)
 		meant := err == nil && fits == wire.StatusOK && h.Kind == wire.KindRaft && h.ID != "nn2" && h.Cluster == clusterA && (h.Expected == "" || h.Expected == "nn2")
 		if through != (meant && ready) || through != (w.Status == wire.StatusOK && h.Kind == wire.KindRaft) {
 			t.Fatalf("%+v was let through: %t, %+v", h, through, w)
@@ -262,13 +262,13 @@ func newTestTransport(t testing.TB, id dfs.NodeID) (*Transport, *Port) {
 	return transport, s
 }
 
-// answerAll stands in for raft behind a transport until the test ends.
-func answerAll(t testing.TB, transport *Transport, answer func(command any) any) {
+// respondAll stands in for raft behind a transport until the test ends.
+func respondAll(t testing.TB, transport *Transport, respond func(command any) any) {
 	go func() {
 		for {
 			select {
 			case rpc := <-transport.Consumer():
-				rpc.Respond(answer(rpc.Command), nil)
+				rpc.Respond(respond(rpc.Command), nil)
 			case <-t.Context().Done():
 				return
 			}
@@ -444,13 +444,13 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 			if err := conn.SetReadDeadline(time.Now().Add(virtual.Timeout)); err != nil {
 				t.Fatal(err)
 			}
-			answer, _ := io.ReadAll(conn) // a reset is fine, too
-			if len(answer) == 0 {
+			response, _ := io.ReadAll(conn) // a reset is fine, too
+			if len(response) == 0 {
 				continue
 			}
-			body, err := wire.ReadFrame(bytes.NewReader(answer))
+			body, err := wire.ReadFrame(bytes.NewReader(response))
 			if err != nil {
-				t.Fatalf("%q was answered with %q: %v", greeting, answer, err)
+				t.Fatalf("%q was answered with %q: %v", greeting, response, err)
 			}
 			w, err := wire.ParseWelcome(body)
 			if err != nil || w.Status == wire.StatusOK {

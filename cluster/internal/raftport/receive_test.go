@@ -117,7 +117,7 @@ func TestJudgeMessages(t *testing.T) {
 		case *raft.InstallSnapshotRequest:
 			m.Term, m.Snapshot = q.Term, q
 		}
-		if err := rc.judge(m, &sender{id: c.from}); dfs.CodeOf(err) != c.want {
+		if err := rc.validate(m, &sender{id: c.from}); dfs.CodeOf(err) != c.want {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && c.want == "" && q.LeaderCommitIndex > q.PrevLogEntry+uint64(len(q.Entries)) {
@@ -126,10 +126,10 @@ func TestJudgeMessages(t *testing.T) {
 	}
 	h := header("nn9")
 	heartbeat := wire.Message{Command: &raft.AppendEntriesRequest{RPCHeader: h, Term: 5}, Header: &h, Term: 5}
-	if err := rc.judge(heartbeat, &sender{id: "nn9"}); !errors.Is(err, errNoMember) {
+	if err := rc.validate(heartbeat, &sender{id: "nn9"}); !errors.Is(err, errNoMember) {
 		t.Errorf("a stranger: %v", err)
 	}
-	if err := rc.judge(heartbeat, &sender{id: "nn9", vouched: true}); err != nil {
+	if err := rc.validate(heartbeat, &sender{id: "nn9", vouched: true}); err != nil {
 		t.Errorf("one whom others know: %v", err)
 	}
 }
@@ -178,7 +178,7 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		liar, s := newTestTransport(t, "nn2")
 		us, _ := newTestTransport(t, "nn1")
-		answerAll(t, liar, func(command any) any {
+		respondAll(t, liar, func(command any) any {
 			const far = 1 << 63
 			switch command.(type) {
 			case *raft.AppendEntriesRequest:
@@ -213,8 +213,8 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 		}
 		virtual.Eventually(t, "the pipeline breaks", func() bool {
 			select {
-			case answer := <-pipeline.Consumer():
-				t.Fatalf("raft is told of term %d", answer.Response().Term)
+			case response := <-pipeline.Consumer():
+				t.Fatalf("raft is told of term %d", response.Response().Term)
 			default:
 			}
 			_, err := pipeline.AppendEntries(&raft.AppendEntriesRequest{RPCHeader: h, Term: 3}, new(raft.AppendEntriesResponse))
@@ -228,7 +228,7 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 func TestOneMemberTakesNoPlaceOfAnother(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		at, s := newTestTransport(t, "nn1")
-		answerAll(t, at, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
+		respondAll(t, at, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
 		to := raft.ServerAddress(s.Addr().String())
 		used := impostor.NewOn(t, host(t), impostor.Greeting("nn2", clusterA, ""))
 		heartbeat := func() {

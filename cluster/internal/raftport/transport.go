@@ -25,7 +25,7 @@ const (
 //
 // The accepting side is another. See receiver.
 //
-// An answer of a term that cannot be is none. See terms.
+// A response of a term that cannot be is none. See terms.
 //
 // A follower hears of no commit beyond the entries that it was asked about. See
 // bound.
@@ -35,18 +35,18 @@ const (
 // safe one.
 //
 // It remembers when each peer last acknowledged this leader, by the time the
-// question was sent. Raft's VerifyLeader also counts an answer to a question
+// request was sent. Raft's VerifyLeader also counts a response to a request
 // that was under way already when it was called: a leader that was paused for
 // longer than an election would find such answers in its sockets, and take
 // itself for the leader still.
 //
 // It remembers what each peer has acknowledged and voted for, and does not count
-// the answer of a process in whose place there is another one by now. See seats.
+// the response of a process in whose place there is another one by now. See seats.
 //
 // Raft sees no acknowledgement of an entry before that is durable on this node. See
 // accept.
 //
-// A follower compares the content of the previous entry, not only its term. See judgeContent.
+// A follower compares the content of the previous entry, not only its term. See validateContent.
 //
 // A follower that returns gets its entries at once. See awaitReachable.
 type Transport struct {
@@ -118,7 +118,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	sent, changes := t.Now(), t.changes(id)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	t.followers.noteCall(id, err)
+	t.followers.recordRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
@@ -139,7 +139,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 // meaning durable on a majority and on the leader. A heartbeat names no entry, and passes.
 // A snapshot holds only what is committed.
 func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64, args *raft.AppendEntriesRequest) error {
-	t.receiver.contacts.noteFollower(id)
+	t.receiver.contacts.recordFollower(id)
 	acked := appended(args)
 	if await := t.receiver.view.AwaitDurable; await != nil {
 		if err := await(ctx, acked.Index); err != nil {
@@ -149,7 +149,7 @@ func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64
 	if err := t.seats.Remember(dfs.NodeID(id), changes, acked); err != nil {
 		return err
 	}
-	t.followers.noteReplicated(id, acked)
+	t.followers.recordReplicated(id, acked)
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	}
 	changes := t.changes(id)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
-	t.followers.noteCall(id, err)
+	t.followers.recordRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
@@ -247,7 +247,7 @@ func (t *Transport) Heard() <-chan struct{} {
 func (t *Transport) Now() uint64 { return t.clock.Add(1) }
 
 // MajoritySince tells whether a majority of the voters, self among them,
-// acknowledged the leader of term in answer to a question sent after since.
+// acknowledged the leader of term in response to a request sent after since.
 func (t *Transport) MajoritySince(since, term uint64, self raft.ServerID, c raft.Configuration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,17 +14,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// commandPatience is how long a command may take, and what it leaves running
+// commandTimeout is how long a command may take, and what it leaves running
 // may keep its output open.
 const (
-	commandPatience = time.Minute
-	outputPatience  = time.Second
+	commandTimeout = time.Minute
+	outputTimeout  = time.Second
 )
 
 // idMark stands for the node in a command of the user.
 const idMark = "{id}"
 
-func (v *verbs) benchFailover() *cobra.Command {
+func (v *subcommands) benchFailover() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "failover",
@@ -79,7 +79,7 @@ func (m *measurement) failoverLoad() (write, read Work, err error) {
 	return write, read, nil
 }
 
-func (v *verbs) benchRecover() *cobra.Command {
+func (v *subcommands) benchRecover() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "recover",
@@ -139,12 +139,12 @@ func (m *measurement) faulted(ctx context.Context, measure func() ([]Result, err
 	return nil
 }
 
-func (v *verbs) faults(flags *benchFlags) Faults {
+func (v *subcommands) faults(flags *benchFlags) Faults {
 	return Faults{Kill: v.shell(flags.kill), Wipe: v.shell(flags.wipe), Start: v.shell(flags.start)}
 }
 
 // shell returns nil for no command.
-func (v *verbs) shell(command string) func(context.Context, string) error {
+func (v *subcommands) shell(command string) func(context.Context, string) error {
 	if command == "" {
 		return nil
 	}
@@ -152,11 +152,11 @@ func (v *verbs) shell(command string) func(context.Context, string) error {
 		if _, err := dfs.ParseNodeID(string(id)); err != nil { // it came from another machine, and goes to a shell
 			return err
 		}
-		ctx, cancel := context.WithTimeout(ctx, commandPatience)
+		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
 		line := strings.ReplaceAll(command, idMark, string(id))
 		run := exec.CommandContext(ctx, "sh", "-c", line)
-		run.Stdout, run.Stderr, run.WaitDelay = v.Stderr, v.Stderr, outputPatience
+		run.Stdout, run.Stderr, run.WaitDelay = v.Stderr, v.Stderr, outputTimeout
 		if err := run.Run(); err != nil {
 			return dfs.Errorf(dfs.Internal, "the command %q failed: %w", line, err)
 		}

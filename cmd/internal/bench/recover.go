@@ -66,7 +66,7 @@ func Recover(ctx context.Context, c *client.Client, field *Field, plan RecoverPl
 	small := field.Part("load")
 	before := ownUsage()
 	writes := startPulse(ctx, 1, loadEvery, small.Put(loadSize, nil))
-	reads := startPulse(ctx, 1, loadEvery, field.GetPiece(plan.Files, plan.Size, loadPiece))
+	reads := startPulse(ctx, 1, loadEvery, field.GetRange(plan.Files, plan.Size, loadPiece))
 	err = repair.lose(ctx, c, faults)
 	load := []Result{writes.stop("load: write", 1), reads.stop("load: read", 1)}
 	if err != nil {
@@ -226,16 +226,16 @@ func waitState(ctx context.Context, c *client.Client, id string, state string) e
 	}
 }
 
-// waitHealthy asks more rarely when the answer, a walk through all files, takes
+// waitHealthy asks more rarely when the response, a walk through all files, takes
 // its time: the leader shall repair, not answer.
 func waitHealthy(ctx context.Context, c *client.Client) error {
 	for {
-		asked := time.Now()
+		requestedAt := time.Now()
 		report, err := admin.New(c).Fsck(ctx)
 		if err == nil && report.Healthy {
 			return nil
 		}
-		if waiting := dfs.Sleep(ctx, max(poll, 10*time.Since(asked))); waiting != nil {
+		if waiting := dfs.Sleep(ctx, max(poll, 10*time.Since(requestedAt))); waiting != nil {
 			return dfs.Errorf(dfs.Unavailable, "the files are not healthy, %d chunks lack replicas and %d have none; see 'dfs fsck': %w", report.UnderReplicated, report.Missing, waiting)
 		}
 	}

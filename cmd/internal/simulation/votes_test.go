@@ -81,16 +81,16 @@ func (w *voteWatch) keepMargin(voters int, down ...string) (check func()) {
 	margin := (voters-1)/2 - len(down)
 	return func() {
 		w.t.Helper()
-		judged := 0
+		evaluated := 0
 		for _, id := range w.Servers() {
 			for _, change := range membership.Changes(w.Log(id))[before[id]:] {
-				judged++
+				evaluated++
 				if len(change.Voters) < voters || change.Margin(down...) < margin {
 					w.t.Errorf("%s has made the step %s, which leaves the voters %v", id, change.Step, change.Voters)
 				}
 			}
 		}
-		if judged == 0 {
+		if evaluated == 0 {
 			w.t.Error("no log tells of a change of the Raft group")
 		}
 	}
@@ -295,10 +295,10 @@ func TestTheAdviceForAServerWithVoters0GivesItAVote(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		w := watchVotes(t, Server{}, Server{}, withVoters("0", ""))
 		w.awaitVoters("s1", "s2")
-		_, refusal := w.Dfs("admin", "join", "s3")
-		flag := regexp.MustCompile(`restart it with (--voters) (\d+)`).FindStringSubmatch(fmt.Sprint(refusal))
+		_, rejection := w.Dfs("admin", "join", "s3")
+		flag := regexp.MustCompile(`restart it with (--voters) (\d+)`).FindStringSubmatch(fmt.Sprint(rejection))
 		if flag == nil {
-			t.Fatalf("the advice is %v", refusal)
+			t.Fatalf("the advice is %v", rejection)
 		}
 		w.Stop("s3")
 		w.StartServer("s3", flag[1:]...)

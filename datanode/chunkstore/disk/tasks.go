@@ -102,7 +102,7 @@ func (t *Task) GiveUp() error {
 			d.Log.Error("the disk does not respond; no chunk is written to it until it does", "task", t.what)
 		}
 	}
-	return &NoAnswer{t.what}
+	return &NoResponse{t.what}
 }
 
 // count is called under the lock.
@@ -114,18 +114,18 @@ func (d *Disk) count(t *Task, change int) {
 }
 
 // Run does a task and waits for it as long as it shows a sign of life within
-// patience. It fails with noAnswer when it does not, and with Unavailable when
+// patience. It fails with noResponse when it does not, and with Unavailable when
 // the disk is being closed; otherwise like the task.
-func (t *Task) Run(patience time.Duration, do func(*Task) error, late func()) error {
+func (t *Task) Run(timeout time.Duration, do func(*Task) error, late func()) error {
 	if !t.Begin(do, late) {
 		return ErrClosed()
 	}
-	return t.Wait(patience)
+	return t.Wait(timeout)
 }
 
 // Wait waits for a task that has begun, as run does.
-func (t *Task) Wait(patience time.Duration) error {
-	timer := time.NewTimer(patience)
+func (t *Task) Wait(timeout time.Duration) error {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for before := int64(0); ; {
 		select {
@@ -138,14 +138,14 @@ func (t *Task) Wait(patience time.Duration) error {
 			return t.GiveUp()
 		}
 		before = moves
-		timer.Reset(patience)
+		timer.Reset(timeout)
 	}
 }
 
 // Within is run for a task that shows no signs of life and leaves nothing to
 // clean up.
-func (d *Disk) Within(patience time.Duration, what string, do func() error) error {
-	return d.NewTask(what).Run(patience, func(*Task) error { return do() }, nil)
+func (d *Disk) Within(timeout time.Duration, what string, do func() error) error {
+	return d.NewTask(what).Run(timeout, func(*Task) error { return do() }, nil)
 }
 
 // OnEach does a task on each disk that answers, on all at the same time, and
@@ -158,19 +158,19 @@ func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 	var begun []*Task
 	for _, d := range disks {
 		t := d.NewTask(what)
-		if d.Answers() && t.Begin(func(*Task) error { return do(d) }, nil) {
+		if d.Responds() && t.Begin(func(*Task) error { return do(d) }, nil) {
 			begun = append(begun, t)
 		}
 	}
-	outcomes := make([]error, 0, len(begun))
+	results := make([]error, 0, len(begun))
 	for _, t := range begun {
 		select {
 		case <-t.done:
 		case <-ctx.Done():
 		}
-		outcomes = append(outcomes, t.GiveUp())
+		results = append(results, t.GiveUp())
 	}
-	return outcomes
+	return results
 }
 
 // Enter tells whether a task may begin. Whoever got in must exit.
@@ -230,9 +230,9 @@ func (d *Disk) Reads() bool {
 	return d.unread == 0
 }
 
-// Silent tells what to say to those who want to read: nil, or Unavailable while
+// Unresponsive tells what to say to those who want to read: nil, or Unavailable while
 // another waits for the disk in vain.
-func (d *Disk) Silent(id dfs.ChunkID) error {
+func (d *Disk) Unresponsive(id dfs.ChunkID) error {
 	if !d.Reads() {
 		return Unanswered(id)
 	}

@@ -38,7 +38,7 @@ func (s *Session) Encode(ctx context.Context) error {
 	for i, whole := range parity {
 		target := s.sources[data+i]
 		if s.Reserve && !target.local() {
-			continue // only an order opens a node's reserve, so that holder has one of its own
+			continue // only a command opens a node's reserve, so that holder has one of its own
 		}
 		whole = append(whole, describe(s.stripe, data+i, s.blocksRead())...)
 		storing.Go(func() error {
@@ -69,7 +69,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, index int, da
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.Allowed(int64(len(data))))
 	defer cancel()
-	x, err := n.Peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(shard.ID.String())})
+	x, err := n.Peers.Begin(ctx, peer.Request{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(shard.ID.String())})
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, index int, da
 	if response.StatusCode/100 != 2 {
 		return protocol.ReadError(response)
 	}
-	return protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, new(protocol.ChunkReply))
+	return protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, new(protocol.ChunkReply))
 }
 
 // Audit reads all shards from their holders, proves every parity chunk, and returns their checksums.

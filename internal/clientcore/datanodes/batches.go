@@ -11,29 +11,29 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // maxLanes is more than a cluster has DataNodes.
 const maxLanes = 1024
 
-// ticketed is an item for a DataNode, with the chunk that it is about and the ticket for that.
+// ticketed is an item for a DataNode, with the chunk that it is about and the access token for that.
 type ticketed[Q any] struct {
-	item   Q
-	id     dfs.ChunkID
-	ticket protocol.Ticket
+	item        Q
+	id          dfs.ChunkID
+	accessToken protocol.AccessToken
 }
 
 // lane is what is used of a batch.Lane. It is an interface for the same reason as leader.Batched.
 type lane[Q, A any] interface {
-	Begin(ctx context.Context, question ticketed[Q]) (done <-chan struct{}, wait func() (A, error))
-	Ask(ctx context.Context, question ticketed[Q]) (A, error)
+	Begin(ctx context.Context, request ticketed[Q]) (done <-chan struct{}, wait func() (A, error))
+	Ask(ctx context.Context, request ticketed[Q]) (A, error)
 }
 
 // lanes has a lane to each DataNode for one kind of batch.
@@ -54,11 +54,11 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 		if l.known == nil || len(l.known) >= maxLanes { // addresses come and go
 			l.known = make(map[protocol.Target]*batch.Lane[ticketed[Q], A])
 		}
-		lane = batch.NewLane(l.nodes.crew, func(ctx context.Context, items []ticketed[Q]) []frame.Outcome[A] {
-			outcomes, err := l.send(ctx, node, items)
+		lane = batch.NewLane(l.nodes.crew, func(ctx context.Context, items []ticketed[Q]) []frame.Result[A] {
+			results, err := l.send(ctx, node, items)
 			switch {
 			case err == nil:
-				return outcomes
+				return results
 			case ctx.Err() != nil: // the Client is being closed, which ends no transfer
 				err = frame.ErrAlone
 			}
@@ -70,18 +70,18 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 }
 
 // send makes one request. It returns nothing at all when the DataNode takes no batch.
-func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Outcome[A], error) {
-	to.Ticket = items[0].ticket
-	x, err := l.nodes.peers.Begin(ctx, peer.Call{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
+func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Result[A], error) {
+	to.Ticket = items[0].accessToken
+	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Timeout: l.nodes.stall})
 	if err != nil {
 		return nil, err
 	}
 	defer x.End()
-	questions := make([]Q, len(items))
+	requests := make([]Q, len(items))
 	for i := range items {
-		questions[i] = items[i].item
+		requests[i] = items[i].item
 	}
-	body := l.kind.Encode(questions)
+	body := l.kind.Encode(requests)
 	x.SetBodies(func() io.ReadCloser { return &moving{guard: x.Guard, data: body} }, int64(len(body)))
 	x.Header.Set("Content-Type", frame.ContentType)
 	response, err := x.Send()
@@ -91,16 +91,16 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 	}
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusTooManyRequests { // to ask for each alone would make it worse
-		return nil, refusalOf(response)
+		return nil, rejectionOf(response)
 	}
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
 		return nil, nil
 	}
-	outcomes, err := l.kind.ReadOutcomes(x.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
+	results, err := l.kind.ReadResults(x.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
 	if err != nil {
 		return nil, x.Failure(err)
 	}
-	return outcomes, nil
+	return results, nil
 }
 
 // PutEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
@@ -112,12 +112,12 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 	defer cancel()
 	chunk := frame.Chunk{CRC32C: c.Sum, Data: bytes.Clone(c.Data)} // a batch goes on when ctx ends
 	digest := ""
-	if HasTickets(targets) {
-		digest = ticket.Digest(c.Data)
+	if HasAccessTokens(targets) {
+		digest = accesstoken.Digest(c.Data)
 	}
 	puts := make([]batchedPut, len(targets))
 	for i, target := range targets {
-		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: ticket.Prove(target.Ticket, digest)}
+		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: accesstoken.Prove(target.Ticket, digest)}
 		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.Ticket})
 	}
 	errs := make([]error, len(targets))
@@ -125,7 +125,7 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 		errs = d.race(race{
 			targets: targets, needed: c.Needed, began: began, grace: limit, cancel: cancel,
 			put: func(i int) error {
-				err := puts[i].outcome(c)
+				err := puts[i].result(c)
 				if errors.Is(err, frame.ErrAlone) {
 					_, err = d.put(ctx, c, targets[i:i+1], putOptions{})
 				}
@@ -145,7 +145,7 @@ type batchedPut struct {
 	wait func() (protocol.ChunkInfo, error)
 }
 
-func (p batchedPut) outcome(c Chunk) error {
+func (p batchedPut) result(c Chunk) error {
 	held, err := p.wait()
 	if err == nil && held != (protocol.ChunkInfo{ID: c.ID, Size: int64(len(c.Data)), CRC32C: c.Sum}) {
 		return dfs.Errorf(dfs.Internal, "it confirmed another chunk than was sent")
@@ -168,7 +168,7 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 		case <-ctx.Done():
 			return false
 		}
-		if p.outcome(c) != nil {
+		if p.result(c) != nil {
 			return false
 		}
 	}
@@ -176,8 +176,8 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 }
 
 // getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
-func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
-	wanted := frame.Wanted{ID: p.ID, Proof: ticket.Prove(target.Ticket, "")}
+func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
+	wanted := frame.Wanted{ID: p.ID, Proof: accesstoken.Prove(target.Ticket, "")}
 	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p piece.P
 	return nil
 }
 
-// HasTickets tells whether the targets are those of a secured cluster.
-func HasTickets(targets []protocol.Target) bool {
+// HasAccessTokens tells whether the targets are those of a secured cluster.
+func HasAccessTokens(targets []protocol.Target) bool {
 	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.Ticket != "" })
 }

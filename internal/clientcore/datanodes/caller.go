@@ -13,14 +13,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
@@ -41,7 +41,7 @@ type Caller struct {
 	Slow  *SlowNodes
 	Local *Local // may be nil; set before any transfer
 	// Replicas, unless nil, opens those of the DataNode that Local knows by its ID.
-	Replicas piece.LocalOpener
+	Replicas byterange.LocalOpener
 
 	peers     *peer.Client
 	sightings *sightings
@@ -55,8 +55,8 @@ type Caller struct {
 
 // New returns a Caller for the cluster of some NameNodes, which it tells of DataNodes that cannot
 // be reached. The crew carries its batches. The caller must call Close.
-func New(over network.Network, names *leader.Caller, party func() *credential.Party, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
-	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, Party: party, Network: over})
+func New(over network.Network, names *leader.Caller, tlsIdentity func() *credential.TLSIdentity, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
+	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, TLSIdentity: tlsIdentity, Network: over})
 	d := &Caller{peers: peers, sightings: newSightings(names, log), stall: stallTimeout, crew: crew}
 	d.Slow, d.hedges = newSlowNodes(stallTimeout), make(chan struct{}, maxHedges)
 	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}).to
@@ -89,7 +89,7 @@ type putOptions struct {
 	hedged   bool
 	progress *progress // is told when the connection takes a piece; may be nil
 	stream   *Stream   // makes the body, and checks the reply; may be nil
-	grant    string    // the signature that a NameNode has made, for a target without a ticket
+	grant    string    // the signature that a NameNode has made, for a target without an access token
 }
 
 // put sends a chunk to the first of targets, which forwards it to the others.
@@ -100,8 +100,8 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	// Each node waits for those behind it. Those of a long pipeline get more
 	// time, so that the first one can still say which of them stalled.
 	limit := d.stall + d.stall/4*time.Duration(max(0, len(targets)-shortPipeline))
-	x, err := d.peers.Begin(ctx, peer.Call{
-		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Patience: limit,
+	x, err := d.peers.Begin(ctx, peer.Request{
+		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Timeout: limit,
 		InProcess: d.Local.Has(targets[0]),
 	})
 	if err != nil {
@@ -110,8 +110,8 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	defer x.End()
 	x.Header.Set("Content-Type", "application/octet-stream")
 	if options.stream != nil {
-		x.SetBody(&streamBody{ctx: x.Context(), stream: options.stream, guard: x.Guard}, int64(len(c.Data)+ticket.TrailerSize))
-		x.Header.Set(protocol.HeaderChecksum, ticket.TrailingChecksum)
+		x.SetBody(&streamBody{ctx: x.Context(), stream: options.stream, guard: x.Guard}, int64(len(c.Data)+accesstoken.TrailerSize))
+		x.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
 	} else {
 		x.SetBody(&moving{guard: x.Guard, data: c.Data, progress: options.progress}, int64(len(c.Data)))
 		x.Header.Set(protocol.HeaderChecksum, c.Sum.String())
@@ -134,11 +134,11 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
-		return reply, refusalOf(response)
+		return reply, rejectionOf(response)
 	}
-	// The answer is short: that some of it comes is no progress, or a node could
+	// The response is short: that some of it comes is no progress, or a node could
 	// spend days on it.
-	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, &reply); err != nil {
+	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
 		if x.Stalled() {
 			return reply, x.Failure(err)
 		}
@@ -157,17 +157,17 @@ func (d *Caller) PutSigned(ctx context.Context, c Chunk, to protocol.MendTarget)
 	return err
 }
 
-// BusyError is a refusal for lack of a free slot. The same request will do
+// BusyError is a rejection for lack of a free slot. The same request will do
 // later.
 type BusyError struct {
 	error
 	After time.Duration // that the node asks to wait
 }
 
-// Unwrap returns the refusal.
+// Unwrap returns the rejection.
 func (e *BusyError) Unwrap() error { return e.error }
 
-func refusalOf(response *http.Response) error {
+func rejectionOf(response *http.Response) error {
 	err := protocol.ReadError(response)
 	if dfs.CodeOf(err) != dfs.OverLimit {
 		return err
@@ -195,12 +195,12 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 // Get fills buffer, which is as long as the piece, with
 // verified bytes. It fails with a MismatchError when the node sends something
 // else than the namespace says it should.
-func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
+func (d *Caller) Get(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
 	return d.GetCounted(ctx, target, p, buffer, new(atomic.Int64))
 }
 
 // GetCounted is Get that adds bytes to received as they arrive, unless they come in a batch.
-func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte, received *atomic.Int64) error {
+func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte, received *atomic.Int64) error {
 	if d.InProcess(target, p) {
 		if err := d.getInProcess(ctx, target, p, buffer, received); err != errUseHTTP {
 			return err
@@ -214,8 +214,8 @@ func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece
 			return err
 		}
 	}
-	x, err := d.peers.Begin(ctx, peer.Call{
-		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Patience: d.stall,
+	x, err := d.peers.Begin(ctx, peer.Request{
+		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Timeout: d.stall,
 	})
 	if err != nil {
 		return err
@@ -293,7 +293,7 @@ func (m *moving) Read(p []byte) (int, error) {
 	n := copy(p, m.data)
 	m.data = m.data[n:]
 	m.guard.Moved()
-	m.progress.note(n)
+	m.progress.record(n)
 	return n, nil
 }
 
@@ -305,7 +305,7 @@ func (m *moving) WriteTo(w io.Writer) (all int64, err error) {
 		m.data = m.data[n:]
 		all += int64(n)
 		m.guard.Moved()
-		m.progress.note(n)
+		m.progress.record(n)
 	}
 	return all, err
 }
@@ -315,7 +315,7 @@ func (m *moving) Close() error { return nil }
 
 // Suspect asks a DataNode to read its replica again.
 func (d *Caller) Suspect(ctx context.Context, id dfs.ChunkID, target protocol.Target) error {
-	return d.peers.Ask(ctx, peer.Call{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
+	return d.peers.Ask(ctx, peer.Request{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
 }
 
 // MismatchError is what a replica is found out by when it is compared with the

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
@@ -21,7 +21,7 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 	id := chunk.ID.Stored()
 	stored, err := []byte(nil), frame.ErrAlone
 	if chunk.Size <= dfs.BlockSize { // then it probably fits into a batch
-		wanted := frame.Wanted{ID: id, Proof: ticket.Prove(target.Ticket, "")}
+		wanted := frame.Wanted{ID: id, Proof: accesstoken.Prove(target.Ticket, "")}
 		stored, err = d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, id, target.Ticket})
 	}
 	if errors.Is(err, frame.ErrAlone) {
@@ -45,7 +45,7 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 
 // getStored fetches a chunk of less than limit bytes, without verifying it.
 func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.ChunkID, limit int64, received *atomic.Int64) ([]byte, error) {
-	x, err := d.peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Patience: d.stall})
+	x, err := d.peers.Begin(ctx, peer.Request{Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Timeout: d.stall})
 	if err != nil {
 		return nil, err
 	}

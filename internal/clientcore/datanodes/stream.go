@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -106,7 +106,7 @@ func (b *streamBody) next(limit int) ([]byte, error) {
 		if ready := s.data[b.sent:s.filled.Load()]; len(ready) > 0 {
 			ready = ready[:min(limit, len(ready))]
 			b.sent += int64(len(ready))
-			s.sending.note(len(ready))
+			s.sending.record(len(ready))
 			return ready, nil
 		}
 		select {
@@ -121,7 +121,7 @@ func (b *streamBody) next(limit int) ([]byte, error) {
 		case <-b.ctx.Done():
 			return nil, b.ctx.Err()
 		}
-		trailer := ticket.NewTrailer(s.sum, s.Targets)
+		trailer := accesstoken.NewTrailer(s.sum, s.Targets)
 		b.trailer = trailer[:]
 	}
 	if len(b.trailer) == 0 {

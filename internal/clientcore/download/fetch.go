@@ -12,28 +12,28 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
 const (
 	firstFetchPause   = 100 * time.Millisecond
 	longestFetchPause = 3 * time.Second
 	noticeAfter       = 2 * time.Second
-	// damagePatience bounds the patience with a chunk that no absent DataNode could give. It is long
+	// damageTimeout bounds the timeout with a chunk that no absent DataNode could give. It is long
 	// enough for the leader to notice a DataNode that has just stopped.
-	damagePatience = 30 * time.Second
+	damageTimeout = 30 * time.Second
 )
 
 // fetch fills buffer with a piece from whichever replica is good. When none is,
-// the NameNode is asked again where the chunk lies, until the patience is over:
+// the NameNode is asked again where the chunk lies, until the timeout is over:
 // a DataNode may be about to come back, or a repair about to finish. If compaction
 // has moved the bytes, it returns the version to read them from instead.
-func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (successor *Version, _ error) {
+func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (successor *Version, _ error) {
 	if v.d.cache.get(p, buffer) {
 		return nil, nil
 	}
 	started := time.Now()
-	until := started.Add(v.d.Patience)
+	until := started.Add(v.d.Timeout)
 	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
 		if next := v.successorFor(p.ID); next != nil {
 			return next, nil
@@ -46,9 +46,9 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 		if time.Now().After(until) {
 			return nil, v.unreadable(p.ID, failures)
 		}
-		if time.Since(started) >= min(noticeAfter, v.d.Patience/4) {
+		if time.Since(started) >= min(noticeAfter, v.d.Timeout/4) {
 			v.noticed.Do(func() {
-				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Patience, ""))
+				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Timeout, ""))
 			})
 		}
 		// A layout that is kept for long names chunks that compaction has replaced. No wait brings them back.
@@ -64,7 +64,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 		if err != nil {
 			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
-		if v.noteDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damagePatience {
+		if v.recordDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damageTimeout {
 			return nil, v.unreadable(p.ID, failures)
 		}
 		gone, superseded := v.isGone(p.ID)
@@ -81,7 +81,7 @@ func (v *Version) targetsOf(id dfs.ChunkID) []protocol.Target {
 }
 
 // tryReplicas asks every location once.
-func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
+func (v *Version) tryReplicas(ctx context.Context, p byterange.Range, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
 	targets := v.targetsOf(p.ID)
 	for i, target := range targets {
@@ -111,7 +111,7 @@ func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte)
 }
 
 // hedged fetches a piece from the first of the targets, or from another if that lags.
-func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) error {
+func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p byterange.Range, buffer []byte) error {
 	rescued, err := v.d.hedging.fetch(ctx, targets, buffer, func(ctx context.Context, from protocol.Target, into []byte, received *atomic.Int64) error {
 		return v.d.Data.GetCounted(ctx, from, p, into, received)
 	})
@@ -131,9 +131,9 @@ func (v *Version) isDamaged(id dfs.ChunkID, failures datanodes.Failures) bool {
 	return v.noReplica[id] || len(failures) > 0 && failures.Only(dfs.Corrupt)
 }
 
-// noteDamage returns for how long a chunk has been found damaged. All readers of the version share that
+// recordDamage returns for how long a chunk has been found damaged. All readers of the version share that
 // time, since the kernel repeats a read of a mount that has failed.
-func (v *Version) noteDamage(id dfs.ChunkID, damaged bool) time.Duration {
+func (v *Version) recordDamage(id dfs.ChunkID, damaged bool) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !damaged {
@@ -214,7 +214,7 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	v.noReplica = noReplica
 	v.refreshes++
 	v.superseded = v.follows && exists
-	for _, chunk := range v.File.Chunks { // also those not read yet: their tickets are as old
+	for _, chunk := range v.File.Chunks { // also those not read yet: their access tokens are as old
 		id := chunk.ID
 		if locations, there := now[id]; there {
 			v.locations[id] = locations

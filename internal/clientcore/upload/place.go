@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -58,7 +58,7 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 	}
 	p.skipSlow()
 	defer p.blameSlow()
-	until := time.Now().Add(u.by.Patience)
+	until := time.Now().Add(u.by.StallTimeout)
 	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
 		p.round(ctx)
 		if len(p.busy) == 0 || ctx.Err() != nil {
@@ -110,7 +110,7 @@ func (p *placement) round(ctx context.Context) {
 			continue
 		}
 		p.stored(reply.Nodes)
-		p.judge(pipeline, reply)
+		p.evaluate(pipeline, reply)
 	}
 }
 
@@ -209,9 +209,9 @@ func (p *placement) pipeline() []protocol.Target {
 	return slices.Concat(good, bad)
 }
 
-// judge notes the first node of a pipeline that failed. Those behind it are
+// evaluate notes the first node of a pipeline that failed. Those behind it are
 // reported as well, but may be fine.
-func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply) {
+func (p *placement) evaluate(pipeline []protocol.Target, reply protocol.ChunkReply) {
 	blamed := false
 	for _, target := range pipeline {
 		for _, hop := range reply.Failed {
@@ -235,8 +235,8 @@ func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply)
 // neither is an old token: all of those expire when any key loses a right.
 func (p *placement) failed(target protocol.Target, err error) {
 	p.failures[target.ID] = err
-	if dfs.MessageOf(err) == dfs.MessageOf(ticket.ErrExpired) && !p.chunk.replacement {
-		p.u.ticketsExpired.Store(true)
+	if dfs.MessageOf(err) == dfs.MessageOf(accesstoken.ErrExpired) && !p.chunk.replacement {
+		p.u.accessTokensExpired.Store(true)
 		return
 	}
 	if dfs.CodeOf(err) != dfs.OverLimit {

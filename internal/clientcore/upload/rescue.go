@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
@@ -41,16 +41,16 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 		return u.sendWrite(ctx, chunks, nil, false)
 	}
 	var reply protocol.CommitReply
-	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Call{
-		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply,
-		Patience: rescueAfter, Revise: u.reviser(chunks),
+	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Request{
+		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Conditions: u.conditions}, Out: &reply,
+		UnavailableTimeout: rescueAfter, Revise: u.reviser(chunks),
 	})
 	return reply, err
 }
 
-// reviser returns the leader.Call.Revise of a commit. The commit ends its upload, so only one list
+// reviser returns the leader.Request.Revise of a commit. The commit ends its upload, so only one list
 // of chunks is ever applied, and a rescue fails afterwards. A preallocated chunk has no upload, and
-// gets nil: there the leader makes its refusal final.
+// gets nil: there the leader makes its rejection final.
 func (u *Upload) reviser(chunks []protocol.CommittedChunk) func(context.Context) error {
 	if u.id == 0 {
 		return nil
@@ -102,8 +102,8 @@ func (u *Upload) askHolders(ctx context.Context, until time.Time, chunks []proto
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	var reply protocol.Holders
-	call := leader.Call{Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply}
-	if err := u.by.Names.Call(ctx, protocol.FindHolders, call); err != nil {
+	request := leader.Request{Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply}
+	if err := u.by.Names.Call(ctx, protocol.FindHolders, request); err != nil {
 		return nil, err
 	}
 	if len(reply.Chunks) != len(chunks) {
@@ -159,7 +159,7 @@ func (u *Upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, hol
 }
 
 func (u *Upload) fetchBack(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target, data []byte) error {
-	whole := piece.New(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
+	whole := byterange.New(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
 	failures := make(datanodes.Failures)
 	for _, holder := range holders {
 		err := u.by.Data.Get(ctx, holder, whole, data)

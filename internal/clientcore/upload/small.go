@@ -107,7 +107,7 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 		if stock != nil && len(data) > 0 {
 			// Chunks in stock are placed for the default. To make up for a policy is cheap only for a small file.
 			misplaced := len(data) > MaxSmall && options.Replication == nil && result.Replication != dfs.DefaultReplication
-			stock.note(time.Now(), err == nil && len(u.nodes.Failed()) == 0 && !u.ticketsExpired.Load() && !misplaced)
+			stock.record(time.Now(), err == nil && len(u.nodes.Failed()) == 0 && !u.accessTokensExpired.Load() && !misplaced)
 		}
 		if !again {
 			return result, false, err
@@ -123,7 +123,7 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 
 // beginSmall gets a chunk of a pool, or an upload where the storage policy needs one.
 func (u *Upload) beginSmall(ctx context.Context, options Options, stock *stock) error {
-	u.reduction = u.by.policies.at(u.terms.Target(u.path))
+	u.reduction = u.by.policies.at(u.conditions.Target(u.path))
 	if !u.needsUpload() {
 		if u.fromStock(stock) {
 			return nil
@@ -210,7 +210,7 @@ func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, c
 	if err := u.check(); err != nil {
 		return smallCommit{unsent: err}
 	}
-	request.Terms = u.terms
+	request.Conditions = u.conditions
 	c := smallCommit{began: time.Now()}
 	if chunk != nil {
 		request.Chunk, c.chunks = chunk, []protocol.CommittedChunk{*chunk}
@@ -227,7 +227,7 @@ func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, c
 	return c
 }
 
-// helped lists the refusals of a put that an upload from the beginning may not
+// helped lists the rejections of a put that an upload from the beginning may not
 // meet, each of which says that the put has not happened and will not: the chunk
 // in stock has expired or the path has changed, a DataNode lost the chunk, too few
 // DataNodes answer for it.

@@ -25,10 +25,10 @@ func TestStockFollowsTheDemand(t *testing.T) {
 		var refill func()
 		now, used, issued := time.Now(), 0, []time.Time{}
 		s := &stock{warm: test.warm, start: func(f func()) bool { refill = f; return true }}
-		s.fetch = func(count int) []frame.Outcome[frame.Reserved] {
-			chunks := make([]frame.Outcome[frame.Reserved], count)
+		s.fetch = func(count int) []frame.Result[frame.Reserved] {
+			chunks := make([]frame.Result[frame.Reserved], count)
 			for i := range chunks {
-				chunks[i].Answer.ID, issued = dfs.ChunkID(len(issued)), append(issued, now)
+				chunks[i].Response.ID, issued = dfs.ChunkID(len(issued)), append(issued, now)
 			}
 			return chunks
 		}
@@ -39,7 +39,7 @@ func TestStockFollowsTheDemand(t *testing.T) {
 				}
 				used, issued[chunk.ID] = used+1, time.Time{}
 			}
-			if s.note(now, test.well); refill != nil {
+			if s.record(now, test.well); refill != nil {
 				refill()
 			}
 			now, refill = now.Add(test.pause), nil

@@ -113,7 +113,7 @@ type Upload struct {
 	buffer      int64            // bytes that are read at once, at first
 	buffers     int              // of that size
 	lender      datanodes.Lender // of all but the first; may be nil
-	terms       *dfs.Terms
+	conditions  *dfs.Conditions
 	adopted     []protocol.Adoption
 	write       *Write           // may be nil
 	journal     *journal         // may be nil
@@ -125,12 +125,12 @@ type Upload struct {
 	admitting   iolock.Mutex
 	sent        atomic.Int64 // bytes, counting one replica
 
-	stoppedStreaming atomic.Bool // the source is slow, or a DataNode has not taken a stream
-	ticketsExpired   atomic.Bool // so have those that the allocator has now
+	stoppedStreaming    atomic.Bool // the source is slow, or a DataNode has not taken a stream
+	accessTokensExpired atomic.Bool // so have those that the allocator has now
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
-	u := &Upload{by: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(), terms: options.terms(), write: options.Write, lender: options.Borrow}
+	u := &Upload{by: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(), conditions: options.conditions(), write: options.Write, lender: options.Borrow}
 	if u.buffers = up.Parallelism + 1; options.Buffers > 0 { // one is being filled
 		u.buffers = min(u.buffers, options.Buffers)
 	}
@@ -143,8 +143,8 @@ func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
 			return err
 		}
 		attributes, err := describer.Describe()
-		u.terms = new(*u.terms) // a batch may still read the earlier ones
-		u.terms.Attributes = attributes
+		u.conditions = new(*u.conditions) // a batch may still read the earlier ones
+		u.conditions.Attributes = attributes
 		return err
 	}
 	return u
@@ -172,7 +172,7 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		Single:      single,
 		Replication: options.Replication,
 		Overwrite:   options.Overwrite,
-		Terms:       u.terms,
+		Conditions:  u.conditions,
 		Editing:     options.Editing,
 	}
 	switch {
@@ -185,11 +185,11 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		request.ChunkSize = &options.ChunkSize
 	}
 	var allocation protocol.Allocation
-	call := leader.Call{Body: request, Out: &allocation}
+	req := leader.Request{Body: request, Out: &allocation}
 	if options.ExactSize && chunksOf(options.Size, orDefaultSize(options.ChunkSize)) > maxBatch { // else all its chunks are placed now
-		call.FileSize = options.Size
+		req.FileSize = options.Size
 	}
-	err := u.retry(ctx, func() error { return u.by.Names.Call(ctx, protocol.CreateFile, call) })
+	err := u.retry(ctx, func() error { return u.by.Names.Call(ctx, protocol.CreateFile, req) })
 	if err != nil {
 		return err
 	}
@@ -206,14 +206,14 @@ func (u *Upload) take(allocation *protocol.Allocation, options Options, single b
 	if u.reduction = (protocol.Reduction{}); allocation.Reduction != nil {
 		u.reduction = *allocation.Reduction
 	}
-	u.by.policies.learn(u.terms.Target(u.path), allocation.Reduction)
+	u.by.policies.learn(u.conditions.Target(u.path), allocation.Reduction)
 	u.chunkSize, u.buffer = allocation.ChunkSize, allocation.ChunkSize
 	u.replication, u.minReplicas = allocation.Replication, max(1, allocation.MinReplicas)
 	u.lifetime = time.Duration(min(max(0, allocation.ExpiresIn), maxExpiry)) * time.Second
 	if options.Size >= 0 {
 		u.buffer = min(u.buffer, options.Size+1) // one more, to see the end
 	}
-	u.ticketsExpired.Store(false)
+	u.accessTokensExpired.Store(false)
 	u.allocator = &allocator{
 		u:         u,
 		queue:     allocation.Chunks,
@@ -264,7 +264,7 @@ func (u *Upload) keepAlive(ctx context.Context, done <-chan struct{}) error {
 
 func (u *Upload) addChunks(ctx context.Context, count int64, exclude ...dfs.NodeID) ([]protocol.AllocatedChunk, error) {
 	var allocation protocol.Allocation
-	err := u.by.Names.Call(ctx, protocol.AddChunks, leader.Call{
+	err := u.by.Names.Call(ctx, protocol.AddChunks, leader.Request{
 		Args: []string{u.id.String()},
 		Body: protocol.AddChunksRequest{NumChunks: count, Exclude: exclude},
 		Out:  &allocation,
@@ -278,7 +278,7 @@ func (u *Upload) giveUp(ctx context.Context, why error) {
 		return
 	}
 	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
-		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
+		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Request{Args: []string{u.id.String()}})
 	}
 }
 

@@ -49,7 +49,7 @@ type Buffer struct {
 	finished bool          // the cluster needs no FinishSave for the last commit
 
 	// See rejection.go.
-	refusedSince time.Time // valid while the store has a refusal
+	refusedSince time.Time // valid while the store has a rejection
 	base         uint64    // the version on which the changes were made
 	guarded      bool      // the commit fails unless the file is still at base
 
@@ -100,7 +100,7 @@ func (c *Client) New(ctx context.Context, path dfs.Path, entry Committed, option
 		v, err := b.layout.VersionOf(opened.File, shared)
 		if err != nil {
 			b.layout.Close()
-			return nil, c.Session.Outcome(err)
+			return nil, c.Session.Result(err)
 		}
 		b.layout.Add(v)
 		if !shared && v.Partial() {
@@ -169,11 +169,11 @@ func (b *Buffer) Pin(session uint64) error {
 		return nil
 	}
 	var pin protocol.Pinned
-	if err := b.c.Names.Call(b.ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}); err != nil {
+	if err := b.c.Names.Call(b.ctx, protocol.Pin, leader.Request{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}); err != nil {
 		return b.public(err)
 	}
 	if pin.Inode != b.entry.Inode {
-		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Call{Body: pin})
+		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: pin})
 		return b.public(b.stale())
 	}
 	b.pin = pin
@@ -181,7 +181,7 @@ func (b *Buffer) Pin(session uint64) error {
 }
 
 // public gives an error, which may be nil, the form that package client promises.
-func (b *Buffer) public(err error) error { return b.c.Session.Outcome(err) }
+func (b *Buffer) public(err error) error { return b.c.Session.Result(err) }
 
 func (b *Buffer) stale() error {
 	return dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", b.path)
@@ -215,7 +215,7 @@ func (b *Buffer) fail(err error) error {
 // change prepares for an append or for another change. A buffer holds only one of the two kinds,
 // because it is not known yet where appends go.
 func (b *Buffer) change(appends bool) error {
-	crowded := len(b.store.changes) >= maxChanges && b.store.refusal == nil
+	crowded := len(b.store.changes) >= maxChanges && b.store.rejection == nil
 	if b.shared && (b.appending != appends || crowded) {
 		err := b.Merge("")
 		if err != nil && b.failure == nil && b.appending && !appends {
@@ -349,7 +349,7 @@ func (b *Buffer) Close() {
 	}
 	b.layout.Close()
 	if b.pin.Session != 0 {
-		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Call{Body: b.pin})
+		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: b.pin})
 	}
 	b.pin = protocol.Pinned{}
 }

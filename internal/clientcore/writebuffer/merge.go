@@ -39,9 +39,9 @@ func (b *Buffer) Merge(attributes dfs.Attributes) error {
 	err := b.prepareRetry()
 	if err == nil {
 		allLocal := b.store.sent == 0
-		err = b.sendEdits(b.sending, attributes, b.condition(), b.lateTerms())
+		err = b.sendEdits(b.sending, attributes, b.condition(), b.lateConditions())
 		if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
-			err = b.sendEdits(b.sending, attributes, b.condition(), b.lateTerms())
+			err = b.sendEdits(b.sending, attributes, b.condition(), b.lateConditions())
 		}
 	}
 	if b.appending && dfs.CodeOf(err) == dfs.UnknownOutcome { // it must not be stored twice
@@ -61,7 +61,7 @@ func (b *Buffer) Resize(size int64, attributes dfs.Attributes) error {
 		return err
 	}
 	err := b.Merge("")
-	if b.store.refusal != nil && b.failure == nil && size <= b.Size() {
+	if b.store.rejection != nil && b.failure == nil && size <= b.Size() {
 		return b.shrinkRefused(size, attributes)
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (b *Buffer) ref() protocol.FileRef {
 func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condition dfs.Condition, late *protocol.Late) (err error) {
 	s := &b.store
 	staging := s.staging
-	if s.refusal != nil { // its chunks are read back, and go into a new upload
+	if s.rejection != nil { // its chunks are read back, and go into a new upload
 		staging = nil
 	}
 	edits, rest := b.edits(s.changes, staging)
@@ -135,7 +135,7 @@ func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condi
 	return err
 }
 
-// written goes on from the outcome of a write, which has raised the file's chunk size to at least chunkSize.
+// written goes on from the result of a write, which has raised the file's chunk size to at least chunkSize.
 func (b *Buffer) written(write *upload.Write, chunkSize int64) {
 	reply, entry, foreign := &write.Reply, b.entry, write.Reply.Foreign
 	entry.Version, entry.Size = reply.Version, reply.Size

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// ContentType is that of a batch and of its answer.
+	// ContentType is that of a batch and of its response.
 	ContentType = "application/x-dfs-batch"
-	// HeaderReasons, with the value 1, says that the sender of a batch reads outcomes that have a reason.
+	// HeaderReasons, with the value 1, says that the sender of a batch reads results that have a reason.
 	HeaderReasons = "X-DFS-Reasons"
 	// MaxItems is how many items a frame has at most.
 	MaxItems = 64
@@ -27,27 +27,27 @@ const (
 	usualItem  = 256     // bytes, without the data of a chunk
 )
 
-// ErrAlone is the outcome of an item with which nothing was done. It has to be asked for
+// ErrAlone is the result of an item with which nothing was done. It has to be asked for
 // by its plain call.
 var ErrAlone = errors.New("this request cannot be batched; send it alone")
 
-// Outcome is what became of one item. Answer counts only when Err is nil.
-type Outcome[A any] struct {
-	Answer A
-	Err    error
+// Result is what became of one item. Response counts only when Err is nil.
+type Result[A any] struct {
+	Response A
+	Err      error
 }
 
-// Failed returns count outcomes with the same error.
-func Failed[A any](count int, err error) []Outcome[A] {
-	return slices.Repeat([]Outcome[A]{{Err: err}}, count)
+// Failed returns count results with the same error.
+func Failed[A any](count int, err error) []Result[A] {
+	return slices.Repeat([]Result[A]{{Err: err}}, count)
 }
 
-// Kind is a kind of batch, with questions Q and answers A.
+// Kind is a kind of batch, with requests Q and answers A.
 type Kind[Q, A any] struct {
 	Route    protocol.Route
 	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
-	question func(*Q, *codec.Coder)
-	answer   func(*A, *codec.Coder)
+	request  func(*Q, *codec.Coder)
+	response func(*A, *codec.Coder)
 	earlier  *Kind[Q, A] // the version before this one; nil for version 1
 }
 
@@ -59,8 +59,8 @@ func (k *Kind[Q, A]) version() byte {
 }
 
 // next returns the next version of a kind.
-func (k Kind[Q, A]) next(question func(*Q, *codec.Coder), answer func(*A, *codec.Coder)) Kind[Q, A] {
-	return Kind[Q, A]{k.Route, k.Alone, question, answer, &k}
+func (k Kind[Q, A]) next(request func(*Q, *codec.Coder), respond func(*A, *codec.Coder)) Kind[Q, A] {
+	return Kind[Q, A]{k.Route, k.Alone, request, respond, &k}
 }
 
 // Of returns the version of the kind that a frame is in, to read it and to answer it.
@@ -71,40 +71,40 @@ func (k *Kind[Q, A]) Of(data []byte) *Kind[Q, A] {
 	return k
 }
 
-// Encode makes a frame of 1 to MaxItems questions.
-func (k *Kind[Q, A]) Encode(questions []Q) []byte { return encode(k.version(), questions, k.question) }
+// Encode makes a frame of 1 to MaxItems requests.
+func (k *Kind[Q, A]) Encode(requests []Q) []byte { return encode(k.version(), requests, k.request) }
 
-// Decode reads a frame of questions. The data of chunks is not copied. Errors: dfs.Invalid.
-func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.question) }
+// Decode reads a frame of requests. The data of chunks is not copied. Errors: dfs.Invalid.
+func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.request) }
 
-// EncodeOutcomes makes the frame that answers a batch. Errors lose their reasons.
-func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte {
-	return encode(k.version(), outcomes, k.outcome)
+// EncodeResults makes the frame that answers a batch. Errors lose their reasons.
+func (k *Kind[Q, A]) EncodeResults(results []Result[A]) []byte {
+	return encode(k.version(), results, k.result)
 }
 
-// EncodeWithReasons is EncodeOutcomes for a batch with HeaderReasons.
-func (k *Kind[Q, A]) EncodeWithReasons(outcomes []Outcome[A]) []byte {
-	return encode(k.version(), outcomes, func(o *Outcome[A], x *codec.Coder) { k.outcomeWith(dfs.ReasonOf(o.Err), o, x) })
+// EncodeWithReasons is EncodeResults for a batch with HeaderReasons.
+func (k *Kind[Q, A]) EncodeWithReasons(results []Result[A]) []byte {
+	return encode(k.version(), results, func(o *Result[A], x *codec.Coder) { k.resultWith(dfs.ReasonOf(o.Err), o, x) })
 }
 
-// ReadOutcomes reads the answer to count questions, which has length bytes. Errors: those
+// ReadResults reads the response to count requests, which has length bytes. Errors: those
 // of body, and dfs.Invalid.
-func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Outcome[A], error) {
-	if length < 0 || length > k.Route.Answer.Bytes {
-		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch needs a length of at most %d bytes", k.Route.Answer.Bytes)
+func (k *Kind[Q, A]) ReadResults(body io.Reader, length int64, count int) ([]Result[A], error) {
+	if length < 0 || length > k.Route.ResponseLimit.Bytes {
+		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch needs a length of at most %d bytes", k.Route.ResponseLimit.Bytes)
 	}
 	data := make([]byte, length)
 	if _, err := io.ReadFull(body, data); err != nil {
 		return nil, err
 	}
-	outcomes, err := decode(k.version(), data, k.outcome)
-	if err == nil && len(outcomes) != count {
-		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch of %d items has %d results", count, len(outcomes))
+	results, err := decode(k.version(), data, k.result)
+	if err == nil && len(results) != count {
+		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch of %d items has %d results", count, len(results))
 	}
-	return outcomes, err
+	return results, err
 }
 
-// The first byte of an outcome.
+// The first byte of a result.
 const (
 	done uint8 = iota
 	refused
@@ -112,34 +112,34 @@ const (
 	refusedWithReason
 )
 
-func (k *Kind[Q, A]) outcome(o *Outcome[A], x *codec.Coder) { k.outcomeWith("", o, x) }
+func (k *Kind[Q, A]) result(o *Result[A], x *codec.Coder) { k.resultWith("", o, x) }
 
-// outcomeWith codes an outcome. A writer gives it the reason that is to be sent.
-func (k *Kind[Q, A]) outcomeWith(reason dfs.Reason, o *Outcome[A], x *codec.Coder) {
-	state, refusal := done, protocol.ErrorBody{}
+// resultWith codes a result. A writer gives it the reason that is to be sent.
+func (k *Kind[Q, A]) resultWith(reason dfs.Reason, o *Result[A], x *codec.Coder) {
+	state, rejection := done, protocol.ErrorBody{}
 	switch {
 	case errors.Is(o.Err, ErrAlone):
 		state = alone
 	case o.Err != nil:
-		state, refusal = refused, protocol.BodyOf(o.Err)
+		state, rejection = refused, protocol.BodyOf(o.Err)
 		limit := maxMessage
 		if reason != "" {
 			state, limit = refusedWithReason, maxMessage-1-dfs.MaxReasonLength
 		}
-		refusal.Message = strings.ToValidUTF8(refusal.Message[:min(len(refusal.Message), limit)], "")
+		rejection.Message = strings.ToValidUTF8(rejection.Message[:min(len(rejection.Message), limit)], "")
 	}
 	var read error
 	switch codec.UpTo(x, &state, uint64(refusedWithReason)); state {
 	case done:
-		k.answer(&o.Answer, x)
+		k.response(&o.Response, x)
 	case refused, refusedWithReason:
-		codec.Text(x, &refusal.Code, maxCode)
-		codec.Text(x, &refusal.Message, maxMessage)
+		codec.Text(x, &rejection.Code, maxCode)
+		codec.Text(x, &rejection.Message, maxMessage)
 		if state == refusedWithReason {
-			codec.Text(x, &refusal.Reason, dfs.MaxReasonLength)
+			codec.Text(x, &rejection.Reason, dfs.MaxReasonLength)
 		}
-		refusal.Code = cmp.Or(refusal.Code, dfs.Internal) // the empty code means success
-		read = refusal.Err()
+		rejection.Code = cmp.Or(rejection.Code, dfs.Internal) // the empty code means success
+		read = rejection.Err()
 	case alone:
 		read = ErrAlone
 	}
@@ -154,8 +154,8 @@ func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte 
 		switch item := any(&items[i]).(type) {
 		case *Chunk:
 			size += len(item.Data)
-		case *Outcome[[]byte]:
-			size += len(item.Answer)
+		case *Result[[]byte]:
+			size += len(item.Response)
 		}
 	}
 	x := codec.Writer(append(make([]byte, 0, size), version))

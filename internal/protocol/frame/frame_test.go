@@ -22,32 +22,32 @@ import (
 
 var goldenFlag = flag.Bool("golden", false, "write the frames that are missing in testdata")
 
-// sample is a question and an answer of one kind, with a value in every field.
+// sample is a request and a response of one kind, with a value in every field.
 type sample struct {
-	question, answer []byte
-	check            func(*testing.T)
-	fuzz             func(*testing.T, []byte)
+	request, response []byte
+	check             func(*testing.T)
+	fuzz              func(*testing.T, []byte)
 }
 
-func sampleOf[Q, A any](kind *frame.Kind[Q, A], question Q, answer A) sample {
-	outcomes := []frame.Outcome[A]{{Answer: answer}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
-	s := sample{question: kind.Encode([]Q{question}), answer: kind.EncodeOutcomes(outcomes)}
-	read := func(data []byte, count int) ([]frame.Outcome[A], error) {
-		return kind.ReadOutcomes(bytes.NewReader(data), int64(len(data)), count)
+func sampleOf[Q, A any](kind *frame.Kind[Q, A], request Q, response A) sample {
+	results := []frame.Result[A]{{Response: response}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
+	s := sample{request: kind.Encode([]Q{request}), response: kind.EncodeResults(results)}
+	read := func(data []byte, count int) ([]frame.Result[A], error) {
+		return kind.ReadResults(bytes.NewReader(data), int64(len(data)), count)
 	}
 	s.check = func(t *testing.T) {
-		if got, err := kind.Decode(s.question); err != nil || !reflect.DeepEqual(got, []Q{question}) {
-			t.Errorf("%+v, %v; want %+v", got, err, question)
+		if got, err := kind.Decode(s.request); err != nil || !reflect.DeepEqual(got, []Q{request}) {
+			t.Errorf("%+v, %v; want %+v", got, err, request)
 		}
-		if got, err := read(s.answer, 3); err != nil || !reflect.DeepEqual(got, outcomes) {
-			t.Errorf("%+v, %v; want %+v", got, err, outcomes)
+		if got, err := read(s.response, 3); err != nil || !reflect.DeepEqual(got, results) {
+			t.Errorf("%+v, %v; want %+v", got, err, results)
 		}
-		if _, err := read(s.answer, 4); err == nil {
+		if _, err := read(s.response, 4); err == nil {
 			t.Error("an answer that lacks an outcome is believed")
 		}
-		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{9}, s.question[1:])}
-		for end := range s.question {
-			bad = append(bad, s.question[:end])
+		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{request}, frame.MaxItems+1)), slices.Concat(s.request, []byte{0}), slices.Concat([]byte{9}, s.request[1:])}
+		for end := range s.request {
+			bad = append(bad, s.request[:end])
 		}
 		for _, data := range bad {
 			if _, err := kind.Decode(data); dfs.CodeOf(err) != dfs.Invalid {
@@ -77,7 +77,7 @@ func samples() map[string]sample {
 	entry := protocol.Entry{Name: "b", Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024, Chunks: 1}
 	rich, first := entry, []byte{1}
 	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
-	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
+	conditions := &dfs.Conditions{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
 	edited, second := rich, []byte{2}
 	edited.Edited = protocol.Edited{ContentVersion: 6, Holes: 3, Links: 2}
 	object := protocol.Object{
@@ -95,7 +95,7 @@ func samples() map[string]sample {
 		"level-6/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Edited: edited.Edited, Chunks: []protocol.LocatedChunk{}}),
 		"level-6/change": sampleOf(&frame.Changes, frame.Change{RequestID: "request", Method: "POST", Target: "/mkdir", Body: []byte(`{"path":"/a"}`)}, []byte(`{"path":"/a"}`)),
-		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{Path: "/a", Terms: &dfs.Terms{Object: &dfs.ObjectTerms{
+		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{Path: "/a", Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{
 			Key: "b//c", Match: dfs.ObjectMatch{ETag: "e", Size: new(int64(4))}, Lock: object.Lock,
 		}}}, protocol.PutReply{Version: 7, VersionID: 8}),
 		"level-6/object": sampleOf(frame.Object.Of(first), frame.WantedObject{Path: "/a", Key: "b", VersionID: 8, Content: true}, object),
@@ -104,7 +104,7 @@ func samples() map[string]sample {
 		"level-5/tree":   sampleOf(frame.Tree.Of(first), frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(frame.Stat.Of(second), "/a/b", rich),
 		"level-4/list":   sampleOf(frame.List.Of(second), frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
-		"level-4/put":    sampleOf(&frame.Put, frame.File{Path: "/a/b", Terms: terms}, protocol.PutReply{Version: 7}),
+		"level-4/put":    sampleOf(&frame.Put, frame.File{Path: "/a/b", Conditions: conditions}, protocol.PutReply{Version: 7}),
 		"level-4/get":    sampleOf(frame.Get.Of(second), "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
 		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{ID: 300, Targets: targets, Pool: 6, Claim: "claim", Replication: 2}),
 		"level-3/chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),
@@ -140,7 +140,7 @@ func TestFrames(t *testing.T) {
 	for name, s := range samples() {
 		t.Run(name, func(t *testing.T) {
 			s.check(t)
-			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.question, s.answer)
+			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.request, s.response)
 			golden, err := os.ReadFile(file)
 			if *goldenFlag && errors.Is(err, fs.ErrNotExist) {
 				golden, err = text, os.WriteFile(file, text, 0o644)
@@ -154,7 +154,7 @@ func TestFrames(t *testing.T) {
 
 func TestLargestBatchFitsItsRoute(t *testing.T) {
 	chunk := frame.Chunk{ID: math.MaxUint64, Proof: strings.Repeat("p", 128), Data: make([]byte, frame.MaxChunk)}
-	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.Answer.Bytes) {
+	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.ResponseLimit.Bytes) {
 		t.Errorf("it has %d bytes", size)
 	}
 	change := frame.Change{RequestID: dfs.RequestID(strings.Repeat("r", dfs.MaxRequestIDLength)), Method: "DELETE", Body: make([]byte, frame.MaxChange)}
@@ -178,8 +178,8 @@ func TestShortRoutesFitTheirBatch(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	all := samples()
 	for _, s := range all {
-		f.Add(s.question)
-		f.Add(s.answer)
+		f.Add(s.request)
+		f.Add(s.response)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, s := range all {
@@ -189,14 +189,14 @@ func FuzzFrames(f *testing.F) {
 }
 
 func TestAReasonIsSentOnlyToWhoAsksForIt(t *testing.T) {
-	plain := []frame.Outcome[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x"}}, {Err: frame.ErrAlone}}
-	reasoned := []frame.Outcome[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x", Reason: dfs.Absent}}, {Err: frame.ErrAlone}}
-	if got, want := frame.Changes.EncodeOutcomes(reasoned), frame.Changes.EncodeOutcomes(plain); !bytes.Equal(got, want) {
+	plain := []frame.Result[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x"}}, {Err: frame.ErrAlone}}
+	reasoned := []frame.Result[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x", Reason: dfs.Absent}}, {Err: frame.ErrAlone}}
+	if got, want := frame.Changes.EncodeResults(reasoned), frame.Changes.EncodeResults(plain); !bytes.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	for _, want := range [][]frame.Outcome[[]byte]{plain, reasoned} {
+	for _, want := range [][]frame.Result[[]byte]{plain, reasoned} {
 		data := frame.Changes.EncodeWithReasons(want)
-		if got, err := frame.Changes.ReadOutcomes(bytes.NewReader(data), int64(len(data)), len(want)); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := frame.Changes.ReadResults(bytes.NewReader(data), int64(len(data)), len(want)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, %v; want %+v", got, err, want)
 		}
 	}

@@ -11,10 +11,10 @@ import (
 
 // The kinds of batches.
 var (
-	// IDs asks the leader for chunks for small files to come. A question is the replication,
+	// IDs asks the leader for chunks for small files to come. A request is the replication,
 	// 0 for the default.
 	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code, nil}
-	// Chunks stores chunks on a DataNode. An answer says what it holds durably.
+	// Chunks stores chunks on a DataNode. A response says what it holds durably.
 	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo, nil}
 	// Put makes files whose chunks are stored.
 	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply, nil}.next(codeFile2, codePutReply2)
@@ -28,12 +28,12 @@ var (
 	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2)).next((*Page).code, listingOf(codeEntry3))
 	// Tree asks for pages of all that lies below directories.
 	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, keyedOf(codeLevel4), nil}.next((*Keys).code, keyedOf(codeLevel6))
-	// Changes makes namespace changes. An answer is the JSON that the plain request is answered with.
+	// Changes makes namespace changes. A response is the JSON that the plain request is answered with.
 	Changes = Kind[Change, []byte]{protocol.BatchChange, protocol.Route{}, (*Change).code, codeData, nil}
 )
 
 const (
-	// MaxLocated is how many chunks a file in the answer to Get has at most.
+	// MaxLocated is how many chunks a file in the response to Get has at most.
 	MaxLocated = 64
 	// MaxLocations is on how many DataNodes such a chunk lies at most.
 	MaxLocations = 2 * dfs.MaxReplication
@@ -43,10 +43,10 @@ const (
 	// MaxReserved is how many bytes a Reserved chunk may have.
 	MaxReserved = 1 << 20
 
-	// MaxChange bounds the bytes of the target and body of a Change, and those of its answer.
+	// MaxChange bounds the bytes of the target and body of a Change, and those of its response.
 	MaxChange = 15 << 10
 
-	maxWord = 128 // bytes of a ticket, a proof, a claim or a type
+	maxWord = 128 // bytes of an access token, a proof, a claim or a type
 )
 
 // Reserved is a chunk of a pool that was handed out before its file is known.
@@ -68,7 +68,7 @@ func (r *Reserved) code(x *codec.Coder) {
 // Wanted names a chunk to a DataNode.
 type Wanted struct {
 	ID    dfs.ChunkID
-	Proof string // of ticket.Prove; "" in an open cluster
+	Proof string // of accesstoken.Prove; "" in an open cluster
 }
 
 func (w *Wanted) code(x *codec.Coder) {
@@ -110,7 +110,7 @@ func (f *File) code(x *codec.Coder) {
 		codeSizeAndForm(c, x)
 		x.Uint32((*uint32)(&c.CRC32C))
 		codec.ListUpTo(x, &c.Nodes, dfs.MaxReplication, func(id *dfs.NodeID, x *codec.Coder) { x.NodeID(id) })
-		if x.Reads() && c.ID == 0 { // it would spoil a question to a DataNode that others share
+		if x.Reads() && c.ID == 0 { // it would spoil a request to a DataNode that others share
 			x.Fail()
 		}
 	})
@@ -249,7 +249,7 @@ func codeHead(e *protocol.Entry, x *codec.Coder) {
 
 func codeFile2(f *File, x *codec.Coder) {
 	f.code(x)
-	codec.Optional(x, &f.Terms, (*codec.Coder).Terms)
+	codec.Optional(x, &f.Conditions, (*codec.Coder).Conditions)
 }
 
 func codePutReply2(r *protocol.PutReply, x *codec.Coder) {

@@ -17,11 +17,11 @@ import (
 // further tries are those of Caller.Do, so there is one way to follow a leader and to fail.
 // It is an interface so that its users' importers do not compile it again; see fsm/internal/ordered.
 type Batched[Q, A any] interface {
-	// Do is Caller.Do for a question. Alone returns the same as a plain call, without Out, and
+	// Do is Caller.Do for a request. Alone returns the same as a plain call, without Out, and
 	// with the request ID of the question if that has one.
-	Do(ctx context.Context, question Q, alone func() Call) (A, error)
+	Do(ctx context.Context, request Q, alone func() Request) (A, error)
 	// Carry is that of batch.Lane.
-	Carry(ctx context.Context, questions []Q) []frame.Outcome[A]
+	Carry(ctx context.Context, requests []Q) []frame.Result[A]
 }
 
 type batched[Q, A any] struct {
@@ -30,20 +30,20 @@ type batched[Q, A any] struct {
 	kind   *frame.Kind[Q, A]
 }
 
-// item is a question, and on whose behalf it is asked.
+// item is a request, and on whose behalf it is asked.
 type item[Q any] struct {
-	question Q
-	behalf   string
+	request Q
+	behalf  string
 }
 
-func itemOf[Q any](ctx context.Context, question Q) item[Q] {
-	return item[Q]{question, dfs.BehalfIn(ctx)}
+func itemOf[Q any](ctx context.Context, request Q) item[Q] {
+	return item[Q]{request, dfs.BehalfIn(ctx)}
 }
 
-func (b *batched[Q, A]) Carry(ctx context.Context, questions []Q) []frame.Outcome[A] {
-	items := make([]item[Q], len(questions))
-	for i := range questions {
-		items[i] = itemOf(ctx, questions[i])
+func (b *batched[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Result[A] {
+	items := make([]item[Q], len(requests))
+	for i := range requests {
+		items[i] = itemOf(ctx, requests[i])
 	}
 	return b.Lane.Carry(ctx, items)
 }
@@ -59,26 +59,26 @@ func newBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *
 	return b
 }
 
-func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
+func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
-	answer, first := b.Ask(ctx, itemOf(ctx, question))
+	response, first := b.Ask(ctx, itemOf(ctx, req))
 	if settled(first) {
-		return answer, first
+		return response, first
 	}
-	call, out := alone(), new(A)
-	call.Out = out
-	t, err := b.caller.newTask(ctx, b.kind.Alone, call)
+	request, out := alone(), new(A)
+	request.Out = out
+	t, err := b.caller.newTask(ctx, b.kind.Alone, request)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	t.begun = begun
 	err = b.retry(ctx, t, leader, first)
 	return *out, err
 }
 
-// settled tells whether the outcome of an item is final: the state has accepted or refused it.
-func settled(outcome error) bool {
-	switch dfs.CodeOf(outcome) {
+// settled tells whether the result of an item is final: the state has accepted or refused it.
+func settled(result error) bool {
+	switch dfs.CodeOf(result) {
 	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict,
 		dfs.ACLsDisabled, dfs.CrossDevice, dfs.Retained, dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
 		return true
@@ -101,26 +101,26 @@ func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first
 	return b.caller.do(ctx, t)
 }
 
-// lostBatch is the outcome of all items of a batch that got no answer.
+// lostBatch is the result of all items of a batch that got no response.
 type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
 
 // sendAll makes one request for each user, all at once: a NameNode judges a batch as one caller's.
-func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Outcome[A] {
+func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Result[A] {
 	of := func(behalf string) []Q {
-		questions := make([]Q, 0, len(items))
+		requests := make([]Q, 0, len(items))
 		for i := range items {
 			if items[i].behalf == behalf {
-				questions = append(questions, items[i].question)
+				requests = append(requests, items[i].request)
 			}
 		}
-		return questions
+		return requests
 	}
-	if questions := of(items[0].behalf); len(questions) == len(items) {
-		return b.send(ctx, items[0].behalf, questions)
+	if requests := of(items[0].behalf); len(requests) == len(items) {
+		return b.send(ctx, items[0].behalf, requests)
 	}
-	outcomes := frame.Failed[A](len(items), frame.ErrAlone)
+	results := frame.Failed[A](len(items), frame.ErrAlone)
 	var sending sync.WaitGroup
 	for first := range items {
 		behalf := items[first].behalf
@@ -131,39 +131,39 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Ou
 			some := b.send(ctx, behalf, of(behalf))
 			for i := first; i < len(items) && len(some) > 0; i++ {
 				if items[i].behalf == behalf {
-					outcomes[i], some = some[0], some[1:]
+					results[i], some = some[0], some[1:]
 				}
 			}
 		})
 	}
 	sending.Wait()
-	return outcomes
+	return results
 }
 
-func (b *batched[Q, A]) send(ctx context.Context, behalf string, questions []Q) (outcomes []frame.Outcome[A]) {
+func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (results []frame.Result[A]) {
 	c, route := b.caller, b.kind.Route
 	leader := c.known.lastLeader()
 	if leader == "" {
-		return frame.Failed[A](len(questions), frame.ErrAlone)
+		return frame.Failed[A](len(requests), frame.ErrAlone)
 	}
-	t := &task{route: route, body: b.kind.Encode(questions), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
-	answered := false
+	t := &task{route: route, body: b.kind.Encode(requests), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
+	responded := false
 	t.read = func(body io.Reader, length int64) (err error) {
-		answered = true
-		outcomes, err = b.kind.ReadOutcomes(body, length, len(questions))
+		responded = true
+		results, err = b.kind.ReadResults(body, length, len(requests))
 		return err
 	}
 	v := c.try(ctx, t, leader)
-	v.maybe = v.maybe || answered || dfs.CodeOf(v.err) == dfs.Internal
+	v.maybe = v.maybe || responded || dfs.CodeOf(v.err) == dfs.Internal
 	switch {
 	case v.err == nil:
 		c.leads(ctx, leader)
-		return outcomes
+		return results
 	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
-	case v.spoken && !v.maybe && behalf != "": // nor is one user's refusal
-		return frame.Failed[A](len(questions), frame.ErrAlone)
+	case v.spoken && !v.maybe && behalf != "": // nor is one user's rejection
+		return frame.Failed[A](len(requests), frame.ErrAlone)
 	case (v.spoken || v.stranger) && !v.maybe:
 		return nil
 	}
-	return frame.Failed[A](len(questions), &lostBatch{failure{leader, v}})
+	return frame.Failed[A](len(requests), &lostBatch{failure{leader, v}})
 }

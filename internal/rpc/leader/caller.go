@@ -39,11 +39,11 @@ type Config struct {
 	Endpoints []string // base URLs of some NameNodes of one cluster; at least one
 	// Remembered, when set, returns base URLs at which NameNodes of the cluster were seen. They count
 	// like learnt ones, and are asked for again when nobody has responded. It must not block.
-	Remembered func() []string
-	ClusterID  dfs.ClusterID            // what the caller knows already; "" to learn it from the first answer
-	Logger     hclog.Logger             // nil logs nothing
-	Party      func() *credential.Party // as in peer.Config
-	// TryTimeout is how long one NameNode may be silent before the next is
+	Remembered  func() []string
+	ClusterID   dfs.ClusterID                  // what the caller knows already; "" to learn it from the first response
+	Logger      hclog.Logger                   // nil logs nothing
+	TLSIdentity func() *credential.TLSIdentity // as in peer.Config
+	// TryTimeout is how long one NameNode may be unresponsive before the next is
 	// tried; 0 means 3 s. Routes that work for long get at least 30 s.
 	// A try ends earlier when another NameNode has become the leader.
 	TryTimeout time.Duration
@@ -60,25 +60,25 @@ type Config struct {
 	Network network.Network // nil is TCP
 }
 
-// Call is what goes with a route. The zero Call is a call without arguments.
-type Call struct {
+// Request is what goes with a route. The zero Request is a call without arguments.
+type Request struct {
 	Args  []string   // for the {wildcards} of the route's pattern, in order
 	Query url.Values // may be nil
 	Body  any        // sent as JSON; nil sends no body
-	Out   any        // pointer that the answer's JSON goes to; nil drops it
-	// Read, when set, takes the answer, which is no JSON and may be long, to its
+	Out   any        // pointer that the response's JSON goes to; nil drops it
+	// Read, when set, takes the response, which is no JSON and may be long, to its
 	// end, once in each try that is answered.
 	Read       func(io.Reader) error
 	RequestID  dfs.RequestID // of a mutation; "" makes a new one
 	TryTimeout time.Duration // 0 means that of the route
 	Setting    string        // where the operator has put the address; "" means that of the Caller
-	// Patience is how long a NameNode may go on refusing with dfs.Unavailable
-	// before the call ends with its last refusal. Such a call has changed nothing:
+	// UnavailableTimeout is how long a NameNode may go on refusing with dfs.Unavailable
+	// before the call ends with its last rejection. Such a call has changed nothing:
 	// one with a try that may have been carried out goes on. 0 means that there
 	// is no end but that of the context.
-	Patience time.Duration
+	UnavailableTimeout time.Duration
 	// Revise, unless nil, is called when a call that may have been carried out has been refused for
-	// Patience. It corrects Body in place, which is then sent under a new request ID. So it is only
+	// UnavailableTimeout. It corrects Body in place, which is then sent under a new request ID. So it is only
 	// for a request that takes effect once under any IDs, and it must fail once that has happened.
 	Revise func(context.Context) error
 	// Early sends protocol.HeaderEarly. Such a call goes into no batch.
@@ -101,7 +101,7 @@ type Caller struct {
 	pins       atomic.Bool  // see PinsOpenFiles
 	chunkSize  atomic.Int64 // see ChunkSize
 	probes     probes
-	// failing is since when no call has got its answer; nil while they do.
+	// failing is since when no call has got its response; nil while they do.
 	failing atomic.Pointer[time.Time]
 }
 
@@ -112,7 +112,7 @@ func New(config Config) (*Caller, error) {
 	}
 	var known *endpoints
 	peers := peer.New(peer.Config{
-		DialTimeout: dialTimeout, IdlePerHost: maxConnections, Party: config.Party, Network: config.Network,
+		DialTimeout: dialTimeout, IdlePerHost: maxConnections, TLSIdentity: config.TLSIdentity, Network: config.Network,
 		ClusterID: func() dfs.ClusterID { return known.clusterID() },
 	})
 	known, err := newEndpoints(config, peers.ParseURL)
@@ -152,14 +152,14 @@ func (c *Caller) Endpoints() []string {
 func (c *Caller) ClusterID() dfs.ClusterID { return c.known.clusterID() }
 
 // Do makes a call and follows the leader until somebody answers or ctx ends. A
-// refusal keeps the code and the sentence of the NameNode; what does not show
+// rejection keeps the code and the sentence of the NameNode; what does not show
 // that it comes from one is not believed. Other errors: dfs.Unavailable at once
 // when something else answers at every address,
 // dfs.WrongCluster when the endpoints belong to two clusters; when ctx ends,
 // dfs.UnknownOutcome for a mutation that may have happened, and otherwise
 // dfs.Unavailable or dfs.Timeout.
-func (c *Caller) Do(ctx context.Context, route protocol.Route, call Call) error {
-	t, err := c.newTask(ctx, route, call)
+func (c *Caller) Do(ctx context.Context, route protocol.Route, request Request) error {
+	t, err := c.newTask(ctx, route, request)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 	defer c.watch(t)()
 	for backoff := firstPause; ; backoff = min(2*backoff, longestPause) {
 		if v := c.round(ctx, t); v.final {
-			if t.answeredByLeader() && c.failing.Load() != nil {
+			if t.respondedByLeader() && c.failing.Load() != nil {
 				c.failing.Store(nil)
 			}
 			return v.err
@@ -179,7 +179,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 		pause := c.pauseAfter(t, backoff)
 		c.known.recall()
 		if t.refusedFor() > t.endurance {
-			if v := c.endRefusals(ctx, t); v.final {
+			if v := c.endRejections(ctx, t); v.final {
 				return v.err
 			}
 		}
@@ -198,7 +198,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 // responded for longer than an election takes, all calls slow down, new ones too: their retries may
 // be what keeps the NameNodes from electing one.
 func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
-	if !t.answeredByLeader() {
+	if !t.respondedByLeader() {
 		return max(backoff, min(time.Since(t.begun)/outageShare, outagePause))
 	}
 	now := time.Now()
@@ -210,17 +210,17 @@ func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
 	return max(backoff, min(now.Sub(*since)/outageShare, outagePause))
 }
 
-// endRefusals tries to end a call that has been refused for its Patience.
-func (c *Caller) endRefusals(ctx context.Context, t *task) verdict {
+// endRejections tries to end a call that has been refused for its UnavailableTimeout.
+func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
 	if !t.maybe {
-		return verdict{err: t.refusal, final: true}
+		return verdict{err: t.rejection, final: true}
 	}
-	t.refusal = nil // its Patience begins anew
-	call := t.revisable
-	if call == nil || !c.revise(ctx, t) {
+	t.rejection = nil // its UnavailableTimeout begins anew
+	request := t.revisable
+	if request == nil || !c.revise(ctx, t) {
 		return verdict{}
 	}
-	err := c.Do(ctx, t.route, *call)
+	err := c.Do(ctx, t.route, *request)
 	switch dfs.CodeOf(err) {
 	case "", dfs.UnknownOutcome:
 		return verdict{err: err, final: true}
@@ -260,16 +260,16 @@ func (c *Caller) watch(t *task) (stop func()) {
 // DoAt makes one try at one NameNode: no other is asked, no hint is followed.
 // A call that is meant for the leader (protocol.QueryLeader) ends when another has taken over.
 // Errors as those of Do.
-func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route, call Call) error {
+func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route, request Request) error {
 	baseURL, err := c.peers.ParseURL(baseURL)
 	if err != nil {
 		return err
 	}
-	t, err := c.newTask(ctx, route, call)
+	t, err := c.newTask(ctx, route, request)
 	if err != nil {
 		return err
 	}
-	t.failsOver = call.Query.Has(protocol.QueryLeader)
+	t.failsOver = request.Query.Has(protocol.QueryLeader)
 	v := c.try(ctx, t, baseURL)
 	if v.final || v.spoken {
 		return v.err
@@ -282,7 +282,7 @@ func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route,
 // Leader is nil when that one knows none.
 func (c *Caller) Leader(ctx context.Context) (protocol.LeaderReply, error) {
 	var reply protocol.LeaderReply
-	err := c.Do(ctx, protocol.GetLeader, Call{Out: &reply})
+	err := c.Do(ctx, protocol.GetLeader, Request{Out: &reply})
 	if err == nil {
 		c.known.learn(reply)
 	}
@@ -301,7 +301,7 @@ func (c *Caller) round(ctx context.Context, t *task) verdict {
 	return v
 }
 
-// follow asks baseURL and goes where the answers point to. Nobody is asked
+// follow asks baseURL and goes where the responses point to. Nobody is asked
 // twice in a round, so hints that go in a circle end.
 func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited map[string]bool) verdict {
 	var v verdict
@@ -313,7 +313,7 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 		v = c.try(ctx, t, baseURL)
 		v.final = v.final && !(v.spoken && t.inDoubt(v.err))
 		if v.final {
-			if (v.err == nil || v.spoken) && t.answeredByLeader() {
+			if (v.err == nil || v.spoken) && t.respondedByLeader() {
 				c.leads(ctx, baseURL)
 			}
 			return v
@@ -358,15 +358,15 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 
 // group asks one NameNode for the members.
 func (c *Caller) group(ctx context.Context, baseURL string) (reply protocol.LeaderReply, err error) {
-	err = c.askBriefly(ctx, baseURL, protocol.GetLeader, Call{Out: &reply}).err
+	err = c.askBriefly(ctx, baseURL, protocol.GetLeader, Request{Out: &reply}).err
 	return reply, err
 }
 
 // askBriefly makes one short try that the Caller needs for itself.
-func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.Route, call Call) verdict {
+func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.Route, request Request) verdict {
 	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
 	defer cancel()
-	t, err := c.newTask(ctx, route, call)
+	t, err := c.newTask(ctx, route, request)
 	if err != nil {
 		return verdict{err: err, final: true}
 	}
@@ -375,7 +375,7 @@ func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.
 
 // leads notes who leads, and from time to time asks it for the members of the
 // group, so that those are known when it dies. That is done in line, because
-// one small question every 10 s is cheaper than a goroutine with an owner.
+// one small request every 10 s is cheaper than a goroutine with an owner.
 func (c *Caller) leads(ctx context.Context, baseURL string) {
 	if !c.known.leads(baseURL, time.Now()) {
 		return

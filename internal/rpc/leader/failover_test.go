@@ -36,7 +36,7 @@ func newGroup(t *testing.T) *group {
 		g.nodes, urls = append(g.nodes, n), append(urls, n.URL)
 	}
 	for i, n := range g.nodes {
-		n.set(g.member(i, answer))
+		n.set(g.member(i, respond))
 	}
 	g.caller = newCaller(t, urls...)
 	if err := mkdir(t.Context(), g.caller); err != nil {
@@ -79,7 +79,7 @@ func (n *nameNode) tries(route protocol.Route) []*http.Request {
 }
 
 func write(ctx context.Context, c *leader.Caller) error {
-	return c.Do(ctx, protocol.WriteFile, leader.Call{})
+	return c.Do(ctx, protocol.WriteFile, leader.Request{})
 }
 
 func TestHungLeaderIsLeftOnEveryRoute(t *testing.T) {
@@ -93,7 +93,7 @@ func TestHungLeaderIsLeftOnEveryRoute(t *testing.T) {
 				g.nodes[0].set(silence)
 				g.electSoon()
 				args := slices.Repeat([]string{"x"}, strings.Count(route.Pattern, "{"))
-				if err := g.caller.Do(within(t, 2500*time.Millisecond), route, leader.Call{Args: args, Body: protocol.Empty{}}); err != nil {
+				if err := g.caller.Do(within(t, 2500*time.Millisecond), route, leader.Request{Args: args, Body: protocol.Empty{}}); err != nil {
 					t.Error(err)
 				}
 			})
@@ -108,7 +108,7 @@ func TestHungLeaderIsLeft(t *testing.T) {
 		want dfs.Code
 	}{
 		"in a long poll": {silence, func(ctx context.Context, _ *testing.T, g *group) error {
-			return g.caller.Do(ctx, protocol.Invalidations, leader.Call{Query: url.Values{protocol.QueryWait: {"1000"}}})
+			return g.caller.Do(ctx, protocol.Invalidations, leader.Request{Query: url.Values{protocol.QueryWait: {"1000"}}})
 		}, ""},
 		"in the middle of a response": {inTurn(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush() // a failure shows in the test
@@ -117,12 +117,12 @@ func TestHungLeaderIsLeft(t *testing.T) {
 		"in a batch": {silence, func(ctx context.Context, t *testing.T, g *group) error {
 			crew := batch.NewCrew()
 			t.Cleanup(crew.Close)
-			_, err := leader.NewBatched(g.caller, crew, &frame.Put).Do(ctx, frame.File{}, func() leader.Call { return leader.Call{} })
+			_, err := leader.NewBatched(g.caller, crew, &frame.Put).Do(ctx, frame.File{}, func() leader.Request { return leader.Request{} })
 			return err
 		}, ""},
 		"in a backup, which its caller repeats": {silence, func(ctx context.Context, _ *testing.T, g *group) error {
-			call := leader.Call{Query: url.Values{protocol.QueryLeader: {"true"}}, TryTimeout: time.Minute}
-			return g.caller.DoAt(ctx, g.nodes[0].URL, protocol.BackupCluster, call)
+			request := leader.Request{Query: url.Values{protocol.QueryLeader: {"true"}}, TryTimeout: time.Minute}
+			return g.caller.DoAt(ctx, g.nodes[0].URL, protocol.BackupCluster, request)
 		}, dfs.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestFormerLeaderGetsAGracePeriod(t *testing.T) {
 	for needs, retries := range map[time.Duration]int{1900 * time.Millisecond: 0, time.Minute: 1} {
 		virtual.Run(t, func(t *testing.T) {
 			g := newGroup(t)
-			g.nodes[0].set(g.member(0, after(needs, answer)))
+			g.nodes[0].set(g.member(0, after(needs, respond)))
 			g.electSoon()
 			err := write(within(t, 4*time.Second), g.caller)
 			if got := len(g.nodes[1].tries(protocol.WriteFile)); err != nil || got != retries {
@@ -175,7 +175,7 @@ func TestSlowLeaderIsKept(t *testing.T) {
 	const calls, seconds = 50, 20
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.nodes[0].set(g.member(0, after(seconds*time.Second, answer)))
+		g.nodes[0].set(g.member(0, after(seconds*time.Second, respond)))
 		var all sync.WaitGroup
 		for range calls {
 			all.Go(func() {
@@ -197,8 +197,8 @@ func TestSlowLeaderIsKept(t *testing.T) {
 func TestOverloadedLeaderIsKept(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.nodes[2].set(g.member(0, answer))
-		g.nodes[0].set(after(10*time.Second, answer))
+		g.nodes[2].set(g.member(0, respond))
+		g.nodes[0].set(after(10*time.Second, respond))
 		err := write(t.Context(), g.caller)
 		if tries := len(g.nodes[1].tries(protocol.WriteFile)) + len(g.nodes[2].tries(protocol.WriteFile)); err != nil || tries > 0 {
 			t.Errorf("%d tries elsewhere, %v", tries, err)
@@ -209,15 +209,15 @@ func TestOverloadedLeaderIsKept(t *testing.T) {
 func TestHealthyLeaderIsNotProbed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
-		g.nodes[0].set(g.member(0, after(1400*time.Millisecond, answer)))
-		if err := g.caller.Do(t.Context(), protocol.Invalidations, leader.Call{Query: url.Values{protocol.QueryWait: {"1000"}}}); err != nil {
+		g.nodes[0].set(g.member(0, after(1400*time.Millisecond, respond)))
+		if err := g.caller.Do(t.Context(), protocol.Invalidations, leader.Request{Query: url.Values{protocol.QueryWait: {"1000"}}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := g.caller.Do(t.Context(), protocol.NextEvents, leader.Call{}); err != nil {
+		if err := g.caller.Do(t.Context(), protocol.NextEvents, leader.Request{}); err != nil {
 			t.Fatal(err)
 		}
 		// Quick calls show that it leads, while a slow one waits.
-		g.nodes[0].set(g.member(0, inTurn(after(3*time.Second, answer), after(400*time.Millisecond, answer))))
+		g.nodes[0].set(g.member(0, inTurn(after(3*time.Second, respond), after(400*time.Millisecond, respond))))
 		slow := make(chan error)
 		go func() { slow <- write(t.Context(), g.caller) }()
 		time.Sleep(time.Millisecond)
@@ -253,7 +253,7 @@ func TestRetriesSlowDownInAnOutage(t *testing.T) {
 			t.Errorf("%d tries in a minute of an outage", tries)
 		}
 
-		g.nodes[0].set(answer)
+		g.nodes[0].set(respond)
 		if err := mkdir(t.Context(), g.caller); err != nil {
 			t.Fatal(err)
 		}
@@ -269,7 +269,7 @@ func TestProbesSlowDownWhileNobodyResponds(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		for _, n := range g.nodes {
-			n.set(after(time.Hour, answer))
+			n.set(after(time.Hour, respond))
 		}
 		if err := write(within(t, 25*time.Second), g.caller); err == nil {
 			t.Fatal("somebody has responded")

@@ -21,7 +21,7 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 // FuzzAnswer lets whatever stands at the address of a NameNode answer a call.
 // Only a NameNode of the right cluster is believed; every other answer is an
-// error with a code, and leaves what the answer goes to as it was; and only
+// error with a code, and leaves what the response goes to as it was; and only
 // addresses in their one form are followed and remembered.
 func FuzzAnswer(f *testing.F) {
 	const (
@@ -60,7 +60,7 @@ func FuzzAnswer(f *testing.F) {
 		c.peers = peer.New(peer.Config{ClusterID: c.ClusterID, Wrap: func(http.RoundTripper) http.RoundTripper { return network }})
 		before := protocol.LeaderReply{NodeID: "untouched"}
 		reply := before
-		task, err := c.newTask(t.Context(), protocol.GetLeader, Call{Out: &reply})
+		task, err := c.newTask(t.Context(), protocol.GetLeader, Request{Out: &reply})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -79,7 +79,7 @@ func newStranger(t *testing.T, handler http.HandlerFunc) *httptest.Server {
 	return memnet.For(t).Host("stranger").Serve(t, handler)
 }
 
-func answer(w http.ResponseWriter, _ *http.Request) {
+func respond(w http.ResponseWriter, _ *http.Request) {
 	protocol.WriteJSON(w, http.StatusOK, protocol.PathReply{Path: "/done"})
 }
 
@@ -184,7 +184,7 @@ func within(t *testing.T, limit time.Duration) context.Context {
 
 func mkdir(ctx context.Context, c *leader.Caller) error {
 	var reply protocol.PathReply
-	err := c.Do(ctx, protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{Path: "/done"}, Out: &reply})
+	err := c.Do(ctx, protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{Path: "/done"}, Out: &reply})
 	if err == nil && reply.Path != "/done" {
 		return errors.New("the answer did not arrive")
 	}
@@ -193,7 +193,7 @@ func mkdir(ctx context.Context, c *leader.Caller) error {
 
 // stat is a read: however it ends, nothing can have happened.
 func stat(ctx context.Context, c *leader.Caller) error {
-	return c.Do(ctx, protocol.Stat, leader.Call{})
+	return c.Do(ctx, protocol.Stat, leader.Request{})
 }
 
 func wantCode(t *testing.T, err error, code dfs.Code, words ...string) {
@@ -253,7 +253,7 @@ func TestFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
-				leads = newNameNode(t, answer)
+				leads = newNameNode(t, respond)
 				urls := []string{first(t), leads.URL}
 				c := newCaller(t, urls...)
 				if err := mkdir(t.Context(), c); err != nil {
@@ -272,7 +272,7 @@ func TestFailover(t *testing.T) {
 
 func TestLastLeaderIsAskedFirst(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, follows.URL, leads.URL)
 		for range 5 {
@@ -288,7 +288,7 @@ func TestLastLeaderIsAskedFirst(t *testing.T) {
 
 func TestHintsBeyondTheConfigured(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, follows.URL)
 		if err := mkdir(t.Context(), c); err != nil {
@@ -305,7 +305,7 @@ func TestHintsBeyondTheConfigured(t *testing.T) {
 // has named before leads nowhere unless the group knows him.
 func TestHintsToNobodyKnown(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		other := newNameNode(t, answer)
+		other := newNameNode(t, respond)
 		elsewhere := newNameNode(t, noLeader)
 		hint := pointTo(other)
 		for name, handler := range map[string]http.HandlerFunc{
@@ -346,8 +346,8 @@ func TestHintsToNobodyKnown(t *testing.T) {
 
 func TestMembersAreLearnt(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		third := newNameNode(t, answer)
-		second := newNameNode(t, answer)
+		third := newNameNode(t, respond)
+		second := newNameNode(t, respond)
 		first := newNameNode(t, func(w http.ResponseWriter, _ *http.Request) {
 			protocol.WriteJSON(w, http.StatusOK, protocol.LeaderReply{
 				NodeID:  "nn1",
@@ -376,7 +376,7 @@ func TestHintLoop(t *testing.T) {
 		a := newNameNode(t, nil)
 		b := newNameNode(t, pointTo(a))
 		a.set(pointTo(b))
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		if err := mkdir(t.Context(), newCaller(t, a.URL, b.URL, leads.URL)); err != nil {
 			t.Fatal(err)
 		}
@@ -415,7 +415,7 @@ func TestRequestIDStaysTheSame(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := newNameNode(t, unprobed(inTurn(
 			func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-			refuse(dfs.UnknownOutcome, "lost leadership", "Retry-After", "1"), silence, noLeader, answer)))
+			refuse(dfs.UnknownOutcome, "lost leadership", "Retry-After", "1"), silence, noLeader, respond)))
 		c := newCaller(t, n.URL)
 		if err := mkdir(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -458,7 +458,7 @@ func TestForgotten(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := newNameNode(t, inTurn(
 			func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-			refuse(dfs.UnknownOutcome, "it is not known any more"), answer))
+			refuse(dfs.UnknownOutcome, "it is not known any more"), respond))
 		wantCode(t, mkdir(t.Context(), newCaller(t, n.URL)), dfs.UnknownOutcome, "it is not known any more")
 		if got := len(n.asked()); got != 2 {
 			t.Errorf("%d tries", got)
@@ -468,13 +468,13 @@ func TestForgotten(t *testing.T) {
 
 func TestRequestIDOfTheCaller(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t, answer)
+		n := newNameNode(t, respond)
 		c := newCaller(t, n.URL)
 		ctx := t.Context()
-		if err := c.Do(ctx, protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{}, RequestID: "mine"}); err != nil {
+		if err := c.Do(ctx, protocol.Mkdir, leader.Request{Body: protocol.MkdirRequest{}, RequestID: "mine"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Do(ctx, protocol.Stat, leader.Call{Query: url.Values{"path": {"/a b"}}}); err != nil {
+		if err := c.Do(ctx, protocol.Stat, leader.Request{Query: url.Values{"path": {"/a b"}}}); err != nil {
 			t.Fatal(err)
 		}
 		requests := n.asked()
@@ -494,7 +494,7 @@ func TestFinalRefusals(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		for _, code := range []dfs.Code{dfs.Invalid, dfs.NotFound, dfs.Exists, dfs.Conflict, dfs.NoSpace, dfs.Internal, dfs.TooLarge, dfs.Unavailable, dfs.OverLimit, dfs.WrongCluster} {
 			first := newNameNode(t, refuse(code, "the very sentence"))
-			second := newNameNode(t, answer)
+			second := newNameNode(t, respond)
 			err := mkdir(t.Context(), newCaller(t, first.URL, second.URL))
 			wantCode(t, err, code, "the very sentence")
 			if len(first.asked()) != 1 || len(second.asked()) != 0 {
@@ -527,13 +527,13 @@ func TestStrangers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				stranger := newStranger(t, handler)
-				n := newNameNode(t, answer)
+				n := newNameNode(t, respond)
 				if err := mkdir(t.Context(), newCaller(t, stranger.URL, n.URL)); err != nil || len(n.asked()) != 1 {
 					t.Errorf("with a NameNode behind it: %v", err)
 				}
 				ctx, c := givenUpAfter(t, 2, stranger.URL) // what may be a proxy is asked again
 				wantCode(t, stat(ctx, c), dfs.Unavailable, stranger.URL+" is not a NameNode", "check the addresses of the NameNodes")
-				err := c.DoAt(t.Context(), stranger.URL, protocol.Stat, leader.Call{})
+				err := c.DoAt(t.Context(), stranger.URL, protocol.Stat, leader.Request{})
 				wantCode(t, err, dfs.Unavailable, "is not a NameNode")
 			})
 		})
@@ -616,7 +616,7 @@ func TestUnknownOutcome(t *testing.T) {
 		c := newCaller(t, newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), silence)).URL)
 		wantCode(t, mkdir(within(t, time.Second), c), dfs.UnknownOutcome, "lost")
 
-		wantCode(t, stat(within(t, 5*time.Second), newCaller(t, newNameNode(t, silence).URL)), dfs.Unavailable) // a read has no outcome
+		wantCode(t, stat(within(t, 5*time.Second), newCaller(t, newNameNode(t, silence).URL)), dfs.Unavailable) // a read has no result
 
 		c = newCaller(t, deadURL(t))
 		wantCode(t, mkdir(within(t, time.Second), c), dfs.Unavailable, "connection refused") // never left
@@ -634,26 +634,26 @@ func TestUnknownOutcome(t *testing.T) {
 // but not at once, nor while an earlier try may have been carried out.
 func TestPatience(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		const patience = 300 * time.Millisecond
-		refusal := refuse(dfs.Unavailable, "too few replicas", "Retry-After", "1")
-		n := newNameNode(t, refusal)
+		const timeout = 300 * time.Millisecond
+		rejection := refuse(dfs.Unavailable, "too few replicas", "Retry-After", "1")
+		n := newNameNode(t, rejection)
 		follower := newNameNode(t, refuse(dfs.NotLeader, "elsewhere", protocol.HeaderLeader, n.URL))
-		call := leader.Call{Body: protocol.MkdirRequest{}, Patience: patience}
-		err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, call)
+		request := leader.Request{Body: protocol.MkdirRequest{}, UnavailableTimeout: timeout}
+		err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request)
 		if dfs.CodeOf(err) != dfs.Unavailable || err.Error() != "too few replicas" {
 			t.Errorf("got %v", err)
 		}
 
-		n.set(inTurn(refusal, answer))
-		call.Patience = time.Minute
-		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, call); err != nil {
+		n.set(inTurn(rejection, respond))
+		request.UnavailableTimeout = time.Minute
+		if err := newCaller(t, n.URL, follower.URL).Do(t.Context(), protocol.Mkdir, request); err != nil {
 			t.Errorf("refused once: %v", err)
 		}
 
-		// The call goes on for longer than the patience: it is given up only then.
-		n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refusal))
-		call.Patience = patience
-		if err := newCaller(t, n.URL).Do(within(t, 10*patience), protocol.Mkdir, call); dfs.CodeOf(err) != dfs.UnknownOutcome {
+		// The call goes on for longer than the timeout: it is given up only then.
+		n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), rejection))
+		request.UnavailableTimeout = timeout
+		if err := newCaller(t, n.URL).Do(within(t, 10*timeout), protocol.Mkdir, request); dfs.CodeOf(err) != dfs.UnknownOutcome {
 			t.Errorf("after a lost answer: %v", err)
 		}
 	})
@@ -661,8 +661,8 @@ func TestPatience(t *testing.T) {
 
 func TestWrongCluster(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		a := newNameNode(t, inTurn(answer, noLeader))
-		b := newNameNode(t, answer)
+		a := newNameNode(t, inTurn(respond, noLeader))
+		b := newNameNode(t, respond)
 		b.cluster = clusterB
 		c := newCaller(t, a.URL, b.URL)
 		if err := mkdir(t.Context(), c); err != nil {
@@ -683,9 +683,9 @@ func TestWrongCluster(t *testing.T) {
 // fail as long as the configured ones work.
 func TestWrongClusterAtALearntAddress(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		stranger := newNameNode(t, answer)
+		stranger := newNameNode(t, respond)
 		stranger.cluster = clusterB
-		n := newNameNode(t, inTurn(pointTo(stranger), pointTo(stranger), answer)) // the second says that it is one of the group
+		n := newNameNode(t, inTurn(pointTo(stranger), pointTo(stranger), respond)) // the second says that it is one of the group
 		c := newCaller(t, n.URL)
 		if err := mkdir(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -703,11 +703,11 @@ func TestAnswerThatIsNotJSON(t *testing.T) {
 		n := newNameNode(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>hello</html>")) })
 		c := newCaller(t, n.URL)
 		wantCode(t, mkdir(t.Context(), c), dfs.UnknownOutcome, n.URL, "look before you try again")
-		wantCode(t, c.Do(t.Context(), protocol.Stat, leader.Call{Out: new(protocol.Entry)}), dfs.Internal, n.URL)
+		wantCode(t, c.Do(t.Context(), protocol.Stat, leader.Request{Out: new(protocol.Entry)}), dfs.Internal, n.URL)
 	})
 }
 
-// A refusal for want of room says nothing of an earlier try whose answer was
+// A rejection for want of room says nothing of an earlier try whose response was
 // lost: it may be carried out yet. Allocations leave nothing that matters.
 func TestRefusalAfterALostAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -716,10 +716,10 @@ func TestRefusalAfterALostAnswer(t *testing.T) {
 			wantCode(t, mkdir(within(t, time.Second), newCaller(t, n.URL)), dfs.UnknownOutcome, "the disk is full")
 
 			n.set(inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(code, "too few DataNodes")))
-			err := newCaller(t, n.URL).Do(t.Context(), protocol.AddChunks, leader.Call{Args: []string{"u1"}})
+			err := newCaller(t, n.URL).Do(t.Context(), protocol.AddChunks, leader.Request{Args: []string{"u1"}})
 			wantCode(t, err, code, "too few DataNodes")
 		}
-		n := newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(dfs.NoSpace, "full"), answer))
+		n := newNameNode(t, inTurn(refuse(dfs.UnknownOutcome, "lost", "Retry-After", "1"), refuse(dfs.NoSpace, "full"), respond))
 		if err := mkdir(t.Context(), newCaller(t, n.URL)); err != nil {
 			t.Errorf("when there is room again: %v", err)
 		}
@@ -728,7 +728,7 @@ func TestRefusalAfterALostAnswer(t *testing.T) {
 
 func TestSlowButAliveIsWaitedFor(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		slow := newNameNode(t, after(8*time.Second, answer)) // more than one try's time
+		slow := newNameNode(t, after(8*time.Second, respond)) // more than one try's time
 		if err := mkdir(within(t, time.Minute), newCaller(t, slow.URL)); err != nil {
 			t.Fatal(err)
 		}
@@ -738,12 +738,12 @@ func TestSlowButAliveIsWaitedFor(t *testing.T) {
 // A second try would begin the scan again, and so never end.
 func TestAScanIsWaitedForUntilTheTimeout(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		busy := newNameNode(t, unprobed(after(5*time.Minute, answer)))
+		busy := newNameNode(t, unprobed(after(5*time.Minute, respond)))
 		c := newCaller(t, busy.URL)
-		if err := c.Do(within(t, 6*time.Minute), protocol.Fsck, leader.Call{}); err != nil {
+		if err := c.Do(within(t, 6*time.Minute), protocol.Fsck, leader.Request{}); err != nil {
 			t.Errorf("with enough time: %v", err)
 		}
-		if err := c.Do(within(t, time.Minute), protocol.Fsck, leader.Call{}); err == nil || !strings.Contains(err.Error(), "a longer --timeout") {
+		if err := c.Do(within(t, time.Minute), protocol.Fsck, leader.Request{}); err == nil || !strings.Contains(err.Error(), "a longer --timeout") {
 			t.Errorf("with too little time: %v", err)
 		}
 	})
@@ -751,20 +751,20 @@ func TestAScanIsWaitedForUntilTheTimeout(t *testing.T) {
 
 func TestDoAt(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		leads := newNameNode(t, answer)
+		leads := newNameNode(t, respond)
 		follows := newNameNode(t, pointTo(leads))
 		c := newCaller(t, leads.URL)
 		ctx := t.Context()
-		if err := c.DoAt(ctx, follows.URL, protocol.TakeSnapshot, leader.Call{}); dfs.CodeOf(err) != dfs.NotLeader {
+		if err := c.DoAt(ctx, follows.URL, protocol.TakeSnapshot, leader.Request{}); dfs.CodeOf(err) != dfs.NotLeader {
 			t.Errorf("got %v, want what that one said", err)
 		}
 		if n := len(leads.asked()); n != 0 {
 			t.Error("another NameNode was asked")
 		}
-		if err := c.DoAt(ctx, deadURL(t), protocol.GetLeader, leader.Call{}); dfs.CodeOf(err) != dfs.Unavailable {
+		if err := c.DoAt(ctx, deadURL(t), protocol.GetLeader, leader.Request{}); dfs.CodeOf(err) != dfs.Unavailable {
 			t.Errorf("dead: %v", err)
 		}
-		if err := c.DoAt(ctx, "nonsense", protocol.GetLeader, leader.Call{}); dfs.CodeOf(err) != dfs.Invalid {
+		if err := c.DoAt(ctx, "nonsense", protocol.GetLeader, leader.Request{}); dfs.CodeOf(err) != dfs.Invalid {
 			t.Errorf("nonsense: %v", err)
 		}
 	})
@@ -782,7 +782,7 @@ func TestAnswersDoNotMix(t *testing.T) {
 				_, _ = w.Write([]byte(`{"entries":[{"name":"new"}]}`))
 			}))
 		var reply protocol.Listing
-		err := newCaller(t, n.URL).Do(t.Context(), protocol.List, leader.Call{Out: &reply})
+		err := newCaller(t, n.URL).Do(t.Context(), protocol.List, leader.Request{Out: &reply})
 		if err != nil || len(reply.Entries) != 1 || reply.Entries[0].Name != "new" || reply.Entries[0].Size != 0 || reply.Cursor != "" {
 			t.Errorf("got %+v, %v", reply, err)
 		}
@@ -791,7 +791,7 @@ func TestAnswersDoNotMix(t *testing.T) {
 
 func TestConcurrentCallsSurviveALeaderChange(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		a, b := newNameNode(t, answer), newNameNode(t, nil)
+		a, b := newNameNode(t, respond), newNameNode(t, nil)
 		b.set(pointTo(a))
 		c := newCaller(t, a.URL, b.URL)
 		var wg sync.WaitGroup
@@ -804,7 +804,7 @@ func TestConcurrentCallsSurviveALeaderChange(t *testing.T) {
 				}
 			})
 			if i == 16 {
-				b.set(answer)
+				b.set(respond)
 				a.set(pointTo(b))
 			}
 		}

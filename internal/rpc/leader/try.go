@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	maxErrorAnswer = 64 << 10 // bytes
-	pace           = 4 << 10  // bytes of an answer that must come within the patience of a try
+	maxErrorResponse = 64 << 10 // bytes
+	pace             = 4 << 10  // bytes of a response that must come within the timeout of a try
 )
 
 // verdict is what one try means for the call.
@@ -41,7 +41,7 @@ type verdict struct {
 	failedOver bool // the try was ended because hint has taken over
 }
 
-// try sends the task to one NameNode and judges the answer.
+// try sends the task to one NameNode and judges the response.
 func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	x, err := t.begin(ctx, c.peers, baseURL)
 	if err != nil {
@@ -55,7 +55,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	}
 	response, err := x.Send()
 	if err != nil {
-		v := c.noAnswer(ctx, t, baseURL, x, err)
+		v := c.noResponse(ctx, t, baseURL, x, err)
 		v.maybe = !peer.NotSent(err)
 		return v
 	}
@@ -65,30 +65,30 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	if !fromNameNode(response) {
 		return c.stranger(t, baseURL, response)
 	}
-	if err := c.known.answered(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
+	if err := c.known.responded(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
 		// A configured address is the operator's to fix. One that was learnt may
 		// have passed on to another cluster long ago.
 		return verdict{err: err, final: !c.known.forget(baseURL)}
 	}
 	if response.StatusCode/100 != 2 {
-		v := c.refusal(response)
+		v := c.rejection(response)
 		t.freeing = t.freeing || dfs.ReasonOf(v.err) == dfs.Freeing
 		if t.maybe && !t.route.Is(protocol.Harmless) && dfs.CodeOf(v.err) == dfs.Unauthenticated {
 			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode can confirm it any more: %w", v.err)
 		}
 		return v
 	}
-	c.noteChunkSize(response.Header.Get(protocol.HeaderChunkSize))
-	if t.answeredByLeader() {
-		c.session.noteGeneration(response.Header.Get(protocol.HeaderGeneration))
+	c.recordChunkSize(response.Header.Get(protocol.HeaderChunkSize))
+	if t.respondedByLeader() {
+		c.session.recordGeneration(response.Header.Get(protocol.HeaderGeneration))
 	}
 	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
 	err = t.decode(body, response.ContentLength)
 	switch {
 	case err == nil:
 		return verdict{final: true}
-	case body.err != nil: // the answer was cut off; asking again gives the whole of it
-		v := c.noAnswer(ctx, t, baseURL, x, body.err)
+	case body.err != nil: // the response was cut off; asking again gives the whole of it
+		v := c.noResponse(ctx, t, baseURL, x, body.err)
 		v.maybe = true
 		return v
 	}
@@ -102,7 +102,7 @@ func fromNameNode(response *http.Response) bool {
 	return response.Header.Get(protocol.HeaderNodeID) != "" && response.Header.Get(protocol.HeaderAppliedIndex) != ""
 }
 
-// stranger judges the answer of something that is not a NameNode: a proxy that
+// stranger judges the response of something that is not a NameNode: a proxy that
 // cannot reach one, or a server that the address names by mistake. Whatever it
 // says, it does not know; only where it points to may be looked at.
 func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
@@ -115,34 +115,34 @@ func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verd
 	return v
 }
 
-// noAnswer judges a try that ended without a whole answer.
-func (c *Caller) noAnswer(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
+// noResponse judges a try that ended without a whole response.
+func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
 	var failover *failedOver
 	switch {
 	case ctx.Err() != nil: // the caller's time was over; that says nothing about the NameNode
 		return verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), over: true}
 	case errors.As(context.Cause(x.Context()), &failover):
-		c.known.silent(baseURL, time.Now())
+		c.known.unresponsive(baseURL, time.Now())
 		return verdict{err: dfs.Errorf(dfs.Timeout, "%s", failover), hint: failover.to, failedOver: true}
 	case x.Stalled():
-		c.known.silent(baseURL, time.Now())
-		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.patience())
+		c.known.unresponsive(baseURL, time.Now())
+		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.attemptTimeout())
 		t.impatience++
 		return verdict{err: err}
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		c.known.down(baseURL)
 		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not trusted: %w", err), stranger: true}
 	case peer.TimedOut(err): // the dial ran out of time: packets vanish
-		c.known.silent(baseURL, time.Now())
+		c.known.unresponsive(baseURL, time.Now())
 	default:
 		c.known.down(baseURL)
 	}
 	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), vacant: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
-// refusal judges an answer that is not 2xx.
-func (c *Caller) refusal(response *http.Response) verdict {
-	err, spoken := readRefusal(response)
+// rejection judges a response that is not 2xx.
+func (c *Caller) rejection(response *http.Response) verdict {
+	err, spoken := readRejection(response)
 	v := verdict{err: err, spoken: spoken}
 	retryLater := response.Header.Get("Retry-After") != ""
 	switch dfs.CodeOf(err) {
@@ -155,7 +155,7 @@ func (c *Caller) refusal(response *http.Response) verdict {
 		v.maybe = true
 	case dfs.Fenced: // an item of a batch gets here with its retry
 		v.final = true
-		c.session.noteFenced()
+		c.session.recordFenced()
 	case dfs.Unavailable, dfs.OverLimit:
 		// Without Retry-After nothing will be different soon: too few
 		// DataNodes, say.
@@ -170,10 +170,10 @@ func (c *Caller) refusal(response *http.Response) verdict {
 	return v
 }
 
-// readRefusal also tells whether the answer had an error body, as all of ours.
-func readRefusal(response *http.Response) (err error, spoken bool) {
+// readRejection also tells whether the response had an error body, as all of ours.
+func readRejection(response *http.Response) (err error, spoken bool) {
 	var reply protocol.ErrorReply
-	if protocol.DecodeJSON(response.Body, maxErrorAnswer, false, &reply) != nil || reply.Error.Code == "" {
+	if protocol.DecodeJSON(response.Body, maxErrorResponse, false, &reply) != nil || reply.Error.Code == "" {
 		return protocol.ReadError(response), false // by the status alone
 	}
 	err = reply.Error.Err()
@@ -237,10 +237,10 @@ type task struct {
 
 	freeing bool // some try was told dfs.Freeing
 
-	endurance time.Duration // of refusals
-	refusal   error         // the last dfs.Unavailable that a NameNode gave
+	endurance time.Duration // of rejections
+	rejection error         // the last dfs.Unavailable that a NameNode gave
 	refusedAt time.Time     // when the first one came
-	revisable *Call         // nil unless it has Revise
+	revisable *Request      // nil unless it has Revise
 
 	mu sync.Mutex // is held to change failures, and by the notice to read them
 }
@@ -269,27 +269,27 @@ func (t *task) reasonsSoFar(known int, advice string) string {
 	return cmp.Or(t.reasons(), "no response yet")
 }
 
-func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
-	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, early: call.Early, fileSize: call.FileSize, begun: time.Now()}
-	if call.Read != nil {
-		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
+func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Request) (*task, error) {
+	t := &task{route: route, target: route.Path(request.Args...), out: request.Out, early: request.Early, fileSize: request.FileSize, begun: time.Now()}
+	if request.Read != nil {
+		t.read = func(body io.Reader, _ int64) error { return request.Read(body) }
 	}
-	if len(call.Query) > 0 {
-		t.target += "?" + call.Query.Encode()
+	if len(request.Query) > 0 {
+		t.target += "?" + request.Query.Encode()
 	}
-	t.stale = call.Query.Get(protocol.QueryConsistency) == protocol.Stale
-	if call.Query.Has(protocol.QueryWait) || route == protocol.NextEvents || route == protocol.NextRecords {
+	t.stale = request.Query.Get(protocol.QueryConsistency) == protocol.Stale
+	if request.Query.Has(protocol.QueryWait) || route == protocol.NextEvents || route == protocol.NextRecords {
 		t.longPoll = longPoll
 	}
-	if call.Body != nil {
-		body, err := json.Marshal(call.Body)
+	if request.Body != nil {
+		body, err := json.Marshal(request.Body)
 		if err != nil {
 			return nil, dfs.Errorf(dfs.Invalid, "the request cannot be encoded: %w", err)
 		}
 		t.body = body
 	}
 	if route.Mutates() {
-		t.requestID = call.RequestID
+		t.requestID = request.RequestID
 		if t.requestID == "" {
 			t.requestID = dfs.RequestIDIn(ctx)
 		}
@@ -297,23 +297,23 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (
 	if t.relayed = c.relayed; route != protocol.GetLeader && route != protocol.GetLevel && route != protocol.Health { // the caller asks those for itself
 		t.behalf = dfs.BehalfIn(ctx)
 	}
-	t.setting = cmp.Or(call.Setting, c.setting)
-	t.timeout = call.TryTimeout
+	t.setting = cmp.Or(request.Setting, c.setting)
+	t.timeout = request.TryTimeout
 	if t.timeout <= 0 {
 		t.timeout = c.timeoutOf(route)
 	}
-	if call.Revise != nil {
-		t.revisable = new(call)
+	if request.Revise != nil {
+		t.revisable = new(request)
 		t.revisable.RequestID = ""
 	}
-	t.endurance = call.Patience
+	t.endurance = request.UnavailableTimeout
 	if t.endurance <= 0 {
 		t.endurance = math.MaxInt64
 	}
 	return t, nil
 }
 
-// timeoutOf is how long one NameNode may be silent.
+// timeoutOf is how long one NameNode may be unresponsive.
 func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	if route.Is(protocol.Scans) { // another try would only begin the scan again
 		return protocol.ScanTimeout
@@ -324,9 +324,9 @@ func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	return c.tryTimeout
 }
 
-// patience doubles with each silence, so that a leader that is slow but alive
+// attemptTimeout doubles with each silence, so that a leader that is slow but alive
 // gets to answer.
-func (t *task) patience() time.Duration {
+func (t *task) attemptTimeout() time.Duration {
 	return max(t.timeout, min(t.timeout<<min(t.impatience, 10), slowTryTimeout))
 }
 
@@ -338,7 +338,7 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	} else if t.behalf != "" {
 		target = cmp.Or(target, t.route.Pattern) + "?" + protocol.OnBehalfMark
 	}
-	x, err := peers.Begin(ctx, peer.Call{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Patience: t.patience()})
+	x, err := peers.Begin(ctx, peer.Request{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Timeout: t.attemptTimeout()})
 	if err != nil {
 		return nil, err
 	}
@@ -373,18 +373,18 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	return x, nil
 }
 
-// decode reads the answer into a fresh value first: what a cut answer left
+// decode reads the response into a fresh value first: what a cut answer left
 // behind must not mix with the next one.
 func (t *task) decode(body io.Reader, length int64) error {
 	if t.read != nil {
 		return t.read(body, length)
 	}
 	if t.out == nil {
-		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorAnswer))
+		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorResponse))
 		return err
 	}
 	fresh := reflect.New(reflect.TypeOf(t.out).Elem())
-	if err := decodeAnswer(body, length, t.route.Answer, fresh.Interface()); err != nil {
+	if err := decodeResponse(body, length, t.route.ResponseLimit, fresh.Interface()); err != nil {
 		return err
 	}
 	reflect.ValueOf(t.out).Elem().Set(fresh.Elem())
@@ -403,25 +403,25 @@ func (t *task) notUnderstood(baseURL string, err error) error {
 	return dfs.Errorf(dfs.Internal, "%s sent a response that this version does not understand: %w", baseURL, err)
 }
 
-// inDoubt tells whether an earlier try may be carried out in spite of a refusal.
+// inDoubt tells whether an earlier try may be carried out in spite of a rejection.
 // What the state refuses it remembers under the request ID; want of room or of
 // nodes is found before it is asked.
-func (t *task) inDoubt(refusal error) bool {
+func (t *task) inDoubt(rejection error) bool {
 	if !t.maybe || t.route.Is(protocol.Harmless) {
 		return false
 	}
-	code := dfs.CodeOf(refusal)
+	code := dfs.CodeOf(rejection)
 	return code == dfs.NoSpace || code == dfs.Unavailable
 }
 
-// answeredByLeader tells whether an answer shows who leads.
-func (t *task) answeredByLeader() bool {
+// respondedByLeader tells whether a response shows who leads.
+func (t *task) respondedByLeader() bool {
 	return t.route.Rule == protocol.LeaderOnly || t.route.Rule == protocol.Linearizable && !t.stale
 }
 
 // refusedFor tells how long the call has been refused, 0 when it was not.
 func (t *task) refusedFor() time.Duration {
-	if t.refusal == nil {
+	if t.rejection == nil {
 		return 0
 	}
 	return time.Since(t.refusedAt)
@@ -430,10 +430,10 @@ func (t *task) refusedFor() time.Duration {
 func (t *task) failed(baseURL string, v verdict) {
 	t.maybe = t.maybe || v.maybe && t.route.Mutates()
 	if v.spoken && dfs.CodeOf(v.err) == dfs.Unavailable {
-		if t.refusal == nil {
+		if t.rejection == nil {
 			t.refusedAt = time.Now()
 		}
-		t.refusal = v.err
+		t.rejection = v.err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -63,9 +63,9 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 			"downgrade of a daemon":      {dfs.ModeSecured, protocol.Mkdir, protocol.Target{URL: plain.URL}, ""},
 			"daemon while being secured": {dfs.ModeMixed, protocol.Mkdir, protocol.Target{URL: plain.URL}, "call "},
 		} {
-			party := &credential.Party{Mode: test.mode, Believed: []dfs.Fingerprint{secret.Fingerprint()}, Bearer: "key"}
-			c := client(t, peer.Config{Party: func() *credential.Party { return party }})
-			err := c.Ask(t.Context(), peer.Call{Route: test.route, To: test.to}, protocol.Empty{}, nil)
+			tlsIdentity := &credential.TLSIdentity{Mode: test.mode, Believed: []dfs.Fingerprint{secret.Fingerprint()}, Bearer: "key"}
+			c := client(t, peer.Config{TLSIdentity: func() *credential.TLSIdentity { return tlsIdentity }})
+			err := c.Ask(t.Context(), peer.Request{Route: test.route, To: test.to}, protocol.Empty{}, nil)
 			seen := ""
 			if len(got) > 0 {
 				seen = <-got
@@ -77,26 +77,26 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 	})
 }
 
-// Ceph CVE-2018-1128: an answer that was captured proves nothing for the next question.
+// Ceph CVE-2018-1128: a response that was captured proves nothing for the next request.
 func TestReplayedAnswer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		mint := ticket.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
+		mint := accesstoken.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
 		var captured atomic.Pointer[string]
 		server := memnet.For(t).Host("server").Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			signature, err := ticket.Ring{Keys: mint.Keys("dn1")}.Check(r, ticket.Stat, 0)
+			signature, err := accesstoken.Ring{Keys: mint.Keys("dn1")}.Check(r, accesstoken.Stat, 0)
 			if err != nil {
 				t.Error(err)
 			}
-			captured.CompareAndSwap(nil, new(signature.OfAnswer(http.StatusOK, nil)))
-			w.Header().Set(protocol.HeaderAnswerMAC, *captured.Load())
+			captured.CompareAndSwap(nil, new(signature.OfResponse(http.StatusOK, nil)))
+			w.Header().Set(protocol.HeaderResponseMAC, *captured.Load())
 			w.Header().Set(protocol.HeaderNodeID, "dn1")
 		}))
-		c := client(t, peer.Config{Mint: func() *ticket.Mint { return mint }})
-		call := peer.Call{Route: protocol.StatChunks, To: protocol.Target{ID: "dn1", URL: server.URL}}
-		if err := c.Ask(t.Context(), call, protocol.Empty{}, nil); err != nil {
+		c := client(t, peer.Config{Mint: func() *accesstoken.Mint { return mint }})
+		request := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: "dn1", URL: server.URL}}
+		if err := c.Ask(t.Context(), request, protocol.Empty{}, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Ask(t.Context(), call, protocol.Empty{}, nil); err == nil || !strings.Contains(err.Error(), "not signed") {
+		if err := c.Ask(t.Context(), request, protocol.Empty{}, nil); err == nil || !strings.Contains(err.Error(), "not signed") {
 			t.Errorf("the replay was believed: %v", err)
 		}
 	})

@@ -33,13 +33,13 @@ type Want struct {
 	Nonce       uint64
 }
 
-// Answer is who answered, as far as it said so.
-type Answer struct {
+// Response is who answered, as far as it said so.
+type Response struct {
 	protocol.IdentityReply
 	// Skew is how far its clock is ahead of the dialler's, beyond what the time
-	// between question and answer explains.
+	// between request and answer explains.
 	Skew time.Duration
-	// Refuses says that a DataNode with the wanted ID did not accept the dialler's ticket.
+	// Refuses says that a DataNode with the wanted ID did not accept the dialler's access token.
 	Refuses bool
 	// Slow says that the problem is a timeout, and that the connection was not what timed out. So the
 	// daemon, or the dialler itself, may only be short of processor time.
@@ -54,48 +54,48 @@ type Dialer struct {
 
 // Dial sees whether the daemon that is wanted answers at baseURL, on a
 // connection of its own: one that is kept open would say nothing of whether
-// others can connect. When another daemon answers, the answer says which.
-func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, Problem) {
+// others can connect. When another daemon answers, the response says which.
+func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Response, Problem) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	var answer Answer
-	asked := d.now()
+	var resp Response
+	requestedAt := d.now()
 	response, err := d.get(ctx, baseURL, want, protocol.Identity)
 	if err != nil {
-		return Answer{Slow: isSlow(ctx, err)}, problemOf(ctx, err)
+		return Response{Slow: isSlow(ctx, err)}, problemOf(ctx, err)
 	}
 	defer response.Body.Close()
 	switch response.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized:
 		named := want.refusesWith(response.Header)
-		// A DataNode has no ticket to ask another one with. As a witness it only has to
+		// A DataNode has no access token to ask another one with. As a witness it only has to
 		// see who refuses.
 		if named && response.Request.Header.Get(protocol.HeaderGrant) == "" {
-			return answer, ""
+			return resp, ""
 		}
-		return Answer{Refuses: named}, protocol.ReachAnother
+		return Response{Refuses: named}, protocol.ReachAnother
 	case http.StatusTooManyRequests:
-		return Answer{Slow: true}, protocol.ReachTimeout // somebody is there, but too busy
+		return Response{Slow: true}, protocol.ReachTimeout // somebody is there, but too busy
 	default:
-		return answer, protocol.ReachAnother
+		return resp, protocol.ReachAnother
 	}
-	if err := protocol.DecodeJSON(response.Body, protocol.Identity.Answer.Bytes, false, &answer.IdentityReply); err != nil {
+	if err := protocol.DecodeJSON(response.Body, protocol.Identity.ResponseLimit.Bytes, false, &resp.IdentityReply); err != nil {
 		if ctx.Err() != nil {
-			return Answer{Slow: true}, protocol.ReachTimeout
+			return Response{Slow: true}, protocol.ReachTimeout
 		}
-		return Answer{}, protocol.ReachAnother
+		return Response{}, protocol.ReachAnother
 	}
-	answer.Version = dfs.SaidVersion(answer.Version)
-	answer.Skew = Skew(time.UnixMilli(answer.Time), asked, d.now())
-	if !want.is(&answer.IdentityReply) {
-		return answer, protocol.ReachAnother
+	resp.Version = dfs.SaidVersion(resp.Version)
+	resp.Skew = Skew(time.UnixMilli(resp.Time), requestedAt, d.now())
+	if !want.is(&resp.IdentityReply) {
+		return resp, protocol.ReachAnother
 	}
-	return answer, ""
+	return resp, ""
 }
 
 func (d *Dialer) get(ctx context.Context, baseURL string, want Want, route protocol.Route) (*http.Response, error) {
-	x, err := d.Peers.Begin(ctx, peer.Call{Route: route, Role: want.Role, To: protocol.Target{ID: want.ID, URL: baseURL}, Anybody: true})
+	x, err := d.Peers.Begin(ctx, peer.Request{Route: route, Role: want.Role, To: protocol.Target{ID: want.ID, URL: baseURL}, Anybody: true})
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (w *Want) is(who *protocol.IdentityReply) bool {
 		(w.Nonce == 0 || w.Nonce == who.Nonce)
 }
 
-// refusesWith tells whether a refusal with this header is of the DataNode that is wanted.
+// refusesWith tells whether a rejection with this header is of the DataNode that is wanted.
 func (w *Want) refusesWith(header http.Header) bool {
 	cluster := dfs.ClusterID(header.Get(protocol.HeaderClusterID))
 	return w.Role == dfs.RoleDataNode && header.Get(protocol.HeaderNodeID) == string(w.ID) &&
@@ -129,8 +129,8 @@ func (w *Want) refusesWith(header http.Header) bool {
 
 // Skew tells how far a clock that was read between asked and answered is ahead
 // for certain.
-func Skew(theirs, asked, answered time.Time) time.Duration {
-	switch asked, answered := asked.Truncate(time.Millisecond), answered; {
+func Skew(theirs, requestedAt, responded time.Time) time.Duration {
+	switch asked, answered := requestedAt.Truncate(time.Millisecond), responded; {
 	case theirs.Before(asked):
 		return theirs.Sub(asked)
 	case theirs.After(answered):
@@ -139,7 +139,7 @@ func Skew(theirs, asked, answered time.Time) time.Duration {
 	return 0
 }
 
-// isSlow is Answer.Slow. The kernel makes a connection, however busy a process is. A dialler gives that
+// isSlow is Response.Slow. The kernel makes a connection, however busy a process is. A dialler gives that
 // less time than the whole attempt, so if both have run out, the dialler was late itself.
 func isSlow(ctx context.Context, err error) bool {
 	var failed *net.OpError
@@ -167,12 +167,12 @@ type Witness struct {
 
 // Ask has a witness dial somebody. It returns false when nothing is to be had
 // from it: it cannot be reached, is busy, or is not who it is taken for.
-func (d *Dialer) Ask(ctx context.Context, witness Witness, question protocol.ReachRequest) (reached, ok bool) {
+func (d *Dialer) Ask(ctx context.Context, witness Witness, request protocol.ReachRequest) (reached, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var reply protocol.ReachReply
 	to := protocol.Target{ID: witness.ID, URL: witness.URL}
-	if err := d.Peers.Ask(ctx, peer.Call{Route: protocol.Reach, Role: witness.Role, To: to}, question, &reply); err != nil {
+	if err := d.Peers.Ask(ctx, peer.Request{Route: protocol.Reach, Role: witness.Role, To: to}, request, &reply); err != nil {
 		return false, false
 	}
 	return reply.Reached, true

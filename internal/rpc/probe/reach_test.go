@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -91,9 +91,9 @@ func TestDial(t *testing.T) {
 			"no URL":    {"dn1:9000", protocol.ReachNobody},
 			"with path": {server(t, daemon()) + "/x", protocol.ReachNobody},
 		} {
-			answer, problem := dialer(t).Dial(t.Context(), c.url, wanted)
+			response, problem := dialer(t).Dial(t.Context(), c.url, wanted)
 			if problem != c.want {
-				t.Errorf("%s: %q, want %q (%+v)", name, problem, c.want, answer)
+				t.Errorf("%s: %q, want %q (%+v)", name, problem, c.want, response)
 			}
 		}
 	})
@@ -113,12 +113,12 @@ func TestDialGivesUp(t *testing.T) {
 func TestASlowDaemonIsToldFromAnAddressThatTakesNoConnection(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		silent := server(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		if answer, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || !answer.Slow {
-			t.Errorf("a daemon that does not respond: %q, %+v", problem, answer)
+		if response, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || !response.Slow {
+			t.Errorf("a daemon that does not respond: %q, %+v", problem, response)
 		}
 		memnet.For(t).Cut("client", "server")
-		if answer, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || answer.Slow {
-			t.Errorf("a cut link: %q, %+v", problem, answer)
+		if response, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || response.Slow {
+			t.Errorf("a cut link: %q, %+v", problem, response)
 		}
 		memnet.For(t).Heal()
 	})
@@ -151,9 +151,9 @@ func TestSkew(t *testing.T) {
 			{0, 0, 0}, {-time.Hour, -time.Hour - time.Minute, -time.Hour + time.Minute}, {time.Hour, time.Hour - time.Minute, time.Hour + time.Minute},
 		} {
 			url := server(t, daemon(func(me *protocol.IdentityReply) { me.Time = time.Now().Add(c.theirs).UnixMilli() }))
-			answer, problem := dialer(t).Dial(t.Context(), url, probe.Want{ID: "dn1"})
-			if problem != "" || answer.Skew < c.from || answer.Skew > c.to {
-				t.Errorf("%s: skew %s, %q", c.theirs, answer.Skew, problem)
+			response, problem := dialer(t).Dial(t.Context(), url, probe.Want{ID: "dn1"})
+			if problem != "" || response.Skew < c.from || response.Skew > c.to {
+				t.Errorf("%s: skew %s, %q", c.theirs, response.Skew, problem)
 			}
 		}
 	})
@@ -168,9 +168,9 @@ func TestDesk(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		there := server(t, daemon())
 		for name, c := range map[string]struct {
-			question protocol.ReachRequest
-			want     protocol.ReachReply
-			code     dfs.Code
+			request protocol.ReachRequest
+			want    protocol.ReachReply
+			code    dfs.Code
 		}{
 			"reached":     {protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, Instance: instance, URL: there}, protocol.ReachReply{Reached: true}, ""},
 			"another":     {protocol.ReachRequest{ID: "dn2", Role: dfs.RoleDataNode, URL: there}, protocol.ReachReply{Problem: protocol.ReachAnother}, ""},
@@ -181,7 +181,7 @@ func TestDesk(t *testing.T) {
 			"bad address": {protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: there + "/x?y"}, protocol.ReachReply{}, dfs.Invalid},
 			"Raft":        {protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: there, RaftAddr: "h:1"}, protocol.ReachReply{}, dfs.Invalid},
 		} {
-			got, err := desk(t).Reach(t.Context(), c.question)
+			got, err := desk(t).Reach(t.Context(), c.request)
 			if got != c.want || dfs.CodeOf(err) != c.code {
 				t.Errorf("%s: %+v, %v", name, got, err)
 			}
@@ -198,20 +198,20 @@ func TestDeskIsBounded(t *testing.T) {
 			<-r.Context().Done()
 		})
 		d := desk(t)
-		question := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: silent}
+		request := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: silent}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		const most = 16
 		for range most {
 			go func() { // ends with ctx, and is waited for below
-				_, _ = d.Reach(ctx, question)
+				_, _ = d.Reach(ctx, request)
 				done <- struct{}{}
 			}()
 		}
 		for range most {
 			<-arrived
 		}
-		if _, err := d.Reach(t.Context(), question); dfs.CodeOf(err) != dfs.OverLimit {
+		if _, err := d.Reach(t.Context(), request); dfs.CodeOf(err) != dfs.OverLimit {
 			t.Errorf("one too many: %v", err)
 		}
 		cancel()
@@ -229,13 +229,13 @@ func TestAsk(t *testing.T) {
 		witness := func(id string) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set(protocol.HeaderNodeID, id)
-				var question protocol.ReachRequest
-				err := protocol.DecodeJSON(r.Body, 1<<10, true, &question)
+				var request protocol.ReachRequest
+				err := protocol.DecodeJSON(r.Body, 1<<10, true, &request)
 				if err != nil {
 					protocol.WriteError(w, err)
 					return
 				}
-				reply, err := d.Reach(r.Context(), question)
+				reply, err := d.Reach(r.Context(), request)
 				if err != nil {
 					protocol.WriteError(w, err)
 					return
@@ -253,8 +253,8 @@ func TestAsk(t *testing.T) {
 			"a web server":    {server(t, http.NotFound), there, false, false},
 			"no witness":      {nobody(t), there, false, false},
 		} {
-			question := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: c.subject}
-			reached, ok := dialer(t).Ask(t.Context(), probe.Witness{ID: "nn2", URL: c.witness}, question)
+			request := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: c.subject}
+			reached, ok := dialer(t).Ask(t.Context(), probe.Witness{ID: "nn2", URL: c.witness}, request)
 			if reached != c.reached || ok != c.ok {
 				t.Errorf("%s: reached %t, ok %t", name, reached, ok)
 			}
@@ -262,26 +262,26 @@ func TestAsk(t *testing.T) {
 	})
 }
 
-// signed is an answer that proves itself, as those of a DataNode do.
+// signed is a response that proves itself, as those of a DataNode do.
 type signed struct {
 	http.ResponseWriter
-	signature ticket.Signature
+	signature accesstoken.Signature
 }
 
 func (s signed) Sign(status int, body []byte) {
-	s.Header().Set(protocol.HeaderAnswerMAC, s.signature.OfAnswer(status, body))
+	s.Header().Set(protocol.HeaderResponseMAC, s.signature.OfResponse(status, body))
 }
 
-// A follower that is behind makes a ticket which a new DataNode refuses. That is no reason to
+// A follower that is behind makes an access token which a new DataNode refuses. That is no reason to
 // say that it cannot be reached; that another DataNode answers there is one.
 func TestWitnessThatIsBehind(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		roots := [][32]byte{{1}}
-		knows, behind := ticket.NewMint(roots, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true), ticket.NewMint(roots, 1, nil, true)
+		knows, behind := accesstoken.NewMint(roots, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true), accesstoken.NewMint(roots, 1, nil, true)
 		url := server(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(protocol.HeaderNodeID, "dn1")
 			w.Header().Set(protocol.HeaderClusterID, string(cluster))
-			signature, err := ticket.Ring{Keys: knows.Keys("dn1"), Epoch: 1}.Check(r, ticket.Probe, 0)
+			signature, err := accesstoken.Ring{Keys: knows.Keys("dn1"), Epoch: 1}.Check(r, accesstoken.Probe, 0)
 			if err != nil {
 				protocol.WriteError(w, err)
 				return
@@ -289,7 +289,7 @@ func TestWitnessThatIsBehind(t *testing.T) {
 			daemon()(signed{w, signature}, r)
 		})
 		for name, c := range map[string]struct {
-			mint    *ticket.Mint
+			mint    *accesstoken.Mint
 			about   dfs.NodeID
 			of      dfs.ClusterID
 			reached bool
@@ -302,7 +302,7 @@ func TestWitnessThatIsBehind(t *testing.T) {
 			"a DataNode asks":                    {nil, "dn1", cluster, true, ""},
 			"a DataNode meets another cluster's": {nil, "dn1", another, false, ""},
 		} {
-			peers := peer.New(peer.Config{Network: memnet.For(t).Host("client"), Mint: func() *ticket.Mint { return c.mint }})
+			peers := peer.New(peer.Config{Network: memnet.For(t).Host("client"), Mint: func() *accesstoken.Mint { return c.mint }})
 			t.Cleanup(peers.Close)
 			desk := probe.NewDesk(&probe.Dialer{Peers: peers}, func() dfs.ClusterID { return c.of }, nil)
 			reply, err := desk.Reach(t.Context(), protocol.ReachRequest{ID: c.about, Role: dfs.RoleDataNode, URL: url})

@@ -29,13 +29,13 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: own} }))
+	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.TLSIdentity { return &credential.TLSIdentity{Certificate: own} }))
 	defer l.Close()
 	dialled := port.Dial(t, l.Addr().String())
 	connected := make(chan error, 1)
 	go func() {
 		var err error
-		caller, err = new(credential.Party).Connect(t.Context(), dialled, credential.Identity{})
+		caller, err = new(credential.TLSIdentity).Connect(t.Context(), dialled, credential.Identity{})
 		connected <- err
 	}()
 	accepted, err := l.Accept()
@@ -51,7 +51,7 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 }
 
 // TestGatheredAnswersArriveWhole: nothing of a piece stays behind, however it is written, and
-// the connection carries the next answer.
+// the connection carries the next response.
 func TestGatheredAnswersArriveWhole(t *testing.T) {
 	server, caller := securedPair(t)
 	for _, test := range []struct{ size, write int }{
@@ -96,7 +96,7 @@ func TestGatheringIsBounded(t *testing.T) {
 	}
 }
 
-// TestGatheringIsGivenUp: the caller gets what there was of an answer that ends early.
+// TestGatheringIsGivenUp: the caller gets what there was of a response that ends early.
 func TestGatheringIsGivenUp(t *testing.T) {
 	server, caller := securedPair(t)
 	Gather(server, 4<<20)
@@ -140,7 +140,7 @@ func TestResponsesThatGatherAreBounded(t *testing.T) {
 		expect(256<<10, gatherBytes, gatherBytes, 32<<10)
 	}
 	for i := range MaxGathering {
-		if err := g.places.Take(strconv.Itoa(i)); err != nil {
+		if err := g.slots.Take(strconv.Itoa(i)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -67,7 +67,7 @@ func (c *fakeCluster) travel(ctx context.Context) error {
 	var wait time.Duration
 	c.locked(func() { wait = max(0, time.Until(c.cutUntil)) + time.Duration(c.random.Int64N(int64(c.delay)+1)) })
 	if dfs.Sleep(ctx, wait) != nil {
-		return refusal(client.ErrTimeout)
+		return rejection(client.ErrTimeout)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *fakeCluster) request(ctx context.Context, losable bool, serve func() er
 		c.index++
 		err = serve()
 		if losable && c.lossy && c.random.IntN(3) == 0 {
-			err = refusal(client.ErrUnknownOutcome)
+			err = rejection(client.ErrUnknownOutcome)
 		}
 	})
 	if err := c.travel(ctx); err != nil {
@@ -102,7 +102,7 @@ func (c *fakeCluster) full() bool { return time.Now().Before(c.fullUntil) }
 func (c *fakeCluster) Delegate(ctx context.Context, dir string, write bool, reserved int) (granted protocol.Delegation, _ error) {
 	err := c.request(ctx, false, func() error {
 		if c.recalling > 0 || write && c.full() {
-			return refusal(client.ErrUnavailable)
+			return rejection(client.ErrUnavailable)
 		}
 		granted = protocol.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2}
 		c.lastID += uint64(1 + reserved)
@@ -116,7 +116,7 @@ func (c *fakeCluster) RenewDelegation(ctx context.Context, token uint64, wait ti
 	err := c.request(ctx, true, func() error {
 		l := c.leases[token]
 		if l == nil || l.revoked {
-			return refusal(client.ErrConflict)
+			return rejection(client.ErrConflict)
 		}
 		l.heard, recalled = time.Now(), l.recalled
 		return nil
@@ -188,11 +188,11 @@ func (c *fakeCluster) applyBatch(batch inodes.Operations) (applied uint64, err e
 	l := c.leases[batch.Delegation]
 	switch {
 	case c.full():
-		return 0, refusal(client.ErrNoSpace)
+		return 0, rejection(client.ErrNoSpace)
 	case l == nil || l.revoked && !batch.Replay:
-		return 0, refusal(client.ErrConflict)
+		return 0, rejection(client.ErrConflict)
 	case batch.After > l.applied && !batch.Replay:
-		return 0, refusal(client.ErrInvalid)
+		return 0, rejection(client.ErrInvalid)
 	}
 	applied = max(l.applied, batch.After)
 	for ; applied-batch.After < uint64(len(batch.List)); applied++ {
@@ -201,7 +201,7 @@ func (c *fakeCluster) applyBatch(batch inodes.Operations) (applied uint64, err e
 			c.t.Errorf("%s is outside of %s", describe(o), l.top)
 		}
 		if l.revoked && c.changedSince(o) {
-			err = refusal(client.ErrConflict)
+			err = rejection(client.ErrConflict)
 			break
 		}
 		if _, err = c.store(o); err != nil {
@@ -230,7 +230,7 @@ func (c *fakeCluster) Apply(ctx context.Context, batch inodes.Operations) (appli
 func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode, delegation uint64, content int) (committed inodes.Committed, _ error) {
 	err := c.request(ctx, false, func() error {
 		if c.full() {
-			return refusal(client.ErrNoSpace)
+			return rejection(client.ErrNoSpace)
 		}
 		var applied uint64
 		if len(before.List) > 0 {
@@ -240,9 +240,9 @@ func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode
 		l := c.leases[delegation]
 		switch {
 		case !exists:
-			return refusal(client.ErrNotFound)
+			return rejection(client.ErrNotFound)
 		case delegation != 0 && (l == nil || l.revoked && e.version != inode):
-			return refusal(client.ErrConflict)
+			return rejection(client.ErrConflict)
 		}
 		c.tree.write(inode, content)
 		committed = inodes.Committed{Applied: applied, File: c.tree.inode(inode, c.index)}
@@ -251,7 +251,7 @@ func (c *fakeCluster) write(ctx context.Context, before inodes.Operations, inode
 	return committed, err
 }
 
-func (c *fakeCluster) Stat(ctx context.Context, at inodes.Place) (info inodes.Inode, _ error) {
+func (c *fakeCluster) Stat(ctx context.Context, at inodes.Location) (info inodes.Inode, _ error) {
 	c.lookups.Add(1)
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.find(at.Ref)
@@ -266,7 +266,7 @@ type fakePager struct {
 	dir uint64
 }
 
-func (c *fakeCluster) List(dir inodes.Place, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
+func (c *fakeCluster) List(dir inodes.Location, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
 
 func (p fakePager) Next(ctx context.Context) (page inodes.InodePage, _ error) {
 	p.c.lookups.Add(1)
@@ -293,23 +293,23 @@ func (c *fakeCluster) touched(ids ...uint64) (all []inodes.Inode) {
 }
 
 // change is a request of a mount that does not queue. Full NameNodes still delete.
-func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (outcome inodes.Touched, _ error) {
+func (c *fakeCluster) change(ctx context.Context, o inodes.Operation) (result inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() (err error) {
 		if c.full() && o.Kind != inodes.OperationUnlink && o.Kind != inodes.OperationRmdir {
-			return refusal(client.ErrNoSpace)
+			return rejection(client.ErrNoSpace)
 		}
 		if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
 			c.lastID++
 			o.At.Inode = c.lastID
 		}
-		outcome.Inode, err = c.store(o)
-		outcome.Inodes = c.touched(outcome.Inode, o.At.Dir)
+		result.Inode, err = c.store(o)
+		result.Inodes = c.touched(result.Inode, o.At.Dir)
 		return err
 	})
-	return outcome, err
+	return result, err
 }
 
-func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what inodes.MakeOptions) (inodes.Touched, error) {
+func (c *fakeCluster) Create(ctx context.Context, at inodes.Location, what inodes.MakeOptions) (inodes.Touched, error) {
 	kind := inodes.OperationCreate
 	if what.Directory {
 		kind = inodes.OperationMkdir
@@ -317,7 +317,7 @@ func (c *fakeCluster) Create(ctx context.Context, at inodes.Place, what inodes.M
 	return c.change(ctx, inodes.Operation{Kind: kind, At: at.Ref, Attributes: what.Attributes})
 }
 
-func (c *fakeCluster) Remove(ctx context.Context, at inodes.Place, directory bool, _ protocol.Keeping) (inodes.Touched, error) {
+func (c *fakeCluster) Remove(ctx context.Context, at inodes.Location, directory bool, _ protocol.Keeping) (inodes.Touched, error) {
 	kind := inodes.OperationUnlink
 	if directory {
 		kind = inodes.OperationRmdir
@@ -325,18 +325,18 @@ func (c *fakeCluster) Remove(ctx context.Context, at inodes.Place, directory boo
 	return c.change(ctx, inodes.Operation{Kind: kind, At: at.Ref})
 }
 
-func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, _ []string) (inodes.Touched, error) {
+func (c *fakeCluster) SetAttributes(ctx context.Context, at inodes.Location, set client.Attributes, _ []string) (inodes.Touched, error) {
 	return c.change(ctx, inodes.Operation{Kind: inodes.OperationSetattr, At: at.Ref, Attributes: set})
 }
 
-func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Place, _ bool, _ protocol.Keeping) (outcome inodes.Touched, _ error) {
+func (c *fakeCluster) Move(ctx context.Context, from, to inodes.Location, _ bool, _ protocol.Keeping) (result inodes.Touched, _ error) {
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.move(from.Ref, to.Ref)
 		if err == nil {
 			c.log = append(c.log, "move")
 		}
-		outcome.Inodes = c.touched(id, from.Dir, to.Dir)
+		result.Inodes = c.touched(id, from.Dir, to.Dir)
 		return err
 	})
-	return outcome, err
+	return result, err
 }

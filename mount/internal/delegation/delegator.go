@@ -52,7 +52,7 @@ type Delegator struct {
 	listable    int            // names that may be listed for the sake of a lookup; see fillAround
 	changing    map[uint64]int // requests under way that change names, by directory
 	suspended   int            // changes under way that a subtree cannot follow
-	doubted     time.Time      // when the outcome of a change was last unknown
+	doubted     time.Time      // when the result of a change was last unknown
 	demand      demand
 	reservation int
 	lostInodes  map[uint64]bool // that were made and never stored
@@ -85,7 +85,7 @@ func New(life context.Context, cluster Cluster, mount Mount, config Config) *Del
 	config.AskAfter = cmp.Or(config.AskAfter, defaultAskAfter)
 	config.QueueDelay = cmp.Or(config.QueueDelay, defaultQueueDelay)
 	config.DelegationTime = cmp.Or(config.DelegationTime, inodes.DelegationTime)
-	config.RoomWait = cmp.Or(config.RoomWait, defaultRoomWait)
+	config.SpaceWait = cmp.Or(config.SpaceWait, defaultSpaceWait)
 	return &Delegator{
 		life: life, config: config, cluster: cluster, mount: mount, wishes: make(chan demand, 1), reservation: firstReservation, listable: maxListable,
 		changing: make(map[uint64]int), lostInodes: make(map[uint64]bool),
@@ -259,7 +259,7 @@ func (d *Delegator) retire(g *delegation) {
 		defer close(g.returned)
 		g.users.Wait()
 		stored := false
-		for !stored && d.life.Err() == nil { // also through refusals
+		for !stored && d.life.Err() == nil { // also through rejections
 			stored = d.await(d.life, g, func() bool { return len(g.operations) == 0 }) == nil
 		}
 		d.mu.Lock()
@@ -332,7 +332,7 @@ func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 	d.mu.Unlock()
 	for _, g := range all {
 		d.mu.Lock()
-		lasting := g.refusals.lasting
+		lasting := g.rejections.lasting
 		d.mu.Unlock()
 		if err := d.waitFor(ctx, g, g.retired, lasting); err != nil {
 			resume()

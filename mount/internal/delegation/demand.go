@@ -17,7 +17,7 @@ import (
 const (
 	defaultAskAfter = 8           // operations in a row that no delegation covers
 	demandGap       = time.Second // after which operations are not in a row any more
-	// A subtree that was refused is asked for again after these times. A refusal costs no log entry.
+	// A subtree that was refused is asked for again after these times. A rejection costs no log entry.
 	readRefusedFor, writeRefusedFor = time.Second, 10 * time.Second
 )
 
@@ -49,8 +49,8 @@ func (d *Delegator) holds(w wish) bool {
 	return slices.ContainsFunc(d.held, func(g *delegation) bool { return !g.retiring && g.covers(w) })
 }
 
-// note counts an operation that a delegation would make faster.
-func (d *Delegator) note(at inodes.Place, write bool) {
+// record counts an operation that a delegation would make faster.
+func (d *Delegator) record(at inodes.Location, write bool) {
 	write = write && d.config.Writeback
 	dir, now := at.Path, time.Now()
 	if at.Name != "" {
@@ -137,12 +137,12 @@ func (d *Delegator) Run() {
 
 // askForOne returns false if the cluster has granted none of some choices.
 func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
-	asked := false
+	requested := false
 	for _, w := range choices {
 		if _, waits := refused[w]; waits {
 			continue
 		}
-		asked = true
+		requested = true
 		err := d.ask(w)
 		if err == nil {
 			return true
@@ -156,5 +156,5 @@ func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
 			refused[w] = time.Now().Add(writeRefusedFor)
 		}
 	}
-	return !asked
+	return !requested
 }

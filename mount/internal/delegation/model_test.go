@@ -66,13 +66,13 @@ func inWorldWith(t *testing.T, seed uint64, writeback bool, test func(*world)) {
 	})
 }
 
-func (w *world) place(dir uint64, name string) inodes.Place {
-	return inodes.Place{Dir: dir, Name: name, Path: path.Join(w.model.path(dir), name), Attached: true}
+func (w *world) place(dir uint64, name string) inodes.Location {
+	return inodes.Location{Dir: dir, Name: name, Path: path.Join(w.model.path(dir), name), Attached: true}
 }
 
-func (w *world) placeOf(id uint64) inodes.Place {
+func (w *world) placeOf(id uint64) inodes.Location {
 	if w.model[id].directory {
-		return inodes.Place{Dir: id, Inode: id, Path: w.model.path(id), Attached: true}
+		return inodes.Location{Dir: id, Inode: id, Path: w.model.path(id), Attached: true}
 	}
 	at := w.place(w.model[id].parent, w.model[id].name)
 	at.Inode = id
@@ -94,7 +94,9 @@ func anything(entry) bool      { return true }
 
 func (w *world) someName() string { return string(rune('a' + w.random.IntN(4))) }
 
-func (w *world) somePlace() inodes.Place { return w.place(w.pick(w.model, isDirectory), w.someName()) }
+func (w *world) somePlace() inodes.Location {
+	return w.place(w.pick(w.model, isDirectory), w.someName())
+}
 
 func (w *world) nextMode() string {
 	w.serial++
@@ -110,18 +112,18 @@ func (w *world) lock(id uint64) {
 }
 
 // agree compares the result of a change with the model's, and tells whether it was made.
-func (w *world) agree(o inodes.Operation, outcome inodes.Touched, err error) bool {
+func (w *world) agree(o inodes.Operation, result inodes.Touched, err error) bool {
 	w.t.Helper()
 	if client.CodeOf(err) == client.ErrNoSpace {
 		w.counts["refusals"]++
 		return false
 	}
 	if o.Kind == inodes.OperationCreate || o.Kind == inodes.OperationMkdir {
-		o.At.Inode = outcome.Inode
+		o.At.Inode = result.Inode
 	}
 	id, want := w.model.apply(o)
-	if client.CodeOf(err) != client.CodeOf(want) || err == nil && id != outcome.Inode {
-		w.t.Fatalf("%s gives inode %d and %v, want %d and %v", describe(o), outcome.Inode, err, id, want)
+	if client.CodeOf(err) != client.CodeOf(want) || err == nil && id != result.Inode {
+		w.t.Fatalf("%s gives inode %d and %v, want %d and %v", describe(o), result.Inode, err, id, want)
 	}
 	if err == nil {
 		w.told = append(w.told, describe(o))
@@ -130,17 +132,17 @@ func (w *world) agree(o inodes.Operation, outcome inodes.Touched, err error) boo
 }
 
 // create returns the inode, or 0.
-func (w *world) create(at inodes.Place, kind string) uint64 {
+func (w *world) create(at inodes.Location, kind string) uint64 {
 	o := inodes.Operation{Kind: kind, At: at.Ref, Attributes: withMode(w.nextMode())}
-	outcome, err := w.Create(w.ctx, at, inodes.MakeOptions{Directory: kind == inodes.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
-	if !w.agree(o, outcome, err) {
+	result, err := w.Create(w.ctx, at, inodes.MakeOptions{Directory: kind == inodes.OperationMkdir, Unfinished: true, Attributes: o.Attributes})
+	if !w.agree(o, result, err) {
 		return 0
 	}
-	return outcome.Inode
+	return result.Inode
 }
 
 // writeFile makes a file and closes it as the mount does. It returns nil unless the close was late.
-func (w *world) writeFile(at inodes.Place, size int64) *LateClose {
+func (w *world) writeFile(at inodes.Location, size int64) *LateClose {
 	id := w.create(at, inodes.OperationCreate)
 	if id == 0 {
 		return nil
@@ -174,21 +176,21 @@ func (w *world) writeFile(at inodes.Place, size int64) *LateClose {
 	return late
 }
 
-func (w *world) remove(at inodes.Place, kind string) {
+func (w *world) remove(at inodes.Location, kind string) {
 	if err := w.BeforeRemove(w.ctx); client.CodeOf(err) == client.ErrNoSpace {
 		return
 	} else if err != nil {
 		w.t.Fatal(err)
 	}
-	outcome, err := w.Remove(w.ctx, at, kind == inodes.OperationRmdir, protocol.Keeping{})
-	w.agree(inodes.Operation{Kind: kind, At: at.Ref}, outcome, err)
+	result, err := w.Remove(w.ctx, at, kind == inodes.OperationRmdir, protocol.Keeping{})
+	w.agree(inodes.Operation{Kind: kind, At: at.Ref}, result, err)
 }
 
 func (w *world) chmod(id uint64) {
 	w.lock(id)
 	o := inodes.Operation{Kind: inodes.OperationSetattr, At: w.placeOf(id).Ref, Attributes: withMode(w.nextMode())}
-	outcome, err := w.SetAttributes(w.ctx, w.placeOf(id), o.Attributes, nil)
-	w.agree(o, outcome, err)
+	result, err := w.SetAttributes(w.ctx, w.placeOf(id), o.Attributes, nil)
+	w.agree(o, result, err)
 }
 
 func (w *world) rename() {
@@ -304,7 +306,7 @@ func (w *world) heal() {
 // sync returns the inodes whose operations or content were reported as lost.
 func (w *world) sync() (lost map[uint64]bool) {
 	w.heal()
-	for range 2 { // a refusal may still be on its way
+	for range 2 { // a rejection may still be on its way
 		if w.Drain(w.ctx) == nil {
 			break
 		}

@@ -166,15 +166,15 @@ type informed struct {
 
 func (m informed) LatestIndex() uint64 { return m.latest }
 
-// The node table keeps the answer with the higher index, and takes it to include all changes up to that.
+// The node table keeps the response with the higher index, and takes it to include all changes up to that.
 func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
 	const latest = 1 << 30
 	inDefaultWorld(t, func(w *world) {
 		w.mount = informed{w.mount, latest}
 		top := w.placeOf(topInode)
-		outcome, err := w.SetAttributes(w.ctx, top, withMode("1"), nil)
-		if err != nil || outcome.Inodes[0].Index >= latest {
-			w.t.Errorf("without a delegation, an outcome would hide later changes of others: %+v, %v", outcome, err)
+		result, err := w.SetAttributes(w.ctx, top, withMode("1"), nil)
+		if err != nil || result.Inodes[0].Index >= latest {
+			w.t.Errorf("without a delegation, an outcome would hide later changes of others: %+v, %v", result, err)
 		}
 		w.searchIn(topInode)
 		w.cluster.locked(func() { w.cluster.cutUntil = time.Now().Add(time.Second) })
@@ -183,9 +183,9 @@ func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			during, _ = w.Stat(w.ctx, top)
 		})
-		outcome, err = w.SetAttributes(w.ctx, top, withMode("2"), nil)
-		if err != nil || during.Inode != topInode || during.Index >= outcome.Inodes[0].Index {
-			w.t.Errorf("the answer %+v would hide the outcome %+v: %v", during, outcome, err)
+		result, err = w.SetAttributes(w.ctx, top, withMode("2"), nil)
+		if err != nil || during.Inode != topInode || during.Index >= result.Inodes[0].Index {
+			w.t.Errorf("the answer %+v would hide the outcome %+v: %v", during, result, err)
 		}
 	})
 }
@@ -196,7 +196,7 @@ type longDirectories struct {
 	listed *int
 }
 
-func (c longDirectories) List(dir inodes.Place, after string) inodes.Pager {
+func (c longDirectories) List(dir inodes.Location, after string) inodes.Pager {
 	return longPager{c.Cluster.List(dir, after), c.listed}
 }
 
@@ -241,7 +241,7 @@ type flatDirectories struct {
 	names, listed int
 }
 
-func (c *flatDirectories) List(dir inodes.Place, after string) inodes.Pager {
+func (c *flatDirectories) List(dir inodes.Location, after string) inodes.Pager {
 	return &flatPager{Pager: c.Cluster.List(dir, after), cluster: c}
 }
 

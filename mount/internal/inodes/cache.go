@@ -30,7 +30,7 @@ func (s *stream) stamp(index uint64) stamp {
 
 func (s *stream) changedAt(inode uint64) uint64 { return max(s.recent[inode], s.earlier[inode]) }
 
-func (s *stream) note(change protocol.Invalidation) {
+func (s *stream) record(change protocol.Invalidation) {
 	if s.recent == nil || len(s.recent) >= maxRecent {
 		for _, index := range s.earlier {
 			s.floor = max(s.floor, index)
@@ -56,7 +56,7 @@ func (t *Table[F]) Invalidate(changes []protocol.Invalidation, before time.Time)
 			t.stream.floor = max(t.stream.floor, change.Index)
 			continue
 		}
-		t.stream.note(change)
+		t.stream.record(change)
 		if n := t.byInode[change.Inode]; n != nil {
 			if n.changedAt = max(n.changedAt, change.Index); n.info.Index < change.Index {
 				ids = append(ids, n.ID)
@@ -83,7 +83,7 @@ func (t *Table[F]) LatestIndex() uint64 {
 
 // validFor returns how much longer the attributes of a node may be shown. The caller holds mu.
 func (t *Table[F]) validFor(n *Node[F]) time.Duration {
-	since := n.asked
+	since := n.requestedAt
 	switch {
 	case n.info.Index < n.changedAt || since.IsZero():
 		return 0
@@ -110,7 +110,7 @@ type View struct {
 	Above    Ownership // with InheritOwner, what the directories above it have
 	Valid    time.Duration
 	Outdated uint64 // unless 0, the kernel's pages must be dropped first; for pagesDropped
-	Behind   bool   // its draft has yet to follow a newer version
+	Behind   bool   // its write buffer has yet to follow a newer version
 }
 
 // View returns what the kernel is to be told of a node now.

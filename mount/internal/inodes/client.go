@@ -31,12 +31,12 @@ type Client struct {
 func NewClient(c *client.Client) Client { return Client{client: c} }
 
 // call makes one metadata request, whose errors are those of package client.
-func (c Client) call(ctx context.Context, route protocol.Route, call leader.Call) error {
-	return c.public(clientcore.Of(c.client).Names().Call(ctx, route, call))
+func (c Client) call(ctx context.Context, route protocol.Route, request leader.Request) error {
+	return c.public(clientcore.Of(c.client).Names().Call(ctx, route, request))
 }
 
 // public gives an error, which may be nil, the form that those of package client have.
-func (c Client) public(err error) error { return clientcore.Of(c.client).Outcome(err) }
+func (c Client) public(err error) error { return clientcore.Of(c.client).Result(err) }
 
 func (c Client) pack(a client.Attributes) dfs.Attributes { return clientcore.Of(c.client).Pack(a) }
 
@@ -56,15 +56,15 @@ type Inode struct {
 	Index          uint64 // it has all changes up to this one: see Client.Changes
 }
 
-// Touched is the outcome of a change.
+// Touched is the result of a change.
 type Touched struct {
-	Inode  uint64       // that was made or changed, or that has lost its name; 0 for none
-	Inodes []Inode      // that one, what was moved, and their directories, as far as they can still be found
-	Room   *client.Room // of the directory in which Make has pinned a file, without ClusterBytes; may be nil
+	Inode     uint64       // that was made or changed, or that has lost its name; 0 for none
+	Inodes    []Inode      // that one, what was moved, and their directories, as far as they can still be found
+	FreeSpace *client.Room // of the directory in which Make has pinned a file, without ClusterBytes; may be nil
 }
 
 func (c Client) touchedOf(reply *protocol.Inodes) Touched {
-	return Touched{Inode: reply.Inode, Inodes: c.inodesOf(reply), Room: clientcore.Of(c.client).Room(reply.Room)}
+	return Touched{Inode: reply.Inode, Inodes: c.inodesOf(reply), FreeSpace: clientcore.Of(c.client).Room(reply.FreeSpace)}
 }
 
 func (c Client) inodesOf(reply *protocol.Inodes) []Inode {
@@ -98,7 +98,7 @@ func setNumber(query url.Values, name string, value uint64) {
 // read returns at least one inode, and the whole reply.
 func (c Client) read(ctx context.Context, route protocol.Route, query url.Values) ([]Inode, *protocol.Inodes, error) {
 	var reply protocol.Inodes
-	if err := c.call(ctx, route, leader.Call{Query: query, Out: &reply}); err != nil {
+	if err := c.call(ctx, route, leader.Request{Query: query, Out: &reply}); err != nil {
 		return nil, nil, err
 	}
 	if len(reply.Inodes) == 0 {
@@ -154,7 +154,7 @@ func (c Client) change(ctx context.Context, route protocol.Route, body any, name
 		}
 	}
 	var reply protocol.Inodes
-	err := c.call(ctx, route, leader.Call{Body: body, Out: &reply})
+	err := c.call(ctx, route, leader.Request{Body: body, Out: &reply})
 	return c.touchedOf(&reply), err
 }
 
@@ -211,7 +211,7 @@ func (c Client) Changes(ctx context.Context, dir, since uint64, wait time.Durati
 	setNumber(query, protocol.QuerySince, since)
 	setNumber(query, protocol.QueryWait, uint64(max(0, wait.Milliseconds())))
 	var page protocol.InvalidationPage
-	err := c.call(ctx, protocol.Invalidations, leader.Call{Query: query, Out: &page})
+	err := c.call(ctx, protocol.Invalidations, leader.Request{Query: query, Out: &page})
 	if errors.Is(err, client.ErrTooLate) && since != 0 {
 		return c.Changes(ctx, dir, 0, 0)
 	}

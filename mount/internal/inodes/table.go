@@ -86,8 +86,8 @@ func (t *Table[F]) Info(n *Node[F]) Inode {
 	return n.info
 }
 
-// Place is how the cluster is asked for a node or a name.
-type Place struct {
+// Location is how the cluster is asked for a node or a name.
+type Location struct {
 	dfs.Ref
 	Path     string
 	Attached bool // Path leads there, as far as is known
@@ -96,13 +96,13 @@ type Place struct {
 }
 
 // InSnapshot tells whether the place lies in one, where nothing changes.
-func (p *Place) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
+func (p *Location) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 
-// PlaceOf returns how the cluster is asked for a node.
-func (t *Table[F]) PlaceOf(n *Node[F]) Place {
+// LocationOf returns how the cluster is asked for a node.
+func (t *Table[F]) LocationOf(n *Node[F]) Location {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := Place{Dir: t.root.info.Inode, Inode: n.info.Inode, Path: n.info.Path, Attached: !n.lost}
+	p := Location{Dir: t.root.info.Inode, Inode: n.info.Inode, Path: n.info.Path, Attached: !n.lost}
 	switch {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode
@@ -112,9 +112,9 @@ func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 	return p
 }
 
-// PlaceIn is placeOf for whatever has a name.
-func (t *Table[F]) PlaceIn(at Name[F]) (Place, error) {
-	p := t.PlaceOf(at.Dir)
+// LocationIn is placeOf for whatever has a name.
+func (t *Table[F]) LocationIn(at Name[F]) (Location, error) {
+	p := t.LocationOf(at.Dir)
 	p.Name, p.Inode = posix.EscapeName(at.Name), 0
 	p.Path = path.Join(p.Path, p.Name)
 	switch {
@@ -150,8 +150,8 @@ func (t *Table[F]) stampOf(info Inode) stamp {
 }
 
 // take makes info that of the node, unless the node has something newer.
-func (t *Table[F]) take(n *Node[F], info Inode, asked time.Time) {
-	older := n.known.After(asked) && info.Index <= n.info.Index
+func (t *Table[F]) take(n *Node[F], info Inode, requestedAt time.Time) {
+	older := n.known.After(requestedAt) && info.Index <= n.info.Index
 	if older || !info.IsDir() && info.Version < n.info.Version {
 		return
 	}
@@ -160,14 +160,14 @@ func (t *Table[F]) take(n *Node[F], info Inode, asked time.Time) {
 		return
 	}
 	own := n.info
-	n.info, n.stamp, n.asked, n.known, n.missing = info, t.stampOf(info), asked, time.Now(), false
+	n.info, n.stamp, n.requestedAt, n.known, n.missing = info, t.stampOf(info), requestedAt, time.Now(), false
 	if n.edits == nil {
 		if info.Version != own.Version {
 			n.pages.outdate()
 		}
 		return
 	}
-	// Of an open file, the content is what its draft says.
+	// Of an open file, the content is what its write buffer says.
 	n.info.Version, n.info.Size, n.info.Holes = own.Version, own.Size, own.Holes
 	if info.Version != own.Version {
 		n.edits.newer = &info
@@ -190,7 +190,7 @@ func laterOf(a, b time.Time) time.Time {
 
 // Learn takes what the cluster has said of a name, and counts a lookup of its node. Without a name,
 // the node gets none.
-func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
+func (t *Table[F]) Learn(at Name[F], info Inode, requestedAt time.Time) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := at.Dir.children[at.Name]
@@ -211,7 +211,7 @@ func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
 			t.byInode[info.Inode] = n
 		}
 	}
-	t.take(n, info, asked)
+	t.take(n, info, requestedAt)
 	if n.lookups++; at.Name != "" && !info.Deleted {
 		n.attach(at)
 	}
@@ -219,7 +219,7 @@ func (t *Table[F]) Learn(at Name[F], info Inode, asked time.Time) *Node[F] {
 }
 
 // Refresh takes what the cluster has said of a node, and tells whether it was of that node.
-func (t *Table[F]) Refresh(n *Node[F], info Inode, asked time.Time) bool {
+func (t *Table[F]) Refresh(n *Node[F], info Inode, requestedAt time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == t.root && info.Inode != n.info.Inode && info.IsDir() { // another directory has its path
@@ -231,30 +231,30 @@ func (t *Table[F]) Refresh(n *Node[F], info Inode, asked time.Time) bool {
 	if !t.standsFor(n, info) {
 		return false
 	}
-	t.take(n, info, asked)
+	t.take(n, info, requestedAt)
 	return true
 }
 
-// Touched takes the outcome of a change that this mount has made in some directories.
-func (t *Table[F]) Touched(outcome Touched, asked time.Time, dirs ...*Node[F]) {
+// Touched takes the result of a change that this mount has made in some directories.
+func (t *Table[F]) Touched(result Touched, requestedAt time.Time, dirs ...*Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
 		dir.changed = time.Now()
 		dir.expire()
 	}
-	for _, info := range outcome.Inodes {
+	for _, info := range result.Inodes {
 		if n := t.byInode[info.Inode]; n != nil && t.standsFor(n, info) {
 			if info.Index == n.info.Index { // a change that is queued under a delegation has no index of its own
 				n.known = time.Time{}
 			}
-			t.take(n, info, asked)
+			t.take(n, info, requestedAt)
 		}
 	}
 }
 
 // Moved notes that this mount has renamed something.
-func (t *Table[F]) Moved(from, to Name[F], outcome Touched) {
+func (t *Table[F]) Moved(from, to Name[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if old := to.Dir.children[to.Name]; old != nil {
@@ -263,19 +263,19 @@ func (t *Table[F]) Moved(from, to Name[F], outcome Touched) {
 	if n := from.Dir.children[from.Name]; n != nil {
 		n.detach(from)
 		n.attach(to)
-		t.nameChanged(n, outcome)
+		t.nameChanged(n, result)
 	}
 }
 
 // Exchanged notes that this mount has swapped two names.
-func (t *Table[F]) Exchanged(a, b Name[F], outcome Touched) {
+func (t *Table[F]) Exchanged(a, b Name[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	move := func(n *Node[F], from, to Name[F]) {
 		if n != nil {
 			n.detach(from)
 			n.attach(to)
-			t.nameChanged(n, outcome)
+			t.nameChanged(n, result)
 		}
 	}
 	wasA, wasB := a.Dir.children[a.Name], b.Dir.children[b.Name]
@@ -284,24 +284,24 @@ func (t *Table[F]) Exchanged(a, b Name[F], outcome Touched) {
 }
 
 // nameChanged keeps a lookup that was under way from bringing an old name back.
-func (t *Table[F]) nameChanged(n *Node[F], outcome Touched) {
-	if len(outcome.Inodes) > 0 {
-		n.changedAt = max(n.changedAt, outcome.Inodes[0].Index)
+func (t *Table[F]) nameChanged(n *Node[F], result Touched) {
+	if len(result.Inodes) > 0 {
+		n.changedAt = max(n.changedAt, result.Inodes[0].Index)
 	}
 }
 
-// Unnamed notes that this mount has taken a name from the inode of outcome. For a node that the
+// Unnamed notes that this mount has taken a name from the inode of result. For a node that the
 // cluster does not describe any more, that was the last name unless the file has links.
-func (t *Table[F]) Unnamed(at Name[F], n *Node[F], outcome Touched) {
+func (t *Table[F]) Unnamed(at Name[F], n *Node[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == nil {
 		return
 	}
-	t.nameChanged(n, outcome)
+	t.nameChanged(n, result)
 	n.detach(at)
-	described := slices.ContainsFunc(outcome.Inodes, func(info Inode) bool { return info.Inode == outcome.Inode })
-	if outcome.Inode == n.info.Inode && !described {
+	described := slices.ContainsFunc(result.Inodes, func(info Inode) bool { return info.Inode == result.Inode })
+	if result.Inode == n.info.Inode && !described {
 		n.info.Deleted, n.info.Links, n.info.CTime = n.info.Links < 2, max(0, n.info.Links-1), time.Now()
 		n.expire()
 	}
@@ -326,10 +326,10 @@ func (t *Table[F]) NotFound(n *Node[F]) {
 }
 
 // Vanished notes that nothing had a name when the cluster was asked.
-func (t *Table[F]) Vanished(at Name[F], asked time.Time) {
+func (t *Table[F]) Vanished(at Name[F], requestedAt time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(asked) {
+	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(requestedAt) {
 		n.detach(at)
 	}
 }
@@ -436,7 +436,7 @@ func (t *Table[F]) Surplus(limit int) (picked []Surplus, count int) {
 	return picked, len(t.byID)
 }
 
-// OpenNodes returns those that have a draft.
+// OpenNodes returns those that have a write buffer.
 func (t *Table[F]) OpenNodes() []*Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()

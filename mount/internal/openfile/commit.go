@@ -25,7 +25,7 @@ func (f *File[F]) Commit() error {
 	if err := f.Ready(); err != nil || !f.m.Nodes.IsDirty(f.Node) {
 		return err
 	}
-	asked, wasHeld := time.Now(), f.State() == Held
+	requestedAt, wasHeld := time.Now(), f.State() == Held
 	merge := func() error { return f.store((*writebuffer.Buffer).Merge) }
 	err := f.send(f.m.persistent(), merge)
 	if f.saveIfDeleted(err) {
@@ -37,48 +37,48 @@ func (f *File[F]) Commit() error {
 		if wasHeld {
 			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
 		}
-		return f.note(inodes.NoEdit, nil)
-	case f.State() == Lost || f.draft.Err() != nil || !f.m.mayEnd(err):
+		return f.record(inodes.NoEdit, nil)
+	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayEnd(err):
 		return f.Lose(err)
 	}
 	f.describe(inodes.NoEdit)
 	f.apply(refused, err)
-	f.postpone(time.Since(asked))
+	f.postpone(time.Since(requestedAt))
 	return AboutContent(err)
 }
 
 // mayEnd tells whether a commit that has failed can succeed later. At the end of the mount, Abandon has the last word.
 func (m *Mount[F]) mayEnd(err error) bool {
 	switch client.CodeOf(err) {
-	case client.ErrUnknownOutcome: // the login has ended before the response came; the draft sends no append twice
+	case client.ErrUnknownOutcome: // the login has ended before the response came; the write buffer sends no append twice
 		return true
 	case client.ErrUnavailable, client.ErrTimeout: // of reading back a chunk, which does not wait through an outage
 		return true
 	}
-	return waiting.IsRefusal(err) || m.Life.Err() != nil
+	return waiting.IsRejection(err) || m.Life.Err() != nil
 }
 
 // store sends the changes once, with the attributes that go with them.
 func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) error {
-	nodes, asked := f.m.Nodes, time.Now()
+	nodes, requestedAt := f.m.Nodes, time.Now()
 	attributes, err := client.NewAttributes(nodes.BeginCommit(f.Node))
 	f.described = inodes.Inode{}
 	f.pending.Store(0) // the cluster may count them at any moment
 	switch {
 	case err != nil:
-	case f.draft.Changed():
-		err = merge(f.draft, clientcore.Of(f.m.Client).Pack(attributes))
-	default: // the draft has committed its content by itself
-		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.PlaceOf(f.Node), attributes, nil)
+	case f.writeBuffer.Changed():
+		err = merge(f.writeBuffer, clientcore.Of(f.m.Client).Pack(attributes))
+	default: // the write buffer has committed its content by itself
+		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.LocationOf(f.Node), attributes, nil)
 	}
 	if err != nil {
 		return err
 	}
 	f.commits++
 	f.mapped = false
-	nodes.EndCommit(f.Node, f.draftState())
+	nodes.EndCommit(f.Node, f.writeBufferState())
 	if f.described.Inode != 0 && !f.m.Writeback { // a queue may know better by now
-		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, asked)
+		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, requestedAt)
 	}
 	return nil
 }
@@ -143,13 +143,13 @@ func (f *File[F]) Publish(how Naming) error {
 // two signs it may be the output of a job, so it must have stored content, and must destroy no other file.
 func (f *File[F]) isLog(how Naming) bool {
 	open := f.AnyHandle(func(h *Handle) bool { return h.Writable })
-	return f.appends && open || (f.appends || open) && how == Moved && f.draft.Entry().Size > 0
+	return f.appends && open || (f.appends || open) && how == Moved && f.writeBuffer.Entry().Size > 0
 }
 
 // DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them. It tells
 // whether the file is one: nobody else has seen its content yet.
 func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error) {
-	if !f.made || f.State() == Lost || !f.draft.Changed() {
+	if !f.made || f.State() == Lost || !f.writeBuffer.Changed() {
 		return false, nil
 	}
 	if _, err := client.NewAttributes(set); err != nil {
@@ -166,10 +166,10 @@ func (f *File[F]) finishSave() error {
 		return nil
 	}
 	f.unfinished = false
-	if err := f.m.Cluster.FlushInode(f.m.Life, f.draft.Entry().Inode); err != nil {
+	if err := f.m.Cluster.FlushInode(f.m.Life, f.writeBuffer.Entry().Inode); err != nil {
 		return err
 	}
-	return f.note(inodes.NoEdit, f.draft.FinishSave())
+	return f.record(inodes.NoEdit, f.writeBuffer.FinishSave())
 }
 
 // finish is the last commit of a mount.
@@ -177,7 +177,7 @@ func (f *File[F]) finish() error {
 	if f.State() == Closed {
 		return nil
 	}
-	if !f.draft.Changed() || f.mapped { // else no program has said that the save is complete
+	if !f.writeBuffer.Changed() || f.mapped { // else no program has said that the save is complete
 		for _, h := range f.Handles() {
 			h.saving.Store(false)
 		}
@@ -197,7 +197,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 	}
 	var late *delegation.LateClose
 	if f.made && f.Check(h) == nil && len(f.holders) == 0 && !f.mapped && f.State() != Held {
-		late = m.Cluster.BeginClose(m.Nodes.PlaceOf(f.Node).Ref, f.draft.Size(), m.Nodes.Info(f.Node).CTime)
+		late = m.Cluster.BeginClose(m.Nodes.LocationOf(f.Node).Ref, f.writeBuffer.Size(), m.Nodes.Info(f.Node).CTime)
 	}
 	if late == nil {
 		f.Give()
@@ -207,10 +207,10 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 	dirs := m.Nodes.Lineage(m.Nodes.Above(f.Node))
 	m.Go(func() {
 		batch.GrowStack()
-		if f.draft.Changed() {
+		if f.writeBuffer.Changed() {
 			<-late.Started()
 		}
-		f.draft.Fence(late.Token())
+		f.writeBuffer.Fence(late.Token())
 		err := f.Commit()
 		for f.State() == Held && late.Repeats(err) { // it stays a part of the queue, for which fsync and rm wait
 			err = f.Commit()
@@ -218,7 +218,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 		if err != nil {
 			m.Losses.record(err, true, dirs...)
 		}
-		f.draft.Fence(f.term.Token)
+		f.writeBuffer.Fence(f.term.Token)
 		f.late.Store(nil)
 		late.End(err != nil)
 		f.Give()
@@ -227,7 +227,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 }
 
 // LateClose returns a channel that is closed when the commit of CloseLater has ended, or nil if there is none.
-// To ask for the turn would hurry that commit. It needs no turn.
+// To ask for the lock would hurry that commit. It needs no turn.
 func (f *File[F]) LateClose() <-chan struct{} {
 	if late := f.late.Load(); late != nil {
 		return late.Done()

@@ -75,10 +75,10 @@ func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
 // Add takes a new handle. It follows Enter, and the Release of the handle takes the place of Leave.
 func (f *File[F]) Add(h *Handle) {
 	if h.Writable {
-		f.draft.BeginSave()
+		f.writeBuffer.BeginSave()
 	}
 	if f.State() != Lost {
-		h.reader.Store(f.draft.NewReader())
+		h.reader.Store(f.writeBuffer.NewReader())
 	}
 	f.handles.add(h)
 }
@@ -86,20 +86,20 @@ func (f *File[F]) Add(h *Handle) {
 // Made notes that the open of a handle has made the file, and whether that is still empty.
 func (f *File[F]) Made(h *Handle, empty bool) {
 	f.made = empty
-	f.noteSave(h)
+	f.recordSave(h)
 	if f.m.Writeback { // its name may be queued
-		f.noteWrite(h)
+		f.recordWrite(h)
 	}
 }
 
-// noteSave comes before each change through a handle, and noteWrite before one that is buffered.
-func (f *File[F]) noteSave(h *Handle) {
+// recordSave comes before each change through a handle, and recordWrite before one that is buffered.
+func (f *File[F]) recordSave(h *Handle) {
 	h.saving.Store(true)
 	f.unfinished = true
 }
 
-func (f *File[F]) noteWrite(h *Handle) {
-	f.noteSave(h)
+func (f *File[F]) recordWrite(h *Handle) {
+	f.recordSave(h)
 	h.closeCommits = f.commits + 1
 }
 
@@ -174,7 +174,7 @@ func (f *File[F]) saveIfDeleted(failure error) bool {
 	if !errors.Is(failure, client.ErrConflict) || f.removed || f.users == 0 || f.State() == Lost || f.late.Load() != nil {
 		return false
 	}
-	if info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref); err != nil || !info.Deleted {
+	if info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref); err != nil || !info.Deleted {
 		return false // the file is lost with that failure
 	}
 	f.saveChanges(errDeleted)
@@ -207,10 +207,10 @@ func (f *File[F]) giveUpIfDeleted() {
 		_ = f.Lose(errDeleted) // it is recorded
 		return
 	}
-	f.draft.Discard()
-	f.m.Nodes.EndCommit(f.Node, f.draftState())
+	f.writeBuffer.Discard()
+	f.m.Nodes.EndCommit(f.Node, f.writeBufferState())
 	f.m.Nodes.Rewritten(f.Node)
 	f.m.Discarded(f.Node.ID)
 	f.unfinished = false
-	_ = f.note(inodes.NoEdit, nil) // the draft has not failed
+	_ = f.record(inodes.NoEdit, nil) // the write buffer has not failed
 }

@@ -41,22 +41,22 @@ type Mount[F any] struct {
 
 	Writeback bool
 	Restat    func(context.Context, *inodes.Node[F]) error // asks the cluster for a node
-	Collect   func(context.Context, *inodes.Node[F]) error // has the mapped pages of a node written, without its turn
+	Collect   func(context.Context, *inodes.Node[F]) error // has the mapped pages of a node written, without its lock
 	Discarded func(node uint64)                            // is told that a node no longer has the changes that it has shown
 
 	Losses Losses
 
-	room  room
+	space spaceCache
 	held  atomic.Int64 // files that are Held
 	holds atomic.Int64 // how often a file has become that
-	told  atomic.Int64 // holds, when the Unmounter was last told of a refusal
+	told  atomic.Int64 // holds, when the Unmounter was last told of a rejection
 
 	mu   sync.Mutex
 	open map[*File[F]]bool // those that are not Closed
 }
 
 // persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
-// the cluster responds. Only work under InTurn or Eventually may use it, so that the caller can time out.
+// the cluster responds. Only work under WithLock or Eventually may use it, so that the caller can time out.
 func (m *Mount[F]) persistent() context.Context { return waiting.Persist(m.Life, m.Outages) }
 
 func (m *Mount[F]) requests() inodes.Client { return inodes.NewClient(m.Client) }
@@ -82,12 +82,12 @@ func (m *Mount[F]) files() []*File[F] {
 
 // CommitAll stores all that was written.
 func (m *Mount[F]) CommitAll(ctx context.Context) error {
-	err, refusal := m.commitAll(ctx, (*File[F]).CommitIfOpen)
-	return cmp.Or(err, refusal)
+	err, rejection := m.commitAll(ctx, (*File[F]).CommitIfOpen)
+	return cmp.Or(err, rejection)
 }
 
-// commitAll keeps the refusal of a held file apart from other errors.
-func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, refusal error) {
+// commitAll keeps the rejection of a held file apart from other errors.
+func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, rejection error) {
 	var uncollected error
 	for _, f := range m.files() { // first, so that no stalled commit keeps the pages of other files from being saved
 		if f.mayHaveChanges() {
@@ -102,13 +102,13 @@ func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (
 		if !f.mayHaveChanges() || ctx.Err() != nil {
 			continue
 		}
-		if failure := f.InTurn(ctx, func() error { return commit(f) }); f.State() == Held {
-			refusal = cmp.Or(refusal, f.asHeld(failure))
+		if failure := f.WithLock(ctx, func() error { return commit(f) }); f.State() == Held {
+			rejection = cmp.Or(rejection, f.asHeld(failure))
 		} else {
 			err = cmp.Or(err, failure)
 		}
 	}
-	return cmp.Or(ctx.Err(), err), refusal
+	return cmp.Or(ctx.Err(), err), rejection
 }
 
 // ErrHeld is wrapped by the error for a file that is Held, when all files are committed.
@@ -140,7 +140,7 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 		if err := m.Collect(ctx, f.Node); err != nil {
 			return err
 		}
-		if err := f.InTurn(ctx, func() error { return f.Publish(how) }); err != nil {
+		if err := f.WithLock(ctx, func() error { return f.Publish(how) }); err != nil {
 			return err
 		}
 	}
@@ -150,7 +150,7 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 // Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the
 // same held files only once. When it asks again, their changes are saved, so that it can end the mount.
 func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
-	err, refusal := m.commitAll(ctx, func(f *File[F]) error {
+	err, rejection := m.commitAll(ctx, func(f *File[F]) error {
 		if err := f.CommitIfOpen(); who != Unmounter || !f.endsWithItsHandles() {
 			return err
 		}
@@ -161,11 +161,11 @@ func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
 	}
 	err = cmp.Or(m.Losses.report(who), err)
 	holds := m.holds.Load()
-	repeated := who == Unmounter && refusal != nil && m.told.Swap(holds) == holds
+	repeated := who == Unmounter && rejection != nil && m.told.Swap(holds) == holds
 	if err == nil && repeated {
 		return m.saveHeld(ctx)
 	}
-	return cmp.Or(err, refusal)
+	return cmp.Or(err, rejection)
 }
 
 // saveHeld gives up the held files, and fails unless all their changes are saved. The end of the mount would save
@@ -176,11 +176,11 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 		return nil // the mount is in use, and stays
 	}
 	for _, f := range files {
-		err = errors.Join(err, f.InTurn(ctx, func() error {
+		err = errors.Join(err, f.WithLock(ctx, func() error {
 			if f.State() != Held {
 				return nil
 			}
-			hasBytes := f.draft.Changed()
+			hasBytes := f.writeBuffer.Changed()
 			if lost := f.Abandon(); hasBytes && !f.isSavedWhole() {
 				return lost
 			}
@@ -198,7 +198,7 @@ func (m *Mount[F]) Finish(ctx context.Context) error {
 	err := m.Cluster.Drain(ctx)
 	for _, f := range m.files() {
 		if f.late.Load() == nil { // else Drain has said why it is not stored
-			err = errors.Join(err, f.InTurn(ctx, f.finish))
+			err = errors.Join(err, f.WithLock(ctx, f.finish))
 		}
 	}
 	return err
@@ -207,6 +207,6 @@ func (m *Mount[F]) Finish(ctx context.Context) error {
 // Close frees all files when nothing else runs any more. It commits nothing, so File.Abandon comes first.
 func (m *Mount[F]) Close() {
 	for _, f := range m.files() {
-		f.draft.Close()
+		f.writeBuffer.Close()
 	}
 }

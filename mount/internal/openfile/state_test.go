@@ -36,14 +36,14 @@ const silence = 35 * time.Second
 
 // session is renewed only on demand, so it is silent whenever time passes.
 type session struct {
-	calls   inodes.Client
-	term    Term
-	refusal error
-	revoked []uint64
+	calls     inodes.Client
+	term      Term
+	rejection error
+	revoked   []uint64
 }
 
 func (s *session) Term() Term                        { return s.term }
-func (s *session) Refusal() error                    { return s.refusal }
+func (s *session) Rejection() error                  { return s.rejection }
 func (s *session) IsRevoked(inode uint64) bool       { return slices.Contains(s.revoked, inode) }
 func (s *session) Use(context.Context, uint64) error { return nil }
 func (s *session) Done(uint64)                       {}
@@ -54,10 +54,10 @@ func (s *session) Acknowledge(ctx context.Context, inode uint64) (err error) {
 }
 
 func (s *session) Renew(ctx context.Context) uint64 {
-	s.refusal = s.Acknowledge(ctx, 0)
-	if s.term.Token == 0 || errors.Is(s.refusal, client.ErrConflict) {
+	s.rejection = s.Acknowledge(ctx, 0)
+	if s.term.Token == 0 || errors.Is(s.rejection, client.ErrConflict) {
 		var lease client.Lease
-		lease, s.refusal = s.calls.NewSession(ctx, 30*time.Second, "a mount")
+		lease, s.rejection = s.calls.NewSession(ctx, 30*time.Second, "a mount")
 		s.term.Token = lease.Token
 	}
 	return s.term.Token
@@ -103,7 +103,7 @@ func (r *rig) open(m *Mount[struct{}], name string) (*File[struct{}], *Handle) {
 	info, err := m.requests().Stat(r.ctx, dfs.Ref{Name: r.dir + "/" + name})
 	r.must(err)
 	f := m.NewFile(m.Nodes.Learn(inodes.Name[struct{}]{Dir: m.Nodes.Root(), Name: name}, info, time.Now()))
-	_, err = m.requests().KeepOpen(r.ctx, r.session.term.Token, nil, []dfs.Ref{m.Nodes.PlaceOf(f.Node).Ref})
+	_, err = m.requests().KeepOpen(r.ctx, r.session.term.Token, nil, []dfs.Ref{m.Nodes.LocationOf(f.Node).Ref})
 	r.must(err, f.Enter(r.ctx, nil))
 	h := &Handle{Writable: true}
 	f.Add(h)
@@ -191,7 +191,7 @@ func (r *rig) unlink() {
 
 // hear has the mount take in what has become of the file.
 func (r *rig) hear() {
-	info, err := r.m.requests().Stat(r.ctx, r.m.Nodes.PlaceOf(r.Node).Ref)
+	info, err := r.m.requests().Stat(r.ctx, r.m.Nodes.LocationOf(r.Node).Ref)
 	r.must(err)
 	r.m.Nodes.Refresh(r.Node, info, time.Now())
 }
@@ -220,8 +220,8 @@ func (r *rig) saved() (content string) {
 	return content
 }
 
-// outcome is the result of a call, the state, and what is stored and saved. A dot is a zero, and a dash nothing.
-func (r *rig) outcome(err error) string {
+// result is the result of a call, the state, and what is stored and saved. A dot is a zero, and a dash nothing.
+func (r *rig) result(err error) string {
 	result := map[bool]string{true: "ok", false: "fails"}[err == nil]
 	state := []string{"Closed", "Clean", "Dirty", "Held", "Lost"}[r.State()]
 	return strings.ReplaceAll(fmt.Sprint(result, " ", state, " ", cmp.Or(r.stored(), "-"), " ", cmp.Or(r.saved(), "-")), "\x00", ".")
@@ -277,7 +277,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.refuse()
 			err := r.write(Write{Data: x, Appends: true, Synchronous: true})
 			r.allow()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			return err
 		}, [...]string{"fails Clean 0123 -", "fails Clean 012AB -", "fails Clean 012AB -", lost}},
 		{"a hole", func(r *rig) error { return r.Allocate(r.ctx, r.h, 1, 1, false, true) },
@@ -286,7 +286,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.refuse()
 			err := r.Allocate(r.ctx, r.h, 1, 1, false, true)
 			r.allow()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			return err
 		}, [...]string{"fails Clean 0123 -", "fails Clean 012AB -", "fails Clean 012AB -", lost}},
 		{"a truncation at a full quota", func(r *rig) error {
@@ -296,7 +296,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 		}, [...]string{"ok Clean 01 -", "ok Clean 01 -", "ok Clean 01 -", lost}},
 		{"a write at a full quota", func(r *rig) error {
 			r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{Bytes: 4}))
-			time.Sleep(roomAge)
+			time.Sleep(spaceAge)
 			return r.write(Write{Data: x, Offset: 9})
 		}, [...]string{"fails Clean 0123 -", "fails Dirty 0123 -", "fails Held 0123 -", lost}},
 		{"a write after a refused renewal", func(r *rig) error {
@@ -387,7 +387,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 		{"a deletion by another, and the end of the refusal", func(r *rig) error {
 			r.remove()
 			r.allow()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			return r.m.Sync(r.ctx, SyncCommand)
 		}, [...]string{"ok Clean - -", "ok Clean - -", "fails Clean - ...AB", "fails Lost - ...AB"}},
 		{"the last close, and a move to the trash", func(r *rig) error {
@@ -461,8 +461,8 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 				for i, state := range []State{Clean, Dirty, Held, Lost} {
 					r := next()
 					r.reach(state)
-					if err := row.do(r); r.outcome(err) != row.want[i] {
-						r.t.Errorf("from state %d: got %q, want %q: %v", state, r.outcome(err), row.want[i], err)
+					if err := row.do(r); r.result(err) != row.want[i] {
+						r.t.Errorf("from state %d: got %q, want %q: %v", state, r.result(err), row.want[i], err)
 					}
 				}
 			})
@@ -549,18 +549,18 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			withRigs(t, func(next func() *rig) {
 				r, began := next(), time.Now()
-				r.draft.Supervise(interval, func() bool { return !r.removed })
+				r.writeBuffer.Supervise(interval, func() bool { return !r.removed })
 				time.Sleep(time.Second)
 				row.do(r, began)
-				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.outcome(err) != row.want {
-					r.t.Errorf("got %q, want %q: %v", r.outcome(err), row.want, err)
+				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.result(err) != row.want {
+					r.t.Errorf("got %q, want %q: %v", r.result(err), row.want, err)
 				}
 			})
 		})
 	}
 }
 
-// A write that waits for the DataNodes keeps the turn, so no commit can begin.
+// A write that waits for the DataNodes keeps the lock, so no commit can begin.
 func TestAWriteThatStallsIsLate(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r := next()
@@ -601,7 +601,7 @@ func TestAppendsOutlastAnotherWriter(t *testing.T) {
 		r.overtake(4)
 		r.allow()
 		r.timer(0)
-		if got := r.outcome(nil); got != "ok Closed 0123ZAB -" {
+		if got := r.result(nil); got != "ok Closed 0123ZAB -" {
 			r.t.Error(got)
 		}
 	})
@@ -613,13 +613,13 @@ func TestAMappedPageJoinsHeldAppends(t *testing.T) {
 			r := next()
 			r.must(r.write(Write{Data: []byte("AB"), Appends: true}))
 			r.refuse()
-			_ = r.Commit() // the outcome tells
+			_ = r.Commit() // the result tells
 			r.must(r.write(Write{Data: []byte("x"), Mapped: true, Forced: true, Since: time.Now()}))
 			if overtaken {
 				r.overtake(4)
 			}
 			r.allow()
-			if got := r.outcome(r.sync()); got != want {
+			if got := r.result(r.sync()); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
@@ -629,14 +629,14 @@ func TestAMappedPageJoinsHeldAppends(t *testing.T) {
 func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r, expired := next(), true
-		r.draft.Around(func(_ context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
+		r.writeBuffer.Around(func(_ context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
 			if expired {
 				expired = false
 				return dfs.Errorf(dfs.NotFound, "there is no upload")
 			}
 			return errorOf(send(nil))
 		})
-		if got := r.outcome(r.write(Write{Data: []byte("AB"), Appends: true, Synchronous: true})); got != "ok Clean 0123AB -" {
+		if got := r.result(r.write(Write{Data: []byte("AB"), Appends: true, Synchronous: true})); got != "ok Clean 0123AB -" {
 			t.Error(got)
 		}
 	})
@@ -644,7 +644,7 @@ func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
 
 func (r *rig) lock(f *File[struct{}], h *Handle) dfs.FileLock {
 	l := dfs.FileLock{Session: r.session.term.Token, Owner: 1, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
-	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
+	r.must(errorOf(r.m.requests().Lock(r.ctx, r.m.Nodes.LocationOf(f.Node).Ref, l, 0)), f.RecordLock(h, l, 0, true))
 	return l
 }
 
@@ -652,7 +652,7 @@ func (r *rig) lockElsewhere(f *File[struct{}]) error {
 	other, err := r.operator.NewSession(r.ctx, time.Minute)
 	r.must(err)
 	l := dfs.FileLock{Session: other.Token, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
-	return errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0))
+	return errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.LocationOf(f.Node).Ref, l, 0))
 }
 
 func TestAnUnlockWaitsForHalfAMinute(t *testing.T) {
@@ -685,7 +685,7 @@ func TestALostLockFencesTheFilesThatOthersHaveWritten(t *testing.T) {
 		time.Sleep(silence)
 		r.must(r.lockElsewhere(guard))
 		r.overtake(1)
-		if got := r.outcome(r.write(Write{Data: []byte("B"), Offset: 1, Synchronous: true})); got != "fails Lost AZ23 -" {
+		if got := r.result(r.write(Write{Data: []byte("B"), Offset: 1, Synchronous: true})); got != "fails Lost AZ23 -" {
 			r.t.Error(got)
 		}
 	})

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	maxCalls   = 4096 // of clients at once; more are told to come back
-	MaxNodes   = 1024 // of DataNodes and NameNodes
-	maxProbes  = 256  // of probes and operators
-	maxWaiting = 256  // that wait for something
-	maxFeeds   = 512
+	maxRequests = 4096 // of clients at once; more are told to come back
+	MaxNodes    = 1024 // of DataNodes and NameNodes
+	maxProbes   = 256  // of probes and operators
+	maxWaiting  = 256  // that wait for something
+	maxFeeds    = 512
 )
 
 // decodedFactor is how many bytes a body takes for each of its own: itself, and what it
@@ -23,27 +23,27 @@ const decodedFactor = 2
 
 // entrance is what decides which calls are served.
 type entrance struct {
-	places      [protocol.Classes]*admission.Places
+	slots       [protocol.Classes]*admission.Slots
 	budget      *admission.Budget
 	connections *admission.Connections
 	shares      [protocol.Classes]*keyShares
-	feeds       *admission.Places
+	feeds       *admission.Slots
 	feedShares  *keyShares
 }
 
 func newEntrance(memory admission.Memory) *entrance {
 	return &entrance{
-		places: [protocol.Classes]*admission.Places{
-			protocol.ClientClass:  admission.NewPlaces("client requests", maxCalls),
-			protocol.NodeClass:    admission.NewPlaces("node reports", MaxNodes),
-			protocol.ProbeClass:   admission.NewPlaces("probe and operator requests", maxProbes),
-			protocol.WaitingClass: admission.NewPlaces("long-running requests", maxWaiting),
+		slots: [protocol.Classes]*admission.Slots{
+			protocol.ClientClass:  admission.NewSlots("client requests", maxRequests),
+			protocol.NodeClass:    admission.NewSlots("node reports", MaxNodes),
+			protocol.ProbeClass:   admission.NewSlots("probe and operator requests", maxProbes),
+			protocol.WaitingClass: admission.NewSlots("long-running requests", maxWaiting),
 		},
 		shares: [protocol.Classes]*keyShares{
-			protocol.ClientClass: newKeyShares(maxCalls), protocol.NodeClass: newKeyShares(MaxNodes),
+			protocol.ClientClass: newKeyShares(maxRequests), protocol.NodeClass: newKeyShares(MaxNodes),
 			protocol.ProbeClass: newKeyShares(maxProbes), protocol.WaitingClass: newKeyShares(maxWaiting),
 		},
-		feeds:       admission.NewPlaces("event streams", maxFeeds),
+		feeds:       admission.NewSlots("event streams", maxFeeds),
 		feedShares:  newKeyShares(maxFeeds),
 		budget:      admission.NewBudget(memory.Bytes()),
 		connections: admission.NewConnections(memory.Connections()),
@@ -56,7 +56,7 @@ var className = [protocol.Classes]string{
 }
 
 // read reads the body of a call. Nobody else waits for it: the call has no place yet.
-func (c *Call) read(route *protocol.Route) error {
+func (c *Request) read(route *protocol.Route) error {
 	body, err := admission.Calls.Body(c.w, c.Request, route.MaxBody, &c.Account, decodedFactor)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (c *Call) read(route *protocol.Route) error {
 	if c.body, err = body.ReadAll(); err != nil {
 		return err
 	}
-	c.Body = http.NoBody // the answer to a refusal need not end the connection
+	c.Body = http.NoBody // the response to a rejection need not end the connection
 	return body.Finish(c.w)
 }
 
@@ -79,7 +79,7 @@ func refuseBody(r *http.Request) error {
 
 // enter takes a place for a call whose body is here. Whoever has entered leaves.
 func (s *Server) enter(r *http.Request, class protocol.Class) error {
-	if err := s.entrance.places[class].Take(admission.Address(r.RemoteAddr)); err != nil {
+	if err := s.entrance.slots[class].Take(admission.Address(r.RemoteAddr)); err != nil {
 		return err
 	}
 	admission.ConnectionOf(r.Context()).Busy()
@@ -87,14 +87,14 @@ func (s *Server) enter(r *http.Request, class protocol.Class) error {
 }
 
 func (s *Server) leave(r *http.Request, class protocol.Class) {
-	s.entrance.places[class].Give(admission.Address(r.RemoteAddr))
+	s.entrance.slots[class].Give(admission.Address(r.RemoteAddr))
 }
 
 // guarded has the guard judge a request for no route. It tells whether the request may go on.
 func (s *Server) guarded(w http.ResponseWriter, r *http.Request) bool {
 	caller, err := s.Guard.Admit(r, &protocol.Unknown)
 	if err != nil {
-		s.Guard.Audit(&Call{Request: r, Caller: caller}, &protocol.Unknown, err)
+		s.Guard.Audit(&Request{Request: r, Caller: caller}, &protocol.Unknown, err)
 		s.fail(w, r, err)
 	}
 	return err == nil

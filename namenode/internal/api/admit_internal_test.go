@@ -18,7 +18,7 @@ import (
 func TestPlacesOfClasses(t *testing.T) {
 	e := newEntrance(admission.MinMemory)
 	for class := range protocol.Classes {
-		if e.places[class] == nil || className[class] == "" {
+		if e.slots[class] == nil || className[class] == "" {
 			t.Errorf("class %d has no places, or no name", class)
 		}
 	}
@@ -68,7 +68,7 @@ func TestAnswersToChangesNeedNoRoom(t *testing.T) {
 		all = append(all, a)
 	}
 	for method, want := range map[string]dfs.Code{http.MethodGet: dfs.OverLimit, http.MethodPost: ""} {
-		c := &Call{Request: httptest.NewRequest(method, "/", nil), Account: e.budget.Open("b")}
+		c := &Request{Request: httptest.NewRequest(method, "/", nil), Account: e.budget.Open("b")}
 		if err := c.Bill(1 << 20); (err != nil || want != "") && dfs.CodeOf(err) != want {
 			t.Errorf("%s: %v", method, err)
 		}

@@ -18,39 +18,39 @@ const itemBytes = 1 << 10
 
 // Item is one question of a batch, as a call of its own. Its memory is charged to the batch.
 type Item[Q, A any] struct {
-	Call
-	Question *Q
-	*frame.Outcome[A]
+	Request
+	Args *Q
+	*frame.Result[A]
 }
 
 // Batch makes the endpoint for a kind of batch, which takes one place and one check of the
-// leadership. Serve sets the outcome of each item, or returns an error and has done nothing.
+// leadership. Serve sets the result of each item, or returns an error and has done nothing.
 // Items are audited, logged and counted like the plain calls that they stand for.
-func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) error) Endpoint {
-	return Endpoint{kind.Route, func(c *Call) (Reply, error) {
+func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) error) Endpoint {
+	return Endpoint{kind.Route, func(c *Request) (Reply, error) {
 		kind := kind.Of(c.body)
-		questions, err := kind.Decode(c.body)
+		requests, err := kind.Decode(c.body)
 		if err != nil {
 			return Reply{}, err
 		}
-		if err := c.Account.TryTake(int64(len(questions)) * itemBytes); err != nil {
+		if err := c.Account.TryTake(int64(len(requests)) * itemBytes); err != nil {
 			return Reply{}, err
 		}
-		items, outcomes := make([]Item[Q, A], len(questions)), make([]frame.Outcome[A], len(questions))
+		items, results := make([]Item[Q, A], len(requests)), make([]frame.Result[A], len(requests))
 		for i := range items {
-			items[i] = Item[Q, A]{Call{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &questions[i], &outcomes[i]}
+			items[i] = Item[Q, A]{Request{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &requests[i], &results[i]}
 		}
 		if err := serve(c, items); err != nil {
 			return Reply{}, err
 		}
-		encode := kind.EncodeOutcomes
+		encode := kind.EncodeResults
 		if c.Header.Get(frame.HeaderReasons) == "1" {
 			encode = kind.EncodeWithReasons
 		}
-		answer := encode(outcomes)
+		response := encode(results)
 		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
-			c.Account.Owe(int64(len(answer)))
-		} else if err := c.Account.TryTake(int64(len(answer))); err != nil {
+			c.Account.Owe(int64(len(response)))
+		} else if err := c.Account.TryTake(int64(len(response))); err != nil {
 			return Reply{}, err
 		}
 		took := time.Since(c.w.started)
@@ -58,13 +58,13 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) err
 			if !kind.Alone.Mutates() {
 				c.reads = append(append(c.reads, items[i].Paths...), items[i].reads...)
 			}
-			c.server.itemEnded(&items[i].Call, i, outcomes[i].Err, took)
+			c.server.itemEnded(&items[i].Request, i, results[i].Err, took)
 		}
-		return OK(Bytes{frame.ContentType, answer}), nil
+		return OK(Bytes{frame.ContentType, response}), nil
 	}}
 }
 
-func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration) {
+func (s *Server) itemEnded(item *Request, place int, err error, took time.Duration) {
 	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return
 	}
@@ -73,13 +73,13 @@ func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration)
 		status = protocol.StatusOf(dfs.CodeOf(err))
 	}
 	s.Guard.Audit(item, item.route, err)
-	s.log.Note(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
+	s.log.Record(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
 	s.observe(item.route, status, took)
 }
 
 // Identify makes an item the same request as the plain call with this ID and body. A caller
-// that loses the answer to a batch asks again that way, perhaps of a NameNode that knows no
-// batches, and must get the answer that is remembered.
+// that loses the response to a batch asks again that way, perhaps of a NameNode that knows no
+// batches, and must get the response that is remembered.
 func (i *Item[Q, A]) Identify(id dfs.RequestID, body any) (err error) {
 	if id == "" {
 		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")

@@ -77,7 +77,7 @@ func actFor(s *fsm.State, behalf protocol.Behalf, caller *Caller, at requestTime
 	case by.Gateway == access.S3Gateway: // for listeners, of which the state knows nothing
 		by.Context = facts.Brief()
 	}
-	*caller = Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, Tickets: caller.Tickets}
+	*caller = Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, AccessTokens: caller.AccessTokens}
 	if key != nil && !key.Root.IsRoot() {
 		caller.Root = key.Root
 	}
@@ -103,7 +103,7 @@ func (g *Guard) Vouch(r *http.Request, key dfs.KeyID) (string, error) {
 	behalf := protocol.Behalf{Key: key}
 	needed := false
 	g.Machine.Read(func(s *fsm.State) { needed = s.NeedsContext() })
-	if !needed || g.Party().Mode != dfs.ModeSecured {
+	if !needed || g.TLSIdentity().Mode != dfs.ModeSecured {
 		return "", nil
 	}
 	sealed, err := g.Keyring().SealText(contextLabel(key), string(contextOf(r)))

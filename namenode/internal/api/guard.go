@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
@@ -57,7 +57,7 @@ func NewGuard(config GuardConfig) (*Guard, error) {
 	if err != nil {
 		return nil, err
 	}
-	g.keyring.Store(&Keyring{File: file, Policy: g.Machine.Policy(), Party: &credential.Party{Mode: dfs.ModeSecured}})
+	g.keyring.Store(&Keyring{File: file, Policy: g.Machine.Policy(), TLSIdentity: &credential.TLSIdentity{Mode: dfs.ModeSecured}})
 	return g, nil
 }
 
@@ -79,7 +79,7 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	if err != nil {
 		return err
 	}
-	mode := last.Party.Mode
+	mode := last.TLSIdentity.Mode
 	first, err := g.follow(last, last.File)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	return g.Meta.SetTrust(&first.Trust)
 }
 
-// Check returns the refusal of Open, and changes nothing.
+// Check returns the rejection of Open, and changes nothing.
 func (g *Guard) Check(kept *dfs.Trust) error {
 	_, err := g.resume(kept)
 	return err
@@ -105,7 +105,7 @@ func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
-	last := &Keyring{File: g.keyring.Load().File, Party: &credential.Party{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
+	last := &Keyring{File: g.keyring.Load().File, TLSIdentity: &credential.TLSIdentity{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
 	if err := g.checkFile(last, last.File); err != nil && !g.AdoptSecret {
 		return nil, err
 	}
@@ -144,17 +144,17 @@ func (g *Guard) refresh() *Keyring {
 	if err != nil {
 		g.Fatal(err)
 		// Until the process has ended it believes nobody.
-		return &Keyring{Policy: new(access.Policy), Trust: last.Trust, Party: &credential.Party{Mode: dfs.ModeSecured, Certificate: last.Party.Certificate}}
+		return &Keyring{Policy: new(access.Policy), Trust: last.Trust, TLSIdentity: &credential.TLSIdentity{Mode: dfs.ModeSecured, Certificate: last.TLSIdentity.Certificate}}
 	}
 	g.keyring.Store(next)
 	return next
 }
 
-// Party returns what this NameNode shows and whom it believes.
-func (g *Guard) Party() *credential.Party { return g.Keyring().Party }
+// TLSIdentity returns what this NameNode shows and whom it believes.
+func (g *Guard) TLSIdentity() *credential.TLSIdentity { return g.Keyring().TLSIdentity }
 
-// Mint returns what makes tickets, nil without a secret.
-func (g *Guard) Mint() *ticket.Mint { return g.Keyring().Mint }
+// Mint returns what makes access tokens, nil without a secret.
+func (g *Guard) Mint() *accesstoken.Mint { return g.Keyring().Mint }
 
 // Reload reads the secret file again. After an error all stays as it was.
 func (g *Guard) Reload() error {
@@ -182,9 +182,9 @@ func (g *Guard) Reload() error {
 func (g *Guard) Settle() error {
 	g.settling.Lock()
 	defer g.settling.Unlock()
-	g.noteClusterTime()
+	g.recordClusterTime()
 	k := g.refresh()
-	if k.Party != g.settled.Party {
+	if k.TLSIdentity != g.settled.TLSIdentity {
 		g.Raft.CheckPeers()
 	}
 	if !reflect.DeepEqual(k.Trust, g.settled.Trust) {
@@ -192,8 +192,8 @@ func (g *Guard) Settle() error {
 			return err
 		}
 	}
-	if k.Party.Mode != g.settled.Party.Mode {
-		edge.LogMode(g.Logger, k.Party.Mode)
+	if k.TLSIdentity.Mode != g.settled.TLSIdentity.Mode {
+		edge.LogMode(g.Logger, k.TLSIdentity.Mode)
 	}
 	g.settled = k
 	return nil

@@ -30,12 +30,12 @@ const (
 	maxHeaderBytes    = 24 << 10 // the longest query, and twice as much as the lines take
 	readHeaderTimeout = 5 * time.Second
 	idleTimeout       = 2 * time.Minute
-	callTimeout       = 60 * time.Second // from the last byte of the body to the answer
-	writeTimeout      = 15 * time.Second // from the header to the last byte of an answer; see extend
+	requestTimeout    = 60 * time.Second // from the last byte of the body to the response
+	writeTimeout      = 15 * time.Second // from the header to the last byte of a response; see extend
 )
 
-// Call is one request on its way through a handler.
-type Call struct {
+// Request is one request on its way through a handler.
+type Request struct {
 	*http.Request
 	w         *statusRecorder
 	Query     protocol.Query
@@ -48,7 +48,7 @@ type Call struct {
 	reads     []dfs.Path // see Reads
 	server    *Server
 	route     *protocol.Route
-	Account   admission.Account // of what the body and the answer take
+	Account   admission.Account // of what the body and the response take
 
 	Caller
 	Paths   []dfs.Path    // that the call names, for the audit log
@@ -72,7 +72,7 @@ func OK(body any) Reply { return Reply{http.StatusOK, body} }
 func Created(body any) Reply { return Reply{http.StatusCreated, body} }
 
 // Handler answers a call.
-type Handler func(*Call) (Reply, error)
+type Handler func(*Request) (Reply, error)
 
 // Endpoint is a route with who answers it.
 type Endpoint struct {
@@ -92,7 +92,7 @@ type Config struct {
 type Server struct {
 	Config
 	entrance *entrance
-	log      *inspect.CallLog
+	log      *inspect.RequestLog
 	seconds  *prometheus.HistogramVec // of requests
 
 	// ClientLatency is how long the requests of clients take, but for those that wait for events.
@@ -101,7 +101,7 @@ type Server struct {
 
 // NewServer returns a Server; HTTPServer and Routes make it serve.
 func NewServer(config Config) *Server {
-	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewCallLog(config.Logger), seconds: newRequestSeconds()}
+	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewRequestLog(config.Logger), seconds: newRequestSeconds()}
 }
 
 // HTTPServer returns the HTTP server for a handler, whose calls end with ctx, and the
@@ -135,7 +135,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 		mux.HandleFunc(e.Method+" "+e.Pattern, s.around(&e.Route, e.Serve))
 		methods[e.Pattern] = append(methods[e.Pattern], e.Method)
 	}
-	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Call) (Reply, error) {
+	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Request) (Reply, error) {
 		s.setIdentity(c.w)
 		metrics.ServeHTTP(c.w, c.Request) // in its place, which bounds how many are gathered at once
 		return OK(sent{}), nil
@@ -162,7 +162,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 }
 
 // around is what happens to every call: limits, identity, the leader rule, and
-// one place where an error becomes an answer.
+// one place where an error becomes a response.
 func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 	class := route.Class
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -177,7 +177,7 @@ func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 // keeps nobody waiting.
 func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, class protocol.Class, serve Handler) {
 	defer s.recovered(w, r)
-	c := &Call{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
+	c := &Request{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
 	defer c.Account.Close()
 	err := s.receive(c, route)
 	if err == nil {
@@ -185,15 +185,15 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 	}
 	defer func() {
 		s.Guard.Audit(c, route, err)
-		s.log.Note(route, inspect.Ended{Request: r, Item: dfs.WholeCall, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
+		s.log.Record(route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
 	}()
 	if err != nil {
 		s.fail(w, r, err)
 		return
 	}
-	answer, err := s.answerInPlace(c, route, class, serve)
+	response, err := s.respondInSlot(c, route, class, serve)
 	if err == nil {
-		err = s.send(c, answer)
+		err = s.send(c, response)
 	}
 	if err != nil {
 		s.fail(w, r, err)
@@ -201,7 +201,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 }
 
 // receive checks what every caller must get right, whoever answers, and reads the body.
-func (s *Server) receive(c *Call, route *protocol.Route) (err error) {
+func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	if c.Caller, err = s.Guard.Admit(c.Request, route); err != nil {
 		return err
 	}
@@ -220,9 +220,9 @@ func (s *Server) receive(c *Call, route *protocol.Route) (err error) {
 	return c.read(route)
 }
 
-// answerInPlace has a call answered, and gives its place back: to send the answer takes
+// respondInSlot has a call answered, and gives its place back: to send the response takes
 // as long as the caller likes.
-func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
+func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
 	defer s.leave(c.Request, class)
 	if key := c.By.Key; key != "" && c.Peer.Role == "" {
 		if err := s.entrance.shares[class].take(key); err != nil {
@@ -230,7 +230,7 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 		}
 		defer s.entrance.shares[class].give(key)
 	}
-	timeout := callTimeout
+	timeout := requestTimeout
 	if route.Is(protocol.Scans) {
 		timeout = protocol.ScanTimeout
 	}
@@ -250,7 +250,7 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 }
 
 // admit checks the header and the query.
-func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
+func (s *Server) admit(c *Request, route *protocol.Route) (err error) {
 	if err := protocol.CheckHeader(c.Header); err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func (s *Server) checkGeneration(header string) error {
 }
 
 // checkLead applies the route's leader rule.
-func (s *Server) checkLead(c *Call, route *protocol.Route) error {
+func (s *Server) checkLead(c *Request, route *protocol.Route) error {
 	switch route.Rule {
 	case protocol.LeaderOnly:
 		if !s.Leads() {
@@ -331,7 +331,7 @@ func NotLeader() error {
 }
 
 // setIdentity says who answers, and how far it has come. It is the last thing
-// before an answer, so that the applied index is none of earlier.
+// before a response, so that the applied index is none of earlier.
 func (s *Server) setIdentity(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set(protocol.HeaderNodeID, string(s.ID))
@@ -348,7 +348,7 @@ func (s *Server) setIdentity(w http.ResponseWriter) {
 	}
 }
 
-// fail is the one place where an error becomes an answer.
+// fail is the one place where an error becomes a response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.ContentLength != 0 && r.Body != http.NoBody { // all of it, or some, has not come
 		admission.TurnAway(w)
@@ -402,7 +402,7 @@ func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
 	case nil:
-	case http.ErrAbortHandler: // an answer that has begun is to be cut off
+	case http.ErrAbortHandler: // a response that has begun is to be cut off
 		panic(http.ErrAbortHandler)
 	default:
 		s.setIdentity(w)
@@ -412,15 +412,15 @@ func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 }
 
 // Decode makes v of the JSON body.
-func (c *Call) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
+func (c *Request) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
 
 // Path reads the path parameter of the query.
-func (c *Call) Path() (dfs.Path, error) {
+func (c *Request) Path() (dfs.Path, error) {
 	return c.ParsePath(c.Query.Get(protocol.QueryPath))
 }
 
 // Flag reads a yes-or-no parameter of the query.
-func (c *Call) Flag(name string) (bool, error) {
+func (c *Request) Flag(name string) (bool, error) {
 	text := c.Query.Get(name)
 	if text == "" {
 		return false, nil
@@ -433,7 +433,7 @@ func (c *Call) Flag(name string) (bool, error) {
 }
 
 // Index reads an index or an inode from the query, 0 when there is none.
-func (c *Call) Index(name string) (uint64, error) {
+func (c *Request) Index(name string) (uint64, error) {
 	text := c.Query.Get(name)
 	if text == "" {
 		return 0, nil
@@ -447,12 +447,12 @@ func (c *Call) Index(name string) (uint64, error) {
 
 // Prolong gives a call so much more time to be answered. It has to be called beforehand: HTTP/2
 // ends a stream when its time is up, whether anybody writes or not.
-func (c *Call) Prolong(by time.Duration) {
+func (c *Request) Prolong(by time.Duration) {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(by + writeTimeout)) // fails only when the connection is closed
 }
 
 // UploadID reads the upload ID of the URL.
-func (c *Call) UploadID() (dfs.UploadID, error) { return dfs.ParseUploadID(c.PathValue("id")) }
+func (c *Request) UploadID() (dfs.UploadID, error) { return dfs.ParseUploadID(c.PathValue("id")) }
 
 // statusRecorder keeps the status for the metrics.
 type statusRecorder struct {
@@ -469,13 +469,13 @@ func (s *statusRecorder) WriteHeader(status int) {
 	s.ResponseWriter.WriteHeader(status)
 }
 
-// restTimeout is what must be left of writeTimeout when an answer begins.
+// restTimeout is what must be left of writeTimeout when a response begins.
 const restTimeout = 10 * time.Second
 
-// extend gives an answer time to be taken when it took long to make.
+// extend gives a response time to be taken when it took long to make.
 func (s *statusRecorder) extend() {
 	if time.Since(s.started) > writeTimeout-restTimeout {
-		// It fails only when the connection is closed, as the answer will, then.
+		// It fails only when the connection is closed, as the response will, then.
 		_ = http.NewResponseController(s.ResponseWriter).SetWriteDeadline(time.Now().Add(restTimeout))
 	}
 }
@@ -483,8 +483,8 @@ func (s *statusRecorder) extend() {
 // Unwrap lets http.ResponseController reach the connection.
 func (s *statusRecorder) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-// NoteObject notes a key and a version for the audit log. A zero value leaves what is known.
-func (c *Call) NoteObject(key string, version dfs.VersionID) {
+// RecordObject notes a key and a version for the audit log. A zero value leaves what is known.
+func (c *Request) RecordObject(key string, version dfs.VersionID) {
 	c.Object = cmp.Or(key[:min(len(key), dfs.MaxKeyLength)], c.Object)
 	c.Version = cmp.Or(version, c.Version)
 }

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	admissionPatience = time.Second // that a heartbeat waits for its DataNode to be dialled
-	admissionRetry    = time.Second // before a DataNode that was refused is dialled again
-	maxDials          = 64          // of DataNodes that are not let in yet, or that somebody complains of
-	maxContacts       = 1 << 13     // DataNodes that are not registered included
-	maxLooks          = 64          // contacts that are looked at, in no order, when there is no room for another
-	strangerAge       = time.Minute // after which one that is not registered and silent is forgotten
+	admissionTimeout = time.Second // that a heartbeat waits for its DataNode to be dialled
+	admissionRetry   = time.Second // before a DataNode that was refused is dialled again
+	maxDials         = 64          // of DataNodes that are not let in yet, or that somebody complains of
+	maxContacts      = 1 << 13     // DataNodes that are not registered included
+	maxLooks         = 64          // contacts that are looked at, in no order, when there is no room for another
+	strangerAge      = time.Minute // after which one that is not registered and unresponsive is forgotten
 
 	hintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
 	hintAge   = 30 * time.Second // for which a complaint is shown
@@ -52,15 +52,15 @@ func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
 // contact is what a leader knows of how a DataNode is reached. It is about one
 // claim: whoever claims something else is another until it was dialled.
 type contact struct {
-	claim   Claim
-	counts  bool          // its heartbeats do
-	heard   time.Time     // last heartbeat
-	reached time.Time     // last by anybody, or when the leader began to look; in running time
-	tried   time.Time     // last attempt
-	lost    time.Time     // when the leader ceased to reach it
-	own     bool          // the leader itself reached it then
-	refusal error         // why it does not count
-	dialing chan struct{} // closed when the attempt under way is over; nil when there is none
+	claim     Claim
+	counts    bool          // its heartbeats do
+	heard     time.Time     // last heartbeat
+	reached   time.Time     // last by anybody, or when the leader began to look; in running time
+	tried     time.Time     // last attempt
+	lost      time.Time     // when the leader ceased to reach it
+	own       bool          // the leader itself reached it then
+	rejection error         // why it does not count
+	dialing   chan struct{} // closed when the attempt under way is over; nil when there is none
 
 	stranger bool // its ID was not registered when it was last heard
 	outdated bool // its heartbeats are refused for its version
@@ -114,8 +114,8 @@ func (c *DataNodeContacts) Run() error {
 // settled that it has all of the claim, and up: what an earlier leader has let in
 // stays. The dialling goes on when the heartbeat has been answered.
 func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled bool) error {
-	patience := time.NewTimer(admissionPatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(admissionTimeout)
+	defer timeout.Stop()
 	for {
 		dialing, err := c.look(who, known, settled)
 		if dialing == nil {
@@ -125,7 +125,7 @@ func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled 
 		case <-dialing:
 			c.leaveQueue()
 			continue
-		case <-patience.C:
+		case <-timeout.C:
 		case <-ctx.Done():
 		case <-c.ctx.Done():
 		}
@@ -152,7 +152,7 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	now := time.Now()
 	k := c.nodes[who.ID]
 	if k == nil || k.claim != who {
-		if k == nil && !c.hasRoom() && !known {
+		if k == nil && !c.hasCapacity() && !known {
 			return nil, dfs.Errorf(dfs.OverLimit, "too many new DataNodes are being probed; try again")
 		}
 		k = &contact{claim: who, counts: settled, reached: c.running()}
@@ -162,12 +162,12 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	if k.counts {
 		return nil, nil
 	}
-	if k.dialing == nil && (k.refusal == nil || now.Sub(k.tried) >= admissionRetry) {
+	if k.dialing == nil && (k.rejection == nil || now.Sub(k.tried) >= admissionRetry) {
 		c.begin(k, c.admission)
 	}
 	switch {
-	case k.refusal != nil:
-		return nil, k.refusal
+	case k.rejection != nil:
+		return nil, k.rejection
 	case k.dialing == nil || c.waiting >= c.maxWaiting:
 		return nil, beingDialled(who)
 	}
@@ -175,15 +175,15 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	return k.dialing, nil
 }
 
-// hasRoom tells whether there is room for another contact. Strangers that were dialled
+// hasCapacity tells whether there is room for another contact. Strangers that were dialled
 // in vain make room for those that were not dialled yet. The caller holds mu.
-func (c *DataNodeContacts) hasRoom() bool {
+func (c *DataNodeContacts) hasCapacity() bool {
 	looks := 0
 	for id, k := range c.nodes {
 		if looks++; len(c.nodes) < maxContacts || looks > maxLooks {
 			break
 		}
-		if k.stranger && k.refusal != nil && k.dialing == nil {
+		if k.stranger && k.rejection != nil && k.dialing == nil {
 			delete(c.nodes, id)
 		}
 	}
@@ -212,7 +212,7 @@ func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
 
 // admission dials a DataNode that does not count.
 func (c *DataNodeContacts) admission(k *contact) {
-	seen, answer := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
+	seen, response := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
 	if c.ctx.Err() != nil {
 		return // what was cut short says nothing
 	}
@@ -220,40 +220,40 @@ func (c *DataNodeContacts) admission(k *contact) {
 	defer c.mu.Unlock()
 	now := time.Now()
 	k.own, k.tried = seen.own == "", now
-	c.note(k, answer)
+	c.record(k, response)
 	if seen.Admits() {
-		k.counts, k.refusal, k.reached = true, nil, c.running()
+		k.counts, k.rejection, k.reached = true, nil, c.running()
 		k.problem = seen.Problem(k.claim.URL)
 		return
 	}
 	c.refuse(k, &seen)
 }
 
-// note takes over what an answer tells besides. The caller holds mu.
-func (c *DataNodeContacts) note(k *contact, answer probe.Answer) {
-	if answer.ID == k.claim.ID {
-		c.noteClock(k.claim.ID, k.skew, answer.Skew)
-		k.version, k.skew = answer.Version, answer.Skew
+// record takes over what a response tells besides. The caller holds mu.
+func (c *DataNodeContacts) record(k *contact, response probe.Response) {
+	if response.ID == k.claim.ID {
+		c.recordClock(k.claim.ID, k.skew, response.Skew)
+		k.version, k.skew = response.Version, response.Skew
 	}
 }
 
 // refuse has the heartbeats count no more. The caller holds mu.
 func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
-	news := k.refusal == nil
+	news := k.rejection == nil
 	k.counts, k.problem = false, seen.Problem(k.claim.URL)
 	why := DescribeProblem(seen.own)
 	if seen.own == "" {
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
-	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
+	k.rejection = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
 	if news {
 		c.self.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
 	}
 }
 
-// NoteOutdated takes note of a registered DataNode whose heartbeat was refused for its version. It is dialled
+// RecordOutdated takes note of a registered DataNode whose heartbeat was refused for its version. It is dialled
 // until it has said which version that is.
-func (c *DataNodeContacts) NoteOutdated(who Claim) {
+func (c *DataNodeContacts) RecordOutdated(who Claim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.nodes[who.ID]
@@ -280,12 +280,12 @@ func (c *DataNodeContacts) Lost(id dfs.NodeID) {
 }
 
 // Moved notes a DataNode that was just reached at a new address.
-func (c *DataNodeContacts) Moved(who Claim, answer probe.Answer) {
+func (c *DataNodeContacts) Moved(who Claim, response probe.Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
 	k := &contact{claim: who, counts: true, heard: now, reached: c.running(), tried: now, own: true}
-	c.note(k, answer)
+	c.record(k, response)
 	c.nodes[who.ID], c.moves[who.ID] = k, who.URL
 }
 
@@ -356,7 +356,7 @@ func (c *DataNodeContacts) due() (due []*contact) {
 // dialOwn makes the leader's own attempt at a DataNode that counts.
 func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 	subject := k.claim.Subject(c.self.ClusterID())
-	answer, problem := c.Dial(c.ctx, subject)
+	response, problem := c.Dial(c.ctx, subject)
 	if c.ctx.Err() != nil {
 		return Sightings{}
 	}
@@ -367,11 +367,11 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 		k.lost = now
 	}
 	k.own, k.tried = problem == "", now
-	c.note(k, answer)
+	c.record(k, response)
 	if problem == "" {
 		k.reached, k.problem = c.running(), ""
 	}
-	return c.sighting(subject, answer, problem)
+	return c.sighting(subject, response, problem)
 }
 
 // askAbout asks witnesses about a DataNode that the leader does not reach, and
@@ -388,8 +388,8 @@ func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 		return
 	}
 	k.problem = seen.Problem(k.claim.URL)
-	switch seen.judge(c.cutOff()) {
-	case isReached, notJudged:
+	switch seen.evaluate(c.cutOff()) {
+	case isReached, notEvaluated:
 		k.reached = c.running()
 	case notReached:
 		if begun.Sub(k.reached) > c.unreachableAfter {
@@ -457,7 +457,7 @@ func (c *DataNodeContacts) Skews() (skews map[dfs.NodeID]time.Duration, unreacha
 	skews = make(map[dfs.NodeID]time.Duration, len(c.nodes))
 	for id, k := range c.nodes {
 		skews[id] = k.skew
-		if k.refusal != nil {
+		if k.rejection != nil {
 			unreachable++
 		}
 	}

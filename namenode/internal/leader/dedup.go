@@ -25,7 +25,7 @@ const (
 	// takes memory too.
 	returnDelay = 10 * time.Second
 
-	buildPatience = 2 * time.Second // then a question is answered from what is there
+	buildTimeout = 2 * time.Second // then a question is answered from what is there
 	// rebuildFactor is how many times as long as its last build took a scope waits for the next.
 	rebuildFactor = 20
 	maxDedupAge   = 10 * time.Minute // after which a miss has the scope searched for files that were moved in
@@ -56,13 +56,13 @@ type DedupIndex struct {
 }
 
 type dedupScope struct {
-	id      uint64
-	entries map[uint64]DedupEntry // by the first bytes of the digest
-	built   chan struct{}         // closed when the walk is over
-	begun   time.Time
-	rested  time.Time // from when it may be built anew; zero during the walk
-	asked   time.Time
-	full    bool // some digest found no room
+	id          uint64
+	entries     map[uint64]DedupEntry // by the first bytes of the digest
+	built       chan struct{}         // closed when the walk is over
+	begun       time.Time
+	rested      time.Time // from when it may be built anew; zero during the walk
+	requestedAt time.Time
+	full        bool // some digest found no room
 }
 
 // newDedupIndex returns an empty index for at most limit digests.
@@ -110,16 +110,16 @@ func (ix *DedupIndex) current(id uint64, stale *dedupScope) *dedupScope {
 		ix.drop(id)
 		ix.scopes[id] = s
 	}
-	s.asked = now
+	s.requestedAt = now
 	return s
 }
 
 func (ix *DedupIndex) lookUp(ctx context.Context, s *dedupScope, digest dfs.SHA256) (DedupEntry, bool) {
-	patience := time.NewTimer(time.Until(s.begun.Add(buildPatience)))
-	defer patience.Stop()
+	timeout := time.NewTimer(time.Until(s.begun.Add(buildTimeout)))
+	defer timeout.Stop()
 	select {
 	case <-s.built:
-	case <-patience.C:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 	ix.mu.Lock()
@@ -128,8 +128,8 @@ func (ix *DedupIndex) lookUp(ctx context.Context, s *dedupScope, digest dfs.SHA2
 	return entry, found
 }
 
-// Note takes in a file that has just been written.
-func (ix *DedupIndex) Note(path dfs.Path) {
+// Record takes in a file that has just been written.
+func (ix *DedupIndex) Record(path dfs.Path) {
 	ix.mu.Lock()
 	idle := len(ix.scopes) == 0
 	ix.mu.Unlock()
@@ -246,7 +246,7 @@ func (ix *DedupIndex) dropUnused() (dropped int) {
 		var dedupScope uint64
 		ix.state.Read(func(state *fsm.State) { dedupScope, _ = state.ScopeIn(id) })
 		ix.mu.Lock()
-		if s := ix.scopes[id]; s != nil && (dedupScope != id || time.Since(s.asked) > maxDedupIdle) {
+		if s := ix.scopes[id]; s != nil && (dedupScope != id || time.Since(s.requestedAt) > maxDedupIdle) {
 			dropped += len(s.entries)
 			ix.drop(id)
 		}

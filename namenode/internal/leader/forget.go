@@ -20,12 +20,12 @@ const (
 
 // Forget takes a DataNode out of the node table, unless it may come back or is
 // needed. Lose is how many chunks may be lost with it; nil for none.
-func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.Asked) error {
-	if err := v.turn.take(ctx); err != nil {
+func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.RequestInfo) error {
+	if err := v.lock.take(ctx); err != nil {
 		return err
 	}
-	defer v.turn.release()
-	if err, answered := v.remembered(request, new(fsm.ForgetNode)); answered {
+	defer v.lock.release()
+	if err, responded := v.remembered(request, new(fsm.ForgetNode)); responded {
 		return err
 	}
 	node, err := v.dataNode(ctx, id)
@@ -80,7 +80,7 @@ func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (i
 	return count, nil
 }
 
-// forgetNodes returns the duty that forgets DataNodes which nobody waits for any
+// forgetNodes returns the task that forgets DataNodes which nobody waits for any
 // more: those that were drained and switched off, and those that are healed and
 // have been down for long.
 func (v *Services) forgetNodes() func() {
@@ -104,7 +104,7 @@ func (v *Services) forgetNodes() func() {
 			if !v.mayForget(&node, now.Sub(a.since), clock.Sub(node.LastHeartbeat)) {
 				continue
 			}
-			if err := v.Forget(v.ctx, node.ID, nil, fsm.Asked{}); err != nil && v.ctx.Err() == nil {
+			if err := v.Forget(v.ctx, node.ID, nil, fsm.RequestInfo{}); err != nil && v.ctx.Err() == nil {
 				v.logger.Warn("a DataNode cannot be forgotten and will be tried again", "id", node.ID, "error", err)
 				delete(down, node.ID) // later
 			}
@@ -114,13 +114,13 @@ func (v *Services) forgetNodes() func() {
 }
 
 // mayForget tells whether a DataNode that is down may be forgotten without being
-// asked to: seen is for how long this leader has known that it is down, silent for
+// asked to: seen is for how long this leader has known that it is down, unresponsive for
 // how long it has said nothing.
-func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
+func (v *Services) mayForget(node *fsm.Node, seen, unresponsiveFor time.Duration) bool {
 	if node.Service == fsm.Drained {
 		return seen >= v.config.ForgetDrained
 	}
 	after, report := v.settings().Duration(clusterconfig.ForgetAfter), v.repair.Surveyed()
 	_, timely := v.timeOfExpiry()
-	return timely && v.self.SettingsComplete() && after != 0 && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+	return timely && v.self.SettingsComplete() && after != 0 && node.Healed && unresponsiveFor > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
 }

@@ -29,8 +29,8 @@ type Reader interface {
 
 // Proposer puts commands into the log.
 type Proposer interface {
-	// Propose returns what the state machine answered, or its refusal.
-	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
+	// Propose returns what the state machine answered, or its rejection.
+	Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error)
 }
 
 // Members are the NameNodes of the Raft group: a *member.Self.
@@ -97,10 +97,10 @@ func (g *group) timeOfExpiry() (now time.Time, known bool) {
 	return now, g.Timely()
 }
 
-// Try proposes a command of a duty. What fails is tried again by the duty's next
+// Try proposes a command of a task. What fails is tried again by the task's next
 // round, or by the next leader.
 func (g *group) Try(what string, command fsm.Command) (fsm.Result, bool) {
-	result, err := g.Propose(g.ctx, command, fsm.Asked{})
+	result, err := g.Propose(g.ctx, command, fsm.RequestInfo{})
 	if err != nil && g.ctx.Err() == nil {
 		g.logger.Warn("a background task of the leader failed and will be tried again", "duty", what, "error", err)
 	}
@@ -130,9 +130,9 @@ func (g *group) clock() (clock time.Time) {
 	return clock
 }
 
-// remembered returns the answer that a request got before, if any.
-func (g *group) remembered(asked fsm.Asked, command fsm.Command) (err error, known bool) {
-	g.Read(func(s *fsm.State) { _, err, known = s.Answer(asked, command) })
+// remembered returns the response that a request got before, if any.
+func (g *group) remembered(request fsm.RequestInfo, command fsm.Command) (err error, known bool) {
+	g.Read(func(s *fsm.State) { _, err, known = s.Response(request, command) })
 	return err, known
 }
 

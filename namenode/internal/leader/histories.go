@@ -12,22 +12,22 @@ const askHistoryAgain = time.Second
 
 // Histories is what DataNodes have said in one leadership of whom they have believed.
 type Histories struct {
-	mu       sync.Mutex
-	asked    map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
-	deserted map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
-	ahead    map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
+	mu          sync.Mutex
+	requestedAt map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
+	deserted    map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
+	ahead       map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
 }
 
 // newHistories returns those of a leadership that begins.
 func newHistories() *Histories {
-	return &Histories{asked: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
+	return &Histories{requestedAt: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
 }
 
 // forget has whoever gets the number of a DataNode begin anew.
 func (h *Histories) forget(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.asked, num)
+	delete(h.requestedAt, num)
 	delete(h.deserted, num)
 	delete(h.ahead, num)
 }
@@ -44,16 +44,16 @@ func (h *Histories) KnowsLaterTerm(num fsm.NodeNum) bool {
 func (h *Histories) MayAsk(num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now := time.Now(); now.Sub(h.asked[num]) >= askHistoryAgain {
-		h.asked[num] = now
+	if now := time.Now(); now.Sub(h.requestedAt[num]) >= askHistoryAgain {
+		h.requestedAt[num] = now
 		return true
 	}
 	return false
 }
 
-// NoteDeserted takes note that a DataNode has believed a later generation, and tells
+// RecordDeserted takes note that a DataNode has believed a later generation, and tells
 // whether most of those that are not gone for good have.
-func (h *Histories) NoteDeserted(state Reader, num fsm.NodeNum) bool {
+func (h *Histories) RecordDeserted(state Reader, num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.deserted[num] = true
@@ -72,8 +72,8 @@ func (h *Histories) NoteDeserted(state Reader, num fsm.NodeNum) bool {
 	return 2*gone > present
 }
 
-// NoteLaterTerm takes note of a DataNode that has proved a later term than a quorum knows.
-func (h *Histories) NoteLaterTerm(num fsm.NodeNum) {
+// RecordLaterTerm takes note of a DataNode that has proved a later term than a quorum knows.
+func (h *Histories) RecordLaterTerm(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ahead[num] = true

@@ -40,7 +40,7 @@ type fakeGroup struct {
 
 	mu       sync.Mutex
 	index    uint64
-	proposed []fsm.Command // by duties
+	proposed []fsm.Command // by tasks
 	refuse   error         // what Propose answers, if anything
 	deposed  error         // what ReadIndex answers
 }
@@ -109,7 +109,7 @@ type setup struct {
 
 func (s *setup) set(key *clusterconfig.Key, text string) { s.settings = s.settings.With(key, text) }
 
-// group is the group as a duty knows it.
+// group is the group as a task knows it.
 func (f *fakeGroup) group() *group {
 	o := &Options{Config: DefaultConfig(), Reader: f, Proposer: f, DataNodes: noDataNodes{}}
 	return newGroup(f.t.Context(), NewCurrent(f.self), f.clockWith(ClockConfirmed), o)
@@ -130,7 +130,7 @@ func (f *fakeGroup) depose(err error) {
 }
 
 // Propose is part of Proposer.
-func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error) {
+func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.proposed = append(f.proposed, command)
@@ -138,13 +138,13 @@ func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, asked fsm.As
 		return fsm.Result{}, f.refuse
 	}
 	f.index++
-	return f.Apply(f.index, fsm.EncodeAsked(command, asked, time.Now()))
+	return f.Apply(f.index, fsm.EncodeRequest(command, request, time.Now()))
 }
 
 // apply is Propose for tests.
 func (f *fakeGroup) apply(command fsm.Command) fsm.Result {
 	f.t.Helper()
-	result, err := f.Propose(f.t.Context(), command, fsm.Asked{})
+	result, err := f.Propose(f.t.Context(), command, fsm.RequestInfo{})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func (f *fakeGroup) node(id dfs.NodeID) (node fsm.Node) {
 	return node
 }
 
-// leader is duties that run, and DataNodes that report to them and do as they are
+// leader is tasks that run, and DataNodes that report to them and do as they are
 // told. All of it lives in a bubble of synctest: waiting costs no time.
 type leader struct {
 	*fakeGroup
@@ -211,16 +211,16 @@ type dataNode struct {
 	id   dfs.NodeID
 	stop context.CancelFunc
 
-	mu     sync.Mutex
-	held   []dfs.ChunkID  // in order
-	says   fsm.NodeReport // but for what it holds
-	idle   bool           // it does not do as it is told
-	orders []protocol.Order
-	toldAt []time.Time // of each order
+	mu       sync.Mutex
+	held     []dfs.ChunkID  // in order
+	says     fsm.NodeReport // but for what it holds
+	idle     bool           // it does not do as it is told
+	commands []protocol.Command
+	toldAt   []time.Time // of each order
 
 	refuses  string // the status with which it answers in place of obeying; "" for none
 	received uint64
-	results  []protocol.OrderResult
+	results  []protocol.CommandResult
 }
 
 // change changes what a DataNode says of itself.
@@ -241,10 +241,10 @@ func (n *dataNode) rest() {
 }
 
 // told returns what a DataNode was told to do.
-func (n *dataNode) told() []protocol.Order {
+func (n *dataNode) told() []protocol.Command {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Clone(n.orders)
+	return slices.Clone(n.commands)
 }
 
 // until waits for something, and fails when it is not so in time.
@@ -263,7 +263,7 @@ func (l *leader) start(ids ...dfs.NodeID) (nodes []*dataNode) {
 	l.register(ids...)
 	for _, id := range ids {
 		n := &dataNode{id: id, says: fsm.NodeReport{Incarnation: 1, Capacity: 1 << 40, Free: 1 << 39, Writable: true}}
-		l.Contacts.Moved(Claim{ID: id}, probe.Answer{})
+		l.Contacts.Moved(Claim{ID: id}, probe.Response{})
 		l.resume(n)
 		nodes = append(nodes, n)
 	}
@@ -310,33 +310,33 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	if _, err := l.Reports.Take(ctx, Report{NodeReport: report, Instance: string(n.id), Page: page}); err != nil {
 		return
 	}
-	l.NoteResults(report.Node, said, true)
+	l.RecordResults(report.Node, said, true)
 	if l.refills {
 		l.Repair.Refill()
 	}
-	n.obey(l.Orders(ctx, report.Node, report.Incarnation))
+	n.obey(l.Commands(ctx, report.Node, report.Incarnation))
 }
 
-func (n *dataNode) obey(orders []protocol.Order) {
+func (n *dataNode) obey(commands []protocol.Command) {
 	n.mu.Lock()
-	n.orders = append(n.orders, orders...)
+	n.commands = append(n.commands, commands...)
 	idle := n.idle || n.refuses != ""
-	for _, order := range orders {
-		n.received, n.toldAt = order.ID, append(n.toldAt, time.Now())
+	for _, command := range commands {
+		n.received, n.toldAt = command.ID, append(n.toldAt, time.Now())
 		if !n.idle {
-			n.results = append(n.results, protocol.OrderResult{ID: order.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
+			n.results = append(n.results, protocol.CommandResult{ID: command.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
 		}
 	}
 	n.mu.Unlock()
-	for _, order := range orders {
+	for _, command := range commands {
 		switch {
 		case idle:
-		case order.Kind == protocol.OrderCopy:
-			n.hold(order.Chunk)
-		case order.Kind == protocol.OrderTrim:
-			n.drop(order.Chunk)
-		case order.Kind == protocol.OrderDelete:
-			n.drop(order.Chunks...)
+		case command.Kind == protocol.CommandCopy:
+			n.hold(command.Chunk)
+		case command.Kind == protocol.CommandTrim:
+			n.drop(command.Chunk)
+		case command.Kind == protocol.CommandDelete:
+			n.drop(command.Chunks...)
 		}
 	}
 }

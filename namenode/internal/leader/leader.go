@@ -119,7 +119,7 @@ func (d *Leader) PrepareTasks() {
 	d.adopter = &adopter{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.reclaim.stock = d.Stock
 	d.Services = &Services{
-		group: g, config: o.Config, turn: make(turn, 1), surveys: g.current.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
+		group: g, config: o.Config, lock: make(contextLock, 1), surveys: g.current.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		liveness: d.Liveness, flights: d.Flights, histories: d.Histories,
 	}
 	d.PlainCopies = newPlainCopies(&assembler{g, d.Stock, d.Flights, d.Repair})
@@ -136,7 +136,7 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	tasks.Go(d.Stock.keep)
 	tasks.Go(func() error { return d.Digests.Run(d.ctx) })
 	every(tickInterval, d.tick)
-	every(d.config.HeartbeatInterval/4, d.Liveness.judge)
+	every(d.config.HeartbeatInterval/4, d.Liveness.evaluate)
 	life := uploadLife{current: d.settings().Duration(clusterconfig.UploadExpiry)}
 	every(min(life.current/10, expiryTick), func() {
 		d.uploads.expire(life.follow(d.settings().Duration(clusterconfig.UploadExpiry), d.running.Now()), d.Stock.has)
@@ -156,11 +156,11 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	every(adoptInterval, d.adopter.round)
 	every(salvageInterval, d.salvager.round)
 	every(compareInterval, d.comparer.round)
-	every(drainInterval, d.Services.judgeDrains())
+	every(drainInterval, d.Services.evaluateDrains())
 	every(reclaimInterval, d.reclaim.round)
 	every(forgetInterval, d.Services.forgetNodes())
 	every(sweepInterval, d.sweep)
-	every(progressInterval, d.progress.note)
+	every(progressInterval, d.progress.record)
 	every(compactInterval, d.compactor.round)
 	for range plainWorkers {
 		tasks.Go(d.PlainCopies.work)

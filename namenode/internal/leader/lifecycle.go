@@ -103,8 +103,8 @@ func (p *expiryPass) uploads(s *fsm.State) bool {
 		expired := func(r dfs.LifecycleRule) bool { return r.Covers(key, 0, "") && p.older(e.MTime, r.UploadDays) }
 		rule := slices.IndexFunc(p.rules, expired)
 		if path, err := dfs.ParsePath(e.Path); err == nil && isUpload && rule >= 0 {
-			terms := &fsm.DeleteTerms{If: dfs.Condition{Version: e.Version}, Prune: true}
-			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Terms: terms}, "a multipart upload", key, 0, &p.rules[rule]})
+			conditions := &fsm.DeleteConditions{If: dfs.Condition{Version: e.Version}, Prune: true}
+			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Conditions: conditions}, "a multipart upload", key, 0, &p.rules[rule]})
 		}
 	}
 	return more
@@ -114,7 +114,7 @@ func (p *expiryPass) objects(s *fsm.State) bool {
 	seen := 0
 	next, err := s.ListObjects(p.dir, fsm.ObjectQuery{Versions: true, After: p.after}, func(o fsm.Object) bool {
 		if seen++; seen <= lifecycleBatch {
-			p.judge(s, &o)
+			p.evaluate(s, &o)
 		}
 		return seen <= lifecycleBatch
 	})
@@ -140,7 +140,7 @@ func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
 	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
 }
 
-func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
+func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 	if o.Name != p.key {
 		p.endKey()
 	}

@@ -27,11 +27,11 @@ func TestLifecycle(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 		put := func(text string) {
-			g.apply(&fsm.PutFile{Path: pathOf(text), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Implicit: true}})
+			g.apply(&fsm.PutFile{Path: pathOf(text), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Conditions: &dfs.Conditions{Implicit: true}})
 		}
 		upload := func(id, key string) {
 			attributes := must(dfs.NewAttributes(map[string]string{dfs.AttrUploadKey: key}))
-			g.apply(&fsm.Mkdir{Path: pathOf("/b/.multipart/" + id), Parents: true, Terms: &fsm.MkdirTerms{Attributes: attributes}})
+			g.apply(&fsm.Mkdir{Path: pathOf("/b/.multipart/" + id), Parents: true, Conditions: &fsm.MkdirConditions{Attributes: attributes}})
 			put("/b/.multipart/" + id + "/00001")
 		}
 		g.apply(&fsm.Mkdir{Path: pathOf("/b")})
@@ -52,7 +52,7 @@ func TestLifecycle(t *testing.T) {
 		time.Sleep(day + time.Hour)
 		put("/b/tmp/again")
 		upload("young", "up/2")
-		duty := &lifecycle{group: g.group(), day: day}
+		task := &lifecycle{group: g.group(), day: day}
 		check := func(there bool, names ...string) {
 			t.Helper()
 			for _, name := range names {
@@ -61,10 +61,10 @@ func TestLifecycle(t *testing.T) {
 				}
 			}
 		}
-		duty.round()
+		task.round()
 		check(true, "/b/tmp/many/0", "/b/.multipart/old/00001")
 		time.Sleep(day)
-		duty.round()
+		task.round()
 		check(false, "/b/tmp/many", "/b/.multipart/old")
 		check(true, "/b/tmp/again", "/b/tmpx", "/b/off", "/b/up", "/backup/tmp/old", "/b/.multipart/young/00001", "/b/.multipart/other/00001")
 		trashed := 0
@@ -82,8 +82,8 @@ func TestLifecycleOfVersions(t *testing.T) {
 		g.apply(&fsm.Mkdir{Path: bucket})
 		g.apply(&fsm.SetBucket{Path: bucket, Versioning: dfs.VersioningEnabled, ObjectLock: true})
 		put := func(key, tags string, lock dfs.ObjectLock) {
-			terms := &dfs.Terms{Attributes: must(dfs.NewAttributes(map[string]string{dfs.AttrTags: tags})), Object: &dfs.ObjectTerms{Key: key, Lock: lock}}
-			g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: terms})
+			conditions := &dfs.Conditions{Attributes: must(dfs.NewAttributes(map[string]string{dfs.AttrTags: tags})), Object: &dfs.ObjectConditions{Key: key, Lock: lock}}
+			g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Conditions: conditions})
 		}
 		rules := must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{
 			{Prefix: "many", NoncurrentDays: 1, NewerNoncurrentVersions: 2}, {Prefix: "lock/", NoncurrentDays: 1, ExpiredObjectDeleteMarker: true},
@@ -104,16 +104,16 @@ func TestLifecycleOfVersions(t *testing.T) {
 		for key, tags := range map[string]string{"tagged": "a=1&b=2&c=3", "half": "a=1", "dated": ""} {
 			put(key, tags, dfs.ObjectLock{})
 		}
-		duty := &lifecycle{group: g.group(), day: day}
-		duty.Clock = g.clockWith(ClockUnconfirmed) // as if the confirmation was lost during each round
+		task := &lifecycle{group: g.group(), day: day}
+		task.Clock = g.clockWith(ClockUnconfirmed) // as if the confirmation was lost during each round
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			// At this level an entry moves the clock of the state, which judges retention, by an hour at most.
 			for time.Sleep(d); g.Freeze().Clock().Before(time.Now()); {
 				g.apply(&fsm.Purge{})
 			}
-			duty.expire(duty.clock())
-			duty.expire(duty.clock()) // for the markers that the first has left alone
+			task.expire(task.clock())
+			task.expire(task.clock()) // for the markers that the first has left alone
 			var got []string
 			must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
 				got = append(got, o.Name+map[bool]string{true: "-"}[o.Marker])
@@ -126,7 +126,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 		const retained, rest = "lock/compliance- lock/compliance lock/governance- lock/governance ", "lock/hold- lock/hold many many many tagged- tagged"
 		after(2*day, "dated half "+retained+rest)
 		after(2*day, "dated- dated half "+retained+rest)
-		duty.Clock = g.clockWith(ClockConfirmed)
+		task.Clock = g.clockWith(ClockConfirmed)
 		after(0, "dated- dated half "+rest)
 	})
 }
@@ -136,11 +136,11 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 		var log strings.Builder
-		duty := &lifecycle{group: g.group(), day: day}
-		duty.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		task := &lifecycle{group: g.group(), day: day}
+		task.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		after := func(d time.Duration) (left []string) {
 			time.Sleep(d)
-			duty.round()
+			task.round()
 			_, _ = g.Freeze().ListObjects(pathOf("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool { // missing at first
 				left = append(left, o.Name)
 				return true
@@ -150,7 +150,7 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		for name := range strings.FieldsSeq("/f /g /h /dir/deep/f /a/old /a/tagged /a/restored /a/d/f") {
 			g.apply(&fsm.PutFile{Path: pathOf(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
 		}
-		g.apply(&fsm.Delete{Path: pathOf("/a/restored"), Terms: &fsm.DeleteTerms{Trash: true}})
+		g.apply(&fsm.Delete{Path: pathOf("/a/restored"), Conditions: &fsm.DeleteConditions{Trash: true}})
 		after(3 * day)
 
 		g.apply(&fsm.Rename{From: pathOf("/a"), To: pathOf("/b")}) // no key changes
@@ -192,11 +192,11 @@ func TestWhatIsDatedAheadExpiresLateAndNeverEarly(t *testing.T) {
 		put("/b/before")
 		rules := dfs.NewLifecycle(must(g.Freeze().Stat(pathOf("/b"))).Inode, []dfs.LifecycleRule{{Days: 2}})
 		g.setAttribute("/b", dfs.AttrLifecycle, string(must(json.Marshal(rules))))
-		duty := &lifecycle{group: g.group(), day: day}
+		task := &lifecycle{group: g.group(), day: day}
 		expectAfter := func(d time.Duration, want string) {
 			t.Helper()
 			time.Sleep(d)
-			duty.round()
+			task.round()
 			var left []string
 			must(g.Freeze().ListObjects(pathOf("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool {
 				left = append(left, o.Name)
@@ -231,10 +231,10 @@ func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
 	rules := s3meta.EncodeLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{{Prefix: "a", NewerNoncurrentVersions: 2}, {Days: 9}})
 	g.setAttribute("/b", dfs.AttrLifecycle, rules)
 	for _, key := range "aaaaabbbbb" {
-		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: string(key)}}})
+		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Conditions: &dfs.Conditions{Object: &dfs.ObjectConditions{Key: string(key)}}})
 	}
-	duty := &lifecycle{group: g.group(), day: day}
-	duty.round()
+	task := &lifecycle{group: g.group(), day: day}
+	task.round()
 	left := ""
 	must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
 		left += o.Name

@@ -23,22 +23,22 @@ type Policies struct {
 	*group
 	repair  *Repair
 	stripes *Stripes
-	noRoom  atomic.Int64
-	next    time.Time // of the duty alone
+	noSpace atomic.Int64
+	next    time.Time // of the task alone
 }
 
-// NoRoom returns the bytes of the files that stay below their policy for lack of free space.
-func (d *Policies) NoRoom() int64 { return d.noRoom.Load() }
+// NoSpace returns the bytes of the files that stay below their policy for lack of free space.
+func (d *Policies) NoSpace() int64 { return d.noSpace.Load() }
 
 func (d *Policies) round() {
 	began := time.Now()
 	if began.Before(d.next) {
 		return
 	}
-	plan := repair.ReconcileFor(d.Freeze(), fsm.Asked{}, dfs.Root, fsm.RaiseToPolicies)
+	plan := repair.ReconcileFor(d.Freeze(), fsm.RequestInfo{}, dfs.Root, fsm.RaiseToPolicies)
 	d.next = began.Add(policyShare * time.Since(began))
-	d.noRoom.Store(plan.NoRoom)
-	if _, err := d.propose(d.ctx, plan, fsm.Asked{}); err != nil && d.ctx.Err() == nil {
+	d.noSpace.Store(plan.NoSpace)
+	if _, err := d.propose(d.ctx, plan, fsm.RequestInfo{}); err != nil && d.ctx.Err() == nil {
 		d.next = d.next.Add(policyRetry)
 		d.logger.Warn("files could not be raised to their storage policy; it will be tried again", "error", err)
 	}
@@ -47,7 +47,7 @@ func (d *Policies) round() {
 // Apply changes the files of a directory whose redundancy a user has just set, as that user. It works
 // for a bounded time; more says that it is to be called again. A file that cannot be changed stops no
 // other, and is the error in the end.
-func (d *Policies) Apply(ctx context.Context, by fsm.Asked, dir dfs.Path, mode fsm.PolicyMode) (more bool, err error) {
+func (d *Policies) Apply(ctx context.Context, by fsm.RequestInfo, dir dfs.Path, mode fsm.PolicyMode) (more bool, err error) {
 	plan := repair.ReconcileFor(d.Freeze(), by, dir, mode)
 	if more, err = d.propose(ctx, plan, by); more || err != nil {
 		return more, err
@@ -55,10 +55,10 @@ func (d *Policies) Apply(ctx context.Context, by fsm.Asked, dir dfs.Path, mode f
 	if len(plan.Commands) > 0 { // they may have used up a quota
 		plan = repair.ReconcileFor(d.Freeze(), by, dir, mode)
 	}
-	return false, plan.Refusal
+	return false, plan.Rejection
 }
 
-func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.Asked) (more bool, _ error) {
+func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.RequestInfo) (more bool, _ error) {
 	began := time.Now()
 	for _, command := range plan.Commands {
 		if time.Since(began) > policyBudget {

@@ -12,9 +12,9 @@ import (
 
 const (
 	reclaimInterval = time.Second
-	reclaimShare    = 10                                               // a round takes at most one part in so many of the time
-	reclaimLook     = 50_000                                           // pieces of garbage, and orphans, looked at in a round
-	reclaimOrders   = dfs.MaxChunksPerReport / protocol.MaxOrderChunks // for small chunks, under way on a node: one heartbeat reports them
+	reclaimShare    = 10                                                 // a round takes at most one part in so many of the time
+	reclaimLook     = 50_000                                             // pieces of garbage, and orphans, looked at in a round
+	reclaimCommands = dfs.MaxChunksPerReport / protocol.MaxCommandChunks // for small chunks, under way on a node: one heartbeat reports them
 )
 
 // reclaimer finds what no file and no upload uses, and orders it to be deleted.
@@ -23,7 +23,7 @@ type reclaimer struct {
 	held  *HeldBack
 	stock *Stock
 
-	// Of the duty alone.
+	// Of the task alone.
 	grace  *gc.Grace
 	period time.Duration // of grace
 	cursor gc.Cursor
@@ -37,13 +37,13 @@ func newReclaimer(g *group, held *HeldBack) *reclaimer {
 		group: g, held: held,
 		period: period,
 		grace:  gc.NewGrace(period),
-		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
+		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxCommandChunks, Small: reclaimCommands},
 	}
 }
 
-// round is one of the duty.
+// round is one of the task.
 func (d *reclaimer) round() {
-	if d.queue.Pending().Count(protocol.OrderDelete) > 0 {
+	if d.queue.Pending().Count(protocol.CommandDelete) > 0 {
 		state := d.Freeze()
 		settle(d.group, state.Nodes(), gc.CheckIn(state))
 	}
@@ -57,8 +57,8 @@ func (d *reclaimer) round() {
 	if period := d.settings().Duration(clusterconfig.ReclaimGrace); period != d.period { // all garbage gets the new period in full
 		d.period, d.grace = period, gc.NewGrace(period)
 	}
-	d.grace.Note(now, applied)
-	if d.paused() || !d.noteBackups() {
+	d.grace.Record(now, applied)
+	if d.paused() || !d.recordBackups() {
 		return
 	}
 	if now.Before(d.next) || garbage+orphans == 0 {
@@ -68,19 +68,19 @@ func (d *reclaimer) round() {
 	if cutoff == 0 {
 		return
 	}
-	// What is ordered must follow from a state that is not stale.
+	// What is issued must follow from a state that is not stale.
 	if d.ReadIndex(d.ctx) != nil {
 		return
 	}
-	d.order(cutoff, d.Freeze())
+	d.issue(cutoff, d.Freeze())
 	d.next = now.Add(reclaimShare * time.Since(now))
 }
 
 func (d *reclaimer) paused() bool { return d.self.RolledBack() }
 
-// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
+// recordBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
 // back. It is safe for concurrent use.
-func (d *reclaimer) noteBackups() bool {
+func (d *reclaimer) recordBackups() bool {
 	for _, note := range d.self.MemberBackups() {
 		known := false
 		d.Read(func(s *fsm.State) {
@@ -98,16 +98,16 @@ func (d *reclaimer) noteBackups() bool {
 	return true
 }
 
-// NoteBackups has the state know of all namespace backups now, and not at the next round. A failure
+// RecordBackups has the state know of all namespace backups now, and not at the next round. A failure
 // is only logged, because that round tries again.
-func (d *Leader) NoteBackups() {
+func (d *Leader) RecordBackups() {
 	if !d.reclaim.paused() {
-		d.reclaim.noteBackups()
+		d.reclaim.recordBackups()
 	}
 }
 
-// order plans more deletions.
-func (d *reclaimer) order(cutoff uint64, state *fsm.State) {
+// issue plans more deletions.
+func (d *reclaimer) issue(cutoff uint64, state *fsm.State) {
 	d.limits.Census = d.held.counted().census
 	d.limits.Hold = d.held.hold(state, d.held.lastReleased())
 	plan := gc.Plan(state, cutoff, d.queue.Pending(), d.limits, &d.cursor)

@@ -68,8 +68,8 @@ func (r *Reports) Take(ctx context.Context, report Report) (needInventory bool, 
 		return false, ctx.Err()
 	}
 	select {
-	case outcome := <-done:
-		return outcome.needInventory, outcome.err
+	case result := <-done:
+		return result.needInventory, result.err
 	case <-r.ctx.Done():
 		return false, notLeader()
 	case <-ctx.Done():
@@ -107,7 +107,7 @@ func (r *Reports) gather(first pendingReport) []pendingReport {
 	return batch
 }
 
-// withIdle puts the idle reports before those of a batch. Nobody waits for their outcome.
+// withIdle puts the idle reports before those of a batch. Nobody waits for their result.
 func (r *Reports) withIdle(batch []pendingReport) []pendingReport {
 	var idle []pendingReport
 	for _, report := range r.idle.takeCurrent(r.now()) {
@@ -142,7 +142,7 @@ func (r *Reports) record(batch []pendingReport) {
 	for len(parts) > 0 && failed == nil {
 		fit := fittingReports(parts)
 		var result fsm.Result
-		result, failed = r.Propose(r.ctx, &fsm.Heartbeats{Reports: parts[:fit]}, fsm.Asked{})
+		result, failed = r.Propose(r.ctx, &fsm.Heartbeats{Reports: parts[:fit]}, fsm.RequestInfo{})
 		for i := range parts[:fit] {
 			need[parts[i].Node] = false // the last part of a node's report decides
 		}
@@ -214,8 +214,8 @@ func split(report fsm.NodeReport) []fsm.NodeReport {
 	return append(parts, part)
 }
 
-func take(ids []dfs.ChunkID, room *int) (taken, rest []dfs.ChunkID) {
-	count := min(len(ids), *room)
-	*room -= count
+func take(ids []dfs.ChunkID, freeSpace *int) (taken, rest []dfs.ChunkID) {
+	count := min(len(ids), *freeSpace)
+	*freeSpace -= count
 	return ids[:count], ids[count:]
 }

@@ -23,14 +23,14 @@ const (
 // long enough. That is in the leader's memory only, so a new one waits anew.
 type Upgrade struct {
 	*group
-	members Members
-	asked   time.Time // when the members were asked last
+	members     Members
+	requestedAt time.Time // when the members were asked last
 
 	mu    sync.Mutex
 	since time.Time // all members have supported a higher level since then; zero when they do not
 }
 
-// Run performs the duty until the leadership ends.
+// Run performs the task until the leadership ends.
 func (u *Upgrade) Run() error { return Every(u.ctx, upgradeTick, u.round) }
 
 // round asks the members when it is time to, and raises the level when that is
@@ -48,16 +48,16 @@ func (u *Upgrade) round() {
 	case after != 0:
 		interval = min(interval, after/10)
 	}
-	if now.Sub(u.asked) < interval {
+	if now.Sub(u.requestedAt) < interval {
 		return
 	}
-	u.asked = now
+	u.requestedAt = now
 	if founding {
 		u.RaiseFounded()
 		return
 	}
 	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
-	waited := u.note(next > u.level() && obstacle == "")
+	waited := u.record(next > u.level() && obstacle == "")
 	if after == 0 || !u.self.SettingsComplete() || waited < after {
 		return
 	}
@@ -66,9 +66,9 @@ func (u *Upgrade) round() {
 	}
 }
 
-// note takes down whether all members support a higher level, and returns for
+// record takes down whether all members support a higher level, and returns for
 // how long they have.
-func (u *Upgrade) note(all bool) time.Duration {
+func (u *Upgrade) record(all bool) time.Duration {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch {
@@ -103,7 +103,7 @@ func (u *Upgrade) RaiseFounded() {
 		u.logger.Debug("the new group is not at the highest level yet", "error", err)
 	}
 	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().Duration(clusterconfig.UndoInterval) > 0 {
-		u.takeUndoSnapshot() // now, so that the duty's first round does not race with the first files
+		u.takeUndoSnapshot() // now, so that the task's first round does not race with the first files
 	}
 }
 
@@ -119,7 +119,7 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 			}
 			return nil
 		}
-		if _, err := u.Propose(ctx, &fsm.RaiseLevel{Level: next, Needs: fsm.FirstVersionOf(next)}, fsm.Asked{}); err != nil {
+		if _, err := u.Propose(ctx, &fsm.RaiseLevel{Level: next, Needs: fsm.FirstVersionOf(next)}, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 		u.logger.Info("the feature level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))

@@ -55,18 +55,18 @@ type Votes struct {
 	logger   hclog.Logger
 	removals chan voterRemoval // has the newest one that is due
 
-	mu          sync.Mutex // guards what follows
-	observed    time.Time
-	silentSince map[string]time.Time // by the ID of a member
-	unwellSince map[string]time.Time
-	absences    map[string]absence
-	steps       map[string]uint64 // of each member at the last status
-	wanted      int
-	invitation  invitation
-	failures    map[string]joinFailure // by the name of a server
-	spares      []string               // the NameNode IDs of all servers that are no members
-	heldBack    []string               // those of the servers that get no vote now
-	keptOut     map[string]bool        // by the name of such a server: whether an operator has readmitted it
+	mu                sync.Mutex // guards what follows
+	observed          time.Time
+	unresponsiveSince map[string]time.Time // by the ID of a member
+	unwellSince       map[string]time.Time
+	absences          map[string]absence
+	steps             map[string]uint64 // of each member at the last status
+	wanted            int
+	invitation        invitation
+	failures          map[string]joinFailure // by the name of a server
+	spares            []string               // the NameNode IDs of all servers that are no members
+	heldBack          []string               // those of the servers that get no vote now
+	keptOut           map[string]bool        // by the name of such a server: whether an operator has readmitted it
 }
 
 type voterRemoval struct {
@@ -76,11 +76,11 @@ type voterRemoval struct {
 
 // invitation is the zero value while no spare is invited.
 type invitation struct {
-	server   string
-	nameNode string // its ID, once the server reports it; after a conversion of daemons it is not the name
-	size     int    // of the group that needs it
-	at       time.Time
-	refusal  string // why the leader has not let it in
+	server    string
+	nameNode  string // its ID, once the server reports it; after a conversion of daemons it is not the name
+	size      int    // of the group that needs it
+	at        time.Time
+	rejection string // why the leader has not let it in
 }
 
 // joinFailure is why a spare could not join. It is forgotten when the server restarts.
@@ -105,8 +105,8 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, servers := time.Now(), status.ServerList()
-	k.noteFailures(status, servers, now)
-	k.noteKeptOut(servers)
+	k.recordFailures(status, servers, now)
+	k.recordKeptOut(servers)
 	g := k.describe(status, setting, servers, now)
 	next := g.next()
 	if next.invite != k.invitation.server {
@@ -135,12 +135,12 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 		status.Votes.Failures = append(status.Votes.Failures, health.JoinFailure{Server: name, Problem: k.failures[name].problem})
 	}
 	if g.wellVoters() < g.wanted {
-		status.Votes.Failures = append(status.Votes.Failures, g.unfitSpares...)
+		status.Votes.Failures = append(status.Votes.Failures, g.ineligibleSpares...)
 	}
 }
 
-// noteFailures finds out that the invited spare cannot join, and forgets the failures that are over.
-func (k *Votes) noteFailures(status *health.Status, servers []health.ServerStatus, now time.Time) {
+// recordFailures finds out that the invited spare cannot join, and forgets the failures that are over.
+func (k *Votes) recordFailures(status *health.Status, servers []health.ServerStatus, now time.Time) {
 	before := k.failures
 	k.failures = make(map[string]joinFailure)
 	for _, s := range servers {
@@ -175,21 +175,21 @@ func (k *Votes) joinProblem(status *health.Status, s *health.ServerStatus, now t
 		return s.Report.NameNodeProblem
 	case now.Sub(k.invitation.at) < joinTimeout:
 		return ""
-	case k.invitation.refusal != "":
-		return k.invitation.refusal
+	case k.invitation.rejection != "":
+		return k.invitation.rejection
 	}
 	return "it has not asked to be added"
 }
 
 // describe turns a status into what the rule needs.
 func (k *Votes) describe(status *health.Status, setting *health.Setting, servers []health.ServerStatus, now time.Time) *raftGroup {
-	silentBefore, unwellBefore, absentBefore := k.silentSince, k.unwellSince, k.absences
+	unresponsiveBefore, unwellBefore, absentBefore := k.unresponsiveSince, k.unwellSince, k.absences
 	if now.Sub(k.observed) > maxStatusGap {
-		silentBefore, unwellBefore, absentBefore = nil, nil, nil
+		unresponsiveBefore, unwellBefore, absentBefore = nil, nil, nil
 	}
 	k.observed = now
 	k.absences = make(map[string]absence)
-	k.silentSince = make(map[string]time.Time)
+	k.unresponsiveSince = make(map[string]time.Time)
 	k.unwellSince = make(map[string]time.Time)
 	stepsBefore := k.steps
 	k.steps = make(map[string]uint64)
@@ -204,7 +204,7 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 			case !k.mayInvite(&s, setting, len(status.NameNodes), now):
 			case lack != "":
 				delete(k.failures, s.Name) // this says it better
-				g.unfitSpares = append(g.unfitSpares, health.JoinFailure{Server: s.Name, Problem: lack})
+				g.ineligibleSpares = append(g.ineligibleSpares, health.JoinFailure{Server: s.Name, Problem: lack})
 			default:
 				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count})
 			}
@@ -219,14 +219,14 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 			m.unwell = now.Sub(k.unwellSince[m.id])
 		}
 		if !n.Reachable {
-			k.silentSince[m.id] = cmp.Or(silentBefore[m.id], now)
-			m.silent = now.Sub(k.silentSince[m.id])
+			k.unresponsiveSince[m.id] = cmp.Or(unresponsiveBefore[m.id], now)
+			m.unresponsiveFor = now.Sub(k.unresponsiveSince[m.id])
 		}
 		absent := absentBefore[m.id].observe(status, n, now)
 		k.absences[m.id] = absent
 		if absent.crashLoop {
 			m.crashLoop = true
-			m.silent = now.Sub(absent.since)
+			m.unresponsiveFor = now.Sub(absent.since)
 		}
 		if m.votes && slices.Contains(status.Unheard, n.ID) {
 			g.mayReplace = false // its removal would let expire what it may have promised to keep
@@ -308,11 +308,11 @@ func (k *Votes) HoldsBack(nameNode string) bool {
 }
 
 // Refused takes note of why an invited NameNode was not added.
-func (k *Votes) Refused(nameNode string, refusal error) {
+func (k *Votes) Refused(nameNode string, rejection error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.invitation.isFor(nameNode) {
-		k.invitation.refusal = dfs.MessageOf(refusal)
+		k.invitation.rejection = dfs.MessageOf(rejection)
 	}
 }
 

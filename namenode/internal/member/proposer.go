@@ -23,7 +23,7 @@ type Leadership interface {
 	// ClusterTime is what commands are stamped with.
 	ClusterTime() time.Time
 	// MakeWay is told of each command before it enters the log, and may propose others first.
-	MakeWay(fsm.Command, fsm.Asked)
+	MakeWay(fsm.Command, fsm.RequestInfo)
 	// CheckCommand may reject a command before it enters the log.
 	CheckCommand(fsm.Command) error
 	// Recall returns when delegations have ended.
@@ -35,7 +35,7 @@ type Leadership interface {
 type Proposer struct {
 	self         *Self
 	leadership   Leadership
-	commands     batch.Batcher[[]byte, fsm.Outcome]
+	commands     batch.Batcher[[]byte, fsm.ApplyResult]
 	workers      batch.Workers
 	recollection recollection
 }
@@ -45,7 +45,7 @@ type Proposer struct {
 func NewProposer(ctx context.Context, self *Self, leadership Leadership) *Proposer {
 	p := &Proposer{self: self, leadership: leadership}
 	p.commands.Start, p.commands.Limit, p.commands.Fit = p.workers.Start, maxEntriesInFlight, fitting
-	p.commands.Carry = func(commands [][]byte) []fsm.Outcome { return p.apply(ctx, commands) }
+	p.commands.Carry = func(commands [][]byte) []fsm.ApplyResult { return p.apply(ctx, commands) }
 	return p
 }
 
@@ -73,8 +73,8 @@ func (p *Proposer) Invalidations(since uint64) ([]fsm.Invalidation, uint64, <-ch
 // Unlocks is that of the state machine.
 func (p *Proposer) Unlocks() <-chan struct{} { return p.self.Machine.Unlocks() }
 
-// Room returns nil while there is room for more log: see Raft.
-func (p *Proposer) Room() error { return p.self.Raft.Room() }
+// CheckSpace returns nil while there is room for more log: see Raft.
+func (p *Proposer) CheckSpace() error { return p.self.Raft.CheckSpace() }
 
 // fitting returns how many of the commands, from the first on, fit into a log
 // entry. A single one may still turn out to be too long.
@@ -91,29 +91,29 @@ func fitting(commands [][]byte) int {
 
 // apply puts commands into the log as one entry. When that fails, it fails
 // for all of them alike.
-func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
-	answer, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
-	outcomes, _ := answer.([]fsm.Outcome)
-	if err == nil && len(outcomes) == len(commands) {
-		return outcomes
+func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.ApplyResult {
+	response, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
+	results, _ := response.([]fsm.ApplyResult)
+	if err == nil && len(results) == len(commands) {
+		return results
 	}
 	switch halted := p.self.Machine.Halted(); {
 	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
 		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode is stopping: %w); retry with the same request ID", halted)
 	case err == nil:
-		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), answer)
+		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), response)
 	}
-	outcomes = make([]fsm.Outcome, len(commands))
-	for i := range outcomes {
-		outcomes[i].Err = err
+	results = make([]fsm.ApplyResult, len(commands))
+	for i := range results {
+		results[i].Err = err
 	}
-	return outcomes
+	return results
 }
 
 // Propose puts a command into the log on behalf of request (zero for none) and
 // returns what the state machine answered. The error is the state machine's
-// refusal, or says that this is not the leader, or that the outcome is unknown.
-func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.Asked) (fsm.Result, error) {
+// rejection, or says that this is not the leader, or that the outcome is unknown.
+func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	proposal := Proposal{Command: command, Request: request}
 	p.ProposeAll(ctx, []*Proposal{&proposal})
 	return proposal.Result, proposal.Err
@@ -122,11 +122,11 @@ func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm
 // Proposal is a command, who asks for it, and in the end what came of it.
 type Proposal struct {
 	Command fsm.Command
-	Request fsm.Asked
-	fsm.Outcome
+	Request fsm.RequestInfo
+	fsm.ApplyResult
 }
 
-// ProposeAll is Propose for commands that enter the log at once. Each gets its own outcome. Those that
+// ProposeAll is Propose for commands that enter the log at once. Each gets its own result. Those that
 // conflict with delegations are proposed again when these have been recalled.
 func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
 	for len(all) > 0 {
@@ -170,13 +170,13 @@ func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	}
 }
 
-// encode returns the bytes of a command for the log, or else the answer that it gets without.
-func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.Result, error) {
-	// Duties, which have no request, may use what is left: they keep the cluster
+// encode returns the bytes of a command for the log, or else the response that it gets without.
+func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte, fsm.Result, error) {
+	// Tasks, which have no request, may use what is left: they keep the cluster
 	// together, and need little.
 	level, weight := p.measures()
 	if request.ID != "" || fsm.Grows(command) {
-		full := p.Room()
+		full := p.CheckSpace()
 		if full == nil && fsm.Grows(command) {
 			full = p.memory(weight)
 		}
@@ -190,21 +190,21 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
 		return nil, fsm.Result{}, err
 	}
-	if refusal := p.leadership.CheckCommand(command); refusal != nil {
+	if rejection := p.leadership.CheckCommand(command); rejection != nil {
 		if result, err, known := p.Remembered(request, command); known {
 			return nil, result, err
 		}
-		return nil, fsm.Result{}, refusal
+		return nil, fsm.Result{}, rejection
 	}
-	entry := fsm.EncodeAsked(command, request, p.leadership.ClusterTime())
+	entry := fsm.EncodeRequest(command, request, p.leadership.ClusterTime())
 	if err := fsm.Check(entry); err != nil {
 		return nil, fsm.Result{}, err
 	}
 	return entry, fsm.Result{}, nil
 }
 
-func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fsm.Result, error) {
-	outcome, begun, err := pending.Wait(ctx)
+func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.ApplyResult]) (fsm.Result, error) {
+	result, begun, err := pending.Wait(ctx)
 	switch {
 	case errors.Is(err, batch.ErrClosed):
 		return fsm.Result{}, dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
@@ -213,7 +213,7 @@ func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fs
 	case err != nil:
 		return fsm.Result{}, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", err)
 	}
-	return outcome.Result, outcome.Err
+	return result.Result, result.Err
 }
 
 func checkLevel(level, needed uint64) error {
@@ -229,7 +229,7 @@ func (p *Proposer) measures() (level uint64, weight int64) {
 	return level, weight
 }
 
-// memory returns nil while the namespace may grow, else the refusal of a change that
+// memory returns nil while the namespace may grow, else the rejection of a change that
 // makes it grow: long before a process dies for want of memory, since all NameNodes of
 // the group hold the same.
 func (p *Proposer) memory(weight int64) error {
@@ -249,15 +249,15 @@ func (p *Proposer) memory(weight int64) error {
 	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give more memory to the NameNodes that 'dfs status' names", weight>>20, limit>>20)
 }
 
-// Remembered returns the answer that the request got before, if any. Command
+// Remembered returns the response that the request got before, if any. Command
 // is one of the kind that the request asks for; it may be empty.
-func (p *Proposer) Remembered(request fsm.Asked, command fsm.Command) (result fsm.Result, err error, known bool) {
-	p.Read(func(s *fsm.State) { result, err, known = s.Answer(request, command) })
+func (p *Proposer) Remembered(request fsm.RequestInfo, command fsm.Command) (result fsm.Result, err error, known bool) {
+	p.Read(func(s *fsm.State) { result, err, known = s.Response(request, command) })
 	return result, err, known
 }
 
 // Confirmed calls check, which looks at the state and may refuse a request. A
-// refusal counts only when the state is known not to be stale: a leader that
+// rejection counts only when the state is known not to be stale: a leader that
 // was deposed without noticing must not deny what another has acknowledged.
 func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
 	if check() == nil {
@@ -270,7 +270,7 @@ func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
 }
 
 // Final marks an unavailability that the same request will meet again until
-// somebody does something about it, such as starting a DataNode, and an outcome
+// somebody does something about it, such as starting a DataNode, and a result
 // that will never be known.
 type Final struct{ Err error }
 

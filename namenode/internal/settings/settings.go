@@ -76,7 +76,7 @@ func (s *Settings) Current() *Snapshot { return s.current.Load() }
 // Run follows the state until ctx ends. While this NameNode leads, it stores what nodes report.
 func (s *Settings) Run(ctx context.Context) {
 	_ = leader.Every(ctx, refreshInterval, func() { // ends with ctx alone
-		s.noteProgress(!s.config.Behind())
+		s.recordProgress(!s.config.Behind())
 		s.refresh()
 		if s.config.Leads() {
 			s.StoreReports(ctx)
@@ -91,7 +91,7 @@ func (s *Settings) StoreReports(ctx context.Context) {
 	}
 }
 
-func (s *Settings) noteProgress(upToDate bool) {
+func (s *Settings) recordProgress(upToDate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -103,7 +103,7 @@ func (s *Settings) noteProgress(upToDate bool) {
 	}
 }
 
-// Lead is called by a new leader, whose state is up to date, before it begins its duties.
+// Lead is called by a new leader, whose state is up to date, before it begins its tasks.
 func (s *Settings) Lead() {
 	s.mu.Lock()
 	s.upToDate = catchUpRounds
@@ -231,7 +231,7 @@ func (s *Settings) store(ctx context.Context, change func(clusterconfig.Table) c
 	if len(next) > dfs.MaxConfigValues {
 		return dfs.Errorf(dfs.TooLarge, "the nodes have over %d values of settings; remove them from their config files", dfs.MaxConfigValues)
 	}
-	_, err := s.config.State.Propose(ctx, &fsm.SetConfig{Revision: v.revision, Values: next}, fsm.Asked{})
+	_, err := s.config.State.Propose(ctx, &fsm.SetConfig{Revision: v.revision, Values: next}, fsm.RequestInfo{})
 	return err
 }
 
@@ -240,14 +240,14 @@ func (s *Settings) Endpoints() []api.Endpoint {
 	return []api.Endpoint{{Route: protocol.GetConfig, Serve: s.get}, {Route: protocol.SetConfig, Serve: s.set}}
 }
 
-func (s *Settings) get(c *api.Call) (api.Reply, error) {
+func (s *Settings) get(c *api.Request) (api.Reply, error) {
 	if err := s.config.State.ReadIndex(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(s.refresh().ConfigReply), nil
 }
 
-func (s *Settings) set(c *api.Call) (api.Reply, error) {
+func (s *Settings) set(c *api.Request) (api.Reply, error) {
 	var request protocol.ConfigRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

@@ -21,8 +21,8 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-// refusals: each names its cause, and leaves nothing.
-func refusals(s *site) {
+// rejections: each names its cause, and leaves nothing.
+func rejections(s *site) {
 	type change func(*csi.CreateVolumeRequest)
 	parameter := func(key, value string) change {
 		return func(r *csi.CreateVolumeRequest) { r.Parameters = map[string]string{key: value} }
@@ -81,7 +81,7 @@ func refusals(s *site) {
 
 	// A key that cannot see a volume must not take it for deleted.
 	s.newKey("blind", "own:/elsewhere")
-	d := s.startController("blind", "blind", patience)
+	d := s.startController("blind", "blind", timeout)
 	blind := csi.NewControllerClient(d.conn)
 	s.refused(failure(blind.DeleteVolume(s.ctx, &csi.DeleteVolumeRequest{VolumeId: "source"})), codes.PermissionDenied, s.root)
 	s.refused(failure(blind.DeleteSnapshot(s.ctx, &csi.DeleteSnapshotRequest{SnapshotId: "snap"})), codes.PermissionDenied, s.root)

@@ -31,8 +31,8 @@ func URLs(token credential.Token) (urls []string) {
 
 // Redeem returns the secret of the cluster. The token is shown only to a NameNode of its CA.
 func Redeem(ctx context.Context, token credential.Token) (credential.Secret, error) {
-	pinned := &credential.Party{Believed: []dfs.Fingerprint{token.CA}}
-	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx), Party: func() *credential.Party { return pinned }})
+	pinned := &credential.TLSIdentity{Believed: []dfs.Fingerprint{token.CA}}
+	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx), TLSIdentity: func() *credential.TLSIdentity { return pinned }})
 	if err != nil {
 		return credential.Secret{}, err
 	}
@@ -40,7 +40,7 @@ func Redeem(ctx context.Context, token credential.Token) (credential.Secret, err
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var reply protocol.RedeemReply
-	if err := caller.Do(ctx, protocol.RedeemToken, leader.Call{Body: protocol.RedeemRequest{Secret: string(token.Secret)}, Out: &reply}); err != nil {
+	if err := caller.Do(ctx, protocol.RedeemToken, leader.Request{Body: protocol.RedeemRequest{Secret: string(token.Secret)}, Out: &reply}); err != nil {
 		return credential.Secret{}, fmt.Errorf("this machine cannot join: %w", err)
 	}
 	return credential.ParseSecret(reply.Secret)

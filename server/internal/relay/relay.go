@@ -30,10 +30,10 @@ type Config struct {
 	Certificate       func() *tls.Certificate // from Issue
 	CertFile, KeyFile string                  // the operator's; "" for none
 	Proxies           edge.TrustedProxies
-	Members           func() []string          // base URLs of the NameNodes
-	Leader            func() string            // one of them; "" while none is known
-	Party             func() *credential.Party // of the operator
-	Network           network.Network          // nil is TCP
+	Members           func() []string                // base URLs of the NameNodes
+	Leader            func() string                  // one of them; "" while none is known
+	TLSIdentity       func() *credential.TLSIdentity // of the operator
+	Network           network.Network                // nil is TCP
 	Logger            hclog.Logger
 }
 
@@ -149,12 +149,12 @@ func (b *pacedBody) Read(p []byte) (int, error) {
 // pacedWriter bounds the time of each write. The NameNode bounds that of the whole.
 type pacedWriter struct {
 	http.ResponseWriter
-	answer *admission.Answer
+	response *admission.Response
 }
 
 func (w pacedWriter) Write(p []byte) (int, error) {
-	w.answer.Restart()
-	return w.answer.Write(p)
+	w.response.Restart()
+	return w.response.Write(p)
 }
 
 func (w pacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -15,9 +15,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// questions are passed on, because those who ask them follow no redirect: monitors drop their
+// queries are passed on, because those who ask them follow no redirect: monitors drop their
 // credentials at one, and clients ask each address that they know.
-var questions = []protocol.Route{
+var queries = []protocol.Route{
 	protocol.GetLeader, protocol.GetStatus, protocol.GetHistory, protocol.GetLoginOptions,
 	protocol.Metrics, protocol.NodeMetrics, protocol.NodeHealth,
 }
@@ -26,7 +26,7 @@ func (r *Relay) routes() http.Handler {
 	dashboard := r.newUpstream(way{dashboard: true, operator: true})
 	asOperator, asCaller := r.newUpstream(way{operator: true}), r.newUpstream(way{})
 	mux := http.NewServeMux()
-	for _, route := range questions {
+	for _, route := range queries {
 		mux.HandleFunc(route.Method+" "+route.Pattern, func(w http.ResponseWriter, request *http.Request) {
 			local := edge.CheckLocal(request, nil) == nil
 			hasKey := request.Header[protocol.HeaderAuthorization] != nil
@@ -58,7 +58,7 @@ func (r *Relay) routes() http.Handler {
 }
 
 func (r *Relay) isOperator(request *http.Request) bool {
-	_, err := r.config.Party().Verify(request.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
+	_, err := r.config.TLSIdentity().Verify(request.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
 	return err == nil
 }
 
@@ -70,7 +70,7 @@ func pass(upstream *httputil.ReverseProxy, w http.ResponseWriter, request *http.
 			return
 		}
 	}
-	upstream.ServeHTTP(pacedWriter{w, pace.Answer(w)}, request)
+	upstream.ServeHTTP(pacedWriter{w, pace.Response(w)}, request)
 }
 
 // redirect sends a caller to the leader. While none is known it names any member, which may know better.
@@ -91,7 +91,7 @@ func (r *Relay) redirect(w http.ResponseWriter, request *http.Request) {
 	refuse(w, request, dfs.Errorf(dfs.NotLeader, "this server has no vote; ask the NameNode at %s", target))
 }
 
-// drained reads the body of a request, so that its refusal need not end the connection.
+// drained reads the body of a request, so that its rejection need not end the connection.
 func drained(w http.ResponseWriter, request *http.Request) *http.Request {
 	body, err := admission.Calls.Body(w, request, admission.WorthReading, nil, 0)
 	if err == nil {

@@ -37,14 +37,14 @@ func ofPermissions() []Mutant {
 			cut{"connection-vouches-for-keys", "[]byte(authorization)) != 1", "[]byte(authorization)) > 1"},
 		),
 		in("namenode/internal/api/authenticate.go", "test/testbed/inproc", "TestRotation", "the dropped secret",
-			cut{"connection-outlives-secret", " || p.party != k.Party", ""},
+			cut{"connection-outlives-secret", " || p.tlsIdentity != k.TLSIdentity", ""},
 		),
 		in("cluster/internal/raftport/socket.go", "test/testbed/inproc", "TestRaftPortIsForNameNodes", "is answered",
 			cut{"any-role-talks-raft", "{Role: dfs.RoleNameNode, ID: id}", "{ID: id}"},
 			cut{"any-id-talks-raft", ", ID: id}", "}"},
-			cut{"raft-without-tls", "case party.Mode == dfs.ModeSecured:", "case false:"},
+			cut{"raft-without-tls", "case tlsIdentity.Mode == dfs.ModeSecured:", "case false:"},
 		),
-		in("namenode/internal/api/asked.go", "test/testbed/inproc", "TestWhatBelongsToAnotherKey", `want "invalid"`,
+		in("namenode/internal/api/requestinfo.go", "test/testbed/inproc", "TestWhatBelongsToAnotherKey", `want "invalid"`,
 			cut{"request-memory-without-key", `if c.By.Key != "" {`, "if false {"},
 			cut{"made-up-request-without-digest", "!c.Mode.HasSecret()", "true"},
 		),
@@ -61,7 +61,7 @@ func ofPermissions() []Mutant {
 			cut{"put-ends-with-its-secret", "again = stale ||", "again = stale && false ||"},
 		),
 		in("internal/rpc/probe/desk.go", "internal/rpc/probe", "TestWitnessThatIsBehind", "it is behind",
-			cut{"witness-that-is-behind-denies", "; answer.Refuses {", "; answer.Refuses && false {"},
+			cut{"witness-that-is-behind-denies", "; response.Refuses {", "; response.Refuses && false {"},
 		),
 		in("internal/rpc/probe/dial.go", "internal/rpc/probe", "TestWitnessThatIsBehind", "another cluster's",
 			cut{"witness-takes-any-cluster", "|| w.ClusterID == cluster)", "|| true)"},
@@ -78,10 +78,10 @@ func ofPermissions() []Mutant {
 	)
 }
 
-// ofCredentials are bugs that make a ticket, a certificate or a key worth more than it is.
+// ofCredentials are bugs that make an access token, a certificate or a key worth more than it is.
 func ofCredentials() []Mutant {
 	return slices.Concat(
-		in("internal/auth/ticket/sign.go", "internal/auth/ticket", "TestSignatureCoversTheRequest", "changed",
+		in("internal/auth/accesstoken/sign.go", "internal/auth/accesstoken", "TestSignatureCoversTheRequest", "changed",
 			cut{"mac-without-nonce", `"request", s.nonce,`, `"request",`},
 			cut{"mac-without-method", " r.Method,", ""},
 			cut{"mac-without-path", " r.URL.Path,", ""},
@@ -91,22 +91,22 @@ func ofCredentials() []Mutant {
 			cut{"mac-without-condition", `r.Header.Get("If-Range")`, `""`},
 			cut{"mac-without-digest", "r.Header.Get(protocol.HeaderDigest)", `""`},
 		),
-		in("internal/auth/ticket/sign.go", "internal/auth/ticket", "TestSignatureCoversTheAnswer", "forged",
+		in("internal/auth/accesstoken/sign.go", "internal/auth/accesstoken", "TestSignatureCoversTheAnswer", "forged",
 			cut{"mac-without-answer", "s.secret, body,", "s.secret, nil,"},
 			cut{"mac-without-status", "strconv.Itoa(status)", `""`},
 		),
-		in("internal/auth/ticket/sign.go", "internal/rpc/peer", "TestReplayedAnswer", "replay",
+		in("internal/auth/accesstoken/sign.go", "internal/rpc/peer", "TestReplayedAnswer", "replay",
 			cut{"answer-without-nonce", `"answer", s.nonce,`, `"answer",`},
 		),
-		in("internal/auth/ticket/ticket.go", "internal/auth/ticket", "TestScopeOfTickets", "another",
+		in("internal/auth/accesstoken/token.go", "internal/auth/accesstoken", "TestScopeOfTickets", "another",
 			cut{"ticket-for-any-operation", `"ticket", head,`, `"ticket",`},
 			cut{"ticket-for-any-chunk", "chunk.String()", `""`},
 		),
-		in("internal/auth/ticket/mint.go", "internal/auth/ticket", "TestScopeOfTickets", "another",
+		in("internal/auth/accesstoken/mint.go", "internal/auth/accesstoken", "TestScopeOfTickets", "another",
 			cut{"ticket-for-any-node", "string(node),", ""},
 			cut{"ticket-for-any-node-key", "string(m.enrolled[node])", `""`},
 		),
-		in("internal/auth/ticket/ring.go", "internal/auth/ticket", "TestScopeOfTickets", "expired|too small",
+		in("internal/auth/accesstoken/ring.go", "internal/auth/accesstoken", "TestScopeOfTickets", "expired|too small",
 			cut{"tickets-never-expire", "epoch+1 < g.Epoch", "g.Epoch > 1<<62"},
 			cut{"ticket-for-any-size", "length > size", "size < 0"},
 		),
@@ -114,7 +114,7 @@ func ofCredentials() []Mutant {
 			cut{"key-for-datanodes", "want.Role == dfs.RoleNameNode && ", ""},
 			cut{"downgrade", " && s.mayGoPlain(request.URL)", ""},
 		),
-		in("internal/auth/credential/party.go", "internal/auth/credential", "TestWhoIsBelieved", "<nil>",
+		in("internal/auth/credential/tlsidentity.go", "internal/auth/credential", "TestWhoIsBelieved", "<nil>",
 			cut{"signatures-unchecked", "CheckSignatureFrom(chain[i]) != nil", "IsCA && false"},
 			cut{"leaf-of-another-key", "itsKey == key", "len(itsKey) == len(key)"},
 		),
@@ -125,7 +125,7 @@ func ofCredentials() []Mutant {
 			cut{"add-replaces", "err != nil || !overwrite", "true"},
 		),
 		in("fsm/namespace.go", "fsm", "TestWhatGrantsAllow", `want "forbidden"`,
-			cut{"add-deletes", "}\n\treturn v.demandRemoval(", "}\n\treturn v.Demand(dfs.RightAdd, "},
+			cut{"add-deletes", "}\n\treturn v.authorizeRemoval(", "}\n\treturn v.Authorize(dfs.RightAdd, "},
 		),
 		in("fsm/namespace.go", "fsm", "TestRefusalsTellNothing", "differ",
 			cut{"rename-out-of-grant", "func (c *Rename) permit(v View) error {", "func (c *Rename) permit(v View) error {\n\tc = &Rename{From: c.From, To: c.From}"},
@@ -136,7 +136,7 @@ func ofCredentials() []Mutant {
 	)
 }
 
-// ofLeaks are bugs that show the secret or a ticket. Every scenario looks for that at its end.
+// ofLeaks are bugs that show the secret or an access token. Every scenario looks for that at its end.
 func ofLeaks() []Mutant {
 	const (
 		file    = "server/roles/namenode.go"

@@ -23,7 +23,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-body",
 			Edits: []Edit{{
-				File: "namenode/internal/api/asked.go",
+				File: "namenode/internal/api/requestinfo.go",
 				Old:  "\th.Write(c.body)\n",
 				New:  "",
 			}},
@@ -32,7 +32,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-query",
 			Edits: []Edit{{
-				File: "namenode/internal/api/asked.go",
+				File: "namenode/internal/api/requestinfo.go",
 				Old:  "[]string{c.route.Method, path, c.URL.RawQuery}",
 				New:  "[]string{c.route.Method, path}",
 			}},
@@ -204,8 +204,8 @@ func ofLeaderTables() []Mutant {
 			Name: "uploads-without-a-byte-live-on",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/uploads.go",
-				Old:  "return silent > min(firstByte, life)",
-				New:  "return silent > life",
+				Old:  "return unresponsiveFor > min(firstByte, life)",
+				New:  "return unresponsiveFor > life",
 			}},
 			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/leader", Symptom: `it is not over`,
 		},
@@ -249,8 +249,8 @@ func ofLeaderTables() []Mutant {
 			Name: "strangers-keep-datanodes-out",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/contacts_datanodes.go",
-				Old:  "if k == nil && !c.hasRoom() && !known {",
-				New:  "if k == nil && !c.hasRoom() {",
+				Old:  "if k == nil && !c.hasCapacity() && !known {",
+				New:  "if k == nil && !c.hasCapacity() {",
 			}},
 			Scenario: "TestCrowdOfStrangers", Package: "namenode/internal/leader", Symptom: `one that is registered`,
 		},

@@ -16,8 +16,8 @@ func ofCoding() []Mutant {
 		},
 		{
 			Name:    "shards-trimmed-unconfirmed",
-			Edits:   []Edit{{File: "datanode/internal/upkeep/stripes.go", Old: "!slices.Contains(reply.Chunks, shard.ChunkInfo)", New: "len(reply.Chunks) > 1"}},
-			Package: "datanode/internal/upkeep", Scenario: "TestShardsGoOnlyWhenAllOthersAreConfirmed", Symptom: `the replica is held: false`,
+			Edits:   []Edit{{File: "datanode/internal/maintenance/stripes.go", Old: "!slices.Contains(reply.Chunks, shard.ChunkInfo)", New: "len(reply.Chunks) > 1"}},
+			Package: "datanode/internal/maintenance", Scenario: "TestShardsGoOnlyWhenAllOthersAreConfirmed", Symptom: `the replica is held: false`,
 		},
 	}...)
 }
@@ -33,7 +33,7 @@ func ofStripePlans(planner string) []Mutant {
 		{
 			Name: "trim-before-seal",
 			Edits: []Edit{
-				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
+				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.retained):\n\tcase w.encoder != 0:"},
 				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
 			},
 			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `a trim lowered the margin`,
@@ -41,14 +41,14 @@ func ofStripePlans(planner string) []Mutant {
 		{
 			Name: "two-shards-on-one-node",
 			Edits: []Edit{
-				{File: planner + "/match.go", Old: "if !slices.Contains(m.keepers, num) {", New: "if m.seen[0] || !slices.Contains(m.keepers, num) {"},
-				{File: stripes, Old: "mostOnOneNode(keepers) > most", New: "mostOnOneNode(keepers) > most+1"},
+				{File: planner + "/match.go", Old: "if !slices.Contains(m.retained, num) {", New: "if m.seen[0] || !slices.Contains(m.retained, num) {"},
+				{File: stripes, Old: "mostOnOneNode(retained) > most", New: "mostOnOneNode(retained) > most+1"},
 			},
 			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `has not confirmed that the shards of`,
 		},
 		{
 			Name:    "deleted-neighbour-reclaimed",
-			Edits:   []Edit{{File: "fsm/storage/ledger.go", Old: "case l.stripes.of(id) != nil:", New: "case l.stripes.of(id) != nil && l.stripes.of(id).ID <= id:"}},
+			Edits:   []Edit{{File: "fsm/storage/chunkmap.go", Old: "case l.stripes.of(id) != nil:", New: "case l.stripes.of(id) != nil && l.stripes.of(id).ID <= id:"}},
 			Package: planner, Scenario: "TestStripesAcrossFiles", Symptom: `deleting garbage lowered the margin`,
 		},
 		{

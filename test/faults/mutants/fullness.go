@@ -32,7 +32,7 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "trash-is-kept-without-inodes",
-			Edits:    []Edit{{File: "datanode/chunkstore/disk/room.go", Old: "if !IsFull(err) || !d.removeOldest(time.Now()) {", New: "if true {"}},
+			Edits:    []Edit{{File: "datanode/chunkstore/disk/freespace.go", Old: "if !IsFull(err) || !d.removeOldest(time.Now()) {", New: "if true {"}},
 			Scenario: "TestTrashIsGivenUpForWhatIsRefused", Package: chunkstore, Symptom: `quota`,
 		},
 		{
@@ -42,7 +42,7 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "silent-disks-hold-for-ever",
-			Edits:    []Edit{{File: "datanode/chunkstore/disk/trial.go", Old: "return d.silence >= MaxSilence", New: "return false"}},
+			Edits:    []Edit{{File: "datanode/chunkstore/disk/trial.go", Old: "return d.silence >= MaxUnresponsive", New: "return false"}},
 			Scenario: "TestSilentForMinutes", Package: chunkstore, Symptom: `it still counts`,
 		},
 		{

@@ -47,7 +47,7 @@ func All() []Mutant {
 		ofBatches(),
 		ofNamespace(),
 		ofReduction(),
-		ofFaces(),
+		ofProtocols(),
 		ofCoding(),
 		ofPairs(),
 		ofSimulation(),
@@ -175,15 +175,15 @@ func ofNameNodes() []Mutant {
 			Name: "expiry-by-wall-clock",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/uploads.go",
-				Old:  "silent := now.Sub(k.alive)",
-				New:  "silent := now.Sub(time.UnixMilli(k.touched)).Abs()",
+				Old:  "unresponsiveFor := now.Sub(k.alive)",
+				New:  "unresponsiveFor := now.Sub(time.UnixMilli(k.touched)).Abs()",
 			}},
 			Scenario: "TestClockJumps", Symptom: `a slow upload while the leader's clock|gave up uploads`, Rounds: 1,
 		},
 		{
 			Name: "full-disk-unnoticed",
 			Edits: []Edit{{
-				File: "cluster/internal/raftdir/room.go",
+				File: "cluster/internal/raftdir/space.go",
 				Old:  "r.full.Store(full)",
 				New:  "r.full.Store(false)",
 			}},
@@ -220,7 +220,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "orders-of-any-term",
 			Edits: []Edit{
-				{File: "datanode/internal/upkeep/order.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
+				{File: "datanode/internal/maintenance/command.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
 				{File: "datanode/heartbeat.go", Old: "era.Before(h.era)", New: "era.Before(h.era) && h.era.Term == 0"},
 				{File: "datanode/chunkstore/identity.go", Old: "case next.Before(raised.Era()):", New: "case next.Before(raised.Era()) && raised.Term == 0:"},
 			},
@@ -229,9 +229,9 @@ func ofDeletion() []Mutant {
 		{
 			Name: "trims-without-asking-keepers",
 			Edits: []Edit{{
-				File: "datanode/internal/upkeep/trim.go",
-				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })",
-				New:  "t.remove(slices.Clone(marked), asked)",
+				File: "datanode/internal/maintenance/trim.go",
+				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, requestedAt) })",
+				New:  "t.remove(slices.Clone(marked), requestedAt)",
 			}},
 			Scenario: "TestRottenKeepers", Symptom: `could be read|is not stored on any DataNode|waited in vain`, Rounds: 1,
 		},

@@ -34,7 +34,7 @@ func ofProgress() []Mutant {
 		},
 		{
 			Name:     "crash-waits-for-the-log",
-			Edits:    []Edit{{File: "server/daemon/logcrash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
+			Edits:    []Edit{{File: "server/daemon/logcrash_linux.go", Old: "timer := time.AfterFunc(crashTimeout,", New: "timer := time.AfterFunc(1000*crashTimeout,"}},
 			Scenario: "TestCrashWaitsForNobody", Package: "server/daemon", Symptom: `stalled: it ends with signal: killed`,
 		},
 		{
@@ -59,7 +59,7 @@ func ofProgress() []Mutant {
 		},
 		{
 			Name:     "standstill-is-healthy",
-			Edits:    []Edit{{File: "namenode/health.go", Old: "if err := n.progress.standstill(); err != nil {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable", New: "if err := n.progress.standstill(); err != nil && n.hasFailed() {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable"}},
+			Edits:    []Edit{{File: "namenode/health.go", Old: "if err := n.progress.standstill(); err != nil {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable", New: "if err := n.progress.standstill(); err != nil && n.member.HasFailed() {\n\t\treturn api.Reply{Status: http.StatusServiceUnavailable"}},
 			Scenario: "TestStandstillEndsTheProcess", Package: "namenode", Symptom: `probes are told only when it ends`,
 		},
 		{

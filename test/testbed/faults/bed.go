@@ -38,7 +38,7 @@ const (
 // Options say what a bed consists of.
 type Options struct {
 	// Servers are s1, s2, ... of a secured cluster of 'dfs server'. Of the other options, only
-	// Network, Binary, Patience and Encrypted apply to them.
+	// Network, Binary, Timeout and Encrypted apply to them.
 	Servers []Server
 
 	NameNodes, DataNodes         int // nn1, nn2, ... and dn1, dn2, ...
@@ -52,7 +52,7 @@ type Options struct {
 	Stand         func(id, baseURL string) // is told, before anything starts, what each front stands before: DataNodes are dialled back
 	MoreNameNodes []string                 // base URLs that DataNodes ask, too, after those of the bed
 	PipedLogs     bool                     // nodes log through pipes, whose readers can be harmed
-	Patience      time.Duration            // of clients, with a chunk that nobody can give; 0 means that of the product
+	Timeout       time.Duration            // of clients, with a chunk that nobody can give; 0 means that of the product
 	// Encrypted gives all nodes and commands the MasterKey. Their disks must be Ext4.
 	Encrypted bool
 	// Open runs the nodes without a secret, for earlier versions and for tests that speak
@@ -86,14 +86,14 @@ type node struct {
 	binary  string // "" means the product
 	address string // IP
 	flags   []string
-	env     []string // in addition to that of the test
-	dir     string   // -meta-dir, -data-dir, or --dir of a server
-	disk    *disk    // nil when dir is a plain directory
-	more    []place  // the other data directories
-	netns   string   // "" on loopback
-	cgroup  string   // directory; "" without a quota
-	log     *logPipe // nil when it logs into a file
-	server  *Server  // nil for a separate daemon
+	env     []string   // in addition to that of the test
+	dir     string     // -meta-dir, -data-dir, or --dir of a server
+	disk    *disk      // nil when dir is a plain directory
+	more    []location // the other data directories
+	netns   string     // "" on loopback
+	cgroup  string     // directory; "" without a quota
+	log     *logPipe   // nil when it logs into a file
+	server  *Server    // nil for a separate daemon
 	running *process
 	mode    dfs.Mode // of its next start
 }

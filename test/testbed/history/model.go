@@ -64,8 +64,8 @@ type State [Paths + 1]Tag
 
 const holder = Paths
 
-// Call is what a client asked for.
-type Call struct {
+// Request is what a client asked for.
+type Request struct {
 	Kind  Kind
 	Path  Path
 	To    Path   // of a Rename, Move or Copy
@@ -78,7 +78,7 @@ type Call struct {
 // Answer is what a client got.
 type Answer struct {
 	Code    dfs.Code // "" when the call was carried out
-	Unknown bool     // the outcome of a mutation is not known
+	Unknown bool     // the result of a mutation is not known
 	Tag     Tag      // of a Stat or Read
 	Listing [Names]Tag
 }
@@ -88,9 +88,9 @@ func model() porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{State{}} },
 		Step: func(state, input, output any) []any {
-			return step(state.(State), input.(Call), output.(Answer))
+			return step(state.(State), input.(Request), output.(Answer))
 		},
-		DescribeOperation: func(input, output any) string { return describe(input.(Call), output.(Answer)) },
+		DescribeOperation: func(input, output any) string { return describe(input.(Request), output.(Answer)) },
 		DescribeState:     func(state any) string { return fmt.Sprint(state) },
 	}
 	return m.ToModel()
@@ -98,8 +98,8 @@ func model() porcupine.Model {
 
 // step returns the states in which the call can have left a world: none when it
 // cannot have been answered so.
-func step(s State, call Call, answer Answer) []any {
-	if answer.Unknown {
+func step(s State, call Request, response Answer) []any {
+	if response.Unknown {
 		after, ok := effect(s, call)
 		if !ok || after == s {
 			return []any{s}
@@ -107,10 +107,10 @@ func step(s State, call Call, answer Answer) []any {
 		return []any{s, after}
 	}
 	if !call.Kind.Mutates() {
-		return same(s, matches(s, call, answer))
+		return same(s, matches(s, call, response))
 	}
 	after, possible := effect(s, call)
-	switch answer.Code {
+	switch response.Code {
 	case "":
 		if possible {
 			return []any{after}
@@ -131,7 +131,7 @@ func step(s State, call Call, answer Answer) []any {
 }
 
 // effect returns what a mutation makes of s, and whether it can be carried out.
-func effect(s State, call Call) (State, bool) {
+func effect(s State, call Request) (State, bool) {
 	switch call.Kind {
 	case Create:
 		if s[call.Path] != 0 {
@@ -170,13 +170,13 @@ func effect(s State, call Call) (State, bool) {
 }
 
 // matches tells whether a reader can have seen this in s.
-func matches(s State, call Call, answer Answer) bool {
+func matches(s State, call Request, response Answer) bool {
 	if call.Kind == List {
-		return answer.Code == "" && slices.Equal(answer.Listing[:], s[call.Dir*Names:(call.Dir+1)*Names])
+		return response.Code == "" && slices.Equal(response.Listing[:], s[call.Dir*Names:(call.Dir+1)*Names])
 	}
-	switch answer.Code {
+	switch response.Code {
 	case "":
-		return answer.Tag != 0 && s[call.Path] == answer.Tag
+		return response.Tag != 0 && s[call.Path] == response.Tag
 	case dfs.NotFound:
 		return s[call.Path] == 0
 	}
@@ -190,7 +190,7 @@ func same(s State, possible bool) []any {
 	return nil
 }
 
-func describe(call Call, answer Answer) string {
+func describe(call Request, response Answer) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s ", call.Kind)
 	switch call.Kind {
@@ -206,14 +206,14 @@ func describe(call Call, answer Answer) string {
 		fmt.Fprint(&b, call.Path)
 	}
 	switch {
-	case answer.Unknown:
+	case response.Unknown:
 		b.WriteString(": unknown")
-	case answer.Code != "":
-		fmt.Fprintf(&b, ": %s", answer.Code)
+	case response.Code != "":
+		fmt.Fprintf(&b, ": %s", response.Code)
 	case call.Kind == List:
-		fmt.Fprintf(&b, ": %v", answer.Listing)
+		fmt.Fprintf(&b, ": %v", response.Listing)
 	case !call.Kind.Mutates():
-		fmt.Fprintf(&b, ": %d", answer.Tag)
+		fmt.Fprintf(&b, ": %d", response.Tag)
 	}
 	return b.String()
 }

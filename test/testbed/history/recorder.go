@@ -18,35 +18,35 @@ type Recorder struct {
 	mu       sync.Mutex
 	began    time.Time
 	calls    []porcupine.Operation
-	finished []time.Duration // since began, of the calls with a known outcome
-	failed   int             // calls without an answer of the namespace; guarded by mu
+	finished []time.Duration // since began, of the calls with a known result
+	failed   int             // calls without a response of the namespace; guarded by mu
 }
 
 // NewRecorder returns a recorder without calls.
 func NewRecorder() *Recorder { return &Recorder{began: time.Now()} }
 
-// Do makes a call and writes it down. A read that gets no answer is left out:
+// Do makes a call and writes it down. A read that gets no response is left out:
 // do says so with Unknown.
-func (r *Recorder) Do(client int, call Call, do func() Answer) Answer {
+func (r *Recorder) Do(client int, call Request, do func() Answer) Answer {
 	from := time.Since(r.began)
-	answer := do()
+	response := do()
 	to := time.Since(r.began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	end := int64(to)
-	if answer.Unknown && answer.Code != dfs.NotFound || answer.Code != "" && lost(&dfs.Error{Code: answer.Code}) {
+	if response.Unknown && response.Code != dfs.NotFound || response.Code != "" && lost(&dfs.Error{Code: response.Code}) {
 		r.failed++
 	}
-	if answer.Unknown {
+	if response.Unknown {
 		if !call.Kind.Mutates() {
-			return answer
+			return response
 		}
 		end = math.MaxInt64 // it may still happen
 	} else {
 		r.finished = append(r.finished, to)
 	}
-	r.calls = append(r.calls, porcupine.Operation{ClientId: client, Input: call, Call: int64(from), Output: answer, Return: end})
-	return answer
+	r.calls = append(r.calls, porcupine.Operation{ClientId: client, Input: call, Call: int64(from), Output: response, Return: end})
+	return response
 }
 
 // Failed returns how many calls, reads included, have failed for another reason than what
@@ -65,7 +65,7 @@ func (r *Recorder) Counts() (all, unknown int) {
 	return len(r.calls), len(r.calls) - len(r.finished)
 }
 
-// Finished returns when calls got their answers, in no order.
+// Finished returns when calls got their responses, in no order.
 func (r *Recorder) Finished() []time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,17 +79,17 @@ func (r *Recorder) Finished() []time.Time {
 // Check returns nil when the calls are linearizable. When they are not, or when
 // that could not be found out within patience, it says so, and writes a picture
 // of the history to the file at picture, if not "".
-func (r *Recorder) Check(patience time.Duration, picture string) error {
+func (r *Recorder) Check(timeout time.Duration, picture string) error {
 	r.mu.Lock()
 	calls := append([]porcupine.Operation(nil), r.calls...)
 	r.mu.Unlock()
-	result, info := porcupine.CheckOperationsVerbose(model(), calls, patience)
+	result, info := porcupine.CheckOperationsVerbose(model(), calls, timeout)
 	if result == porcupine.Ok {
 		return nil
 	}
 	seen := "the history is not linearizable"
 	if result == porcupine.Unknown {
-		seen = fmt.Sprintf("whether the history is linearizable could not be found out within %s", patience)
+		seen = fmt.Sprintf("whether the history is linearizable could not be found out within %s", timeout)
 	}
 	if picture == "" {
 		return fmt.Errorf("%s (%d calls)", seen, len(calls))

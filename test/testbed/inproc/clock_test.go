@@ -43,7 +43,7 @@ func (c *clockedCluster) step(offset time.Duration, ids ...dfs.NodeID) {
 	for _, id := range ids {
 		c.SetClock(id, offset)
 	}
-	time.Sleep(15 * time.Second) // for the NameNodes to compare their clocks, and for the duties to act
+	time.Sleep(15 * time.Second) // for the NameNodes to compare their clocks, and for the tasks to act
 }
 
 // expect checks by how much the date of a new file is off, and whether the first file is still in the trash.
@@ -207,7 +207,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 				config := f.cluster.ClientConfig()
 				config.Credential = before.Text
 				session := clientcore.Of(inproc.NewClient(t, config))
-				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Call{})
+				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Request{})
 				f.expect("a call that the follower answers itself", "", err)
 				during := login()
 				if left := time.Until(during.Expires); (left - life).Abs() > 5*time.Second {

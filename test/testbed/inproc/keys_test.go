@@ -46,8 +46,8 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 		for _, path := range []string{"/t12", "/t12/", "t12/f", "%2Ft12%2Ff", "/t1/../t12/f", "/t1%2F..%2Ft12", "//t12"} {
 			for _, call := range []string{"GET /stat", "GET /list", "GET /files", "DELETE /files"} {
 				method, route, _ := strings.Cut(call, " ")
-				if code, answer := alice.call(t, method, nn+route+"?path="+path, ""); code != dfs.NotFound && code != dfs.Invalid {
-					t.Errorf("%s %s: %s", call, path, answer)
+				if code, response := alice.call(t, method, nn+route+"?path="+path, ""); code != dfs.NotFound && code != dfs.Invalid {
+					t.Errorf("%s %s: %s", call, path, response)
 				}
 			}
 		}
@@ -98,7 +98,7 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 		bob.header = http.Header{protocol.HeaderRequestID: {string(dfs.NewRequestID())}}
 		bob.expect(t, dfs.Forbidden, "PUT", nn+"/files", small)
 		bob.expect(t, dfs.Forbidden, "PUT", nn+"/files", small)
-		bob.expect(t, dfs.Invalid, "PUT", nn+"/files", `{"path":"/b"}`) // the refusal is remembered, so no other try can succeed
+		bob.expect(t, dfs.Invalid, "PUT", nn+"/files", `{"path":"/b"}`) // the rejection is remembered, so no other try can succeed
 
 		// Alice gives no request ID, and Bob finds the one that was made up in the audit log.
 		alice.expect(t, "", "POST", nn+"/keys", `{"id":"made"}`)
@@ -176,7 +176,7 @@ func TestTakingARightEndsItsDownloads(t *testing.T) {
 	})
 }
 
-// Tickets expire by themselves, and an upload that is slower than that goes on.
+// Access tokens expire by themselves, and an upload that is slower than that goes on.
 func TestUploadOutlivesItsTickets(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.Epoch = 2 * time.Second }))
@@ -197,8 +197,8 @@ func TestUploadOutlivesItsTickets(t *testing.T) {
 		at := layout.Chunks[0].Locations[0]
 		curl, url := visitor{header: http.Header{protocol.HeaderGrant: {at.Ticket}}}, at.URL+"/chunks/"+layout.Chunks[0].ID
 		virtual.Eventually(t, "the ticket expires", func() bool {
-			_, answer := curl.call(t, "GET", url, "")
-			return strings.Contains(answer, "has expired")
+			_, response := curl.call(t, "GET", url, "")
+			return strings.Contains(response, "has expired")
 		})
 		_, err = w.Write(data[200<<10:])
 		if err := errors.Join(err, w.Close()); err != nil {

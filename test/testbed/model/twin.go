@@ -29,7 +29,7 @@ type Twin struct {
 	Remote string
 	Local  string
 	Random *rand.Rand
-	open   *operation // whose outcome is not known
+	open   *operation // whose result is not known
 }
 
 // operation is one change, done both ways. Each does all or nothing.
@@ -61,7 +61,7 @@ func (t *Twin) Step(ctx context.Context) error {
 	return nil
 }
 
-// Compare fails unless both sides are the same. A Step without an answer may have been done
+// Compare fails unless both sides are the same. A Step without a response may have been done
 // wholly, or not at all.
 func (t *Twin) Compare(ctx context.Context) error {
 	err := t.compare(ctx)

@@ -42,9 +42,9 @@ func runDatabase(r *run) {
 		}
 	}
 	err = errors.Join(err, f.Close())
-	r.note("alice: %d synced writes into %s: %v", writes, name, outcome(err))
+	r.record("alice: %d synced writes into %s: %v", writes, name, resultOf(err))
 	if err != nil {
-		r.judgeError(route{mountProtocol, alice}, name, "write into "+name, err)
+		r.evaluateError(route{mountProtocol, alice}, name, "write into "+name, err)
 		r.giveUp(name)
 		return
 	}
@@ -79,14 +79,14 @@ func killDuringCoding(r *run) {
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	trimmed := -1
-	for end := time.Now().Add(r.Patience / 2); time.Now().Before(end) && trimmed < 0; {
+	for end := time.Now().Add(r.Timeout / 2); time.Now().Before(end) && trimmed < 0; {
 		time.Sleep(r.Operation)
 		trimmed = slices.IndexFunc(names, func(name string) bool { return slices.ContainsFunc(chunks[name], isGone) })
 	}
 	name := names[max(0, trimmed)] // the servers may have no room for a stripe
 	remaining := slices.DeleteFunc(chunks[name], isGone)
 	for _, replica := range sample(r.random, remaining, 1) {
-		r.note("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
+		r.record("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
 		r.bed.Kill(replica.Node)
 		if trimmed >= 0 {
 			r.did("killed %s after coding had removed a replica of %s", replica.Node, name)

@@ -37,7 +37,7 @@ type caller struct {
 // transientText matches errors that a cluster without faults may give on a slow machine.
 var transientText = regexp.MustCompile(`(?i)unavailable|unreachable|not_leader|unknown_outcome|time(d )?out|deadline|status 503|input/output error|connection lost|leader|DataNodes?\b`)
 
-func isRefusal(err error) bool {
+func isRejection(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)
 }
 
@@ -94,13 +94,13 @@ func (c caller) s3(method, target, body string, headers ...string) (gateways.Ans
 	signer := c.signer()
 	if c.credential != nil {
 		signer = signer.Using(*c.credential)
-		c.note("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
+		c.record("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
 	}
-	answer := signer.Do(ctx, method, target, []byte(body), headers...)
-	if answer.Status == http.StatusOK && method != http.MethodGet && answer.Field("Code") != "" {
-		return answer, statusError(http.StatusServiceUnavailable, answer.Body) // S3 may fail after its header
+	response := signer.Do(ctx, method, target, []byte(body), headers...)
+	if response.Status == http.StatusOK && method != http.MethodGet && response.Field("Code") != "" {
+		return response, statusError(http.StatusServiceUnavailable, response.Body) // S3 may fail after its header
 	}
-	return answer, cmp.Or(answer.Err, statusError(answer.Status, answer.Body))
+	return response, cmp.Or(response.Err, statusError(response.Status, response.Body))
 }
 
 func (c caller) davURL(name string) string {

@@ -72,12 +72,12 @@ func (r *run) try(ch change) bool {
 	return len(routes) > 0 && r.apply(pick(r.random, routes), ch)
 }
 
-// apply makes a change, judges its outcome and updates the model.
+// apply makes a change, judges its result and updates the model.
 func (r *run) apply(w route, ch change) bool {
 	began := time.Now()
 	c := r.as(w.user)
 	err := ch.do(w.protocol, c)
-	r.note("%s at %s: %s: %v", w, c.server, ch.what, outcome(err))
+	r.record("%s at %s: %s: %v", w, c.server, ch.what, resultOf(err))
 	subject := ch.paths()[0]
 	switch {
 	case !ch.allows(w.user) && err != nil:
@@ -86,9 +86,9 @@ func (r *run) apply(w route, ch change) bool {
 	case !ch.allows(w.user):
 		r.violate(access, subject, "%s is denied and could %s", w, ch.what)
 	case err != nil:
-		r.judgeError(w, subject, ch.what, err)
-		if !w.inPlace && !ch.edits && lacksRoom(err) {
-			r.refusals++
+		r.evaluateError(w, subject, ch.what, err)
+		if !w.inPlace && !ch.edits && lacksSpace(err) {
+			r.rejections++
 			r.expectUnchanged(ch)
 			return false
 		}
@@ -109,13 +109,13 @@ func (r *run) apply(w route, ch change) bool {
 	return false
 }
 
-var noRoomText = regexp.MustCompile(`over_quota|no_space|status 507`)
+var noSpaceText = regexp.MustCompile(`over_quota|no_space|status 507`)
 
-// lacksRoom reports whether a call was refused for a quota or for space, which is definite.
-func lacksRoom(err error) bool {
+// lacksSpace reports whether a call was refused for a quota or for space, which is definite.
+func lacksSpace(err error) bool {
 	text := err.Error()
 	verdict := text[max(0, strings.LastIndex(text, "dfs: ")):] // retries come before it
-	return noRoomText.MatchString(verdict) && !strings.Contains(text, "unknown_outcome") && !errors.Is(err, context.DeadlineExceeded)
+	return noSpaceText.MatchString(verdict) && !strings.Contains(text, "unknown_outcome") && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // expectUnchanged has the next check of durability look at the paths of a refused change, also at new ones.
@@ -139,17 +139,17 @@ func (r *run) recordUnknownOutcome(w route, ch change) {
 	}
 }
 
-func outcome(err error) any {
+func resultOf(err error) any {
 	if err == nil {
 		return "ok"
 	}
 	return err
 }
 
-// judgeError decides whether an allowed operation on files that exist may fail like this.
-func (r *run) judgeError(w route, subject, what string, err error) {
+// evaluateError decides whether an allowed operation on files that exist may fail like this.
+func (r *run) evaluateError(w route, subject, what string, err error) {
 	switch {
-	case isRefusal(err):
+	case isRejection(err):
 		r.violate(access, subject, "%s is allowed and was refused to %s: %v", w, what, err)
 	case errors.Is(err, errStaleMetadata):
 		r.violate(rightBytes, subject, "%s: %s: %v", w, what, err)
@@ -162,7 +162,7 @@ func (r *run) judgeError(w route, subject, what string, err error) {
 // read reads a file by one route, and judges the result. It returns an error that may pass.
 func (r *run) read(w route, name string) error {
 	got, err := w.read(r.as(w.user), name)
-	r.note("%s: read %s: %s, %v", w, name, describe(got), outcome(err))
+	r.record("%s: read %s: %s, %v", w, name, describe(got), resultOf(err))
 	if !w.user.mayRead(name) {
 		if err == nil {
 			r.violate(access, name, "%s is denied and could read %s", w, name)
@@ -175,8 +175,8 @@ func (r *run) read(w route, name string) error {
 		got = absent
 	case errors.Is(err, syscall.ESTALE) && f.accepts(absent):
 		return nil // it has expired while it was open
-	case isRefusal(err), errors.Is(err, errStaleMetadata):
-		r.judgeError(w, name, "read "+name, err)
+	case isRejection(err), errors.Is(err, errStaleMetadata):
+		r.evaluateError(w, name, "read "+name, err)
 		return nil
 	case err != nil:
 		return err
@@ -190,7 +190,7 @@ func (r *run) read(w route, name string) error {
 
 // verify reads files of a cluster as its operator. Each must become readable, with the right bytes.
 func (r *run) verify(c *cluster, invariant, when string, paths []string) {
-	limit := r.Patience / 3
+	limit := r.Timeout / 3
 	for _, name := range paths {
 		var got string
 		err := eventually(limit, func() (err error) {

@@ -20,8 +20,8 @@ import (
 
 const pollPause = 300 * time.Millisecond
 
-// randomRoom is about how many bytes of chunks fit on a disk.
-func randomRoom(random *rand.Rand) int64 { return (130 + random.Int64N(4)*30) << 20 }
+// randomSpace is about how many bytes of chunks fit on a disk.
+func randomSpace(random *rand.Rand) int64 { return (130 + random.Int64N(4)*30) << 20 }
 
 // randomMachine returns the server with a number. Each letter of racks is the rack of one, in turn.
 func randomMachine(random *rand.Rand, racks string, number int, driver *Driver) (machine Machine) {
@@ -30,7 +30,7 @@ func randomMachine(random *rand.Rand, racks string, number int, driver *Driver) 
 		disks = []int{2, 3, 3, 4}
 	}
 	for range pick(random, disks) {
-		machine.Rooms = append(machine.Rooms, randomRoom(random))
+		machine.Rooms = append(machine.Rooms, randomSpace(random))
 	}
 	if len(machine.Rooms) == 1 && driver.Simulated {
 		machine.DefaultLayout = random.IntN(4) > 0
@@ -52,7 +52,7 @@ type cluster struct {
 	*Driver
 	bed          Bed
 	machines     map[string]Machine // by ID
-	rooms        map[string]int64   // by data directory
+	spaces       map[string]int64   // by data directory
 	wantedVoters int
 	bundles      []byte // the CA certificates that the servers have had
 	keys         map[user]string
@@ -74,10 +74,10 @@ type cluster struct {
 func newCluster(h *history, driver *Driver, site Site) *cluster {
 	c := &cluster{
 		history: h, Driver: driver, bed: driver.NewBed(site), wantedVoters: 3,
-		machines: make(map[string]Machine), rooms: make(map[string]int64), keys: make(map[user]string), mounts: make(map[user]mountPoint),
+		machines: make(map[string]Machine), spaces: make(map[string]int64), keys: make(map[user]string), mounts: make(map[user]mountPoint),
 	}
 	for i, id := range c.bed.Servers() {
-		c.noteMachine(id, site.Machines[i])
+		c.recordMachine(id, site.Machines[i])
 	}
 	for u, list := range grants {
 		c.keys[u] = c.bed.Key(string(u), list...)
@@ -86,10 +86,10 @@ func newCluster(h *history, driver *Driver, site Site) *cluster {
 	return c
 }
 
-func (c *cluster) noteMachine(id string, machine Machine) {
+func (c *cluster) recordMachine(id string, machine Machine) {
 	c.machines[id] = machine
 	for i, dir := range c.bed.Dirs(id) {
-		c.rooms[dir] = machine.Rooms[i]
+		c.spaces[dir] = machine.Rooms[i]
 	}
 }
 
@@ -153,15 +153,15 @@ func eventually(limit time.Duration, attempt func() error) error {
 
 // insist repeats a step of the operator, and ends the run if it never works.
 func (c *cluster) insist(what string, attempt func() error) {
-	c.note("operator: %s", what)
-	if err := eventually(c.Patience/3, attempt); err != nil {
+	c.record("operator: %s", what)
+	if err := eventually(c.Timeout/3, attempt); err != nil {
 		c.abort(convergence, "the operator cannot %s: %v", what, err)
 	}
 }
 
 // operate runs a command of the operator once.
 func (c *cluster) operate(args ...string) (string, error) {
-	return execute(c.bed.Command("", args...), "", c.Patience)
+	return execute(c.bed.Command("", args...), "", c.Timeout)
 }
 
 // must runs a command of the operator until it succeeds.
@@ -192,8 +192,8 @@ func (c *cluster) configure(target, body string) {
 
 func (c *cluster) createBucket(owner user, name string, headers ...string) {
 	c.insist("create the bucket "+name, func() error {
-		answer, err := c.as(owner).s3(http.MethodPut, "/"+name, "", headers...)
-		if answer.Field("Code") == "BucketAlreadyOwnedByYou" {
+		response, err := c.as(owner).s3(http.MethodPut, "/"+name, "", headers...)
+		if response.Field("Code") == "BucketAlreadyOwnedByYou" {
 			return nil
 		}
 		return err
@@ -202,7 +202,7 @@ func (c *cluster) createBucket(owner user, name string, headers ...string) {
 
 func (c *cluster) killMount(u user) {
 	if m, runs := c.mounts[u]; runs {
-		c.note("the mount of %s is killed", u)
+		c.record("the mount of %s is killed", u)
 		m.kill()
 		delete(c.mounts, u)
 	}

@@ -31,7 +31,7 @@ func (c *cluster) settleAlone() {
 func (c *cluster) converge(how string, operator func(_ *health.Status, waited time.Duration)) {
 	c.heal()
 	began := time.Now()
-	err := eventually(c.Patience, func() error {
+	err := eventually(c.Timeout, func() error {
 		c.bed.Start() // as systemd does with a server that has exited
 		var status health.Status
 		if err := c.report(&status, "status"); err != nil {
@@ -79,7 +79,7 @@ var (
 func (c *cluster) followAdvice(status *health.Status, waited time.Duration) {
 	run := func(command string) {
 		_, err := c.operate(strings.Fields(command)...)
-		c.note("operator: as the status advises, dfs %s: %v", command, outcome(err))
+		c.record("operator: as the status advises, dfs %s: %v", command, resultOf(err))
 	}
 	for _, finding := range status.Findings {
 		advice := strings.Join(finding.Advice, " ")

@@ -19,12 +19,12 @@ var drill = []row{
 
 // RunPairsDrill takes one cluster through the drill while users work, and checks all invariants after each step.
 func RunPairsDrill(t *testing.T, seed uint64, driver Driver) {
-	const room = 160 << 20 // a drain leaves 5 % of each file system free, and the reserve is part of that size
+	const freeSpace = 160 << 20 // a drain leaves 5 % of each file system free, and the reserve is part of that size
 	driver.Pairs = true
 	r := &run{model: newModel(24 * time.Hour), random: rand.New(rand.NewPCG(seed, 0)), weakest: 1}
 	r.chooseFeatures(3, 3)
 	r.redundancies = []redundancy{twoParities}
-	machine := Machine{Rooms: slices.Repeat([]int64{room}, 4)}
+	machine := Machine{Rooms: slices.Repeat([]int64{freeSpace}, 4)}
 	r.cluster = newCluster(newHistory(t, seed), &driver, Site{Machines: slices.Repeat([]Machine{machine}, 3), TrueDays: true})
 	defer r.summarize()
 	r.settle()
@@ -83,13 +83,13 @@ func (r *run) newEqualDisk(id string) (dir string) {
 }
 
 func replaceTwoDisks(r *run) {
-	var lost []place
+	var lost []location
 	r.troubled = true
 	for _, id := range sample(r.random, r.bed.Servers(), 2) {
 		dir := pick(r.random, r.bed.Dirs(id))
-		r.note("operator: the disk of %s breaks", dir)
+		r.record("operator: the disk of %s breaks", dir)
 		r.bed.BreakDisk(dir)
-		lost = append(lost, place{id, dir})
+		lost = append(lost, location{id, dir})
 	}
 	r.work(20)
 	r.verify(r.cluster, durability, "with two dead disks", r.below(""))
@@ -136,14 +136,14 @@ func cutPowerDuringMove(r *run, id, dir string) {
 		return bytes
 	}
 	before := inFiles()
-	for end := time.Now().Add(r.Patience); slices.Equal(inFiles(), before); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(r.Timeout); slices.Equal(inFiles(), before); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			r.abort(convergence, "no chunk moves to or from %s", dir)
 		}
 	}
 	r.troubled = true
 	r.bed.PowerCut(id)
-	r.note("operator: %s loses its power; its disks had %d bytes of chunk files, and have %d", id, before, inFiles())
+	r.record("operator: %s loses its power; its disks had %d bytes of chunk files, and have %d", id, before, inFiles())
 	r.work(10)
 	r.settle()
 	checkMargin(r)

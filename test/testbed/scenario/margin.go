@@ -28,17 +28,17 @@ func (m margin) atMost(limit margin) margin {
 
 // checkMargin follows a fault. The status cannot know of a loss before a DataNode has reported it, so it gets as long as df does.
 func checkMargin(r *run) {
-	if err := eventually(r.Patience/3, func() error { return r.falseMargin(anyMargin) }); err != nil {
+	if err := eventually(r.Timeout/3, func() error { return r.falseMargin(anyMargin) }); err != nil {
 		r.violate(reports, "operator", "%v", err)
 	}
 }
 
-// watchMargin checks the margin whenever the disks change, until a condition holds or the patience ends.
+// watchMargin checks the margin whenever the disks change, until a condition holds or the timeout ends.
 // No fault may be active. The status may lag behind the newest files, but not below what their policies promise.
 // It reports whether the condition holds.
 func (r *run) watchMargin(until func() bool) bool {
 	var checked holdings
-	for end := time.Now().Add(r.Patience); time.Now().Before(end); time.Sleep(pollPause) {
+	for end := time.Now().Add(r.Timeout); time.Now().Before(end); time.Sleep(pollPause) {
 		done := until()
 		if held := r.readDisks(); !maps.EqualFunc(held, checked, slices.Equal) {
 			checked = held
@@ -123,7 +123,7 @@ func (c *cluster) chunksInUse(held holdings) (used []usedChunk) {
 func (c *cluster) knownChunks(held holdings) []admin.Chunk {
 	var known map[string]admin.Chunk
 	operator := admin.New(c.library)
-	err := eventually(c.Patience/3, func() error {
+	err := eventually(c.Timeout/3, func() error {
 		known = make(map[string]admin.Chunk)
 		err := operator.Locate(c.t.Context(), "/", admin.Current, func(chunk admin.Chunk) error {
 			known[chunk.ID] = chunk
@@ -161,14 +161,14 @@ func (u usedChunk) describe(held holdings) (text string) {
 
 // fatalLoss returns servers or disks, within the margin, without which the chunk cannot be read. It returns nil if there are none.
 func (u usedChunk) fatalLoss(held holdings, claim margin) []string {
-	if lost := u.fatalSubset(held, claim.servers, func(p place) string { return p.server }); lost != nil {
+	if lost := u.fatalSubset(held, claim.servers, func(p location) string { return p.server }); lost != nil {
 		return lost
 	}
-	return u.fatalSubset(held, claim.disks, func(p place) string { return p.dir })
+	return u.fatalSubset(held, claim.disks, func(p location) string { return p.dir })
 }
 
 // fatalSubset tries the loss of each set of at most so many units.
-func (u usedChunk) fatalSubset(held holdings, most int, unitOf func(place) string) []string {
+func (u usedChunk) fatalSubset(held holdings, most int, unitOf func(location) string) []string {
 	var units []string
 	for _, id := range u.shards() {
 		for _, p := range held[id] {
@@ -179,7 +179,7 @@ func (u usedChunk) fatalSubset(held holdings, most int, unitOf func(place) strin
 	var try func(lost, others []string) []string
 	try = func(lost, others []string) []string {
 		survives := func(id string) bool {
-			return slices.ContainsFunc(held[id], func(p place) bool { return !slices.Contains(lost, unitOf(p)) })
+			return slices.ContainsFunc(held[id], func(p location) bool { return !slices.Contains(lost, unitOf(p)) })
 		}
 		if !survives(u.id) && (u.stripe == nil || len(filter(u.stripe.shards, survives)) < u.stripe.data) {
 			return lost

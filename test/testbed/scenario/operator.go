@@ -33,7 +33,7 @@ var procedures = []row{
 	{"add or drain a server", resize, resizes},
 	{"add a disk", addDisk, 0},
 	{"exchange a disk online", exchangeDisk, 0},
-	{"remove a disk without spare room", removeDiskWithoutRoom, lossy},
+	{"remove a disk without spare room", removeDiskWithoutSpace, lossy},
 	{"restart the servers one by one", rollingRestart, 0},
 	{"rotate the secret", rotateSecret, 0},
 	{"delete a bucket and create it again", recreateBucket, 0},
@@ -174,11 +174,11 @@ func tightQuota(r *run) {
 	r.must("quota", "set", dir, "--bytes", strconv.Itoa(limit))
 	limit = max(limit, used()) // a write that had timed out may have come between
 	r.troubled = true
-	refusals := r.refusals
+	rejections := r.rejections
 	r.work(40)
 	r.apply(route{cliProtocol, alice}, putting(r.newName(dir), r.randomBytes(limit+1)))
-	if r.refusals > refusals {
-		r.did("had %d changes refused under a quota on %s", r.refusals-refusals, dir)
+	if r.rejections > rejections {
+		r.did("had %d changes refused under a quota on %s", r.rejections-rejections, dir)
 	}
 	if now := used(); now > limit {
 		r.violate(reports, dir, "%s has %d bytes under a quota of %d", dir, now, limit)
@@ -226,8 +226,8 @@ func addServer(r *run) {
 	machine := randomMachine(r.random, "", 0, r.Driver)
 	machine.Rack = r.machines[pick(r.random, r.bed.Servers())].Rack
 	id := r.bed.Join(machine)
-	r.noteMachine(id, machine)
-	r.note("operator: has added %s, %+v", id, machine)
+	r.recordMachine(id, machine)
+	r.record("operator: has added %s, %+v", id, machine)
 	r.reconnect()
 	r.killMounts() // they must learn of new servers before the last one that they know goes
 	r.startMounts()
@@ -246,7 +246,7 @@ func (c *cluster) voters() (ids []string) {
 }
 
 func (c *cluster) restart(id string, flags ...string) {
-	c.note("operator: restart %s with %v", id, flags)
+	c.record("operator: restart %s with %v", id, flags)
 	c.troubled = true
 	c.bed.Stop(id)
 	c.bed.StartServer(id, flags...)
@@ -274,7 +274,7 @@ func rotateSecret(r *run) {
 		var err error
 		var rotating sync.WaitGroup
 		defer rotating.Wait() // also when the work ends the run
-		rotating.Go(func() { _, err = execute(rotate, "", r.Patience) })
+		rotating.Go(func() { _, err = execute(rotate, "", r.Timeout) })
 		r.work(18)
 		rotating.Wait()
 		if err != nil {

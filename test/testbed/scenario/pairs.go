@@ -67,7 +67,7 @@ func (r *run) operateWhileWatching(args ...string) error {
 	result := make(chan error, 1)
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { result <- errorOf(execute(command, "", r.Patience)) })
+	running.Go(func() { result <- errorOf(execute(command, "", r.Timeout)) })
 	r.watchMargin(func() bool { return len(result) > 0 })
 	return <-result
 }
@@ -79,8 +79,8 @@ func (c *cluster) pairsIn(dir string) map[string]int {
 	for _, shards := range c.stripesIn(dir) {
 		counts := make(map[string]int)
 		for _, id := range shards {
-			if places := held[id]; len(places) == 1 {
-				counts[places[0].server]++
+			if locations := held[id]; len(locations) == 1 {
+				counts[locations[0].server]++
 			}
 		}
 		for server, count := range counts {
@@ -185,7 +185,7 @@ func unmountTwoDisks(r *run) {
 		r.bed.Start()
 	}
 	stripes := r.stripesIn(dir)
-	err := eventually(r.Patience/2, func() error {
+	err := eventually(r.Timeout/2, func() error {
 		held := r.readDisks()
 		for _, shards := range stripes {
 			if slices.ContainsFunc(shards, func(id string) bool { return len(held[id]) == 0 }) {
@@ -194,7 +194,7 @@ func unmountTwoDisks(r *run) {
 		}
 		return nil
 	})
-	r.note("operator: has waited for the rebuild: %v", outcome(err))
+	r.record("operator: has waited for the rebuild: %v", resultOf(err))
 	if err == nil && len(victims) == 2 {
 		r.did("kept a disk each of %v away until their shards were rebuilt", victims)
 	}
@@ -209,7 +209,7 @@ func mergeDisks(r *run) {
 		r.bed.Stop(id)
 		names, err := filepath.Glob(filepath.Join(disks[0], "chunks/*/*"))
 		r.check(err)
-		r.note("operator: moves %d chunk files from %s to %s", len(names), disks[0], disks[1])
+		r.record("operator: moves %d chunk files from %s to %s", len(names), disks[0], disks[1])
 		for _, name := range names {
 			data, err := os.ReadFile(name)
 			r.check(err)

@@ -53,7 +53,7 @@ func addOffsitePoint(r *run) (archive, key string) {
 	r.must("admin", "grant", string(runner), "backup-keys")
 	r.insist("add an off-site point", func() error {
 		c := r.as(runner)
-		c.limit = r.Patience
+		c.limit = r.Timeout
 		return errorOf(c.dfs("", args...))
 	})
 	return archive, key
@@ -71,7 +71,7 @@ func restoreOffsite(r *run) {
 	for _, id := range r.bed.Servers() {
 		machine := Machine{Rack: r.machines[id].Rack}
 		for _, dir := range r.bed.Dirs(id) {
-			machine.Rooms = append(machine.Rooms, r.rooms[dir])
+			machine.Rooms = append(machine.Rooms, r.spaces[dir])
 		}
 		equal.Machines = append(equal.Machines, machine)
 	}
@@ -87,10 +87,10 @@ func restoreOffsite(r *run) {
 	var err error
 	var restoring sync.WaitGroup
 	defer restoring.Wait()
-	restoring.Go(func() { _, err = execute(restore, "", r.Patience) })
+	restoring.Go(func() { _, err = execute(restore, "", r.Timeout) })
 	time.Sleep(r.upTo(10 * r.Operation))
 	victim := pick(r.random, site.bed.Servers())
-	r.note("operator: %s of the new site dies during the restore, and starts again", victim)
+	r.record("operator: %s of the new site dies during the restore, and starts again", victim)
 	site.bed.Kill(victim)
 	site.bed.Start(victim)
 	restoring.Wait()
@@ -140,7 +140,7 @@ func makeCodedDirectory(r *run) string {
 func (c *cluster) storedBytes(dir string) int64 {
 	c.must("policy", "wait", dir)
 	policy := c.storagePolicy(dir)
-	c.note("operator: %s has %d bytes, %d of them coded, and takes %d", dir, policy.Bytes, policy.Coded, policy.Stored)
+	c.record("operator: %s has %d bytes, %d of them coded, and takes %d", dir, policy.Bytes, policy.Coded, policy.Stored)
 	return policy.Stored
 }
 

@@ -17,7 +17,7 @@ import (
 
 // expect waits for what the cluster must do by itself.
 func (c *cluster) expect(invariant, what string, holds func() bool) {
-	err := eventually(c.Patience, func() error {
+	err := eventually(c.Timeout, func() error {
 		if !holds() {
 			return fmt.Errorf("waited in vain until %s", what)
 		}
@@ -85,14 +85,14 @@ func takeBackASlip(r *run) {
 func maintain(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	r.settle()
-	_, refusal := r.operate("admin", "reboot-check", "--claim", id)
-	r.note("operator: claim the reboot of %s: %v", id, outcome(refusal))
-	if refusal != nil {
+	_, rejection := r.operate("admin", "reboot-check", "--claim", id)
+	r.record("operator: claim the reboot of %s: %v", id, resultOf(rejection))
+	if rejection != nil {
 		r.must("admin", "server", "maintenance", id)
 	}
 	r.troubled = true
 	r.bed.Stop(id)
-	if refusal == nil { // so all files can be read without it
+	if rejection == nil { // so all files can be read without it
 		r.verify(r.cluster, reports, "during a reboot that was allowed", r.below(""))
 		r.expectWritesWithout(id)
 	}
@@ -152,7 +152,7 @@ func replaceExclusiveMount(r *run) {
 	got, err := readWhole(second, "/file")
 	kill()
 	if err != nil || string(got) != content {
-		r.violate(durability, options.Root, "the next exclusive mount reads %s, want %s: %v", describe(string(got)), describe(content), outcome(err))
+		r.violate(durability, options.Root, "the next exclusive mount reads %s, want %s: %v", describe(string(got)), describe(content), resultOf(err))
 	}
 	r.must("rm", "-r", "-f", "--permanent", options.Root)
 	r.did("replaced the mount of %s", options.Root)
@@ -166,13 +166,13 @@ func downloadSlowly(r *run) {
 	if !r.apply(route{cliProtocol, alice}, putting(name, content)) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.t.Context(), r.Patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), r.Timeout)
 	defer cancel()
 	request, err := r.as(alice).signer().Request(ctx, http.MethodGet, objectURL(name), nil)
 	r.check(err)
 	response, err := r.http.Do(request)
 	if err != nil {
-		r.judgeError(route{s3Protocol, alice}, name, "download "+name, err)
+		r.evaluateError(route{s3Protocol, alice}, name, "download "+name, err)
 		return
 	}
 	defer response.Body.Close()
@@ -210,7 +210,7 @@ func endGrant(r *run) {
 	var err error
 	r.expect(access, string(job)+" can no longer read", func() bool {
 		_, err = s3Protocol.read(r.as(job), name)
-		return isRefusal(err)
+		return isRejection(err)
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		r.violate(access, name, "after its grant has ended, S3 tells %s that %s is missing", job, name)

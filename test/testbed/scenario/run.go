@@ -74,7 +74,7 @@ type run struct {
 	sharedDirs    []string // of the loads whose calls are checked for linearizability
 	damaged       bool     // replicas were, so that some may be in quarantine
 	clockRanAhead bool     // of a lone server
-	refusals      int      // of changes, for a quota or for space
+	rejections    int      // of changes, for a quota or for space
 	deed          string   // what the procedure or fault of this round has done; "" for less than its name says
 }
 
@@ -85,7 +85,7 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 		t.Skip("nothing that this seed allows is selected")
 	}
 	h := newHistory(t, seed)
-	h.note("operator: sets up %+v, with days of %s", site.Machines, r.day)
+	h.record("operator: sets up %+v, with days of %s", site.Machines, r.day)
 	r.cluster = newCluster(h, driver, site)
 	r.wantedVoters = voters
 	r.mountMode = pick(r.random, []string{"", "", "--delegations=false", "--writeback"})
@@ -144,7 +144,7 @@ func (r *run) round(number int) {
 func (r *run) did(format string, args ...any) { r.deed = fmt.Sprintf(format, args...) }
 
 func (r *run) step(s row) {
-	r.note("== %s", s.name)
+	r.record("== %s", s.name)
 	s.do(r)
 }
 

@@ -40,7 +40,7 @@ func bytesIn(dir, pattern string) (total int64) {
 }
 
 func checkSpaceReports(r *run) {
-	err := eventually(r.Patience/3, func() error {
+	err := eventually(r.Timeout/3, func() error {
 		var df struct{ Used int64 }
 		if err := r.report(&df, "df"); err != nil {
 			return err
@@ -77,7 +77,7 @@ func shortenUploadExpiry(r *run) {
 
 // checkEmptyCluster deletes everything, and waits until the space is back.
 func checkEmptyCluster(r *run) {
-	r.note("== delete everything")
+	r.record("== delete everything")
 	if r.Simulated { // the chunk of a refused put stays as long as an open upload
 		shortenUploadExpiry(r)
 		r.settle()
@@ -91,20 +91,20 @@ func checkEmptyCluster(r *run) {
 	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
 	r.must(append([]string{"rm", "-r", "-f", "--permanent", "/users", "/s3"}, r.sharedDirs...)...)
 	emptyTrash(r)
-	err := eventually(2*r.Patience, func() error { // sessions, uploads and garbage run out one after the other
+	err := eventually(2*r.Timeout, func() error { // sessions, uploads and garbage run out one after the other
 		time.Sleep(r.DownAfter / 2)
 		var status health.Status
 		if err := r.report(&status, "status"); err != nil {
 			return err
 		}
 		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
-		refusal := errors.Join(unreleased, r.deleteRetained(status))
+		rejection := errors.Join(unreleased, r.deleteRetained(status))
 		r.releaseSilentMounts(status)
 		if status.Totals.Chunks > 0 || status.Capacity.RawUsed > 0 {
-			return errors.Join(refusal, fmt.Errorf("the status has %+v, %+v and %+v", status.Totals, status.Chunks, status.Capacity))
+			return errors.Join(rejection, fmt.Errorf("the status has %+v, %+v and %+v", status.Totals, status.Chunks, status.Capacity))
 		}
 		if left := r.bytesOnDisks("chunks/*/*"); left > 0 {
-			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files", left))
+			return errors.Join(rejection, fmt.Errorf("the disks have %d bytes of chunk files", left))
 		}
 		if left := r.bytesOnDisks("quarantine/*"); left > 0 && !r.damaged {
 			return fmt.Errorf("the disks have %d bytes in quarantine, although no replica was damaged", left)
@@ -130,7 +130,7 @@ var releaseAdvice = regexp.MustCompile("`dfs lock release ([0-9]+)`")
 func (c *cluster) releaseSilentMounts(status health.Status) {
 	for _, match := range releaseAdvice.FindAllStringSubmatch(strings.Join(status.Advice, " "), -1) {
 		_, err := c.operate("lock", "release", match[1])
-		c.note("operator: as the status advises, dfs lock release %s: %v", match[1], outcome(err))
+		c.record("operator: as the status advises, dfs lock release %s: %v", match[1], resultOf(err))
 	}
 }
 
@@ -142,9 +142,9 @@ func checkExpiry(r *run) {
 		if r.isDatedAhead(name) {
 			continue
 		}
-		err := eventually(r.Patience, func() error {
+		err := eventually(r.Timeout, func() error {
 			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s does not expire; reading it: %v", name, outcome(err))
+				return fmt.Errorf("%s does not expire; reading it: %v", name, resultOf(err))
 			}
 			return nil
 		})
@@ -174,14 +174,14 @@ func (r *run) isDatedAhead(name string) bool {
 
 const bulkSize = 4 << 20 // one chunk
 
-// leaveRoom lets other programs use all data disks, but for a few chunks on each.
-func leaveRoom(r *run, least int64) (total int64) {
+// leaveSpace lets other programs use all data disks, but for a few chunks on each.
+func leaveSpace(r *run, least int64) (total int64) {
 	for _, id := range r.bed.Servers() {
 		for _, dir := range r.bed.Dirs(id) {
-			room := least + r.random.Int64N(least)
-			r.note("operator: %s has room for %d bytes", dir, room)
-			r.undo = append(r.undo, r.bed.LeaveRoom(dir, room))
-			total += room
+			freeSpace := least + r.random.Int64N(least)
+			r.record("operator: %s has room for %d bytes", dir, freeSpace)
+			r.undo = append(r.undo, r.bed.LeaveSpace(dir, freeSpace))
+			total += freeSpace
 		}
 	}
 	r.troubled = true
@@ -195,7 +195,7 @@ func (r *run) uploadBulk(name string, size int) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := r.library.Upload(ctx, name, strings.NewReader(r.randomBytes(size)), client.UploadOptions{Size: int64(size), Overwrite: true})
-	r.note("upload %s: %v", name, outcome(err))
+	r.record("upload %s: %v", name, resultOf(err))
 	return err
 }
 
@@ -220,7 +220,7 @@ func fillCluster(r *run) {
 		})
 		return bytes
 	}
-	leaveRoom(r, 3*bulkSize)
+	leaveSpace(r, 3*bulkSize)
 	promised := free()
 
 	var names []string
@@ -243,7 +243,7 @@ func fillCluster(r *run) {
 		}
 	}
 	written := int64(len(names)) * bulkSize
-	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
+	r.record("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
 	if written > 0 {
 		r.did("filled the cluster with %d bytes", written)
 	}
@@ -261,7 +261,7 @@ func fillCluster(r *run) {
 	for _, name := range sample(r.random, names, (len(names)+1)/2) {
 		r.insist("delete "+name, func() error { return r.erase(name) })
 	}
-	if err := eventually(r.Patience, upload); err != nil {
+	if err := eventually(r.Timeout, upload); err != nil {
 		r.violate(convergence, dir, "half of the files of a full cluster are deleted, and writes still fail: %v", err)
 	}
 	for _, name := range names {
@@ -289,7 +289,7 @@ func writeAsAShell(r *run, m FileSystem) map[string]string {
 			continue
 		}
 		n, err := f.Write([]byte(data))
-		r.note("a shell: write %s: %d bytes, %v; close: %v", name, n, outcome(err), outcome(f.Close()))
+		r.record("a shell: write %s: %d bytes, %v; close: %v", name, n, resultOf(err), resultOf(f.Close()))
 		if err == nil || errors.Is(err, syscall.ENOSPC) {
 			accepted[name] = data[:n]
 		}
@@ -301,7 +301,7 @@ func writeAsAShell(r *run, m FileSystem) map[string]string {
 func churn(r *run) {
 	const name = "/users/scratch"
 	copies := int64(min(3, len(r.bed.Servers())))
-	for left := 2 * leaveRoom(r, 3*bulkSize) / copies; left > 0; left -= bulkSize {
+	for left := 2 * leaveSpace(r, 3*bulkSize) / copies; left > 0; left -= bulkSize {
 		r.insist("rewrite "+name, func() error { return r.uploadBulk(name, bulkSize) })
 	}
 	r.insist("delete "+name, func() error { return r.erase(name) })

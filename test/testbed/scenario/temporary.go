@@ -67,17 +67,17 @@ func checkTemporaryCredentials(r *run) {
 			return
 		}
 		var err error
-		_ = eventually(r.Patience/3, func() error { // err has the result
+		_ = eventually(r.Timeout/3, func() error { // err has the result
 			c := r.as(alice)
 			c.credential = credential
 			_, err = c.s3(http.MethodPut, "/inbox/refused", "")
-			if isRefusal(err) {
+			if isRejection(err) {
 				return nil
 			}
 			return err
 		})
 		if !errors.Is(err, fs.ErrPermission) {
-			r.violate(access, "operator", "a temporary credential %s is not refused a write: %v", what, outcome(err))
+			r.violate(access, "operator", "a temporary credential %s is not refused a write: %v", what, resultOf(err))
 		}
 	}
 	mustBeRefused("that may only read", r.temporary.readOnly)

@@ -9,12 +9,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func cpCommand(r *verb.Run) *cobra.Command {
+func cpCommand(r *subcommand.Run) *cobra.Command {
 	flags := treeFlags{Preserve: true}
 	command := &cobra.Command{
 		Use:   "cp SRC... DST",
@@ -32,7 +32,7 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	flags.add(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		p := c.Preflight(ctx)
-		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *verb.Run, from, _ dfs.Path, o operands) error {
+		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *subcommand.Run, from, _ dfs.Path, o operands) error {
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
@@ -46,13 +46,13 @@ to a new path without filters appears atomically, as a point-in-time copy.
 }
 
 // eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
-func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, from, to dfs.Path, o operands) error) error {
+func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.Run, from, to dfs.Path, o operands) error) error {
 	c := b.c
 	sources, err := expandAll(ctx, b.r, c, args[:len(args)-1])
 	if err != nil {
 		return err
 	}
-	place, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
+	location, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
 	if err != nil {
 		return err
 	}
@@ -61,14 +61,14 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, f
 		if err != nil {
 			return file, err
 		}
-		return b.replacing(ctx, file, place, "./"+file.Name)
+		return b.replacing(ctx, file, location, "./"+file.Name)
 	}
-	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
+	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
 		from, name, err := remoteSource(source)
 		if err != nil {
 			return err
 		}
-		to, err := place.of("./" + name)
+		to, err := location.of("./" + name)
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, f
 				return err
 			}
 		}
-		err = f(r, from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
+		err = f(r, from, to, operands{source, args[len(args)-1], location.path.String(), to.String()})
 		if len(sources) > 1 && dfs.CodeOf(err) == dfs.OverQuota { // its message names only the quota's directory
 			return fmt.Errorf("%s: %w", from, err)
 		}
@@ -85,7 +85,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, f
 	})
 }
 
-func copyPath(ctx context.Context, r *verb.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
+func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
 	if flags.SourceAsIs { // as cp(1) does
 		stat = c.Lstat

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -28,7 +28,7 @@ type uploadFlags struct {
 	treeFlags
 }
 
-func uploadCommand(r *verb.Run) *cobra.Command {
+func uploadCommand(r *subcommand.Run) *cobra.Command {
 	var flags uploadFlags
 	command := &cobra.Command{
 		Use:     "upload SRC... DST",
@@ -57,8 +57,8 @@ run it again within an hour.
 	})
 }
 
-// uploading gives a verb the flags of an upload, and a client that goes by them.
-func uploading(r *verb.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
+// uploading gives a subcommand the flags of an upload, and a client that goes by them.
+func uploading(r *subcommand.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	flags.add(command)
 	flags.addKept(command)
 	f := command.Flags()
@@ -101,11 +101,11 @@ func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 	return func(config *client.Config) { config.Parallelism = n }, nil
 }
 
-func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
+func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
 	if err := apart(sources, filepath.Base); err != nil {
 		return err
 	}
-	place, err := destination(ctx, c, target, len(sources) > 1)
+	location, err := destination(ctx, c, target, len(sources) > 1)
 	if err != nil {
 		return err
 	}
@@ -119,10 +119,10 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 		if !flags.overwrite && !flags.ifNewer {
 			return file, nil
 		}
-		return b.replacing(ctx, file, place, source)
+		return b.replacing(ctx, file, location, source)
 	}
-	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
-		path, err := place.of(source)
+	return together(ctx, b, sources, look, func(r *subcommand.Run, source string) error {
+		path, err := location.of(source)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 		case err == nil && !info.Mode().IsRegular() && flags.DryRun && !flags.recursive && !flags.Preserve && !flags.conditional():
 			return showStep(r, step{Action: transfer.Copied, Path: path.String()}) // a pipe, which a tree would refuse
 		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
-			return placeTree(r, operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
+			return placeTree(r, operands{source, target, location.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
 				return moveTree(ctx, r, c, transfer.UploadTree, source, to, flags)
 			})
 		}
@@ -188,31 +188,31 @@ func apart(sources []string, nameOf func(string) string) error {
 	return nil
 }
 
-// remotePlace is where things are put: as a path, or into a directory.
-type remotePlace struct {
+// remoteLocation is where things are put: as a path, or into a directory.
+type remoteLocation struct {
 	path      dfs.Path
 	directory bool
 }
 
 // destination finds out what a DST means. Several sources need a directory.
-func destination(ctx context.Context, c *client.Client, text string, several bool) (remotePlace, error) {
+func destination(ctx context.Context, c *client.Client, text string, several bool) (remoteLocation, error) {
 	path, err := arguments.RemotePath(text)
 	if err != nil {
-		return remotePlace{}, err
+		return remoteLocation{}, err
 	}
 	directory := several || strings.HasSuffix(text, "/")
 	entry, err := c.Stat(ctx, path.String())
 	switch {
 	case err != nil && dfs.CodeOf(err) != dfs.NotFound:
-		return remotePlace{}, err
+		return remoteLocation{}, err
 	case err == nil && directory && entry.Type != client.TypeDirectory:
-		return remotePlace{}, dfs.Errorf(dfs.NotDirectory, "%s is a file, not a directory to put something into", path)
+		return remoteLocation{}, dfs.Errorf(dfs.NotDirectory, "%s is a file, not a directory to put something into", path)
 	}
-	return remotePlace{path, directory || entry.Type == client.TypeDirectory}, nil
+	return remoteLocation{path, directory || entry.Type == client.TypeDirectory}, nil
 }
 
 // of returns the path for one local source.
-func (p remotePlace) of(source string) (dfs.Path, error) {
+func (p remoteLocation) of(source string) (dfs.Path, error) {
 	if !p.directory {
 		return p.path, nil
 	}
@@ -225,7 +225,7 @@ func (p remotePlace) of(source string) (dfs.Path, error) {
 	return p.path, nil
 }
 
-func uploadOne(ctx context.Context, r *verb.Run, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
+func uploadOne(ctx context.Context, r *subcommand.Run, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
 	from, err := openSource(ctx, r, c, source)
 	if err != nil {
 		return result, err
@@ -255,7 +255,7 @@ type source interface {
 }
 
 // openSource opens a local file, or the standard input under any of its names.
-func openSource(ctx context.Context, r *verb.Run, c *client.Client, name string) (source, error) {
+func openSource(ctx context.Context, r *subcommand.Run, c *client.Client, name string) (source, error) {
 	if number, open := client.Descriptor(name); name == "-" || open && number == syscall.Stdin {
 		return stream{r.Stdin}, nil
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -28,8 +28,8 @@ import (
 
 const (
 	defaultTurn = 10 * time.Minute // as long as repair waits after a graceful stop
-	// rivalPatience is how long the others get to give way. One that had won before never does.
-	rivalPatience = 10 * time.Second
+	// rivalTimeout is how long the others get to give way. One that had won before never does.
+	rivalTimeout = 10 * time.Second
 )
 
 // markedOthers returns the other DataNodes that have the turn or are in maintenance.
@@ -79,7 +79,7 @@ func (v *stopVerdict) checkClaimable(status *health.Status) error {
 }
 
 // claim follows a check that has passed. It gets the turn, or adds the reasons why not to the verdict.
-func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
+func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
 	if err := v.checkClaimable(checked); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client,
 		v.ClaimedUntil = until
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rivalPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rivalTimeout)
 	defer cancel()
 	for _, n := range checked.DataNodes {
 		if !slices.Contains(v.DataNodes, n.ID) || !n.MaintenanceUntil.IsZero() { // an earlier claim or a maintenance stays
@@ -99,7 +99,7 @@ func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client,
 		}
 	}
 	if dfs.Unanswered(err) {
-		return verb.NoAnswer(err)
+		return subcommand.NoResponse(err)
 	}
 	return err
 }
@@ -116,14 +116,14 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		return n.ID == last && !until.IsZero() && !n.MaintenanceUntil.Before(until)
 	}
 	for began := time.Now(); ; {
-		status, err := verb.SettledStatus(ctx, c)
+		status, err := subcommand.SettledStatus(ctx, c)
 		if err != nil {
 			return until, err
 		}
 		current := status.Leader != "" && slices.ContainsFunc(status.DataNodes, hasMark)
 		others := v.markedOthers(&status)
 		outranked := slices.ContainsFunc(others, func(n health.DataNode) bool { return n.ID < v.DataNodes[0] })
-		late := time.Since(began) > rivalPatience
+		late := time.Since(began) > rivalTimeout
 		switch {
 		case current && len(others) == 0:
 			return until, v.check(ctx, c, &status)

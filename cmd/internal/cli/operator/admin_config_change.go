@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -21,7 +21,7 @@ const countTimeout = 3 * time.Second
 
 // settingChange is one run of 'dfs admin config set' or 'unset'.
 type settingChange struct {
-	run           *verb.Run
+	run           *subcommand.Run
 	client        *client.Client
 	key           string
 	value         string // "" to unset the key
@@ -46,7 +46,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	asked, err := s.ask(ctx, key, before)
+	requested, err := s.ask(ctx, key, before)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 		return err
 	}
 	result := changedSetting{Setting: after}
-	if !asked {
+	if !requested {
 		result.Meaning = key.Meaning(after.Value)
 		result.Loss = s.loss(ctx, key, before.Value, after.Value)
 	}
@@ -70,7 +70,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 
 // ask lets a person confirm a change that deletes or cuts off something. It assumes that no config
 // file keeps the present value in force.
-func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
+func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (requested bool, err error) {
 	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" {
 		return false, nil
 	}
@@ -103,7 +103,7 @@ func (s *settingChange) print(result changedSetting, changed bool) error {
 		}
 	}
 	noteDifference(s.run, setting, wanted)
-	if err := s.run.Show(verb.WithChanged(result, changed), "%s", line); err != nil || s.run.JSON {
+	if err := s.run.Show(subcommand.WithChanged(result, changed), "%s", line); err != nil || s.run.JSON {
 		return err
 	}
 	if result.Meaning != "" {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -44,7 +44,7 @@ type membersReply struct {
 	MayFail  int         `json:"may_fail"` // voters that may fail besides, -1 when too few are well already
 }
 
-func adminMembers(run *verb.Run) *cobra.Command {
+func adminMembers(run *subcommand.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "members",
 		Short: "Show the members of the Raft group",
@@ -64,21 +64,21 @@ be reached by the others at its address.
 			}
 			reply := describe(group, views)
 			reply.lookAgain(ctx, c)
-			reply.judge()
+			reply.evaluate()
 			if err := printMembers(run, reply); err != nil {
 				return err
 			}
 			if !reply.Agree {
-				return verb.ErrReported
+				return subcommand.ErrReported
 			}
 			return nil
-		}, verb.Unannounced),
+		}, subcommand.Unannounced),
 	}
 	return command
 }
 
 // members asks until a NameNode answers, for a short time.
-func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Group, []admin.MemberView, error) {
+func askMembers(ctx context.Context, run *subcommand.Run, c *admin.Client) (admin.Group, []admin.MemberView, error) {
 	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for begun := time.Now(); ; {
@@ -86,8 +86,8 @@ func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Grou
 		if err == nil || !dfs.Unanswered(err) {
 			return group, views, err
 		}
-		if ctx.Err() != nil || time.Since(begun) > verb.StatusTimeout {
-			return group, views, verb.NoAnswer(err)
+		if ctx.Err() != nil || time.Since(begun) > subcommand.StatusTimeout {
+			return group, views, subcommand.NoResponse(err)
 		}
 		select {
 		case <-ctx.Done():
@@ -145,8 +145,8 @@ func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
 	}
 }
 
-// judge says what somebody has to look after.
-func (r *membersReply) judge() {
+// evaluate says what somebody has to look after.
+func (r *membersReply) evaluate() {
 	if !r.Leads() {
 		r.Problems = append(r.Problems, "There is no leader: an election is under way, or a majority is down.")
 	}
@@ -188,7 +188,7 @@ func (r *membersReply) problemOf(m memberRow) string {
 	return ""
 }
 
-func printMembers(run *verb.Run, reply membersReply) error {
+func printMembers(run *subcommand.Run, reply membersReply) error {
 	if run.JSON {
 		return run.PrintJSON(reply)
 	}
@@ -220,14 +220,14 @@ func verdict(reply membersReply) string {
 	case reply.Leads():
 		leads = fmt.Sprintf("%s is the leader in term %d, but there are problems. ", reply.Leader.ID, reply.Term)
 	}
-	answers, voters := reply.Well, reply.Voters
+	responses, voters := reply.Well, reply.Voters
 	switch {
 	case reply.MayFail < 0:
-		return leads + fmt.Sprintf("%d of %d respond: a majority is missing.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: a majority is missing.", responses, voters)
 	case reply.MayFail == 0:
-		return leads + fmt.Sprintf("%d of %d respond: no more may fail.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: no more may fail.", responses, voters)
 	case reply.MayFail == 1:
-		return leads + fmt.Sprintf("%d of %d respond: one more may fail.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: one more may fail.", responses, voters)
 	}
-	return leads + fmt.Sprintf("%d of %d respond: %d more may fail.", answers, voters, reply.MayFail)
+	return leads + fmt.Sprintf("%d of %d respond: %d more may fail.", responses, voters, reply.MayFail)
 }

@@ -7,18 +7,18 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // This file finds out whether a command of an operator has changed anything.
 
-// state reads the part of a cluster that a command changes, for verb.Run.Changes.
+// state reads the part of a cluster that a command changes, for subcommand.Run.Changes.
 type state func() (any, error)
 
 // observed makes a change of access, and notes in its result whether the state is as before.
-func observed(run *verb.Run, current state, apply func() (admin.Change, error)) (admin.Change, error) {
+func observed(run *subcommand.Run, current state, apply func() (admin.Change, error)) (admin.Change, error) {
 	var change admin.Change
 	changed, err := run.Changes(current, func() (err error) {
 		change, err = apply()
@@ -29,8 +29,8 @@ func observed(run *verb.Run, current state, apply func() (admin.Change, error)) 
 }
 
 // printRemoval is printChange for a removal. With ifExists, nothing to remove is a success.
-func printRemoval(run *verb.Run, change admin.Change, err error, ifExists bool, format string, args ...any) error {
-	changed, err := verb.Removed(err, ifExists)
+func printRemoval(run *subcommand.Run, change admin.Change, err error, ifExists bool, format string, args ...any) error {
+	changed, err := subcommand.Removed(err, ifExists)
 	change.Unchanged = !changed
 	return printChange(run, change, err, format, args...)
 }
@@ -38,9 +38,9 @@ func printRemoval(run *verb.Run, change admin.Change, err error, ifExists bool, 
 // revokeHeld revokes grants in one step. The cluster refuses that if one of them is not held; with
 // ifExists, those that are held are then revoked one by one. The error is dfs.NotFound if none is.
 func revokeHeld(grants []string, ifExists bool, revoke func(grants []string) (admin.Change, error)) (admin.Change, error) {
-	change, outcome := revoke(grants)
-	if !ifExists || dfs.CodeOf(outcome) != dfs.NotFound || len(grants) == 1 {
-		return change, outcome
+	change, result := revoke(grants)
+	if !ifExists || dfs.CodeOf(result) != dfs.NotFound || len(grants) == 1 {
+		return change, result
 	}
 	for _, grant := range grants {
 		one, err := revoke([]string{grant})
@@ -51,9 +51,9 @@ func revokeHeld(grants []string, ifExists bool, revoke func(grants []string) (ad
 			return one, err
 		}
 		change = one
-		outcome = nil
+		result = nil
 	}
-	return change, outcome
+	return change, result
 }
 
 func findKey(ctx context.Context, c *admin.Client, name string) (admin.Key, error) {
@@ -76,7 +76,7 @@ func keyState(ctx context.Context, c *admin.Client, name string) state {
 }
 
 // existingKey returns what AddKey returned when it made the key, or names how the key differs from
-// the wanted one. Grants and a root that are not given are not compared. The cause is the refusal of AddKey.
+// the wanted one. Grants and a root that are not given are not compared. The cause is the rejection of AddKey.
 func existingKey(ctx context.Context, c *admin.Client, wanted admin.Key, cause error) (admin.Change, error) {
 	key, err := findKey(ctx, c, wanted.ID)
 	if dfs.CodeOf(err) == dfs.NotFound { // the caller does not manage it

@@ -120,8 +120,8 @@ func TestNoRestoreOrImportBringsARuleThatDeletesMore(t *testing.T) {
 
 		requests := s.farKey("importer", "own:/s3")
 		for _, target := range []string{"/source", "/source/k"} {
-			if answer := requests.Do(ctx, "PUT", target, nil); !strings.HasPrefix(answer.Outcome(), "200") {
-				t.Fatal(answer)
+			if response := requests.Do(ctx, "PUT", target, nil); !strings.HasPrefix(response.Result(), "200") {
+				t.Fatal(response)
 			}
 		}
 		s.must(s.far.Operator.Bucket("/s3/source").SetVersioning(ctx, true))
@@ -245,9 +245,9 @@ func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 				s := nearSite(t)
 				content := inproc.Content(2*half, 1)
 				read := func(ranges []archive.Range) offsite.Content {
-					return func(yield func(offsite.Piece, error) bool) {
+					return func(yield func(offsite.Range, error) bool) {
 						for _, r := range ranges {
-							if !yield(offsite.Piece{At: r.At, Data: content[r.At : r.At+r.Size]}, nil) {
+							if !yield(offsite.Range{At: r.At, Data: content[r.At : r.At+r.Size]}, nil) {
 								return
 							}
 						}

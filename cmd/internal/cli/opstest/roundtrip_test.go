@@ -42,13 +42,13 @@ type served struct {
 
 func (s *sites) serve(t *testing.T) *served {
 	bed := gateways.New(t, inproc.Config{})
-	gate := bed.Gate()
-	face, err := s3.New(gate, s3.Config{})
+	gateway := bed.Gateway()
+	protocol, err := s3.New(gateway, s3.Config{})
 	own := &sites{T: t, near: bed.Operator, far: s.far, farS3: s.farS3}
 	own.must(err)
 	t.Setenv("DFS_NAMENODES", bed.URLs()[0])
 	t.Setenv("DFS_KEY", bed.Credential())
-	return &served{own, bed, bed.Serve(gate, "s3", face)}
+	return &served{own, bed, bed.Serve(gateway, "s3", protocol)}
 }
 
 func (s *served) as(name, secret string) *gateways.S3 {
@@ -57,11 +57,11 @@ func (s *served) as(name, secret string) *gateways.S3 {
 
 func (s *served) put(app *gateways.S3, target, body string, headers ...string) gateways.Answer {
 	s.Helper()
-	answer := app.Do(s.Context(), http.MethodPut, target, []byte(body), headers...)
-	if answer.Status/100 != 2 {
-		s.Fatalf("PUT %.80s: %s", target, answer)
+	response := app.Do(s.Context(), http.MethodPut, target, []byte(body), headers...)
+	if response.Status/100 != 2 {
+		s.Fatalf("PUT %.80s: %s", target, response)
 	}
-	return answer
+	return response
 }
 
 var (
@@ -118,7 +118,7 @@ func (s *served) signIn(provider *idp.Provider, sub string) (admin.Issued, error
 }
 
 func (s *served) expectUsers(provider *idp.Provider, logins []admin.Issued) {
-	if _, err := s.bed.Gate().Login(s.Context(), logins[0].Text); dfs.CodeOf(err) != dfs.Unauthenticated {
+	if _, err := s.bed.Gateway().Login(s.Context(), logins[0].Text); dfs.CodeOf(err) != dfs.Unauthenticated {
 		s.Errorf("a login of the lost site: %v", err)
 	}
 	if again, err := s.signIn(provider, "ann"); err != nil || again.Key != logins[0].Key {
@@ -170,13 +170,13 @@ func (s *served) live(app *gateways.S3, rng *rand.Rand, steps int) {
 func (s *served) sight(app *gateways.S3) map[string]string {
 	ctx, seen := s.Context(), make(map[string]string)
 	get := func(target string) {
-		answer := app.Do(ctx, http.MethodGet, target, nil)
+		response := app.Do(ctx, http.MethodGet, target, nil)
 		for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", dfs.HeaderMTime} {
-			answer.Header.Del(name)
+			response.Header.Del(name)
 		}
-		seen["GET "+target] = answer.Outcome()
-		if answer.Status == http.StatusOK {
-			seen["GET "+target] = fmt.Sprint(answer.Header, string(answer.Body))
+		seen["GET "+target] = response.Result()
+		if response.Status == http.StatusOK {
+			seen["GET "+target] = fmt.Sprint(response.Header, string(response.Body))
 		}
 	}
 	get("/")
@@ -197,7 +197,7 @@ func (s *served) sight(app *gateways.S3) map[string]string {
 			continue
 		}
 		var reply protocol.Inodes // as a mount asks: the time of a directory advances with its names
-		s.must(clientcore.Of(s.near).Call(ctx, protocol.GetInode, leader.Call{Query: url.Values{protocol.QueryPath: {e.Path}}, Out: &reply}))
+		s.must(clientcore.Of(s.near).Call(ctx, protocol.GetInode, leader.Request{Query: url.Values{protocol.QueryPath: {e.Path}}, Out: &reply}))
 		n := clientcore.Of(s.near).Entry(reply.Inodes[0].Entry)
 		if modified := reply.Inodes[0].Modified; modified != 0 {
 			n.MTime = time.UnixMilli(modified)
@@ -281,11 +281,11 @@ func TestALostSiteComesBack(t *testing.T) {
 				}
 				s.expectUsers(provider, logins)
 				s.put(s.as("AKIAOLD", "an old secret"), "/locked/new", "")
-				_, err := s.bed.Gate().Login(t.Context(), secret) // as WebDAV and SFTP do
+				_, err := s.bed.Gateway().Login(t.Context(), secret) // as WebDAV and SFTP do
 				s.must(err)
 				s.dfs(0, "", "admin", "key", "renew", "app")
-				if answer := app.Do(t.Context(), http.MethodGet, "/plain", nil); answer.Status != http.StatusForbidden {
-					t.Errorf("the archived secret of a renewed key: %s", answer)
+				if response := app.Do(t.Context(), http.MethodGet, "/plain", nil); response.Status != http.StatusForbidden {
+					t.Errorf("the archived secret of a renewed key: %s", response)
 				}
 			})
 		})

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/subcommand"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -21,30 +21,30 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/target"
 )
 
-// place is a TARGET.
-type place struct {
+// location is a TARGET.
+type location struct {
 	scheme string // "s3", "dfs", or "" for a local directory
 	host   string // a bucket or a login
 	path   string // absolute and clean
 }
 
 // String is the same for all spellings of a place.
-func (p place) String() string {
+func (p location) String() string {
 	if p.scheme == "" {
 		return p.path
 	}
 	return p.scheme + "://" + p.host + strings.TrimSuffix(p.path, "/")
 }
 
-// parsePlace does not repeat a URL in its errors, since that may have a password in it.
-func parsePlace(text string) (p place, err error) {
+// parseLocation does not repeat a URL in its errors, since that may have a password in it.
+func parseLocation(text string) (p location, err error) {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	if first, _, _ := strings.Cut(text, "/"); !isURL && !strings.Contains(first, ":") || strings.HasPrefix(text, "/") {
 		p.path, err = filepath.Abs(text)
 		return p, err
 	}
 	host, below, _ := strings.Cut(rest, "/")
-	p = place{scheme, host, "/" + strings.TrimSuffix(below, "/")}
+	p = location{scheme, host, "/" + strings.TrimSuffix(below, "/")}
 	if scheme != "s3" && scheme != "dfs" || host == "" || scheme == "s3" && strings.ContainsAny(host, ":@?#") || path.Clean(p.path) != p.path {
 		return p, arguments.Errorf("a target is s3://BUCKET/PREFIX with the AWS_ variables, dfs://LOGIN/PATH with the name of a 'dfs login', or a local directory")
 	}
@@ -82,7 +82,7 @@ func addReplicationFlag(command *cobra.Command, replication **int, usage string)
 
 // opened is a target. It must be closed.
 type opened struct {
-	place
+	location
 	archive.Archive
 	create  func(context.Context) error
 	cluster *client.Client // of a dfs:// target
@@ -98,9 +98,9 @@ func (o *opened) close() {
 }
 
 // open calls nobody yet.
-func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *opened, err error) {
+func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) (o *opened, err error) {
 	o = new(opened)
-	if o.place, err = parsePlace(text); err != nil {
+	if o.location, err = parseLocation(text); err != nil {
 		return nil, err
 	}
 	if o.Key, err = readKey(f.keyFile); err != nil {
@@ -131,7 +131,7 @@ func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *op
 }
 
 // with runs a subcommand whose first argument is a TARGET.
-func (f *targetFlags) with(r *verb.Run, do func(ctx context.Context, a *archive.Archive, args []string) error) func(*cobra.Command, []string) error {
+func (f *targetFlags) with(r *subcommand.Run, do func(ctx context.Context, a *archive.Archive, args []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		o, err := f.open(command.Context(), r, args[0])
 		if err != nil {
@@ -143,8 +143,8 @@ func (f *targetFlags) with(r *verb.Run, do func(ctx context.Context, a *archive.
 }
 
 // loggedIn uses the login alone: flags and variables are meant for the other cluster.
-func loggedIn(r *verb.Run, name string) (*client.Client, error) {
-	file, err := verb.ReadLogins()
+func loggedIn(r *subcommand.Run, name string) (*client.Client, error) {
+	file, err := subcommand.ReadLogins()
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func loggedIn(r *verb.Run, name string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: verb.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
+	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: subcommand.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
 }
 
 func readKey(file string) (*archive.Key, error) {
@@ -189,6 +189,6 @@ func newThrottle(bytesPerSecond int64) target.Throttle {
 }
 
 // warner prints also with --quiet: a job that nobody watches should leave these in its log.
-func warner(r *verb.Run) func(string) {
+func warner(r *subcommand.Run) func(string) {
 	return func(message string) { r.Complain(dfs.Errorf(dfs.Invalid, "%s", message)) }
 }

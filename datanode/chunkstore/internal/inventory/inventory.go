@@ -11,10 +11,10 @@ import (
 
 // Entry has no pointers and few bytes: there are millions.
 type Entry struct {
-	Size          uint32 // bytes of data
-	CRC32C        dfs.Checksum
-	segment.Place       // of a file: At tells which it is of those that had its name
-	Volume        uint8 // index of its volume
+	Size             uint32 // bytes of data
+	CRC32C           dfs.Checksum
+	segment.Location       // of a file: At tells which it is of those that had its name
+	Volume           uint8 // index of its volume
 }
 
 // Info describes the chunk whose entry it is.
@@ -91,7 +91,7 @@ func (inv *Inventory) Add(id dfs.ChunkID, e Entry) {
 		inv.digest = inv.digest.Add(id)
 	}
 	inv.tally(e, 1)
-	inv.note(id, change{reported: had})
+	inv.record(id, change{reported: had})
 }
 
 // Load takes in what was found at the start: that is no news.
@@ -104,12 +104,12 @@ func (inv *Inventory) Load(id dfs.ChunkID, e Entry) {
 
 // Move notes that the bytes of a chunk lie elsewhere on its volume, if they
 // still were where they are said to have been. That is no news either.
-func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Place) bool {
+func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Location) bool {
 	e, held := inv.held.Get(id)
-	if !held || e.Place != from {
+	if !held || e.Location != from {
 		return false
 	}
-	e.Place = to
+	e.Location = to
 	inv.held.Set(id, e)
 	return true
 }
@@ -161,16 +161,16 @@ func (inv *Inventory) drop(id dfs.ChunkID, c change) bool {
 		inv.used -= int64(e.Size)
 		inv.tally(e, -1)
 		inv.digest = inv.digest.Remove(id)
-		inv.note(id, c)
+		inv.record(id, c)
 	}
 	return had
 }
 
 // Lost notes a chunk that was found damaged before it was ever counted.
-func (inv *Inventory) Lost(id dfs.ChunkID) { inv.note(id, change{corrupt: true}) }
+func (inv *Inventory) Lost(id dfs.ChunkID) { inv.record(id, change{corrupt: true}) }
 
-// note keeps what the reader believed before the first of several changes.
-func (inv *Inventory) note(id dfs.ChunkID, c change) {
+// record keeps what the reader believed before the first of several changes.
+func (inv *Inventory) record(id dfs.ChunkID, c change) {
 	if earlier, ok := inv.pending.Get(id); ok {
 		c.reported = earlier.reported
 	}

@@ -27,11 +27,11 @@ type Write struct {
 	ID     dfs.ChunkID
 	Data   []byte
 	CRC32C dfs.Checksum
-	From   Place  // of a chunk that is moved: where it was
-	Done   func() // called when it has come to an end, if not nil
+	From   Location // of a chunk that is moved: where it was
+	Done   func()   // called when it has come to an end, if not nil
 
-	At  Place // where it lies; set when err is nil
-	Err error // set before the batch's task ends
+	At  Location // where it lies; set when err is nil
+	Err error    // set before the batch's task ends
 }
 
 func (w *Write) length() int64 { return RecordSize(int64(len(w.Data))) }
@@ -212,7 +212,7 @@ func (g *Segments) allocate(first *Write, end int64) error {
 // begin makes a new segment. It is durable, with its name, when it returns.
 func (g *Segments) begin(first *Write) (err error) {
 	l, d := &g.log, g.disk
-	if err := g.disk.HasRoom(first.ID, headSize+first.length(), disk.FilesOfASegment); err != nil && !first.Moves() {
+	if err := g.disk.HasSpace(first.ID, headSize+first.length(), disk.FilesOfASegment); err != nil && !first.Moves() {
 		return err // and no file was made in vain
 	}
 	g.mu.Lock()
@@ -220,7 +220,7 @@ func (g *Segments) begin(first *Write) (err error) {
 	name := segmentName{g.last, rand.Uint64()}
 	g.mu.Unlock()
 	var f *os.File
-	err = g.disk.WithRoom(func() (err error) {
+	err = g.disk.WithSpace(func() (err error) {
 		f, err = g.disk.MakeFile(g.path(name))
 		return err
 	})
@@ -264,7 +264,7 @@ func (g *Segments) append(writes []*Write, size int64) error {
 		buffer = l.tail.appendRecord(buffer, r, uint32(durable), w.Data)
 		at = r.end()
 		records = append(records, r)
-		w.At = Place{l.tail.number, r.At}
+		w.At = Location{l.tail.number, r.At}
 		if at == durable+size && at > l.written && size <= smallWrite {
 			ahead := min(zerosAhead, l.allocated-at, g.Limit-at) // only space that is the segment's already
 			buffer = append(buffer, make([]byte, max(0, ahead))...)

@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// delegate looks before it proposes, so that a refusal costs no log entry.
-func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
+// delegate looks before it proposes, so that a rejection costs no log entry.
+func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 	var r protocol.DelegateRequest
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -26,7 +26,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
 	}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
 		if audited {
 			return api.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not delegated: the audit log would lack its opens; mount with --delegations to accept that", dir)
@@ -37,7 +37,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 		if err := l.Delegations.Admit(dir); err != nil {
 			return api.Reply{}, member.Final{Err: err}
 		}
-		result, err = n.State.Propose(c.Context(), command, c.Asked())
+		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	} else if err == nil { // the reply is a renewal, which only a confirmed leader may give
 		err = n.State.ReadIndex(c.Context())
 	}
@@ -47,9 +47,9 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 	reply := protocol.Delegation{Token: result.ID, Index: result.Index, Recalled: isClosed(l.Delegations.Renew(result.ID))}
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		if r.Write {
-			terms := v.DelegationTerms(dir)
-			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, terms.Quota, terms.Snapshots
-			reply.Replay = terms.Replay
+			conditions := v.DelegationConditions(dir)
+			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, conditions.Quota, conditions.Snapshots
+			reply.Replay = conditions.Replay
 		}
 		_, err := v.OperationsApplied(result.ID)
 		return err
@@ -58,7 +58,7 @@ func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
 }
 
 // yieldsToAudit tells whether the audit log is on, and the caller wants no delegation in that case.
-func (n *Namespace) yieldsToAudit(c *api.Call) (bool, error) {
+func (n *Namespace) yieldsToAudit(c *api.Request) (bool, error) {
 	yields, err := c.Flag(protocol.QueryUnlessAudited)
 	return yields && n.Guard.Audits(), err
 }
@@ -72,7 +72,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-func (n *Namespace) operationsApplied(c *api.Call, token uint64) (applied uint64, err error) {
+func (n *Namespace) operationsApplied(c *api.Request, token uint64) (applied uint64, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		applied, err = v.OperationsApplied(token)
 		return err
@@ -81,7 +81,7 @@ func (n *Namespace) operationsApplied(c *api.Call, token uint64) (applied uint64
 }
 
 // renewDelegation renews when the call arrives, and then waits for a recall.
-func (n *Namespace) renewDelegation(c *api.Call) (api.Reply, error) {
+func (n *Namespace) renewDelegation(c *api.Request) (api.Reply, error) {
 	token, err := c.Index(protocol.QueryDelegation)
 	wait, bad := c.Index(protocol.QueryWait)
 	audited, badFlag := n.yieldsToAudit(c)
@@ -115,9 +115,9 @@ var operationKinds = map[string]fsm.OperationKind{
 }
 
 // operationsCommand also notes the paths for the audit log.
-func (n *Namespace) operationsCommand(c *api.Call, r *protocol.Operations) (*fsm.ApplyOperations, error) {
+func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*fsm.ApplyOperations, error) {
 	command := &fsm.ApplyOperations{Delegation: r.Delegation, After: r.After}
-	var terms []fsm.OperationTerms
+	var conditions []fsm.OperationConditions
 	for _, o := range r.Operations {
 		kind, known := operationKinds[o.Kind]
 		if !known {
@@ -127,10 +127,10 @@ func (n *Namespace) operationsCommand(c *api.Call, r *protocol.Operations) (*fsm
 			return nil, dfs.CheckName(o.At.Name)
 		}
 		command.Operations = append(command.Operations, fsm.Operation{Kind: kind, At: o.At, Attributes: o.Attributes, Session: o.Session})
-		terms = append(terms, fsm.OperationTerms{Time: o.Time, Version: o.Version, Previous: o.Previous})
+		conditions = append(conditions, fsm.OperationConditions{Time: o.Time, Version: o.Version, Previous: o.Previous})
 	}
 	if r.Replay {
-		command.Terms = &terms
+		command.Conditions = &conditions
 	}
 	return command, n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		dirs := make(map[uint64]dfs.Path)
@@ -153,7 +153,7 @@ func (n *Namespace) operationsCommand(c *api.Call, r *protocol.Operations) (*fsm
 	})
 }
 
-func (n *Namespace) applyOperations(c *api.Call) (api.Reply, error) {
+func (n *Namespace) applyOperations(c *api.Request) (api.Reply, error) {
 	var r protocol.Operations
 	if err := c.Decode(&r); err != nil {
 		return api.Reply{}, err
@@ -162,42 +162,42 @@ func (n *Namespace) applyOperations(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	result, err := n.State.Propose(c.Context(), command, c.Asked())
+	result, err := n.State.Propose(c.Context(), command, c.RequestInfo())
 	if err == nil {
-		n.noteProgress(r.Delegation)
+		n.recordProgress(r.Delegation)
 	}
 	return api.OK(protocol.OperationsReply{Applied: result.ID}), err
 }
 
-// noteProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
-func (n *Namespace) noteProgress(token uint64) {
+// recordProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
+func (n *Namespace) recordProgress(token uint64) {
 	if l := n.Leading(); l != nil && token != 0 {
 		l.Delegations.Progress(token)
 	}
 }
 
 // proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a
-// log entry. The write does not depend on their outcome, which the holder learns from completeForHolder.
-func (n *Namespace) proposeAfter(c *api.Call, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
+// log entry. The write does not depend on their result, which the holder learns from completeForHolder.
+func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
 	defer func() {
 		if err == nil {
-			n.noteProgress(write.Session)
+			n.recordProgress(write.Session)
 		}
 	}()
 	if before == nil {
-		return n.State.Propose(c.Context(), write, c.Asked())
+		return n.State.Propose(c.Context(), write, c.RequestInfo())
 	}
 	operations, err := n.operationsCommand(c, before)
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	both := []*member.Proposal{{Command: operations, Request: fsm.Asked{By: c.By}}, {Command: write, Request: c.Asked()}}
+	both := []*member.Proposal{{Command: operations, Request: fsm.RequestInfo{By: c.By}}, {Command: write, Request: c.RequestInfo()}}
 	n.State.ProposeAll(c.Context(), both)
 	return both[1].Result, both[1].Err
 }
 
 // completeForMount adds to the reply of a write what a mount keeps.
-func completeForMount(c *api.Call, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
+func completeForMount(c *api.Request, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
 	if request.Before != nil {
 		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation) // else the holder sends them again, and is told
 	}

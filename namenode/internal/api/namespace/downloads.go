@@ -8,18 +8,18 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// noteDownload has the leader remember that a caller gets the chunks of a file. The reads of mounts
+// recordDownload has the leader remember that a caller gets the chunks of a file. The reads of mounts
 // are left out, or all that a database overwrites would be held back.
-func (n *Namespace) noteDownload(c *api.Call, file *fsm.File) {
+func (n *Namespace) recordDownload(c *api.Request, file *fsm.File) {
 	isMount := c.Header.Get(protocol.HeaderPins) != "" || c.By.Session.Token != 0
 	if l := n.Leading(); l != nil && !isMount {
-		l.Downloads.Note(c.By.Key, file)
+		l.Downloads.Record(c.By.Key, file)
 	}
 }
 
 // relocate gives a download new locations and access tokens after its file was replaced, moved or
 // deleted. Chunk IDs can be guessed, so it gives only those that this key has got for this path.
-func (n *Namespace) relocate(c *api.Call) (api.Reply, error) {
+func (n *Namespace) relocate(c *api.Request) (api.Reply, error) {
 	var request protocol.RelocateRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -45,7 +45,7 @@ func (n *Namespace) relocate(c *api.Call) (api.Reply, error) {
 	locate := n.locatorForReaders(nil)
 	var rest fsm.File
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
-		if err := v.Demand(dfs.RightRead, path); err != nil {
+		if err := v.Authorize(dfs.RightRead, path); err != nil {
 			return err
 		}
 		for _, id := range request.Chunks {
@@ -59,7 +59,7 @@ func (n *Namespace) relocate(c *api.Call) (api.Reply, error) {
 	})
 	reply := protocol.RelocateReply{Chunks: make([]protocol.LocatedChunk, len(rest.Contents))}
 	for i := range rest.Contents {
-		reply.Chunks[i] = locate.chunk(&rest, i, c.Tickets)
+		reply.Chunks[i] = locate.chunk(&rest, i, c.AccessTokens)
 	}
 	return api.OK(reply), err
 }

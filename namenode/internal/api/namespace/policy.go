@@ -16,20 +16,20 @@ import (
 
 // defaultReplication returns that of an upload which names none: the one of the policy at its path.
 // Clients name none for new content of a file that has the usual one, so there it stays the usual one.
-func (n *Namespace) defaultReplication(path dfs.Path, terms *dfs.Terms) (replication int) {
+func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions) (replication int) {
 	replication = dfs.DefaultReplication
-	if path.IsZero() || terms != nil && terms.Inode != 0 {
+	if path.IsZero() || conditions != nil && conditions.Inode != 0 {
 		return replication
 	}
-	if terms != nil && terms.Object != nil {
-		path = dfs.KeyPath(path, terms.Object.Key)
+	if conditions != nil && conditions.Object != nil {
+		path = dfs.KeyPath(path, conditions.Object.Key)
 	}
 	n.State.Read(func(s *fsm.State) {
 		policy := s.PolicyAt(path)
 		if policy == nil {
 			return
 		}
-		if _, missing := s.Stat(path); missing != nil || terms == nil || !terms.Append {
+		if _, missing := s.Stat(path); missing != nil || conditions == nil || !conditions.Append {
 			replication = policy.Redundancy().Replication()
 		}
 	})
@@ -38,13 +38,13 @@ func (n *Namespace) defaultReplication(path dfs.Path, terms *dfs.Terms) (replica
 
 // enterPolicy returns a state that is not stale, for a caller who has a right at a path and whose turn
 // it is to have all files looked at.
-func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l *leader.Leader, state *fsm.State, leave func(), err error) {
+func (n *Namespace) enterPolicy(c *api.Request, right dfs.Right, path dfs.Path) (l *leader.Leader, state *fsm.State, leave func(), err error) {
 	if l = n.Leading(); l == nil {
 		return nil, nil, nil, api.NotLeader()
 	}
 	permitted := func(v fsm.View, s *fsm.State) error {
 		_, err := s.Stat(path)
-		return cmp.Or(v.Demand(right, path), err)
+		return cmp.Or(v.Authorize(right, path), err)
 	}
 	if err := n.State.Confirmed(c.Context(), func() error { return n.State.ReadAs(c.By, permitted) }); err != nil {
 		return nil, nil, nil, err
@@ -59,7 +59,7 @@ func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l 
 	return l, n.State.Freeze(), leave, nil
 }
 
-func (n *Namespace) getPolicy(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getPolicy(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
@@ -72,7 +72,7 @@ func (n *Namespace) getPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(policyReply(c, l, state, path)), nil
 }
 
-func policyReply(c *api.Call, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
+func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
 	sources := make(map[string]string)
 	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
 		for name := range own {
@@ -98,7 +98,7 @@ func policyReply(c *api.Call, l *leader.Leader, state *fsm.State, path dfs.Path)
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup
 	if scope, ok := state.ScopeAt(path); ok {
 		view, err := state.As(c.By)
-		reply.NoMatches = err != nil || view.DemandScope(scope) != nil
+		reply.NoMatches = err != nil || view.AuthorizeScope(scope) != nil
 	}
 	for _, name := range dfs.SettingNames() {
 		setting := protocol.PolicySetting{Name: name, Value: policy.Value(name), Default: sources[name] == ""}
@@ -111,7 +111,7 @@ func policyReply(c *api.Call, l *leader.Leader, state *fsm.State, path dfs.Path)
 }
 
 // setPolicy changes the storage policy of a directory.
-func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
+func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 	var request protocol.PolicyRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -147,7 +147,7 @@ func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	l.Stripes.Changed()
@@ -162,12 +162,12 @@ func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-func applyPolicy(c *api.Call, l *leader.Leader, dir dfs.Path, lower bool) (more bool, err error) {
+func applyPolicy(c *api.Request, l *leader.Leader, dir dfs.Path, lower bool) (more bool, err error) {
 	mode := fsm.RaiseToDirectory
 	if lower {
 		mode = fsm.MatchDirectory
 	}
-	more, err = l.Policies.Apply(c.Context(), fsm.Asked{By: c.By}, dir, mode)
+	more, err = l.Policies.Apply(c.Context(), fsm.RequestInfo{By: c.By}, dir, mode)
 	if err != nil {
 		return false, dfs.Errorf(dfs.CodeOf(err), "the policy is set, but not every file has its replication yet; set it again: %w", err)
 	}

@@ -23,13 +23,13 @@ const (
 )
 
 // targetOf reads the parameters path and inode.
-func targetOf(c *api.Call) (fsm.Target, error) {
+func targetOf(c *api.Request) (fsm.Target, error) {
 	path, err := c.Path()
 	inode, bad := c.Index(protocol.QueryInode)
 	return fsm.Target{Path: path, Inode: inode}, cmp.Or(err, bad)
 }
 
-func limitOf(c *api.Call) (int, error) {
+func limitOf(c *api.Request) (int, error) {
 	text := c.Query.Get(protocol.QueryLimit)
 	if text == "" {
 		return protocol.DefaultListLimit, nil
@@ -41,7 +41,7 @@ func limitOf(c *api.Call) (int, error) {
 	return wanted, nil
 }
 
-func (n *Namespace) listTree(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	limit, bad := limitOf(c)
 	delimiter := c.Query.Get(protocol.QueryDelimiter)
@@ -58,12 +58,12 @@ func (n *Namespace) listTree(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer, err := encodeListing(entries, more, shortPage)
-	return api.OK(answer), err
+	response, err := encodeListing(entries, more, shortPage)
+	return api.OK(response), err
 }
 
 // keys returns a page of a tree, which takes about shortPage at most.
-func (n *Namespace) keys(c *api.Call, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
+func (n *Namespace) keys(c *api.Request, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
 	size := int64(0)
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		return v.Keys(path, page.Prefix, page.Cursor, page.Shallow, func(e fsm.Entry) bool {
@@ -78,46 +78,46 @@ func (n *Namespace) keys(c *api.Call, path dfs.Path, page frame.Keys) (entries [
 }
 
 // listTrees is listAll for trees.
-func (n *Namespace) listTrees(c *api.Call, items []api.Item[frame.Keys, protocol.Listing]) error {
+func (n *Namespace) listTrees(c *api.Request, items []api.Item[frame.Keys, protocol.Listing]) error {
 	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
 		return err
 	}
 	left := int64(shortPage)
 	for i := range items {
 		item := &items[i]
-		path, err := item.ParsePath(item.Question.Path)
+		path, err := item.ParsePath(item.Args.Path)
 		if err != nil || left <= 0 {
 			item.Err = cmp.Or(err, frame.ErrAlone)
 			continue
 		}
-		entries, more, err := n.keys(c, path, *item.Question)
+		entries, more, err := n.keys(c, path, *item.Args)
 		left -= sizeOf(entries)
-		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
+		item.Err, item.Response.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
-			item.Answer.Entries[j] = entryOf(entry)
+			item.Response.Entries[j] = entryOf(entry)
 		}
 		if more {
-			item.Answer.Cursor = entries[len(entries)-1].Name
+			item.Response.Cursor = entries[len(entries)-1].Name
 		}
 	}
 	return nil
 }
 
-func (n *Namespace) getUsage(c *api.Call) (api.Reply, error) {
+func (n *Namespace) getUsage(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err
 	}
-	var answer protocol.UsageReply
+	var response protocol.UsageReply
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		answer.Usage, answer.Trash, answer.Quota, err = v.Usage(path)
+		response.Usage, response.Trash, response.Quota, err = v.Usage(path)
 		return err
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // listTrash shows what the caller has deleted at or below a path; with all, whatever it may restore.
-func (n *Namespace) listTrash(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	all, bad := c.Flag(protocol.QueryAll)
 	if err := cmp.Or(err, bad); err != nil {
@@ -126,29 +126,29 @@ func (n *Namespace) listTrash(c *api.Call) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), shortPage); err != nil {
 		return api.Reply{}, err
 	}
-	answer := protocol.TrashReply{Items: []protocol.Trashed{}}
+	response := protocol.TrashReply{Items: []protocol.Trashed{}}
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		seen, size := 0, 0
 		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
 			if item.Path.Within(path) && (all || item.Key == v.Key()) && (v.OwnsTrashed(&item.Trashed) || all && v.LostToAdmin(&item.Trashed)) {
 				shown := n.trashed(c, v, item)
-				answer.Items = append(answer.Items, shown)
+				response.Items = append(response.Items, shown)
 				size += entryBytes + len(item.Entry.Path) + len(shown.SnapshotNames)
 			}
 			if seen++; seen == trashPage || size >= shortPage {
-				answer.Cursor = item.ID
+				response.Cursor = item.ID
 			}
-			return answer.Cursor == ""
+			return response.Cursor == ""
 		})
 		return nil
 	})
-	return api.OK(answer), err
+	return api.OK(response), err
 }
 
 // namedSnapshots is how many of its snapshots an item of the trash names.
 const namedSnapshots = 5
 
-func (n *Namespace) trashed(c *api.Call, v fsm.View, item *fsm.Trashed) protocol.Trashed {
+func (n *Namespace) trashed(c *api.Request, v fsm.View, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
 		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, RestoreOnly: !v.OwnsTrashed(&item.Trashed),
@@ -161,7 +161,7 @@ func (n *Namespace) trashed(c *api.Call, v fsm.View, item *fsm.Trashed) protocol
 	return shown
 }
 
-func (n *Namespace) listLocks(c *api.Call) (api.Reply, error) {
+func (n *Namespace) listLocks(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
 		return api.Reply{}, err

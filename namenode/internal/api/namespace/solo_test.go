@@ -37,7 +37,7 @@ type solo struct {
 	handler http.Handler
 }
 
-// newSolo returns a Leader whose duties run until the test ends.
+// newSolo returns a Leader whose tasks run until the test ends.
 func newSolo(t *testing.T) *solo {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -91,7 +91,7 @@ func (g *soloRaft) Apply(_ context.Context, entry []byte) (any, error) {
 
 func (g *soloRaft) ReadIndex(context.Context) error { return nil }
 
-func (g *soloRaft) Room() error                   { return nil }
+func (g *soloRaft) CheckSpace() error             { return nil }
 func (g *soloRaft) StateLimit() (int64, []string) { return math.MaxInt64, nil }
 func (g *soloRaft) RaftAddr() string              { return "nn1:7000" }
 func (g *soloRaft) Progress() []cluster.Progress  { return nil }
@@ -109,7 +109,7 @@ func (l *solo) Depose() { l.EndTerm() }
 // Apply proposes a command that has to succeed.
 func (l *solo) Apply(command fsm.Command) fsm.Result {
 	l.t.Helper()
-	result, err := l.State.Propose(l.t.Context(), command, fsm.Asked{})
+	result, err := l.State.Propose(l.t.Context(), command, fsm.RequestInfo{})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func (l *solo) Serve(endpoints []api.Endpoint) {
 	l.handler = server.Routes(endpoints, http.NotFoundHandler())
 }
 
-// Call makes a call and decodes the answer into out, or returns the refusal.
+// Call makes a call and decodes the response into out, or returns the rejection.
 func (l *solo) Call(route protocol.Route, target string, body, out any) protocol.ErrorBody {
 	l.t.Helper()
 	var content []byte
@@ -148,11 +148,11 @@ func (l *solo) Call(route protocol.Route, target string, body, out any) protocol
 	w := httptest.NewRecorder()
 	l.handler.ServeHTTP(w, httptest.NewRequest(route.Method, target, bytes.NewReader(content)))
 	if w.Code >= http.StatusMultipleChoices {
-		var refusal protocol.ErrorReply
-		if err := json.Unmarshal(w.Body.Bytes(), &refusal); err != nil || refusal.Error.Code == "" {
+		var rejection protocol.ErrorReply
+		if err := json.Unmarshal(w.Body.Bytes(), &rejection); err != nil || rejection.Error.Code == "" {
 			l.t.Fatalf("%s %s: %d %s", route.Method, target, w.Code, w.Body)
 		}
-		return refusal.Error
+		return rejection.Error
 	}
 	if out != nil {
 		if err := json.Unmarshal(w.Body.Bytes(), out); err != nil {
@@ -165,7 +165,7 @@ func (l *solo) Call(route protocol.Route, target string, body, out any) protocol
 // Must is Call for what has to succeed.
 func (l *solo) Must(route protocol.Route, target string, body, out any) {
 	l.t.Helper()
-	if refusal := l.Call(route, target, body, out); refusal.Code != "" {
-		l.t.Fatalf("%s %s: %+v", route.Method, target, refusal)
+	if rejection := l.Call(route, target, body, out); rejection.Code != "" {
+		l.t.Fatalf("%s %s: %+v", route.Method, target, rejection)
 	}
 }

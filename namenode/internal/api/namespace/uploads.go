@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -18,28 +18,28 @@ import (
 )
 
 // createFile begins an upload.
-func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
+func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	var request protocol.CreateRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
 	n.applyChunkSize(&request)
 	command, err := beginCommand(c, &request)
-	if err := cmp.Or(err, n.checkLock(request.Terms)); err != nil {
+	if err := cmp.Or(err, n.checkLock(request.Conditions)); err != nil {
 		return api.Reply{}, err
 	}
-	fileSize, err := n.sizeToStore(c, command.Terms.Target(command.Path))
+	fileSize, err := n.sizeToStore(c, command.Conditions.Target(command.Path))
 	if err != nil {
 		return api.Reply{}, err
 	}
 	if request.Replication == nil && !request.Editing {
-		command.Replication = n.defaultReplication(command.Path, command.Terms)
+		command.Replication = n.defaultReplication(command.Path, command.Conditions)
 	}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
 			command.Targets, err = n.place(c, plan.PlaceRequest{
-				Chunks: int(request.NumChunks), ChunkSize: roomFor(&request, command.ChunkSize),
+				Chunks: int(request.NumChunks), ChunkSize: spaceFor(&request, command.ChunkSize),
 				Replication: command.Replication, Exclude: request.Exclude, FileSize: fileSize,
 			}, request.Replication != nil, false)
 		}
@@ -47,12 +47,12 @@ func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 		// Without room there would be no put either: propose says so.
-		if request.Single && len(command.Targets) == 1 && n.State.Room() == nil {
-			if answer, done, err := n.handOut(c, command); done {
-				return answer, err
+		if request.Single && len(command.Targets) == 1 && n.State.CheckSpace() == nil {
+			if response, done, err := n.handOut(c, command); done {
+				return response, err
 			}
 		}
-		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.Asked())
+		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.RequestInfo())
 	}
 	if err != nil {
 		return api.Reply{}, err
@@ -61,7 +61,7 @@ func (n *Namespace) createFile(c *api.Call) (api.Reply, error) {
 }
 
 // sizeToStore returns how many bytes a new upload is certain to store, or 0.
-func (n *Namespace) sizeToStore(c *api.Call, target dfs.Path) (int64, error) {
+func (n *Namespace) sizeToStore(c *api.Request, target dfs.Path) (int64, error) {
 	text := c.Header.Get(protocol.HeaderFileSize)
 	if text == "" || target.IsZero() {
 		return 0, nil
@@ -91,16 +91,16 @@ func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
 }
 
 // mayBegin refuses an upload that the caller may not begin, before room is kept for it.
-func (n *Namespace) mayBegin(c *api.Call, command *fsm.BeginUpload) error {
+func (n *Namespace) mayBegin(c *api.Request, command *fsm.BeginUpload) error {
 	return n.State.Confirmed(c.Context(), func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Permit(command) })
 	})
 }
 
-// roomFor is how many bytes a DataNode must have free for a chunk. A file that is put
+// spaceFor is how many bytes a DataNode must have free for a chunk. A file that is put
 // with a single entry is small: it is not refused where there is room for it and not
 // for a chunk of the full size.
-func roomFor(request *protocol.CreateRequest, chunkSize int64) int64 {
+func spaceFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 	if request.Single {
 		return min(chunkSize, dfs.BlockSize)
 	}
@@ -108,9 +108,9 @@ func roomFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 }
 
 // beginCommand checks what was asked for and fills in the defaults.
-func beginCommand(c *api.Call, request *protocol.CreateRequest) (*fsm.BeginUpload, error) {
-	p := parser{call: c}
-	command := &fsm.BeginUpload{Path: p.path(request.Path), Overwrite: request.Overwrite, Terms: p.terms(request.Terms)}
+func beginCommand(c *api.Request, request *protocol.CreateRequest) (*fsm.BeginUpload, error) {
+	p := parser{request: c}
+	command := &fsm.BeginUpload{Path: p.path(request.Path), Overwrite: request.Overwrite, Conditions: p.conditions(request.Conditions)}
 	var err error
 	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
 	if err = cmp.Or(p.err, err); err != nil {
@@ -149,7 +149,7 @@ func checkCount(count int64, exclude []dfs.NodeID) error {
 // place chooses DataNodes for chunks. A replication that the caller asked for
 // by number must be one that the registered nodes can give; the default makes
 // do with fewer, and the missing replicas are made when there are more nodes.
-func (n *Namespace) place(c *api.Call, request plan.PlaceRequest, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
+func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
 	err = n.State.Confirmed(c.Context(), func() error {
 		l := n.Leading()
 		if l == nil {
@@ -175,7 +175,7 @@ func (n *Namespace) place(c *api.Call, request plan.PlaceRequest, explicit, movi
 }
 
 // allocation describes the chunks that a command allocated.
-func (n *Namespace) allocation(c *api.Call, result fsm.Result) (api.Reply, error) {
+func (n *Namespace) allocation(c *api.Request, result fsm.Result) (api.Reply, error) {
 	var upload fsm.Upload
 	var nodes []fsm.Node
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
@@ -188,31 +188,31 @@ func (n *Namespace) allocation(c *api.Call, result fsm.Result) (api.Reply, error
 	}
 	end := result.First + dfs.ChunkID(result.Count)
 	upload.Allocated = slices.DeleteFunc(upload.Allocated, func(a fsm.Allocation) bool { return a.ID < result.First || a.ID >= end })
-	answer := n.describe(c, &upload, nodes)
-	answer.UploadID = upload.ID
-	return api.Created(answer), nil
+	response := n.describe(c, &upload, nodes)
+	response.UploadID = upload.ID
+	return api.Created(response), nil
 }
 
 // describe says what is to be known of an upload, with all its chunks.
-func (n *Namespace) describe(c *api.Call, upload *fsm.Upload, nodes []fsm.Node) protocol.Allocation {
+func (n *Namespace) describe(c *api.Request, upload *fsm.Upload, nodes []fsm.Node) protocol.Allocation {
 	locate := newLocator(nodes)
-	answer := protocol.Allocation{
+	response := protocol.Allocation{
 		Path: c.Shown(upload.Path), ChunkSize: upload.ChunkSize, Replication: upload.Replication,
 		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(leader.UploadLife(n.Settings(), upload.Stored).Seconds())),
 		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
 	if !upload.Target.IsZero() {
-		answer.Reduction = n.reductionAt(c, upload.Target)
+		response.Reduction = n.reductionAt(c, upload.Target)
 	}
 	for _, a := range upload.Allocated {
-		targets := c.Tickets.Targets(locate.targets(a.ID, a.Targets), ticket.Scope{Operation: ticket.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
-		answer.Chunks = append(answer.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
+		targets := c.AccessTokens.Targets(locate.targets(a.ID, a.Targets), accesstoken.Scope{Operation: accesstoken.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
+		response.Chunks = append(response.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
 	}
-	return answer
+	return response
 }
 
 // addChunks allocates more chunks for an upload, or takes a sign of life.
-func (n *Namespace) addChunks(c *api.Call) (api.Reply, error) {
+func (n *Namespace) addChunks(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -225,12 +225,12 @@ func (n *Namespace) addChunks(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.AddChunks{Upload: id}
-	result, err, known := n.State.Remembered(c.Asked(), command)
+	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known {
 		if command.Targets, err = n.placeMore(c, id, &request); err != nil {
 			return api.Reply{}, err
 		}
-		result, err = n.State.Propose(c.Context(), command, c.Asked())
+		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	}
 	if err != nil {
 		return api.Reply{}, err
@@ -238,7 +238,7 @@ func (n *Namespace) addChunks(c *api.Call) (api.Reply, error) {
 	return n.allocation(c, result)
 }
 
-func (n *Namespace) placeMore(c *api.Call, id dfs.UploadID, request *protocol.AddChunksRequest) ([][]fsm.NodeNum, error) {
+func (n *Namespace) placeMore(c *api.Request, id dfs.UploadID, request *protocol.AddChunksRequest) ([][]fsm.NodeNum, error) {
 	upload, err := n.openUpload(c, id)
 	if err == nil {
 		err = n.mayAllocate(id, int(request.NumChunks))
@@ -260,7 +260,7 @@ func (n *Namespace) mayAllocate(id dfs.UploadID, count int) (err error) {
 }
 
 // openUpload finds an upload of the caller, or makes sure that there is none.
-func (n *Namespace) openUpload(c *api.Call, id dfs.UploadID) (upload fsm.Upload, err error) {
+func (n *Namespace) openUpload(c *api.Request, id dfs.UploadID) (upload fsm.Upload, err error) {
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		return err
@@ -269,7 +269,7 @@ func (n *Namespace) openUpload(c *api.Call, id dfs.UploadID) (upload fsm.Upload,
 }
 
 // upload finds an upload of the caller in a state that may be stale.
-func (n *Namespace) upload(c *api.Call, id dfs.UploadID) (upload fsm.Upload, err error) {
+func (n *Namespace) upload(c *api.Request, id dfs.UploadID) (upload fsm.Upload, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		upload, err = v.Upload(id)
 		return err
@@ -279,7 +279,7 @@ func (n *Namespace) upload(c *api.Call, id dfs.UploadID) (upload fsm.Upload, err
 
 // commitUpload makes the file appear, after its chunks were seen where the
 // caller says they are.
-func (n *Namespace) commitUpload(c *api.Call) (api.Reply, error) {
+func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -298,31 +298,31 @@ func (n *Namespace) commitUpload(c *api.Call) (api.Reply, error) {
 	return n.committed(c, result), nil
 }
 
-// committed answers a commit. An answer that is repeated says where the file is now, so
+// committed answers a commit. A response that is repeated says where the file is now, so
 // it leaves out a path that the caller has no business with.
-func (n *Namespace) committed(c *api.Call, result fsm.Result) api.Reply {
-	c.NoteObject("", result.Version)
+func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
+	c.RecordObject("", result.Version)
 	path, unreachable := dfs.ParsePath(result.Path)
 	if unreachable == nil {
 		c.Paths = append(c.Paths, path)
 	} else {
 		path = dfs.Root
 	}
-	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Demand(dfs.RightAdd, path) }) != nil {
+	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Authorize(dfs.RightAdd, path) }) != nil {
 		result.Path = ""
 	}
 	return api.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID, VersionID: result.Version})
 }
 
-func (n *Namespace) commit(c *api.Call, id dfs.UploadID, request *protocol.CommitRequest) (fsm.Result, error) {
-	if err := n.checkLock(request.Terms); err != nil {
+func (n *Namespace) commit(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest) (fsm.Result, error) {
+	if err := n.checkLock(request.Conditions); err != nil {
 		return fsm.Result{}, err
 	}
 	last, short, err := n.sealUpload(c, id, request)
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	result, err := n.State.Propose(c.Context(), last, c.Asked())
+	result, err := n.State.Propose(c.Context(), last, c.RequestInfo())
 	if err == nil {
 		n.index(result.Path)
 	}
@@ -332,12 +332,12 @@ func (n *Namespace) commit(c *api.Call, id dfs.UploadID, request *protocol.Commi
 	return result, err
 }
 
-func (n *Namespace) abortUpload(c *api.Call) (api.Reply, error) {
+func (n *Namespace) abortUpload(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.State.Propose(c.Context(), &fsm.AbortUpload{Upload: id}, c.Asked()); err != nil {
+	if _, err := n.State.Propose(c.Context(), &fsm.AbortUpload{Upload: id}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
@@ -16,7 +16,7 @@ import (
 
 // committing returns the upload that is to be committed and the nodes that the
 // commit names, or what is wrong with it as far as the state tells.
-func (n *Namespace) committing(c *api.Call, id dfs.UploadID, chunks []protocol.CommittedChunk) (upload fsm.Upload, nodes map[dfs.NodeID]fsm.Node, err error) {
+func (n *Namespace) committing(c *api.Request, id dfs.UploadID, chunks []protocol.CommittedChunk) (upload fsm.Upload, nodes map[dfs.NodeID]fsm.Node, err error) {
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		if err == nil {
@@ -152,7 +152,7 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for id, ids := range pending {
-		wait := n.questions.begin(ctx, nodes[id], ids)
+		wait := n.nodeRequests.begin(ctx, nodes[id], ids)
 		go func() {
 			held, err := wait()
 			responses <- response{id, held, err}
@@ -205,7 +205,7 @@ func (h *holdings) holds(id dfs.NodeID, chunk *protocol.CommittedChunk) bool {
 // confirm turns a chunk of a commit into one that has been seen.
 func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm.StoredChunk, error) {
 	stored := fsm.StoredChunk{ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C}
-	var denied, silent error
+	var denied, unresponsive error
 	for _, id := range chunk.Nodes {
 		info, ok := h.held[id][chunk.ID]
 		num := h.nodes[id].Num
@@ -215,7 +215,7 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 		case h.nodes[id].Service == fsm.Drained: // the chunk came late, and the operator was told that the node may go
 			denied = fmt.Errorf("DataNode %s is drained", id)
 		case h.unreachable[id] != nil:
-			silent = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not respond about chunk %s", id, chunk.ID))
+			unresponsive = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not respond about chunk %s", id, chunk.ID))
 		case !ok:
 			denied = fmt.Errorf("DataNode %s does not hold chunk %s", id, chunk.ID)
 		case info.Size != chunk.Size || info.CRC32C != chunk.CRC32C:
@@ -228,8 +228,8 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 	switch {
 	case len(stored.Nodes) >= needed:
 		return stored, nil
-	case silent != nil:
-		return stored, dfs.Errorf(dfs.Unavailable, "chunk %s was seen on %d DataNodes and replication %d needs %d: %w", chunk.ID, len(stored.Nodes), replication, needed, silent)
+	case unresponsive != nil:
+		return stored, dfs.Errorf(dfs.Unavailable, "chunk %s was seen on %d DataNodes and replication %d needs %d: %w", chunk.ID, len(stored.Nodes), replication, needed, unresponsive)
 	case denied != nil:
 		return stored, dfs.Errorf(dfs.Invalid, "chunk %s is stored on %d DataNodes and replication %d needs %d: %w", chunk.ID, len(stored.Nodes), replication, needed, denied)
 	}
@@ -238,7 +238,7 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 
 // findHolders tells a caller whose commit stays refused where its chunks still are, so
 // that it can fetch them back and store them anew.
-func (n *Namespace) findHolders(c *api.Call) (api.Reply, error) {
+func (n *Namespace) findHolders(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
 		return api.Reply{}, err
@@ -251,22 +251,22 @@ func (n *Namespace) findHolders(c *api.Call) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answers := n.askNodes(c.Context(), nodes, request.Chunks, oneHolder)
+	responses := n.askNodes(c.Context(), nodes, request.Chunks, oneHolder)
 	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
 		return e.Object(protocol.Holders{Chunks: []protocol.LocatedChunk{}}, "chunks", len(request.Chunks), func(i int) any {
-			return answers.locate(&request.Chunks[i], c.Tickets)
+			return responses.locate(&request.Chunks[i], c.AccessTokens)
 		})
 	}}), nil
 }
 
 // locate says which of the DataNodes that a chunk names hold it as it was sent.
-func (h *holdings) locate(chunk *protocol.CommittedChunk, tickets *ticket.Mint) protocol.LocatedChunk {
+func (h *holdings) locate(chunk *protocol.CommittedChunk, accessTokens *accesstoken.Mint) protocol.LocatedChunk {
 	holders := []protocol.Target{}
 	for _, id := range chunk.Nodes {
 		if h.holds(id, chunk) {
 			holders = append(holders, protocol.Target{ID: id, URL: h.nodes[id].URL})
 		}
 	}
-	holders = tickets.Targets(holders, ticket.Scope{Operation: ticket.Read, Chunk: chunk.ID})
+	holders = accessTokens.Targets(holders, accesstoken.Scope{Operation: accesstoken.Read, Chunk: chunk.ID})
 	return protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Locations: holders}
 }

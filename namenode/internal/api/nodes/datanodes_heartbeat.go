@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/auth/accesstoken"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -25,7 +25,7 @@ import (
 const unconfirmedAfter = storage.UnconfirmedGrace * time.Millisecond
 
 // heartbeat takes in what a DataNode reports.
-func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
+func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -56,20 +56,20 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 	if err := t.checkHistory(c.Context(), l, num, &request); err != nil {
 		return api.Reply{}, err
 	}
-	answer := protocol.HeartbeatReply{
+	response := protocol.HeartbeatReply{
 		ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
 		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
-	t.State.Read(func(s *fsm.State) { answer.Pairs, answer.Level = plan.PairViewOf(s).Used, s.Level() })
+	t.State.Read(func(s *fsm.State) { response.Pairs, response.Level = plan.PairViewOf(s).Used, s.Level() })
 	if c.Peer.Role == dfs.RoleDataNode {
-		answer.Stamp = t.Security.Stamp(request.ID, request.Stamp)
+		response.Stamp = t.Security.Stamp(request.ID, request.Stamp)
 	}
 	if request.Starting {
-		l.Disks.NoteStart(num)
-		return api.OK(answer), nil
+		l.Disks.RecordStart(num)
+		return api.OK(response), nil
 	}
 	l.Liveness.Saw(num)
-	l.Disks.Note(num, &request, time.Now())
+	l.Disks.Record(num, &request, time.Now())
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
 	l.Contacts.Heard(&request)
 	report, page := reportOf(num, &request)
@@ -80,36 +80,36 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
 		l.Repair.Unsettle()
 	}
-	l.NoteResults(num, &request, request.Generation == answer.Generation && request.Term == l.Term)
+	l.RecordResults(num, &request, request.Generation == response.Generation && request.Term == l.Term)
 	l.Repair.Refill()
-	answer.WantInventory = need && request.Incarnation > 0
+	response.WantInventory = need && request.Incarnation > 0
 	t.State.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
 			if node.Liveness != fsm.Down && node.URL != "" {
-				answer.Nodes = append(answer.Nodes, protocol.Target{ID: node.ID, URL: node.URL})
+				response.Nodes = append(response.Nodes, protocol.Target{ID: node.ID, URL: node.URL})
 			}
 		}
-		answer.Coded = s.StripeCount() > 0
-		answer.WantInventory = answer.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
+		response.Coded = s.StripeCount() > 0
+		response.WantInventory = response.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
 	})
 	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
 		// A drain that lacks room has the others confirm their replicas, as a trim does.
-		answer.Nodes = c.Tickets.Targets(answer.Nodes, ticket.Scope{Operation: ticket.Stat})
+		response.Nodes = c.AccessTokens.Targets(response.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
 	}
-	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
-	for i := range answer.Orders {
-		order := &answer.Orders[i]
-		read := order.Chunk
-		if order.Twin != nil {
-			read = order.Twin.ID
+	response.Commands = l.Commands(c.Context(), num, request.Incarnation)
+	for i := range response.Commands {
+		command := &response.Commands[i]
+		read := command.Chunk
+		if command.Twin != nil {
+			read = command.Twin.ID
 		}
-		order.Sources = c.Tickets.Targets(order.Sources, ticket.Scope{Operation: ticket.Read, Chunk: read})
-		order.Keepers = c.Tickets.Targets(order.Keepers, ticket.Scope{Operation: ticket.Stat})
-		if order.Stripe != nil {
-			signStripe(c.Tickets, order.Kind, order.Stripe)
+		command.Sources = c.AccessTokens.Targets(command.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
+		command.Retained = c.AccessTokens.Targets(command.Retained, accesstoken.Scope{Operation: accesstoken.Stat})
+		if command.Stripe != nil {
+			signStripe(c.AccessTokens, command.Kind, command.Stripe)
 		}
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 // checkFloor refuses a DataNode that does not support the floor. A heartbeat in the short form names no
@@ -127,7 +127,7 @@ func (t *Table) checkFloor(l *leader.Leader, request *protocol.HeartbeatRequest)
 		return nil
 	}
 	if registered && request.Incarnation > 0 {
-		l.Contacts.NoteOutdated(leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
+		l.Contacts.RecordOutdated(leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
 	}
 	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
 }
@@ -221,12 +221,12 @@ func (t *Table) registered(ctx context.Context, l *leader.Leader, request *proto
 	result, err := t.State.Propose(ctx, &fsm.RegisterNode{
 		ID: request.ID, URL: request.URL, Rack: request.Rack,
 		Instance: request.Instance, Incarnation: request.Incarnation,
-	}, fsm.Asked{})
+	}, fsm.RequestInfo{})
 	if err == nil {
 		t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
 	}
 	if err == nil && !exists {
-		l.Repair.NoteNewNode()
+		l.Repair.RecordNewNode()
 	}
 	return result.Node, err
 }

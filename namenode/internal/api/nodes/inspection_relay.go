@@ -20,15 +20,15 @@ const relayTimeout = 5 * time.Second // besides the time that a profile takes
 
 // relayed is a call on its way to a DataNode.
 type relayed struct {
-	peer.Call
+	peer.Request
 	body        json.RawMessage // which the DataNode judges; nil for none
-	contentType string          // of the answer: no DataNode chooses what a browser makes of it
+	contentType string          // of the response: no DataNode chooses what a browser makes of it
 	timeout     time.Duration
 }
 
 // relay makes a call to a DataNode for the caller, whose key no DataNode is to see.
 func (i *Inspection) relay(route protocol.Route) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
+	return func(c *api.Request) (api.Reply, error) {
 		var node fsm.Node
 		i.Machine.Read(func(state *fsm.State) { node, _ = state.Node(dfs.NodeID(c.PathValue("id"))) })
 		if node.URL == "" {
@@ -39,7 +39,7 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		if err := c.Bill(int(route.Answer.Bytes)); err != nil {
+		if err := c.Bill(int(route.ResponseLimit.Bytes)); err != nil {
 			return api.Reply{}, err
 		}
 		c.Prolong(r.timeout)
@@ -47,7 +47,7 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 	}
 }
 
-func prepare(c *api.Call, route protocol.Route, to protocol.Target) (*relayed, error) {
+func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed, error) {
 	r := &relayed{Route: route, Role: dfs.RoleDataNode, To: to, contentType: "application/json", timeout: relayTimeout}
 	switch name := c.PathValue("name"); route {
 	case protocol.Metrics:
@@ -74,9 +74,9 @@ func prepare(c *api.Call, route protocol.Route, to protocol.Target) (*relayed, e
 func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	x, err := i.Peers.Begin(ctx, r.Call)
+	x, err := i.Peers.Begin(ctx, r.Request)
 	if err != nil {
-		return api.Reply{}, r.silent(err)
+		return api.Reply{}, r.unresponsive(err)
 	}
 	defer x.End()
 	if r.body != nil {
@@ -84,28 +84,28 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	}
 	response, err := x.Send()
 	if err != nil {
-		return api.Reply{}, r.silent(err)
+		return api.Reply{}, r.unresponsive(err)
 	}
 	defer response.Body.Close()
 	switch status := response.StatusCode; {
 	case response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID):
-		return api.Reply{}, r.silent(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
+		return api.Reply{}, r.unresponsive(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
 	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
 		return api.Reply{}, r.refused(protocol.ReadError(response))
 	}
-	most := r.Route.Answer.Bytes
+	most := r.Route.ResponseLimit.Bytes
 	content, err := io.ReadAll(io.LimitReader(response.Body, most+1))
 	if err == nil && int64(len(content)) > most {
 		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", most)
 	}
 	if err != nil {
-		return api.Reply{}, r.silent(err)
+		return api.Reply{}, r.unresponsive(err)
 	}
 	return api.Reply{Status: response.StatusCode, Body: api.Bytes{ContentType: r.contentType, Content: content}}, nil
 }
 
-// silent is final: the caller is not to wait for a DataNode that may never come back.
-func (r *relayed) silent(err error) error {
+// unresponsive is final: the caller is not to wait for a DataNode that may never come back.
+func (r *relayed) unresponsive(err error) error {
 	return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond%w", r.To.ID, dfs.Private(err, ""))}
 }
 
@@ -113,7 +113,7 @@ func (r *relayed) silent(err error) error {
 // about the call: "unauthenticated" would be taken for a word about the caller's key.
 func (r *relayed) refused(err error) error {
 	if r.Route.Permission != protocol.Admin {
-		return r.silent(err)
+		return r.unresponsive(err)
 	}
 	switch code := dfs.CodeOf(err); code {
 	case dfs.Invalid, dfs.NotFound, dfs.TooLarge, dfs.Conflict, dfs.OverLimit, dfs.Forbidden:

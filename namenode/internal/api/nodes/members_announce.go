@@ -16,7 +16,7 @@ import (
 
 // announce takes note of where a member is, and refuses one that comes back
 // without its memory.
-func (m *Members) announce(c *api.Call) (api.Reply, error) {
+func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	var request protocol.AnnounceRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -165,7 +165,7 @@ func (m *Members) urlOfMember(ctx context.Context, l *leader.Leader, request *pr
 		return recorded, err
 	}
 	if recorded == "" && !request.GuessedURL {
-		return request.URL, nil // the first word of a member, as in -peers of all: the duties look after it
+		return request.URL, nil // the first word of a member, as in -peers of all: the tasks look after it
 	}
 	seen, _ := l.NameNodes.See(ctx, leader.Subject{URL: request.URL, Want: want})
 	if !seen.Admits() {

@@ -18,7 +18,7 @@ import (
 )
 
 // joinCluster lets a NameNode in, without a vote until it has caught up.
-func (m *Members) joinCluster(c *api.Call) (api.Reply, error) {
+func (m *Members) joinCluster(c *api.Request) (api.Reply, error) {
 	var request protocol.JoinRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -66,10 +66,10 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 	// Join refuses a stranger itself. Before that, the right one is dialled at its
 	// URL, its instance noted, and the meta-dir of a member that was removed refused,
 	// and a copy of one that lives: what is noted vouches for it everywhere.
-	var answer probe.Answer
+	var response probe.Response
 	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
 		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
-		answer, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
+		response, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
 			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
 		}})
 		if err != nil {
@@ -88,7 +88,7 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 	if err := m.Raft.Join(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
-	l.NameNodes.Joined(command.ID, answer)
+	l.NameNodes.Joined(command.ID, response)
 	return nil
 }
 
@@ -103,7 +103,7 @@ func (m *Members) checkJoiner(ctx context.Context, joiner protocol.Target) error
 	ctx, cancel := context.WithTimeout(ctx, joinerTimeout)
 	defer cancel()
 	var reply protocol.MemberStatusReply
-	if err := m.Peers.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: joiner}, nil, &reply); err != nil {
+	if err := m.Peers.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: joiner}, nil, &reply); err != nil {
 		return dfs.Errorf(dfs.Conflict, "%s cannot be added: this cluster requires encryption, and it does not say whether its meta-dir is encrypted: %s", joiner.ID, dfs.MessageOf(err))
 	}
 	if !reply.NameNode.Encryption.Encrypted() {
@@ -157,7 +157,7 @@ func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) err
 	return nil
 }
 
-// notThere is the answer when the NameNode that is to be let in does not say who it
+// notThere is the response when the NameNode that is to be let in does not say who it
 // is. To ask again and again would not help when nobody is there.
 func notThere(joiner *fsm.SeatMember, err error) error {
 	switch code := dfs.CodeOf(err); code {
@@ -174,7 +174,7 @@ func notThere(joiner *fsm.SeatMember, err error) error {
 
 // removeMember removes a NameNode for good. The leader hands leadership over
 // first, and the caller is sent to the new one.
-func (m *Members) removeMember(c *api.Call) (api.Reply, error) {
+func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 	var request protocol.MemberRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -197,7 +197,7 @@ func (m *Members) removeMember(c *api.Call) (api.Reply, error) {
 	if err != nil && (dfs.CodeOf(err) != dfs.NotFound || !m.recorded(id)) {
 		return api.Reply{}, err
 	}
-	if _, err := m.State.Propose(c.Context(), &fsm.RemoveMember{ID: id}, c.Asked()); err != nil {
+	if _, err := m.State.Propose(c.Context(), &fsm.RemoveMember{ID: id}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	m.Logger.Info("NameNode removed", "id", id)
@@ -209,7 +209,7 @@ func (m *Members) recorded(id dfs.NodeID) (known bool) {
 	return known
 }
 
-func (m *Members) transferLead(c *api.Call) (api.Reply, error) {
+func (m *Members) transferLead(c *api.Request) (api.Reply, error) {
 	var request protocol.MemberRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -228,7 +228,7 @@ func (m *Members) transferLead(c *api.Call) (api.Reply, error) {
 
 // readdress takes an operator's word for where a NameNode or DataNode is now,
 // after it was reached there.
-func (m *Members) readdress(c *api.Call) (api.Reply, error) {
+func (m *Members) readdress(c *api.Request) (api.Reply, error) {
 	l := m.Leading()
 	if l == nil {
 		return api.Reply{}, api.NotLeader()
@@ -280,23 +280,23 @@ func (m *Members) readdressMember(ctx context.Context, l *leader.Leader, request
 	s := leader.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
 		ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: record.Instance,
 	}}
-	answer, err := l.NameNodes.MustReach(ctx, s)
+	response, err := l.NameNodes.MustReach(ctx, s)
 	if err != nil {
 		return err
 	}
-	seat := cluster.Incarnation{Count: answer.Incarnation, Nonce: answer.Nonce}
-	if err := m.Raft.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
+	seat := cluster.Incarnation{Count: response.Incarnation, Nonce: response.Nonce}
+	if err := m.Raft.TakeSeat(ctx, command.ID, response.Instance, seat, command.RaftAddr); err != nil {
 		return err
 	}
 	if err := m.Raft.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
 	// One that has not announced itself yet has no record.
-	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, answer.Instance), fsm.Incarnation(seat), true
+	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, response.Instance), fsm.Incarnation(seat), true
 	if err := m.RecordMember(ctx, command); err != nil {
 		return err
 	}
-	l.NameNodes.Joined(command.ID, answer)
+	l.NameNodes.Joined(command.ID, response)
 	m.Logger.Info("NameNode was readdressed", "id", command.ID, "raft", command.RaftAddr, "url", command.URL)
 	return nil
 }

@@ -64,7 +64,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		return nil, err
 	}
 	guard := o.Server.Guard
-	s := &health.Status{AnsweredBy: string(o.ID), Open: guard.Party().Mode.IsOpen(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
+	s := &health.Status{AnsweredBy: string(o.ID), Open: guard.TLSIdentity().Mode.IsOpen(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
 	s.Time = o.timeOfDay()
 	ownOffset := o.WallClock().Sub(s.Time)
 	s.Rotating = len(guard.Keyring().Issuer.Secrets) > 1
@@ -103,7 +103,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		s.NoUndo = l.Undo.Shortage()
 		s.Capacity.SnapshotBytes = l.SnapshotSizes.Counted().Total
 		readFits(s, l, policy)
-		for _, session := range l.SilentMounts() {
+		for _, session := range l.UnresponsiveMounts() {
 			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
 		}
 	}
@@ -224,8 +224,8 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 	if r.Chunks > 0 {
 		s.Margin = new(r.Margin)
 	}
-	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingRoom()
-	s.Chunks.BelowPolicy = d.Policies.NoRoom()
+	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingSpace()
+	s.Chunks.BelowPolicy = d.Policies.NoSpace()
 	saved := d.Tally.Savings(o.State)
 	s.Totals.SavedByCompression, s.Totals.SavedByDedup = saved.Compression, saved.Dedup
 	_, s.Chunks.IndexFull = d.Digests.Size()
@@ -319,25 +319,25 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 			n.Conflict = slices.Contains(o.Conflicts(), n.ID)
 		}
 	}
-	o.noteWitnesses(nodes)
+	o.recordWitnesses(nodes)
 	return nodes
 }
 
-// noteWitnesses finds out which of the silent members another one reaches. What others say of one that
+// recordWitnesses finds out which of the unresponsive members another one reaches. What others say of one that
 // has just stopped is outdated, so it waits for that to pass.
-func (o *Overview) noteWitnesses(nodes []health.NameNode) {
-	before := o.silentSince
-	o.silentSince = make(map[string]time.Time)
+func (o *Overview) recordWitnesses(nodes []health.NameNode) {
+	before := o.unresponsiveSince
+	o.unresponsiveSince = make(map[string]time.Time)
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Reachable {
 			continue
 		}
-		since, wasSilent := before[n.ID]
-		if !wasSilent {
+		since, wasUnresponsive := before[n.ID]
+		if !wasUnresponsive {
 			since = time.Now()
 		}
-		o.silentSince[n.ID] = since
+		o.unresponsiveSince[n.ID] = since
 		witness := slices.IndexFunc(nodes, func(other health.NameNode) bool {
 			return other.ID != string(o.ID) && other.Fitness != nil && slices.Contains(other.Fitness.Reaches, n.ID)
 		})
@@ -356,9 +356,9 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var reply protocol.MemberStatusReply
-	asked := o.WallClock()
-	err := o.Others.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
-	answered := o.WallClock()
+	requestedAt := o.WallClock()
+	err := o.Others.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
+	responded := o.WallClock()
 	switch {
 	case dfs.CodeOf(err) == dfs.NotFound:
 		return health.NameNode{Reachable: true, Outdated: true, Version: m.Version}, time.Time{}
@@ -367,7 +367,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	}
 	reply.NameNode.Reachable = true
 	o.State.Read(func(s *fsm.State) { reply.NameNode.Outdated = reply.NameNode.Level < max(dfs.FloorLevel, s.Level()) })
-	reply.NameNode.ClockOffset = probe.Skew(reply.Time, asked, answered).Seconds()
+	reply.NameNode.ClockOffset = probe.Skew(reply.Time, requestedAt, responded).Seconds()
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}
 	}

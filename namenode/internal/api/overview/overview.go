@@ -33,7 +33,7 @@ const (
 
 // Asker sends a request to another NameNode: a *peer.Client.
 type Asker interface {
-	Ask(ctx context.Context, call peer.Call, request, response any) error
+	Ask(ctx context.Context, req peer.Request, request, response any) error
 }
 
 // Config is what an Overview gathers its facts from.
@@ -59,7 +59,7 @@ type Overview struct {
 	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
 	queues    queues
 
-	silentSince map[string]time.Time // by the ID of a NameNode that does not respond
+	unresponsiveSince map[string]time.Time // by the ID of a NameNode that does not respond
 
 	// Of Run alone.
 	term     uint64 // in which this NameNode has noted its election
@@ -80,7 +80,7 @@ func (o *Overview) Endpoints() []api.Endpoint {
 	}
 }
 
-func (o *Overview) getStatus(c *api.Call) (api.Reply, error) {
+func (o *Overview) getStatus(c *api.Request) (api.Reply, error) {
 	own, err := c.Flag(protocol.QueryOwn)
 	if err != nil {
 		return api.Reply{}, err
@@ -105,7 +105,7 @@ func (o *Overview) getStatus(c *api.Call) (api.Reply, error) {
 }
 
 // showStatus leaves out the directories that the caller may not read.
-func (o *Overview) showStatus(c *api.Call, status health.Status) (api.Reply, error) {
+func (o *Overview) showStatus(c *api.Request, status health.Status) (api.Reply, error) {
 	hidden := func(text string) (hidden bool) {
 		path, badPath := dfs.ParsePath(text)
 		o.State.Read(func(state *fsm.State) {
@@ -130,8 +130,8 @@ func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.S
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	var status health.Status
-	call := peer.Call{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
-	if err := o.Others.Ask(ctx, call, nil, &status); err != nil || status.Leader == "" {
+	request := peer.Request{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
+	if err := o.Others.Ask(ctx, request, nil, &status); err != nil || status.Leader == "" {
 		o.Logger.Debug("the leader gave no status", "leader", leader.ID, "error", err)
 		return nil
 	}
@@ -139,7 +139,7 @@ func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.S
 	return &status
 }
 
-func (o *Overview) getHistory(c *api.Call) (api.Reply, error) {
+func (o *Overview) getHistory(c *api.Request) (api.Reply, error) {
 	since, err := sinceOf(c)
 	if err == nil {
 		_, err = o.Status(c.Context()) // which fetches the news of the others
@@ -151,7 +151,7 @@ func (o *Overview) getHistory(c *api.Call) (api.Reply, error) {
 	return api.OK(history), err
 }
 
-func (o *Overview) isAdmin(c *api.Call) (is bool) {
+func (o *Overview) isAdmin(c *api.Request) (is bool) {
 	o.State.Read(func(s *fsm.State) {
 		view, err := s.As(c.By)
 		is = err == nil && view.Rights.Admin()
@@ -159,7 +159,7 @@ func (o *Overview) isAdmin(c *api.Call) (is bool) {
 	return is
 }
 
-func (o *Overview) memberStatus(c *api.Call) (api.Reply, error) {
+func (o *Overview) memberStatus(c *api.Request) (api.Reply, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
 	defer cancel()
 	o.Raft.RetryLinks(ctx)
@@ -172,7 +172,7 @@ func (o *Overview) memberStatus(c *api.Call) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-func sinceOf(c *api.Call) (since time.Time, err error) {
+func sinceOf(c *api.Request) (since time.Time, err error) {
 	if text := c.Query.Get(protocol.QuerySince); text != "" {
 		if since, err = time.Parse(time.RFC3339, text); err != nil {
 			return since, dfs.Errorf(dfs.Invalid, "since is a time like 2026-01-31T12:00:00Z, not %.40q", text)
@@ -192,20 +192,20 @@ func (o *Overview) Noting(e api.Endpoint) api.Endpoint {
 		return e
 	}
 	serve := e.Serve
-	e.Serve = func(c *api.Call) (api.Reply, error) {
+	e.Serve = func(c *api.Request) (api.Reply, error) {
 		admin := o.isAdmin(c) // before the call, which may remove or renew its own key
 		reply, err := serve(c)
 		if err == nil && admin {
-			o.note(describeChange(e.Route, c))
+			o.record(describeChange(e.Route, c))
 		}
 		return reply, err
 	}
 	return e
 }
 
-// NoteAutomatic leaves an event for a change that the cluster has made by itself.
-func (o *Overview) NoteAutomatic(subject, sentence string) {
-	o.note(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
+// RecordAutomatic leaves an event for a change that the cluster has made by itself.
+func (o *Overview) RecordAutomatic(subject, sentence string) {
+	o.record(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
 }
 
 // timeOfDay dates the status and events. It differs from the wall clock if that is in doubt.
@@ -214,9 +214,9 @@ func (o *Overview) timeOfDay() time.Time {
 	return now.UTC()
 }
 
-func (o *Overview) note(e health.Event) {
+func (o *Overview) record(e health.Event) {
 	e.Time, e.Observer = o.timeOfDay(), string(o.ID)
-	o.history.note(e)
+	o.history.record(e)
 }
 
 // Run watches the cluster and keeps its history until ctx ends.
@@ -255,7 +255,7 @@ func (o *Overview) round(ctx context.Context) {
 	o.previous = status
 	if l == nil || status.Leader == "" {
 		o.traffic.reset()
-		o.noteLeaderless(previous, status)
+		o.recordLeaderless(previous, status)
 		return
 	}
 	if o.term != l.Term {
@@ -265,20 +265,20 @@ func (o *Overview) round(ctx context.Context) {
 		if handedOver {
 			message += " The leadership was handed over."
 		}
-		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !handedOver})
+		o.record(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !handedOver})
 	}
 	if sample, servers, ok := o.traffic.sample(status, &o.Server.ClientLatency); ok {
 		o.history.sample(sample, status.Capacity.RawUsed, servers...)
 	}
 	if previous != nil && previous.Chunks.Surveyed {
-		o.noteFindings(previous, status)
-		o.noteStarts(previous, status)
+		o.recordFindings(previous, status)
+		o.recordStarts(previous, status)
 	}
 }
 
-// noteLeaderless tells of a time without a leader, which no leader can. The next leader
+// recordLeaderless tells of a time without a leader, which no leader can. The next leader
 // tells of its end.
-func (o *Overview) noteLeaderless(previous, status *health.Status) {
+func (o *Overview) recordLeaderless(previous, status *health.Status) {
 	leaderless := func(s *health.Status) bool {
 		for _, n := range s.NameNodes {
 			if n.Reachable && n.Follows != "" {
@@ -292,8 +292,8 @@ func (o *Overview) noteLeaderless(previous, status *health.Status) {
 	}
 }
 
-// noteStarts tells of DataNodes that are new or were started again.
-func (o *Overview) noteStarts(previous, status *health.Status) {
+// recordStarts tells of DataNodes that are new or were started again.
+func (o *Overview) recordStarts(previous, status *health.Status) {
 	starts := make(map[string]uint64)
 	for _, n := range previous.DataNodes {
 		starts[n.ID] = n.Incarnation
@@ -301,9 +301,9 @@ func (o *Overview) noteStarts(previous, status *health.Status) {
 	for _, n := range status.DataNodes {
 		switch before, known := starts[n.ID]; {
 		case !known:
-			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s has joined, at %s.", n.ID, n.URL)})
+			o.record(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s has joined, at %s.", n.ID, n.URL)})
 		case before != n.Incarnation:
-			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s was started again.", n.ID)})
+			o.record(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s was started again.", n.ID)})
 		}
 	}
 }

@@ -41,7 +41,7 @@ func shownRules(p *access.Provider) (rules []dfs.ProviderRule) {
 	return rules
 }
 
-func (s *Security) listProviders(*api.Call) (api.Reply, error) {
+func (s *Security) listProviders(*api.Request) (api.Reply, error) {
 	reply := protocol.ProvidersReply{Providers: []protocol.Provider{}}
 	for _, p := range s.allProviders() {
 		reply.Providers = append(reply.Providers, protocol.Provider{ProviderSettings: p.ProviderSettings, Rules: shownRules(p), Problem: s.providers.Of(p).Problem()})
@@ -50,7 +50,7 @@ func (s *Security) listProviders(*api.Call) (api.Reply, error) {
 }
 
 // setProvider does not need the provider to be up: a restore must work without it.
-func (s *Security) setProvider(c *api.Call) (api.Reply, error) {
+func (s *Security) setProvider(c *api.Request) (api.Reply, error) {
 	var request protocol.ProviderRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -78,24 +78,24 @@ func (s *Security) setProvider(c *api.Call) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	ended, answer, err := s.change(c, command, false)
+	ended, response, err := s.change(c, command, false)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer.Unchanged = missing == nil && s.hasSettings(old, &request)
+	response.Unchanged = missing == nil && s.hasSettings(old, &request)
 	if otherIssuer {
-		answer.Warnings = append(answer.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
+		response.Warnings = append(response.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
 			old.Issuer, ended.Count))
 	}
 	if p, err := s.provider(request.Name); err == nil { // else it was removed meanwhile
 		if err := s.providers.Of(p).Probe(c.Context()); err != nil {
-			answer.Warnings = append(answer.Warnings, dfs.MessageOf(err))
+			response.Warnings = append(response.Warnings, dfs.MessageOf(err))
 		}
 	}
 	if request.ClientID != "" && s.DashboardURL == "" {
-		answer.Warnings = append(answer.Warnings, "people can sign in only once the servers have --dashboard-url")
+		response.Warnings = append(response.Warnings, "people can sign in only once the servers have --dashboard-url")
 	}
-	return api.OK(answer), nil
+	return api.OK(response), nil
 }
 
 // hasSettings tells whether a provider has the settings and the client secret of a request.
@@ -115,7 +115,7 @@ func (s *Security) hasSettings(p *access.Provider, request *protocol.ProviderReq
 	return err == nil && hmac.Equal([]byte(secret), []byte(request.ClientSecret))
 }
 
-func (s *Security) removeProvider(c *api.Call) (api.Reply, error) {
+func (s *Security) removeProvider(c *api.Request) (api.Reply, error) {
 	var request protocol.NameRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -124,11 +124,11 @@ func (s *Security) removeProvider(c *api.Call) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = request.Name
-	_, answer, err := s.change(c, &fsm.RemoveProvider{Name: request.Name}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.RemoveProvider{Name: request.Name}, false)
+	return api.OK(response), err
 }
 
-func (s *Security) changeRule(c *api.Call) (api.Reply, error) {
+func (s *Security) changeRule(c *api.Request) (api.Reply, error) {
 	var request protocol.RuleRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
@@ -140,12 +140,12 @@ func (s *Security) changeRule(c *api.Call) (api.Reply, error) {
 	}
 	c.Subject = request.Provider
 	rule := access.Rule{Group: request.Group, Subject: request.Subject, Grants: grants}
-	_, answer, err := s.change(c, &fsm.ChangeRule{Provider: request.Provider, Rule: rule, Revoke: request.Revoke}, false)
-	return api.OK(answer), err
+	_, response, err := s.change(c, &fsm.ChangeRule{Provider: request.Provider, Rule: rule, Revoke: request.Revoke}, false)
+	return api.OK(response), err
 }
 
 // checkToken goes through a login up to the point where it would change something.
-func (s *Security) checkToken(c *api.Call) (api.Reply, error) {
+func (s *Security) checkToken(c *api.Request) (api.Reply, error) {
 	var request protocol.CheckRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err

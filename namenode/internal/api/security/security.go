@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// DefaultEpoch is how long an epoch of tickets lasts. A ticket lives for one to two of them.
+// DefaultEpoch is how long an epoch of access tokens lasts. An access token lives for one to two of them.
 const DefaultEpoch = 10 * time.Minute
 
 const roundInterval = 250 * time.Millisecond
@@ -42,7 +42,7 @@ type Security struct {
 	servers      *servers
 }
 
-// New returns a Security; Run does its duty.
+// New returns a Security; Run does its task.
 func New(config Config) *Security {
 	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, config.Guard.Time)}
 }
@@ -99,7 +99,7 @@ func (s *Security) Endpoints() []api.Endpoint {
 // secured serves what needs a secret. It needs credentials even while the cluster is still
 // open: a stranger must not leave a key behind for later.
 func (s *Security) secured(serve api.Handler) api.Handler {
-	return func(c *api.Call) (api.Reply, error) {
+	return func(c *api.Request) (api.Reply, error) {
 		switch {
 		case !c.Mode.HasSecret():
 			return api.Reply{}, dfs.Errorf(dfs.Conflict, "NameNode %s has no secret, and so no keys: start all daemons with -secret-file, as docs/security.md says", s.Guard.ID)
@@ -123,11 +123,11 @@ func (s *Security) Establish(ctx context.Context) error {
 	var commands []fsm.Command
 	// A cluster that got its secret while it was open is closed by its operator, not by
 	// one NameNode whose -insecure was forgotten.
-	if k.Party.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
+	if k.TLSIdentity.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
 		commands = append(commands, new(fsm.RequireCredentials))
 	}
-	if inUse := k.Policy.InUse(); inUse != k.Party.Believed[0] {
-		unused := slices.IndexFunc(k.Party.Believed, k.Policy.NeverUsed)
+	if inUse := k.Policy.InUse(); inUse != k.TLSIdentity.Believed[0] {
+		unused := slices.IndexFunc(k.TLSIdentity.Believed, k.Policy.NeverUsed)
 		if unused < 0 || inUse != "" && !s.Guard.AdoptSecret {
 			err := s.Guard.Lacks(inUse)
 			s.Guard.Fatal(err)
@@ -143,7 +143,7 @@ func (s *Security) Establish(ctx context.Context) error {
 		commands = append(commands, use)
 	}
 	for _, command := range commands {
-		if _, err := s.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+		if _, err := s.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Security) Establish(ctx context.Context) error {
 }
 
 // Run settles the guard and, while this NameNode leads, advances the epoch, until ctx ends.
-// Followers time the epoch too, so that tickets expire however often the leader changes.
+// Followers time the epoch too, so that access tokens expire however often the leader changes.
 // The leader also deletes expired credentials, and probes the identity providers.
 func (s *Security) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
@@ -172,7 +172,7 @@ func (s *Security) Run(ctx context.Context) {
 		if policy.InUse() == "" || time.Since(since) < s.Epoch || !s.Leads() {
 			return
 		}
-		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: epoch + 1}, fsm.Asked{}); err != nil {
+		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: epoch + 1}, fsm.RequestInfo{}); err != nil {
 			s.Logger.Debug("the epoch is advanced later", "error", err)
 		}
 	})

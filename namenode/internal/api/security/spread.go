@@ -15,37 +15,37 @@ import (
 )
 
 const (
-	memberPatience = 3 * time.Second // for a NameNode to apply a change
-	nodePatience   = 8 * time.Second // for a DataNode to report, enrol and report again
-	nodePoll       = 20 * time.Millisecond
+	memberTimeout = 3 * time.Second // for a NameNode to apply a change
+	nodeTimeout   = 8 * time.Second // for a DataNode to report, enrol and report again
+	nodePoll      = 20 * time.Millisecond
 )
 
 // change carries a command out, and waits until the NameNodes know it that can be reached. A command
-// that takes rights away also ends all tickets, since a ticket does not say whose it is. The DataNodes
+// that takes rights away also ends all access tokens, since an access token does not say whose it is. The DataNodes
 // learn of that with their next heartbeat; with now, it waits for them too.
-func (s *Security) change(c *api.Call, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
+func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result fsm.Result, response protocol.AccessReply, err error) {
 	ctx := c.Context()
 	if err := s.checkNotLastAdmin(c, command); err != nil {
-		return result, answer, err
+		return result, response, err
 	}
-	if result, err = s.State.Propose(ctx, command, c.Asked()); err != nil {
-		return result, answer, err
+	if result, err = s.State.Propose(ctx, command, c.RequestInfo()); err != nil {
+		return result, response, err
 	}
 	if now || takesRights(command) {
-		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.Asked{}); err != nil {
-			return result, answer, err
+		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.RequestInfo{}); err != nil {
+			return result, response, err
 		}
 	}
 	members, err := s.askMembers(ctx)
 	for _, m := range members {
 		if m.Problem != "" {
-			answer.Unreached = append(answer.Unreached, m.ID)
+			response.Unreached = append(response.Unreached, m.ID)
 		}
 	}
 	if now {
-		answer.Unreached = append(answer.Unreached, s.awaitNodes(ctx)...)
+		response.Unreached = append(response.Unreached, s.awaitNodes(ctx)...)
 	}
-	return result, answer, err
+	return result, response, err
 }
 
 func takesRights(command fsm.Command) bool {
@@ -63,13 +63,13 @@ func takesRights(command fsm.Command) bool {
 }
 
 // changeEverywhere is change for what DataNodes have to know, too.
-func (s *Security) changeEverywhere(c *api.Call, command fsm.Command) (api.Reply, error) {
-	_, answer, err := s.change(c, command, false)
+func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Reply, error) {
+	_, response, err := s.change(c, command, false)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	answer.Unreached = append(answer.Unreached, s.awaitNodes(c.Context())...)
-	return api.OK(answer), nil
+	response.Unreached = append(response.Unreached, s.awaitNodes(c.Context())...)
+	return api.OK(response), nil
 }
 
 // askMembers asks all NameNodes how they guard themselves, once they have applied as much
@@ -79,48 +79,48 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, memberPatience)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	target := protocol.MemberSecurity.Pattern + "?" + protocol.QueryAtLeast + "="
 	s.State.Read(func(state *fsm.State) { target += strconv.FormatUint(state.AppliedIndex(), 10) })
-	answers := make([]protocol.GuardedMember, len(members))
+	responses := make([]protocol.GuardedMember, len(members))
 	var asking sync.WaitGroup
 	for i, member := range members {
 		asking.Go(func() {
 			var err error
 			if member.ID == s.Guard.ID {
-				answers[i], err = s.describeSelf()
+				responses[i], err = s.describeSelf()
 			} else {
-				err = s.Peers.Ask(ctx, peer.Call{Route: protocol.MemberSecurity, To: member, Target: target}, nil, &answers[i])
+				err = s.Peers.Ask(ctx, peer.Request{Route: protocol.MemberSecurity, To: member, Target: target}, nil, &responses[i])
 			}
 			if err != nil {
-				answers[i] = protocol.GuardedMember{ID: member.ID, Problem: dfs.MessageOf(err)}
+				responses[i] = protocol.GuardedMember{ID: member.ID, Problem: dfs.MessageOf(err)}
 			}
 		})
 	}
 	asking.Wait()
-	return answers, nil
+	return responses, nil
 }
 
-func (s *Security) memberSecurity(c *api.Call) (api.Reply, error) {
+func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
 	index, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), memberPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), memberTimeout)
 	defer cancel()
 	if err := s.WaitApplied(ctx, index); err != nil {
 		return api.Reply{}, err
 	}
-	answer, err := s.describeSelf()
-	return api.OK(answer), err
+	response, err := s.describeSelf()
+	return api.OK(response), err
 }
 
 // describeSelf says only what holds for all connections, and after a restart.
 func (s *Security) describeSelf() (protocol.GuardedMember, error) {
-	party := s.Guard.Party()
-	self := protocol.GuardedMember{ID: s.Guard.ID, Mode: party.Mode, Believed: party.Believed}
-	if party.Mode == dfs.ModeMixed {
+	tlsIdentity := s.Guard.TLSIdentity()
+	self := protocol.GuardedMember{ID: s.Guard.ID, Mode: tlsIdentity.Mode, Believed: tlsIdentity.Believed}
+	if tlsIdentity.Mode == dfs.ModeMixed {
 		self.Unchecked = s.Guard.Unchecked()
 	}
 	return self, s.Guard.Settle()
@@ -135,7 +135,7 @@ func (s *Security) Stamp(node dfs.NodeID, its string) string {
 // awaitNodes waits until the enrolled DataNodes that are up work by the current keyring,
 // and returns those that do not, up or not.
 func (s *Security) awaitNodes(ctx context.Context) (behind []dfs.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	_ = leader.Every(ctx, nodePoll, func() { // ends only with ctx
 		k, awaited := s.Guard.Keyring(), false

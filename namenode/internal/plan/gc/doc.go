@@ -4,7 +4,7 @@
 //
 // # The steps from a deleted file to free space
 //
-//  1. The state machine counts the references to each chunk (fsm/storage/ledger.go). When no file, upload
+//  1. The state machine counts the references to each chunk (fsm/storage/chunkmap.go). When no file, upload
 //     or stripe uses a chunk any more, the chunk becomes garbage, and is marked with that log index.
 //     A file in the trash or in a snapshot still uses its chunks.
 //  2. Each second the leader notes its applied index in a Grace. Garbage is old enough once its index
@@ -48,5 +48,5 @@
 //   - plan.go: Plan chooses replicas of garbage, and orphans, that are old enough
 //   - grace.go: Grace tells what is old enough, by the caller's own clock
 //   - hold.go: Hold tells what stays for longer, while a DataNode has space
-//   - order.go: Order is the work of a command to delete
+//   - command.go: Command lists the chunks that a DataNode is to delete
 package gc

@@ -85,7 +85,7 @@ func (b *Balancer) Look(view View) *Imbalance {
 	return imbalance
 }
 
-// PlanMoves returns the copies to be ordered now. It looks at a report that Look
+// PlanMoves returns the copies to be issued now. It looks at a report that Look
 // was asked for before, and does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
@@ -95,7 +95,7 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
 		return nil
 	}
-	if report.Under+report.Draining > 0 && !waitsForRoom(report, v.Nodes, random) {
+	if report.Under+report.Draining > 0 && !waitsForSpace(report, v.Nodes, random) {
 		return nil
 	}
 	p := &movePlanner{
@@ -119,12 +119,12 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	return plan
 }
 
-// waitsForRoom tells whether all listed chunks that lack a replica wait for a full node. Moves may make
+// waitsForSpace tells whether all listed chunks that lack a replica wait for a full node. Moves may make
 // room there.
-func waitsForRoom(report *Report, nodes []plan.Node, random *rand.Rand) (waits bool) {
+func waitsForSpace(report *Report, nodes []plan.Node, random *rand.Rand) (waits bool) {
 	for i := range report.Problems {
 		if p := &report.Problems[i]; p.Kind == Under || p.Kind == Draining {
-			if OutlookOf(p, nodes, random) != NoRoom {
+			if OutlookOf(p, nodes, random) != NoSpace {
 				return false
 			}
 			waits = true
@@ -134,7 +134,7 @@ func waitsForRoom(report *Report, nodes []plan.Node, random *rand.Rand) (waits b
 }
 
 // scale settles the moves and weighs the nodes: all DataNodes in service that
-// take orders. It returns nil when one of them is not up, and decides whether
+// take commands. It returns nil when one of them is not up, and decides whether
 // there is something to do.
 func (b *Balancer) scale(view View) *scale {
 	f := newFleet(&view)
@@ -183,7 +183,7 @@ func (b *Balancer) settle(f *fleet, view *View) {
 	for id, move := range b.moves {
 		chunk, known := view.Chunk(id)
 		p := Problem{Chunk: chunk, Wanted: move.Wanted}
-		f.judge(&p)
+		f.evaluate(&p)
 		arrived := slices.Contains(p.Live, move.Target)
 		coming := slices.Contains(under[id].ongoing, move.Target)
 		if !known || chunk.Refs == 0 || arrived && len(p.Live) <= p.Wanted || !arrived && !coming {
@@ -286,7 +286,7 @@ func (p *movePlanner) untouched(problem *Problem) bool {
 	if _, busy := p.copies[chunk.ID]; busy {
 		return false
 	}
-	p.fleet.judge(problem)
+	p.fleet.evaluate(problem)
 	return problem.Kind == 0 && problem.Stripe == nil
 }
 

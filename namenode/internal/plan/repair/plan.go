@@ -117,7 +117,7 @@ func (p *planner) excess(source fsm.NodeNum) int {
 
 func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk.Size }
 
-// full tells whether nothing more can be ordered, whatever the chunk.
+// full tells whether nothing more can be issued, whatever the chunk.
 func (p *planner) full() bool {
 	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n plan.Node) bool { return n.Takes(1) })
 }
@@ -168,7 +168,7 @@ func sharesRack(nodes []plan.Node, target fsm.NodeNum, holders []fsm.NodeNum) bo
 // rank puts the nodes to read from in order: those that are about to give the
 // chunk up last, before them suspect ones, before them those at their limit. Among
 // equals the first of the pipeline leads: it may have the chunk in its page cache.
-// An order may name only so many.
+// A command may name only so many.
 func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 	ranked := plan.ByLot(problem.Live, uint64(problem.Chunk.ID))
 	penalty := func(num fsm.NodeNum) int {
@@ -196,7 +196,7 @@ type Outlook int
 const (
 	Possible Outlook = iota
 	NoNode           // every DataNode that answers holds the chunk
-	NoRoom           // those that do not hold it cannot take it
+	NoSpace          // those that do not hold it cannot take it
 	NoRack           // those that can take it are on no other rack
 )
 
@@ -226,7 +226,7 @@ func OutlookOf(p *Problem, nodes []plan.Node, random *rand.Rand) Outlook {
 	}
 	for i := range nodes {
 		if n := &nodes[i]; n.Eligible() && !slices.Contains(taken, n.Num) {
-			return NoRoom
+			return NoSpace
 		}
 	}
 	return NoNode

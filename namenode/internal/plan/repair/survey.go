@@ -180,7 +180,7 @@ func (r *Report) Healthy() bool {
 // partition: most of them are likely to come back with all that they hold.
 func (r *Report) MassLoss() bool { return massLoss(r.Down, r.InService) }
 
-// Survey looks at every chunk and lists at most limit problems, of all degrees
+// Survey is the replication scan. It looks at every chunk and lists at most limit problems, of all degrees
 // that there are. When there are more of one degree, random, if not nil, decides
 // which, so that none is passed over for ever.
 func Survey(view View, limit int, random *rand.Rand) *Report {
@@ -206,7 +206,7 @@ func survey(view View, limit int, random *rand.Rand, backlog *Backlog) *Report {
 			s.visit(file, &file.Contents[i])
 		}
 	}
-	s.judgeShared()
+	s.evaluateShared()
 	report := s.finish()
 	if backlog == nil {
 		s.nameShared()
@@ -233,7 +233,7 @@ func (f *fleet) again(problems []Problem, view *View, keep func(*Problem) bool) 
 			continue
 		}
 		p.Chunk = chunk
-		if f.judge(&p); keep(&p) {
+		if f.evaluate(&p); keep(&p) {
 			kept = append(kept, p)
 		}
 	}
@@ -275,6 +275,7 @@ func (s *sample) add(p Problem, limit int, random *rand.Rand) {
 	}
 }
 
+// surveyor holds the state of one replication scan.
 type surveyor struct {
 	fleet      *fleet
 	view       *View
@@ -292,15 +293,15 @@ type surveyor struct {
 // all of them were seen.
 func (s *surveyor) visit(file *fsm.File, chunk *fsm.Chunk) {
 	if chunk.Refs <= 1 {
-		s.judge(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
+		s.evaluate(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
 		return
 	}
 	s.shared[chunk.ID] = max(s.shared[chunk.ID], uint8(file.Replication))
 }
 
-// judgeShared goes through the files again, now that it is known how many replicas the
+// evaluateShared goes through the files again, now that it is known how many replicas the
 // shared chunks need.
-func (s *surveyor) judgeShared() {
+func (s *surveyor) evaluateShared() {
 	if len(s.shared) == 0 {
 		return
 	}
@@ -308,7 +309,7 @@ func (s *surveyor) judgeShared() {
 		for _, chunk := range file.Contents {
 			if wanted := int(s.shared[chunk.ID]); wanted > 0 {
 				s.shared[chunk.ID] = 0
-				s.judge(Problem{Chunk: chunk, Wanted: wanted}, file.Path)
+				s.evaluate(Problem{Chunk: chunk, Wanted: wanted}, file.Path)
 			}
 		}
 	}
@@ -335,9 +336,9 @@ func (s *surveyor) nameShared() {
 	}
 }
 
-// judge decides what is wrong with the chunk of p, if anything. The file at path uses it.
-func (s *surveyor) judge(p Problem, path string) {
-	if s.fleet.judge(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
+// evaluate decides what is wrong with the chunk of p, if anything. The file at path uses it.
+func (s *surveyor) evaluate(p Problem, path string) {
+	if s.fleet.evaluate(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
 		return
 	}
 	s.count(&p)

@@ -40,9 +40,9 @@ func TestTrimConditions(t *testing.T) {
 		{"there are not too many", func(s *sim) { s.w.files[0].Replication = 4 }, 0, NoObstacle},
 		{"there are not too many live ones", func(s *sim) { s.w.set(fsm.Down, 2) }, 0, NoObstacle},
 		{"one cannot be read", func(s *sim) { s.w.node(2).URL = "" }, 0, NoObstacle},
-		{"a holder is suspect", func(s *sim) { s.w.set(fsm.Suspect, 2) }, 0, Silent},
+		{"a holder is suspect", func(s *sim) { s.w.set(fsm.Suspect, 2) }, 0, Unresponsive},
 		{"a holder's reports do not add up", func(s *sim) { s.w.node(2).Inventoried = false }, 0, NoInventory},
-		{"a holder takes no orders", func(s *sim) { s.w.node(2).Incarnation = 0 }, 0, NoOrders},
+		{"a holder takes no orders", func(s *sim) { s.w.node(2).Incarnation = 0 }, 0, NoCommands},
 		{"a holder has not reported it", func(s *sim) { s.w.unreported[replica{2, 1}] = true }, 0, Unreported},
 		{"a node that does not hold it is suspect", func(s *sim) { s.w.set(fsm.Suspect, 5) }, 1, NoObstacle},
 		{"so many are down that it may be a partition", func(s *sim) { s.w.set(fsm.Down, 5, 6, 7) }, 0, Partition},
@@ -79,7 +79,7 @@ func TestTrimConditions(t *testing.T) {
 		}
 		p := Problem{Chunk: *w.chunk(1), Wanted: 3}
 		view := s.view()
-		newFleet(&view).judge(&p)
+		newFleet(&view).evaluate(&p)
 		if !p.trimmable() && test.obstacle != BeingTrimmed {
 			continue
 		}
@@ -134,9 +134,9 @@ func TestVictim(t *testing.T) {
 			continue
 		}
 		s.addTrims(got)
-		taken := slices.DeleteFunc(s.take(test.want), func(o told) bool { return o.Kind == protocol.OrderCopy })
+		taken := slices.DeleteFunc(s.take(test.want), func(o told) bool { return o.Kind == protocol.CommandCopy })
 		others := slices.DeleteFunc(nums(1, 4), func(num fsm.NodeNum) bool { return num == test.want })
-		if len(taken) != 1 || !slices.Equal(taken[0].keepers, others) {
+		if len(taken) != 1 || !slices.Equal(taken[0].retained, others) {
 			t.Errorf("%s: %+v", test.name, taken)
 		}
 	}
@@ -192,26 +192,26 @@ func TestTrimCap(t *testing.T) {
 	}
 }
 
-// A doomed replica counts neither as wanted nor as a keeper.
+// A doomed replica counts neither as wanted nor as a retained replica.
 func TestDoomedDoesNotCount(t *testing.T) {
 	w := newWorld(6)
 	w.file(3, 1, 2, 3, 4, 5)
 	s := newSim(t, w, 1)
 	s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
-	judged := func() *Problem {
+	evaluated := func() *Problem {
 		p, view := Problem{Chunk: *w.chunk(1), Wanted: 3}, s.view()
-		newFleet(&view).judge(&p)
+		newFleet(&view).evaluate(&p)
 		return &p
 	}
-	if p := judged(); p.Kind != Over || !slices.Equal(p.Serving, nums(2, 5)) || !slices.Equal(p.Doomed, nums(1, 1)) || len(p.Live) != 5 {
+	if p := evaluated(); p.Kind != Over || !slices.Equal(p.Serving, nums(2, 5)) || !slices.Equal(p.Doomed, nums(1, 1)) || len(p.Live) != 5 {
 		t.Fatalf("%+v", p)
 	}
 	w.set(fsm.Down, 2)
-	if p := judged(); p.Kind != Over || p.trimmable() {
+	if p := evaluated(); p.Kind != Over || p.trimmable() {
 		t.Fatalf("one more may go: %+v", p)
 	}
 	w.node(3).Service = fsm.Draining
-	if p := judged(); p.Kind != Draining {
+	if p := evaluated(); p.Kind != Draining {
 		t.Fatalf("with the doomed there would be three in service: %+v", p)
 	}
 	for range 10 {
@@ -221,7 +221,7 @@ func TestDoomedDoesNotCount(t *testing.T) {
 	}
 	w.set(fsm.Down, 4) // now there is nothing too many any more, and the trim was never sent
 	s.settle()
-	if p := judged(); p.Kind != Draining || len(p.Doomed) != 0 || !slices.Equal(p.Serving, []fsm.NodeNum{1, 5}) {
+	if p := evaluated(); p.Kind != Draining || len(p.Doomed) != 0 || !slices.Equal(p.Serving, []fsm.NodeNum{1, 5}) {
 		t.Fatalf("%+v", p)
 	}
 }
@@ -282,12 +282,12 @@ func TestTrimsAreKept(t *testing.T) {
 	}
 }
 
-// An order is given only as long as it would be given anew.
+// A command is given only as long as it would be given anew.
 func TestTrimsAreGiven(t *testing.T) {
 	tests := []struct {
-		name    string
-		set     func(*world)
-		keepers []fsm.NodeNum // of the order; none: it is not given
+		name     string
+		set      func(*world)
+		retained []fsm.NodeNum // of the order; none: it is not given
 	}{
 		{"nothing happened", func(*world) {}, nums(2, 4)},
 		{"there is one more", func(w *world) { w.put(1, 5) }, nums(2, 5)},
@@ -306,12 +306,12 @@ func TestTrimsAreGiven(t *testing.T) {
 		s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
 		test.set(w)
 		taken := s.take(1)
-		var keepers []fsm.NodeNum
+		var retained []fsm.NodeNum
 		if len(taken) == 1 {
-			keepers = taken[0].keepers
+			retained = taken[0].retained
 		}
-		if !slices.Equal(keepers, test.keepers) {
-			t.Errorf("%s: keepers %v, want %v", test.name, keepers, test.keepers)
+		if !slices.Equal(retained, test.retained) {
+			t.Errorf("%s: keepers %v, want %v", test.name, retained, test.retained)
 		}
 		if waiting := s.queue.Waiting(s.clock, 1); waiting != (len(taken) == 0) {
 			t.Errorf("%s: waiting is %v", test.name, waiting)
@@ -343,7 +343,7 @@ func TestRefresh(t *testing.T) {
 	}
 }
 
-// TestManyHolders: an order names no more nodes than a DataNode accepts, however
+// TestManyHolders: a command names no more nodes than a DataNode accepts, however
 // many hold the chunk.
 func TestManyHolders(t *testing.T) {
 	w := newWorld(dfs.MaxReplication + 4)
@@ -354,8 +354,8 @@ func TestManyHolders(t *testing.T) {
 	for _, num := range nums(1, dfs.MaxReplication+3) {
 		for _, trim := range s.take(num) {
 			told++
-			if len(trim.keepers) != dfs.MaxReplication || slices.Contains(trim.keepers, num) {
-				t.Errorf("%d is to ask %v", num, trim.keepers)
+			if len(trim.retained) != dfs.MaxReplication || slices.Contains(trim.retained, num) {
+				t.Errorf("%d is to ask %v", num, trim.retained)
 			}
 		}
 	}

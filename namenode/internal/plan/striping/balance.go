@@ -25,7 +25,7 @@ type move struct {
 // offer lists the shards of a settled stripe that should move: one of each pair that can be split, or
 // else those for which there is a clearly emptier DataNode.
 func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
-	if len(s.byRoom) == 0 {
+	if len(s.bySpace) == 0 {
 		return
 	}
 	list := func(from *node, shard int) {
@@ -36,7 +36,7 @@ func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	var splitting []*node
 	for i := range shards {
 		from := s.nodes[shards[i].Replicas[0]]
-		if from != nil && s.shouldSplit(from, shards, stripe.Parity) && !slices.Contains(splitting, from) && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
+		if from != nil && s.shouldSplit(from, shards, stripe.Parity) && !slices.Contains(splitting, from) && s.moveTarget(s.bySpace, from, shards, i, stripe.Parity, 0) != nil {
 			splitting = append(splitting, from)
 			list(from, i)
 		}
@@ -46,7 +46,7 @@ func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	}
 	for i := range shards {
 		from := s.nodes[shards[i].Replicas[0]]
-		if from != nil && len(s.movable[from.Num]) < maxMovable && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
+		if from != nil && len(s.movable[from.Num]) < maxMovable && s.moveTarget(s.bySpace, from, shards, i, stripe.Parity, 0) != nil {
 			list(from, i)
 		}
 	}
@@ -142,12 +142,12 @@ func (s *step) tryMove(from *node, m move) bool {
 	among := func(nodes []*node) *node {
 		return s.moveTarget(nodes, from, shards, m.shard, stripe.Parity, s.slack)
 	}
-	to := among(slices.DeleteFunc(s.byFill(), func(n *node) bool { return s.busy(n.Num, protocol.OrderReconstruct) }))
+	to := among(slices.DeleteFunc(s.byFill(), func(n *node) bool { return s.busy(n.Num, protocol.CommandReconstruct) }))
 	if to == nil {
 		return among(s.byFill()) == nil
 	}
 	w := &work{stripe: m.stripe, leaves: from.Num, leaving: shards[m.shard].Size}
-	t := &Task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
+	t := &Task{kind: protocol.CommandReconstruct, node: to.Num, shard: m.shard}
 	if held := heldOn(to, shards); len(held) > 0 {
 		t.partner = held[0]
 	}
@@ -182,11 +182,11 @@ func (s *site) mayMove(shards []fsm.Chunk, shard int, from, to *node, parity uin
 			return false
 		}
 	}
-	var keepers []*node
+	var retained []*node
 	for i, holders := range s.holders(shards, (*node).Live) {
 		if i != shard {
-			keepers = append(keepers, s.nodes[holders[0]])
+			retained = append(retained, s.nodes[holders[0]])
 		}
 	}
-	return s.apart(keepers, to, parity, s.rackLimitToKeep(shards, parity))
+	return s.apart(retained, to, parity, s.rackLimitToKeep(shards, parity))
 }

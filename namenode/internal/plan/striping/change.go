@@ -36,9 +36,9 @@ func (s *scanner) wish(stripe *fsm.Stripe, why motive, target dfs.Redundancy) {
 	}
 }
 
-// judgeDeleted frees the deleted chunks of a stripe: after encode-after, since more may follow, or at
+// evaluateDeleted frees the deleted chunks of a stripe: after encode-after, since more may follow, or at
 // once where space is short.
-func (s *scanner) judgeDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
+func (s *scanner) evaluateDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	if !slices.ContainsFunc(shards[:len(stripe.Data)], func(c fsm.Chunk) bool { return c.Refs == 0 }) {
 		return
 	}
@@ -61,25 +61,25 @@ func (s *site) heldBy(shards []fsm.Chunk, pass func(*node) bool) bool {
 
 func (n *node) leaving() bool { return n.Live() && !n.Serving() }
 
-// eventualKeepers returns where the shards can be once all nodes that are expected back are there, on
+// eventualRetained returns where the shards can be once all nodes that are expected back are there, on
 // whatever racks; nil if there are too few with room.
-func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasRoom func(*node, int64) bool) []fsm.NodeNum {
+func (s *site) eventualRetained(shards []fsm.Chunk, parity uint8, hasSpace func(*node, int64) bool) []fsm.NodeNum {
 	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.Serving() }), parity, noLimit)
 	targets := func(shard int) []fsm.NodeNum {
-		nums := s.numbers(func(n *node) bool { return hasRoom(n, shards[shard].Size) })
+		nums := s.numbers(func(n *node) bool { return hasSpace(n, shards[shard].Size) })
 		slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
 		return nums
 	}
 	if !m.extend(targets) {
 		return nil
 	}
-	return m.keepers
+	return m.retained
 }
 
-// judgePlacement finds the motives of a stripe that is not settled.
-func (s *scanner) judgePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
+// evaluatePlacement finds the motives of a stripe that is not settled.
+func (s *scanner) evaluatePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	code, copies := stripe.Code(), dfs.Copies(stripe.Code().Replication())
-	if s.eventualKeepers(shards, code.Parity, (*node).mayTake) == nil {
+	if s.eventualRetained(shards, code.Parity, (*node).mayTake) == nil {
 		s.wish(stripe, displaced, s.widest(code, shards[len(shards)-1].Size))
 	} else if s.rackLimit(code.Parity) != noLimit && s.fit(code) != code {
 		s.wish(stripe, crowded, s.fit(code))
@@ -107,7 +107,7 @@ func (s *site) extra(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) (bytes
 
 // obstacle tells why a stripe cannot be dissolved now, none if it can.
 func (s *site) obstacle(f *Findings, c *change, stripe *fsm.Stripe, shards []fsm.Chunk) cause {
-	_, spare := s.room()
+	_, spare := s.freeSpace()
 	switch {
 	case s.Partition && s.margin(stripe, shards) > 0, c.why < raised && c.target.Coded() && !s.possible(c.target):
 		return nodesDown
@@ -118,9 +118,9 @@ func (s *site) obstacle(f *Findings, c *change, stripe *fsm.Stripe, shards []fsm
 	case c.why < displaced && s.count((*node).working) < slices.Max(f.replicasOf(stripe, shards)):
 		return nodesDown
 	case c.why == displaced && s.extra(f, stripe, shards) > spare && !s.heldBy(shards, (*node).leaving):
-		return noRoom
+		return noSpace
 	case !s.replicasFit(f, stripe, shards):
-		return noRoom
+		return noSpace
 	}
 	return none
 }

@@ -23,7 +23,7 @@ func (s *step) dissolve() {
 	if len(f.changes) == 0 {
 		return
 	}
-	free, _ := s.room()
+	free, _ := s.freeSpace()
 	for _, id := range slices.Sorted(maps.Keys(s.active)) {
 		if stripe := s.stripe(id); stripe.Phase == fsm.Dissolving {
 			s.setAside(stripe)
@@ -57,11 +57,11 @@ func (s *step) dissolve() {
 	}
 }
 
-// setAside takes the room for those replicas of an active stripe that are not ordered yet.
+// setAside takes the room for those replicas of an active stripe that are not issued yet.
 func (s *step) setAside(stripe *fsm.Stripe) {
 	shards := s.State.ShardsOf(stripe)
 	for _, t := range s.active[stripe.ID].tasks {
-		if t.kind == protocol.OrderReconstruct {
+		if t.kind == protocol.CommandReconstruct {
 			shards[t.shard].Replicas = append(shards[t.shard].Replicas, t.node)
 		}
 	}
@@ -102,7 +102,7 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 				break
 			}
 			best := slices.MinFunc(options, func(a, b fsm.NodeNum) int {
-				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].Room()-planned[b], s.nodes[a].Room()-planned[a]))
+				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].FreeSpace()-planned[b], s.nodes[a].FreeSpace()-planned[a]))
 			})
 			planned[best] += c.Size
 			holders = append(holders, best)
@@ -112,7 +112,7 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 	return targets, fit
 }
 
-// placeAvoiding is placeReplicas without the node whose order has failed last, if there are others.
+// placeAvoiding is placeReplicas without the node whose command has failed last, if there are others.
 func (s *site) placeAvoiding(failed fsm.NodeNum, shards []fsm.Chunk, counts []int) [][]fsm.NodeNum {
 	if n := s.nodes[failed]; n != nil && n.Writable {
 		n.Writable = false
@@ -169,14 +169,14 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 		switch {
 		case len(serving[i]) < count && obtainable(live, i, stripe):
 			for _, num := range targets[i] {
-				tasks = append(tasks, &Task{kind: protocol.OrderReconstruct, node: num, shard: i})
+				tasks = append(tasks, &Task{kind: protocol.CommandReconstruct, node: num, shard: i})
 				if len(live[i]) == 0 {
 					break // it is decoded once, and copied then
 				}
 			}
 		case stuck && count > 0 && len(sure) >= count && !s.Partition:
 			for _, num := range s.those(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
-				tasks = append(tasks, &Task{kind: protocol.OrderTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
+				tasks = append(tasks, &Task{kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, retained: sure, keep: count})
 			}
 		}
 	}

@@ -11,8 +11,8 @@ import (
 type DrainOutlook struct {
 	// Replicas is the highest replication for which too few DataNodes would remain, and Nodes how many would.
 	Replicas, Nodes int
-	// MissingRoom is about how many bytes find no DataNode that may hold them and has room.
-	MissingRoom int64
+	// MissingSpace is about how many bytes find no DataNode that may hold them and has room.
+	MissingSpace int64
 }
 
 // drainCheck places, on paper, all that must leave the draining nodes.
@@ -45,12 +45,12 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	leaving.Service = fsm.Draining
 	d := newDrainCheck(s.site)
 	needed := false
-	s.chunks(func(c *fsm.Chunk, demand demand) {
+	s.chunks(func(c *fsm.Chunk, wanted wantedStorage) {
 		needed = needed || slices.Contains(c.Replicas, num)
 		if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
-			s.wanted[c.ID] = demand.wanted
+			s.wanted[c.ID] = wanted.wanted
 		} else if s.hasLiveReplica(c) {
-			d.replicate([]fsm.Chunk{*c}, []int{int(demand.wanted)})
+			d.replicate([]fsm.Chunk{*c}, []int{int(wanted.wanted)})
 		}
 	}, true)
 	var narrower []*fsm.Stripe
@@ -90,20 +90,20 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 		}
 		lacking := counts[i] - len(d.those(c.Replicas, (*node).Serving)) - len(targets[i])
 		if lacking > 0 && d.heldBy(chunks, (*node).leaving) && d.enoughNodes(counts[i]) {
-			d.MissingRoom += int64(lacking) * c.Size
+			d.MissingSpace += int64(lacking) * c.Size
 		}
 	}
 }
 
 // move tells whether a stripe can keep its code.
 func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	keepers := d.eventualKeepers(shards, stripe.Parity, (*node).takes)
-	for i, keeper := range keepers {
-		if !slices.Contains(shards[i].Replicas, keeper) {
-			d.add(keeper, shards[i].Size)
+	retained := d.eventualRetained(shards, stripe.Parity, (*node).takes)
+	for i, retainedNode := range retained {
+		if !slices.Contains(shards[i].Replicas, retainedNode) {
+			d.add(retainedNode, shards[i].Size)
 		}
 	}
-	return keepers != nil
+	return retained != nil
 }
 
 // recode needs room for the result, and beside it for the replicas through which one stripe goes.
@@ -121,11 +121,11 @@ func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
 		target.Data = min(target.Data, stripe.Code().Data)
 		target.Parity = max(target.Parity, stripe.Parity)
 		if !d.replicasFit(f, stripe, shards) {
-			d.MissingRoom = max(d.MissingRoom, d.extra(f, stripe, shards))
+			d.MissingSpace = max(d.MissingSpace, d.extra(f, stripe, shards))
 		}
 	}
 	if all.bytes > 0 {
 		all.bytes += working
-		d.MissingRoom += d.leastShortfall(&all, d.widest(target, all.largest))
+		d.MissingSpace += d.leastShortfall(&all, d.widest(target, all.largest))
 	}
 }

@@ -54,11 +54,11 @@ func (w *world) act() {
 	case 0, 1, 2, 3, 4, 5:
 		w.write(file().String(), 1+w.random.Int64N(5*chunkSize))
 	case 6:
-		command = &fsm.Delete{Path: file(), Terms: &fsm.DeleteTerms{Trash: w.random.IntN(2) == 0}}
+		command = &fsm.Delete{Path: file(), Conditions: &fsm.DeleteConditions{Trash: w.random.IntN(2) == 0}}
 	case 7:
 		command = &fsm.Copy{From: file(), To: file(), Replace: true}
 	case 8:
-		command = &fsm.Rename{From: file(), To: file(), Terms: &dfs.Placing{Replace: true}}
+		command = &fsm.Rename{From: file(), To: file(), Conditions: &dfs.Placing{Replace: true}}
 	case 9:
 		command = []fsm.Command{&fsm.TakeSnapshot{Path: w.path(dir()), Name: "s"}, &fsm.DeleteSnapshot{Path: w.path(dir()), Name: "s"}}[w.random.IntN(2)]
 	case 10:
@@ -184,7 +184,7 @@ func TestCodesFitTheCluster(t *testing.T) {
 func TestLostNodes(t *testing.T) {
 	w := codedWorld(t, make([]string, 6)...)
 	w.stop(w.disks[0])
-	if w.settle(); w.done[protocol.OrderReconstruct]+w.done["*fsm.DissolveStripe"] > 0 || w.lowestMargin() != 1 {
+	if w.settle(); w.done[protocol.CommandReconstruct]+w.done["*fsm.DissolveStripe"] > 0 || w.lowestMargin() != 1 {
 		t.Fatalf("a reboot is not free: %v", w.done)
 	}
 	w.wantWaiting("/d", "datanodes_down")
@@ -207,12 +207,12 @@ func TestAStripeThatLosesAReplicaWaitsForNoTimeout(t *testing.T) {
 	w := plainWorld(t, 6)
 	w.write("/d/f", 4*chunkSize)
 	w.setPolicy("/d", "encode-after=0s redundancy=4+2")
-	for w.done[protocol.OrderEncode] == 0 {
+	for w.done[protocol.CommandEncode] == 0 {
 		w.tick()
 	}
 	for id, work := range w.planner.active {
-		keeper := slices.IndexFunc(w.disks, func(d *disk) bool { return d.num == work.keepers[0] })
-		delete(w.disks[keeper].chunks, w.state().StripeOf(id).Data[0])
+		retainedNode := slices.IndexFunc(w.disks, func(d *disk) bool { return d.num == work.retained[0] })
+		delete(w.disks[retainedNode].chunks, w.state().StripeOf(id).Data[0])
 	}
 	w.report()
 	for began := w.now; w.done["*fsm.SealStripe"] == 0; w.tick() {
@@ -230,13 +230,13 @@ func TestDrains(t *testing.T) {
 			t.Fatalf("drain %d leaves %d bytes, %v and the margin %d", i, w.disks[i].used(), w.codes(), w.lowestMargin())
 		}
 	}
-	if missing := CheckDrain(w.view(), w.disks[2].num).MissingRoom; missing != 0 {
+	if missing := CheckDrain(w.view(), w.disks[2].num).MissingSpace; missing != 0 {
 		t.Errorf("empty disks lack %d bytes", missing)
 	}
 	for _, d := range w.disks {
 		d.capacity = d.used() + 2*chunkSize
 	}
-	if w.report(); CheckDrain(w.view(), w.disks[2].num).MissingRoom < 8*chunkSize {
+	if w.report(); CheckDrain(w.view(), w.disks[2].num).MissingSpace < 8*chunkSize {
 		t.Error("a drain would begin whose result cannot fit")
 	}
 	view := w.view()
@@ -244,7 +244,7 @@ func TestDrains(t *testing.T) {
 	for i := range view.State.Nodes() {
 		view.Garbage[w.disks[i].num] = 1000 * chunkSize
 	}
-	if missing := CheckDrain(view, w.disks[2].num).MissingRoom; missing != 0 {
+	if missing := CheckDrain(view, w.disks[2].num).MissingSpace; missing != 0 {
 		t.Errorf("garbage does not give way: %d bytes are lacking", missing)
 	}
 }
@@ -371,25 +371,25 @@ func TestMatchingIsMaximal(t *testing.T) {
 		}
 		paired := fsm.NodeNum(random.IntN(2) * random.IntN(7)) // the nodes up to this one have two slots
 		mayPair := func(n *node) bool { return n.Num <= paired }
-		fits := func(keepers []fsm.NodeNum, num fsm.NodeNum) bool {
-			held := len(shardsOn(keepers, num))
-			return (held == 0 || held == 1 && num <= paired) && len(s.those(keepers, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
+		fits := func(retained []fsm.NodeNum, num fsm.NodeNum) bool {
+			held := len(shardsOn(retained, num))
+			return (held == 0 || held == 1 && num <= paired) && len(s.those(retained, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
 		}
-		var most func(shard int, keepers []fsm.NodeNum) int
-		most = func(shard int, keepers []fsm.NodeNum) int {
+		var most func(shard int, retained []fsm.NodeNum) int
+		most = func(shard int, retained []fsm.NodeNum) int {
 			if shard == len(options) {
-				return len(keepers)
+				return len(retained)
 			}
-			best := most(shard+1, keepers)
+			best := most(shard+1, retained)
 			for _, num := range options[shard] {
-				if fits(keepers, num) {
-					best = max(best, most(shard+1, append(slices.Clone(keepers), num)))
+				if fits(retained, num) {
+					best = max(best, most(shard+1, append(slices.Clone(retained), num)))
 				}
 			}
 			return best
 		}
 		var found []fsm.NodeNum
-		for shard, num := range s.matchWith(options, limit, mayPair).keepers {
+		for shard, num := range s.matchWith(options, limit, mayPair).retained {
 			if num != 0 && (!slices.Contains(options[shard], num) || !fits(found, num)) {
 				t.Fatalf("%v, %d on a rack: shard %d cannot go to %d beside %v", options, limit, shard, num, found)
 			} else if num != 0 {

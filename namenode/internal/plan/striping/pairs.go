@@ -16,12 +16,12 @@ func (n *node) hasTwoSlots() bool { return n.lastingPairs && n.slots > 1 }
 
 // takesPair tells whether two of its disks have room for a shard now.
 func (n *node) takesPair(size int64) bool {
-	return n.hasTwoSlots() && min(n.pairRoom, n.Room()) >= 2*(size+fileOverhead)
+	return n.hasTwoSlots() && min(n.pairSpace, n.FreeSpace()) >= 2*(size+fileOverhead)
 }
 
 // mayTakePair is takesPair for the time when all nodes and disks that are expected back are there.
 func (n *node) mayTakePair(size int64) bool {
-	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairRoom, n.Free) >= 2*(size+fileOverhead))
+	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairSpace, n.Free) >= 2*(size+fileOverhead))
 }
 
 // makesPairs tells whether stripes of a code get pairs in this cluster.
@@ -61,7 +61,7 @@ func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*
 		return nil
 	}
 	return func(n *node) bool {
-		lends := n.hasTwoSlots() && n.Free-n.pairRoom < 2*size && n.Room()+n.Reserve >= 2*(size+fileOverhead)
+		lends := n.hasTwoSlots() && n.Free-n.pairSpace < 2*size && n.FreeSpace()+n.Reserve >= 2*(size+fileOverhead)
 		return n.takesPair(size) || reserve && lends
 	}
 }
@@ -97,21 +97,21 @@ func (s *site) narrowTo(code dfs.Redundancy, single, paired int) dfs.Redundancy 
 	return within(single)
 }
 
-// partnerOf returns the other shard that has the same keeper, -1 for none.
-func partnerOf(keepers []fsm.NodeNum, shard int) int {
-	for other, keeper := range keepers {
-		if other != shard && keeper != 0 && keeper == keepers[shard] {
+// partnerOf returns the other shard that has the same retained node, -1 for none.
+func partnerOf(retained []fsm.NodeNum, shard int) int {
+	for other, retainedNode := range retained {
+		if other != shard && retainedNode != 0 && retainedNode == retained[shard] {
 			return other
 		}
 	}
 	return -1
 }
 
-// pairKeepers returns the nodes that keep two shards.
-func pairKeepers(keepers []fsm.NodeNum) (nums []fsm.NodeNum) {
-	for shard, keeper := range keepers {
-		if partnerOf(keepers, shard) > shard {
-			nums = append(nums, keeper)
+// pairRetained returns the nodes that keep two shards.
+func pairRetained(retained []fsm.NodeNum) (nums []fsm.NodeNum) {
+	for shard, retainedNode := range retained {
+		if partnerOf(retained, shard) > shard {
+			nums = append(nums, retainedNode)
 		}
 	}
 	return nums
@@ -127,23 +127,23 @@ func (s *site) startsOf(nums []fsm.NodeNum) (sum uint64) {
 	return sum
 }
 
-// canConfirmPairs tells whether all keepers of pairs have two disks for them.
-func (s *site) canConfirmPairs(keepers []fsm.NodeNum) bool {
-	paired := pairKeepers(keepers)
+// canConfirmPairs tells whether all retained nodes of pairs have two disks for them.
+func (s *site) canConfirmPairs(retained []fsm.NodeNum) bool {
+	paired := pairRetained(retained)
 	return len(s.those(paired, (*node).hasTwoSlots)) == len(paired)
 }
 
-// cannotSeparate tells whether a keeper lacks the second disk for its pair, or the room there.
-func (s *site) cannotSeparate(keepers []fsm.NodeNum, shards []fsm.Chunk) bool {
+// cannotSeparate tells whether a retained node lacks the second disk for its pair, or the room there.
+func (s *site) cannotSeparate(retained []fsm.NodeNum, shards []fsm.Chunk) bool {
 	stuck := func(n *node) bool {
 		return s.Pairs.OnOneDisk(n.Num, shards) && !n.takesPair(shards[len(shards)-1].Size)
 	}
-	return !s.canConfirmPairs(keepers) || len(s.those(pairKeepers(keepers), stuck)) > 0
+	return !s.canConfirmPairs(retained) || len(s.those(pairRetained(retained), stuck)) > 0
 }
 
-// RoomToEndPairs returns about how many bytes of free space are lacking for every shard to get a
+// SpaceToEndPairs returns about how many bytes of free space are lacking for every shard to get a
 // DataNode of its own, in its stripe or a narrower one. It looks at all stripes.
-func RoomToEndPairs(v *View) int64 {
+func SpaceToEndPairs(v *View) int64 {
 	d := newDrainCheck(siteWithPairs(v, false))
 	var narrower []*fsm.Stripe
 	for stripe := range v.State.Stripes {
@@ -154,5 +154,5 @@ func RoomToEndPairs(v *View) int64 {
 		}
 	}
 	d.recode(new(Findings), narrower)
-	return d.MissingRoom
+	return d.MissingSpace
 }

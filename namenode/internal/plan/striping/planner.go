@@ -47,7 +47,7 @@ type work struct {
 	tasks   []*Task     // that are open, as of this step
 	failure string      // of one of the last tasks
 	failed  fsm.NodeNum // whose task has failed last
-	reserve bool        // its orders may use the reserves of full disks
+	reserve bool        // its commands may use the reserves of full disks
 
 	parity int64 // bytes that a new stripe takes until its excess replicas are gone
 
@@ -55,16 +55,16 @@ type work struct {
 	leaves  fsm.NodeNum
 	leaving int64
 
-	// audited is the keepers at the seal of a stripe with pairs. Those pairs are on two disks already,
+	// audited is the retained nodes at the seal of a stripe with pairs. Those pairs are on two disks already,
 	// so the trim keeps them unless it fails.
 	audited []fsm.NodeNum
 
 	// Of a stripe that is not sealed:
 	replaces dfs.ChunkID
-	keepers  []fsm.NodeNum
-	encoder  fsm.NodeNum    // 0 before it is ordered
+	retained []fsm.NodeNum
+	encoder  fsm.NodeNum    // 0 before it is issued
 	proved   []dfs.Checksum // by the audit; nil before
-	starts   uint64         // see site.startsOf; when the audit was ordered
+	starts   uint64         // see site.startsOf; when the audit was issued
 }
 
 // NewPlanner returns the planner of a leadership. It leaves DataNodes alone that differ by no more than slack bytes.
@@ -98,7 +98,7 @@ func (p *Planner) Trouble(now time.Time) string {
 	return p.failure
 }
 
-// Proposal is a command for the log. Its outcome must be given to Applied.
+// Proposal is a command for the log. Its result must be given to Applied.
 type Proposal struct {
 	Command fsm.Command
 	layout  *layout // of a new stripe
@@ -108,9 +108,9 @@ type Proposal struct {
 func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
 	switch command := proposal.Command.(type) {
 	case *fsm.BeginStripe:
-		p.active[result.First] = &work{stripe: result.First, keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
+		p.active[result.First] = &work{stripe: result.First, retained: proposal.layout.retained, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
 	case *fsm.ReplaceStripe:
-		p.active[result.First] = &work{stripe: result.First, keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, replaces: command.Stripe}
+		p.active[result.First] = &work{stripe: result.First, retained: proposal.layout.retained, reserve: proposal.layout.reserve, replaces: command.Stripe}
 	case *fsm.SealStripe:
 		p.failure = ""
 	}
@@ -132,7 +132,7 @@ type step struct {
 	visits               int
 }
 
-// Step takes note of what has come of orders, plans more, and returns what is to be proposed. The view
+// Step takes note of what has come of commands, plans more, and returns what is to be proposed. The view
 // must not be stale.
 func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s := &step{Planner: p, site: newSite(v), now: now, loads: make(map[fsm.NodeNum]*load)}
@@ -232,6 +232,6 @@ func (s *step) advance(id dfs.ChunkID) {
 	case stripe.Phase == fsm.Dissolving:
 		s.dissolving++
 	default:
-		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.OrderReconstruct })
+		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct })
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// demand is what the files that use a chunk ask for it.
-type demand struct {
+// wantedStorage is what the files that use a chunk ask for it.
+type wantedStorage struct {
 	after   time.Duration  // the encode-after of its code
 	code    dfs.Redundancy // the strongest that one of them lies under; zero for none
 	wanted  uint8          // the highest replication
@@ -23,7 +23,7 @@ type demand struct {
 	focusedCode bool // one that is accounted for lies under a code
 }
 
-func (d demand) with(other demand) demand {
+func (d wantedStorage) with(other wantedStorage) wantedStorage {
 	if cmp.Or(cmp.Compare(other.code.Parity, d.code.Parity), cmp.Compare(other.code.Data, d.code.Data), cmp.Compare(d.after, other.after)) > 0 {
 		d.code, d.after = other.code, other.after
 	}
@@ -46,8 +46,8 @@ type Findings struct {
 	moved      bool                   // one of those has begun to move
 	toSplit    int64                  // pairs that can be split, also beyond movable
 
-	// MissingRoom is about how many bytes of free space are lacking to re-encode what must be.
-	MissingRoom int64
+	// MissingSpace is about how many bytes of free space are lacking to re-encode what must be.
+	MissingSpace int64
 	// AfterCoding is how many bytes the chunks of files take on all DataNodes, at least, once all is coded that is to be.
 	AfterCoding int64
 }
@@ -63,11 +63,11 @@ type scanner struct {
 	Findings
 	account *account // nil when only work is looked for
 
-	shared   map[dfs.ChunkID]demand
+	shared   map[dfs.ChunkID]wantedStorage
 	changed  map[dfs.ChunkID]*change // by stripe
 	grouper  grouper
 	unplaced []candidate // due to be coded, and in no group for lack of room
-	byRoom   []*node     // where shards could move, the emptiest first; nil while none may
+	bySpace  []*node     // where shards could move, the emptiest first; nil while none may
 	random   *rand.Rand
 
 	// Stripes with a chunk that was deleted more than encode-after ago, and those with one that would
@@ -78,8 +78,8 @@ type scanner struct {
 
 	short bool // of space, so that the default of encode-after does not apply
 
-	directory uint64 // of the last file
-	policy    demand // there
+	directory uint64        // of the last file
+	policy    wantedStorage // there
 }
 
 // Scan looks at all files and stripes. The time it takes grows with the namespace.
@@ -88,30 +88,30 @@ func Scan(v *View) *Findings {
 	s.files()
 	s.stripes()
 	if s.awaitsSlots() {
-		s.groups, s.wasteful, s.changes, s.MissingRoom = nil, nil, nil, 0
+		s.groups, s.wasteful, s.changes, s.MissingSpace = nil, nil, nil, 0
 	}
 	return &s.Findings
 }
 
 func newScanner(v *View) *scanner {
-	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]demand), changed: make(map[dfs.ChunkID]*change)}
+	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]wantedStorage), changed: make(map[dfs.ChunkID]*change)}
 	s.wanted, s.movable = make(map[dfs.ChunkID]uint8), make(map[fsm.NodeNum][]move)
 	s.expired, s.recent, s.trashed = make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool)
-	s.byRoom = s.byFill()
+	s.bySpace = s.byFill()
 	s.short = s.shortOfSpace()
 	s.random = rand.New(rand.NewPCG(1, 2))
 	return s
 }
 
 func (s *scanner) files() {
-	s.chunks(s.judge, s.account != nil)
+	s.chunks(s.evaluate, s.account != nil)
 	s.placeGroups(s.grouper.finish())
 }
 
 // chunks visits each chunk in use once; unless all, only those that can be coded.
-func (s *scanner) chunks(visit func(*fsm.Chunk, demand), all bool) {
+func (s *scanner) chunks(visit func(*fsm.Chunk, wantedStorage), all bool) {
 	for file := range s.State.WalkDistinct {
-		d := s.demandOf(file)
+		d := s.wantedOf(file)
 		for i := range file.Contents {
 			switch c := &file.Contents[i]; {
 			case !dfs.Codable(c.Size) && !all:
@@ -134,10 +134,10 @@ func (s *scanner) chunks(visit func(*fsm.Chunk, demand), all bool) {
 	s.grouper.endFile()
 }
 
-func (s *scanner) demandOf(file *fsm.File) demand {
+func (s *scanner) wantedOf(file *fsm.File) wantedStorage {
 	if file.Under != s.directory {
 		policy, known := s.State.PolicyIn(file.Under)
-		s.directory, s.policy = file.Under, demand{known: known, after: policy.EncodeAfter()}
+		s.directory, s.policy = file.Under, wantedStorage{known: known, after: policy.EncodeAfter()}
 		if r := policy.Redundancy(); r.Coded() {
 			s.policy.code = r
 			s.policy.due = s.short && policy.EncodesEarly()
@@ -146,13 +146,13 @@ func (s *scanner) demandOf(file *fsm.File) demand {
 	d := s.policy
 	d.wanted = uint8(file.Replication)
 	d.due = d.due || d.code.Coded() && s.age(file.MTime) >= d.after
-	d.focused = s.account != nil && s.account.note(file)
+	d.focused = s.account != nil && s.account.record(file)
 	d.focusedCode = d.focused && d.code.Coded()
 	return d
 }
 
-// judge decides what is to become of a chunk.
-func (s *scanner) judge(c *fsm.Chunk, d demand) {
+// evaluate decides what is to become of a chunk.
+func (s *scanner) evaluate(c *fsm.Chunk, d wantedStorage) {
 	target := dfs.Copies(int(d.wanted))
 	stripe := s.State.StripeOf(c.ID)
 	spread := stripe == nil && s.mustStaySpread(c, d.code)
@@ -168,7 +168,7 @@ func (s *scanner) judge(c *fsm.Chunk, d demand) {
 		s.account.addForm(c, d, target, stripe)
 	}
 	if stripe != nil {
-		s.judgeShard(c, d, target, stripe)
+		s.evaluateShard(c, d, target, stripe)
 		return
 	}
 	if !target.Coded() && !d.focused {
@@ -184,7 +184,7 @@ func (s *scanner) judge(c *fsm.Chunk, d demand) {
 }
 
 // whyCopies tells why a chunk is in no stripe, or not as its policy says.
-func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause {
+func (s *scanner) whyCopies(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy) cause {
 	live, wanted := len(s.those(c.Replicas, (*node).Live)), int(d.wanted)
 	switch {
 	case live == 0:
@@ -200,7 +200,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 	case target.Coded(): // a stripe may fit where a further replica does not
 		return queued
 	case live < wanted:
-		return noRoom
+		return noSpace
 	case live > wanted && s.Partition:
 		return nodesDown
 	case live > wanted:
@@ -215,7 +215,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 	return replication
 }
 
-func (s *scanner) judgeShard(c *fsm.Chunk, d demand, target dfs.Redundancy, stripe *fsm.Stripe) {
+func (s *scanner) evaluateShard(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy, stripe *fsm.Stripe) {
 	code := stripe.Code()
 	if int(d.wanted) != code.Replication() {
 		s.wanted[c.ID] = d.wanted
@@ -249,12 +249,12 @@ func (s *scanner) stripes() {
 		settled := stripe.Phase == fsm.Sealed && s.settled(stripe, shards)
 		switch stripe.Phase {
 		case fsm.Sealed:
-			s.judgeDeleted(stripe, shards)
+			s.evaluateDeleted(stripe, shards)
 			if !settled {
-				s.judgePlacement(stripe, shards)
+				s.evaluatePlacement(stripe, shards)
 			}
 		case fsm.Dissolving:
-			s.judgeDissolving(stripe, shards)
+			s.evaluateDissolving(stripe, shards)
 		}
 		c := s.changed[stripe.ID]
 		if c != nil {
@@ -273,8 +273,8 @@ func (s *scanner) stripes() {
 	s.admit()
 }
 
-// judgeDissolving takes a stripe back whose room has gone since it began to dissolve.
-func (s *scanner) judgeDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
+// evaluateDissolving takes a stripe back whose room has gone since it began to dissolve.
+func (s *scanner) evaluateDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	counts := s.replicasOf(stripe, shards)
 	switch {
 	case s.margin(stripe, shards) < 0, s.count((*node).working) < slices.Max(counts):
@@ -290,28 +290,28 @@ func (s *scanner) judgeDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 // settled tells whether each shard has just one live replica, where it should be.
 func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	limit := s.rackLimitToReach(shards, stripe.Parity)
-	keepers := make([]*node, 0, len(shards))
+	retained := make([]*node, 0, len(shards))
 	for i := range shards {
 		for _, num := range shards[i].Replicas {
 			if n := s.nodes[num]; n != nil && n.Live() {
-				keepers = append(keepers, n)
+				retained = append(retained, n)
 			}
 		}
-		if len(keepers) != i+1 || !keepers[i].Serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity, limit) {
+		if len(retained) != i+1 || !retained[i].Serving() || !s.apart(retained[:i], retained[i], stripe.Parity, limit) {
 			return false
 		}
 	}
 	return true
 }
 
-// apart tells whether a node may keep a shard beside the keepers of others.
-func (s *site) apart(keepers []*node, n *node, parity uint8, limit int) bool {
+// apart tells whether a node may keep a shard beside the retained nodes of others.
+func (s *site) apart(retained []*node, n *node, parity uint8, limit int) bool {
 	onRack, onNode := 0, 0
-	for _, keeper := range keepers {
-		if keeper.Rack == n.Rack {
+	for _, retainedNode := range retained {
+		if retainedNode.Rack == n.Rack {
 			onRack++
 		}
-		if keeper == n {
+		if retainedNode == n {
 			onNode++
 		}
 	}

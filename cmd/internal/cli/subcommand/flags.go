@@ -1,0 +1,108 @@
+package subcommand
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dfs-go/dfs-go/internal/arguments"
+)
+
+// AdaptFlags applies arguments.AdaptFlag to the flags of a command and its subcommands. Run.Execute calls it.
+func AdaptFlags(command *cobra.Command) {
+	command.Flags().VisitAll(arguments.AdaptFlag)
+	command.PersistentFlags().VisitAll(arguments.AdaptFlag)
+	for _, subcommand := range command.Commands() {
+		AdaptFlags(subcommand)
+	}
+}
+
+// Annotations of a command and of a flag.
+const (
+	ownChecks   = "own-checks"
+	overridable = "overridable"
+)
+
+// Overridable lets a flag be repeated like a global one.
+func Overridable(flag *pflag.Flag) { flag.Annotations = map[string][]string{overridable: {"true"}} }
+
+// OwnChecks marks commands that validate their own arguments and flags, because some may be empty
+// or repeated. For all other commands, Run.Execute refuses both.
+func OwnChecks(commands ...*cobra.Command) []*cobra.Command {
+	for _, command := range commands {
+		if command.Annotations == nil {
+			command.Annotations = make(map[string]string)
+		}
+		command.Annotations[ownChecks] = "true"
+		OwnChecks(command.Commands()...)
+	}
+	return commands
+}
+
+// checkArguments refuses what would be dropped or replaced by a default. A global flag may be
+// repeated, so that a wrapper script can set a default for it.
+func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) {
+	if command.DisableFlagParsing {
+		return nil
+	}
+	strict := command.Annotations[ownChecks] == ""
+	if i := slices.Index(args, ""); strict && i >= 0 {
+		return arguments.Errorf("argument %d is empty; usage: %s", i+1, command.UseLine())
+	}
+	command.Flags().Visit(func(flag *pflag.Flag) {
+		global := command.Root().PersistentFlags().Lookup(flag.Name) == flag
+		text, isText := flag.Value.(*arguments.Text)
+		switch repeated := isText && text.Repeated(); {
+		case err != nil:
+		case (strict || global) && isEmpty(flag.Value):
+			err = arguments.Empty("--" + flag.Name)
+		case repeated && strict && !global && flag.Annotations[overridable] == nil:
+			err = arguments.Errorf("--%s is given twice with different values: give it once", flag.Name)
+		case repeated:
+			r.Notice(fmt.Sprintf("--%s is given more than once; only the last value is used", flag.Name))
+		}
+	})
+	return err
+}
+
+func isEmpty(value pflag.Value) bool {
+	if list, ok := value.(pflag.SliceValue); ok {
+		return len(list.GetSlice()) == 0 || slices.Contains(list.GetSlice(), "")
+	}
+	_, isText := value.(*arguments.Text)
+	return isText && strings.TrimSpace(value.String()) == ""
+}
+
+// refuseUnknown returns a function that tells whether the help of a group of subcommands was asked
+// for in place of one that does not exist. Cobra would print that help and report success.
+func refuseUnknown(root *cobra.Command) (rejection func() error) {
+	var err error
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(command *cobra.Command, args []string) {
+		if rest := command.Flags().Args(); command.HasSubCommands() && len(rest) > 0 {
+			meant, _, _ := command.Find(rest) // as in "dfs --help ls"
+			if meant == command || !command.Flags().Changed("help") {
+				err = unknownSubcommand(command, rest)
+				return
+			}
+			command = meant
+		}
+		help(command, args)
+	})
+	return func() error { return err }
+}
+
+// unknownSubcommand is the cobra.PositionalArgs of a command that only has subcommands.
+func unknownSubcommand(command *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	command.SuggestionsMinimumDistance = 2
+	if meant := command.SuggestionsFor(args[0]); len(meant) > 0 && args[0] != "" {
+		return arguments.Errorf("unknown command %q for %q; did you mean %s?", args[0], command.CommandPath(), strings.Join(meant, " or "))
+	}
+	return arguments.Errorf("unknown command %q for %q", args[0], command.CommandPath())
+}

@@ -1,0 +1,114 @@
+package dashboard
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const tokenLife = 30 * time.Second
+
+// downloadToken stands in for a key in the URL of one download. A browser writes to its disk only what
+// it fetches by a link, and a link has no header for a key.
+type downloadToken struct {
+	key     string
+	address string // of the viewer
+	expires time.Time
+
+	mu     sync.Mutex
+	send   func(*request) error // nil once it is redeemed
+	result downloadResult
+}
+
+// downloadResult tells the page how a download has gone: a browser does not.
+type downloadResult struct {
+	Done   bool          `json:"done"`
+	Failed []objectError `json:"failed,omitempty"`
+}
+
+// objectError is a failure, and the key of its object if it has one.
+type objectError struct {
+	Key     string `json:"key,omitempty"`
+	Message string `json:"message"`
+}
+
+func (e objectError) Error() string { return e.Message }
+
+func failedWith(message string) downloadResult {
+	return downloadResult{Done: true, Failed: []objectError{{Message: message}}}
+}
+
+// offer is a download for the page to start, unless some of it has failed already.
+type offer struct {
+	URL    string        `json:"url,omitempty"`
+	Ticket string        `json:"ticket,omitempty"` // the download token
+	Failed []objectError `json:"failed,omitempty"`
+}
+
+// issueDownloadToken keeps send for a later call, so send must not hold on to this one.
+func (d *Dashboard) issueDownloadToken(c *request, send func(*request) error) offer {
+	id := rand.Text()
+	d.downloadTokens.Add(id, &downloadToken{key: c.key, address: admission.Address(c.r.RemoteAddr), expires: time.Now().Add(tokenLife), send: send})
+	return offer{URL: apiPrefix + "download?ticket=" + id, Ticket: id}
+}
+
+// redeem returns nil for a download token that is not valid. Its URL stays in the history of the browser, so it works once.
+func (t *downloadToken) redeem(address string) func(*request) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	send := t.send
+	t.send = nil
+	if send != nil && (t.address != address || time.Now().After(t.expires)) {
+		t.result = failedWith("the link of the download was used too late, or from another address")
+		return nil
+	}
+	return send
+}
+
+// download serves a call as that of whoever got the download token.
+func (d *Dashboard) download(c *request) error {
+	var send func(*request) error
+	t, known := d.downloadTokens.Peek(c.query.Get("ticket"))
+	if known {
+		send = t.redeem(admission.Address(c.r.RemoteAddr))
+	}
+	if send == nil {
+		return dfs.Errorf(dfs.Forbidden, "this link works once, for %s, and for the browser that asked for it; download the file again from the dashboard", tokenLife)
+	}
+	c.key = t.key
+	_, err := d.serveInSlot(c, route{d.transfers, func(c *request) (any, error) { return nil, send(c) }})
+
+	result := downloadResult{Done: true}
+	var failed objectError
+	switch {
+	case err == nil:
+	case c.r.Context().Err() != nil:
+		result = failedWith("the download was cancelled, or its connection was lost")
+	case errors.As(err, &failed):
+		result.Failed = []objectError{failed}
+	default:
+		result = failedWith(dfs.MessageOf(err))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.result = result
+	return err
+}
+
+func (d *Dashboard) downloadResult(c *request) (any, error) {
+	t, known := d.downloadTokens.Get(c.query.Get("ticket"))
+	if !known || subtle.ConstantTimeCompare([]byte(t.key), []byte(c.key)) != 1 {
+		return failedWith("this NameNode does not know how the download has ended; see the browser's list of downloads"), nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.send != nil && time.Now().After(t.expires) {
+		return failedWith("the browser did not start the download; allow downloads and pop-ups for this page"), nil
+	}
+	return t.result, nil
+}

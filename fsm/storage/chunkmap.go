@@ -1,0 +1,165 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// ChunkMap is the chunks, whether a file uses them or not, with the DataNodes that hold them and
+// the uploads that bring them. Its methods keep the fields in step; package fsm reads the fields.
+type ChunkMap struct {
+	Nodes fleet.Table
+	Open  upload.Table
+
+	NextChunk   dfs.ChunkID
+	Chunks      *chunk.Table
+	Unconfirmed ordered.Set[Replica] // known from a commit, not yet from the node itself
+	Orphans     ordered.Set[OrphanReplica]
+	Unissued    ordered.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
+	Garbage     ordered.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
+	Lost        []chunk.Range                    // of histories that were given up, in order; replaced, never changed
+
+	stripes stripeTable
+	backups backupTable
+	ages    []ageMark // oldest first; replaced, never changed
+}
+
+// Moment is where the state stands when the chunk map is changed.
+type Moment struct {
+	Index   uint64 // of the log entry
+	Clock   int64  // Unix milliseconds
+	Bounded bool   // the rules of level 2 hold
+
+	DatesGarbage bool // the state keeps the age of garbage, as it does from level 9 on
+	AllowsPairs  bool // a DataNode may keep two shards of a stripe, as it may from level 12 on
+}
+
+// NewChunkMap returns an empty ChunkMap.
+func NewChunkMap() ChunkMap {
+	return ChunkMap{
+		Nodes: fleet.NewTable(), Open: upload.NewTable(),
+		NextChunk: 1, Chunks: chunk.NewTable(), Unconfirmed: newReplicaTree(), Orphans: newOrphanTree(),
+		Unissued: ordered.NewMap[dfs.ChunkID, int](), Garbage: ordered.NewMap[dfs.ChunkID, uint64](),
+		stripes: newStripeTable(), backups: backupTable{replaced: ordered.NewMap[dfs.ChunkID, uint64]()},
+	}
+}
+
+// Copy returns a ChunkMap that later changes of l do not reach, in O(1).
+func (l ChunkMap) Copy() ChunkMap {
+	l.Nodes, l.Open = l.Nodes.Copy(), l.Open.Copy()
+	l.Chunks, l.Unconfirmed, l.Garbage = l.Chunks.Copy(), l.Unconfirmed.Copy(), l.Garbage.Copy()
+	l.Orphans, l.Unissued, l.stripes = l.Orphans.Copy(), l.Unissued.Copy(), l.stripes.copy()
+	l.backups = l.backups.copy()
+	return l
+}
+
+// Replica is a chunk on a node, and the clock when that was first known.
+// Ordered by node, then chunk.
+type Replica struct {
+	Node  chunk.NodeNum
+	Chunk dfs.ChunkID
+	Since int64
+}
+
+// OrphanReplica is a chunk on a node that the namespace does not know, and the log
+// index at which it was first heard of. Ordered by node, then chunk.
+type OrphanReplica struct {
+	Node  chunk.NodeNum
+	Chunk dfs.ChunkID
+	Since uint64
+}
+
+func newReplicaTree() ordered.Set[Replica] {
+	return ordered.NewSet(func(a, b Replica) bool {
+		if a.Node != b.Node {
+			return a.Node < b.Node
+		}
+		return a.Chunk < b.Chunk
+	})
+}
+
+func newOrphanTree() ordered.Set[OrphanReplica] {
+	return ordered.NewSet(func(a, b OrphanReplica) bool {
+		if a.Node != b.Node {
+			return a.Node < b.Node
+		}
+		return a.Chunk < b.Chunk
+	})
+}
+
+// Committed tells whether a chunk is in use and its upload has ended. Until then nothing else may
+// refer to it: the upload can seal it again with another size, and Renew drops it.
+func (l *ChunkMap) Committed(id dfs.ChunkID) bool {
+	c, _ := l.Chunks.Get(id)
+	_, uploading := l.Open.Uploads.Get(c.Upload)
+	return c.Refs > 0 && !uploading
+}
+
+// Release takes one reference from each chunk of a file that is gone.
+func (l *ChunkMap) Release(now Moment, ids []dfs.ChunkID) {
+	for _, id := range ids {
+		known, ok := l.Chunks.Get(id)
+		if !ok || known.Refs == 0 || known.Refs == chunk.StuckRefs {
+			continue
+		}
+		known.Refs--
+		l.Chunks.Set(id, known)
+		if l.settle(now, id, &known); known.Refs == 0 {
+			l.recordUnused(now, id)
+		}
+	}
+}
+
+// settle decides what becomes of a chunk. It has to be called whenever one loses
+// a reference, its upload or a replica: what nothing uses is garbage from then
+// on, and forgotten when no node holds it any more.
+func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
+	switch since, garbage := l.Garbage.Get(id); {
+	case !l.Open.Unused(c):
+	case l.stripes.of(id) != nil: // it protects the other shards
+	case l.IsLost(id): // it came with an adopted stripe, and only the operator gives it up
+		l.makeOrphan(now, id)
+	case c.ReplicaCount() == 0:
+		if garbage && c.Size > 0 { // a chunk without a size was never in a file
+			l.backups.recordDeleted(id, since)
+		}
+		l.Garbage.Delete(id)
+		l.Chunks.Delete(id)
+		l.backups.forget(id)
+	case !garbage:
+		l.Garbage.Set(id, now.Index)
+		l.recordGarbage(now)
+	}
+}
+
+// Miscounted returns of how many chunks the chunk map says another number of references than they
+// have in held, which it reorders, and in the open uploads.
+func (l *ChunkMap) Miscounted(held []dfs.ChunkID) (wrong int64) { return l.MiscountedWith(held, nil) }
+
+// MiscountedWith is Miscounted with further references, by chunk. It empties them.
+func (l *ChunkMap) MiscountedWith(held []dfs.ChunkID, counted map[dfs.ChunkID]uint32) (wrong int64) {
+	for _, u := range l.Open.Uploads.Scan {
+		held = append(append(held, u.Sealed...), u.Claimed...)
+	}
+	slices.Sort(held)
+	for id, c := range l.Chunks.Scan {
+		holders := counted[id]
+		delete(counted, id)
+		for ; len(held) > 0 && held[0] <= id; held = held[1:] {
+			if held[0] == id {
+				holders++
+			} else {
+				wrong++ // it is held, and was forgotten
+			}
+		}
+		if holders != c.Refs {
+			wrong++
+		}
+	}
+	return wrong + int64(len(held)+len(counted))
+}

@@ -1,0 +1,293 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
+	"golang.org/x/time/rate"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
+	"github.com/dfs-go/dfs-go/internal/lru"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
+)
+
+// Config says which cluster a gateway serves, and to whom.
+type Config struct {
+	// Client has the gateway's own credential. S3 serves that key, and those that it may change.
+	Client client.Config
+	// Insecure takes passwords without TLS, and opens a cluster that is not secured to other machines.
+	Insecure          bool
+	CertFile, KeyFile string // PEM, for TLS on the same ports; "" for none
+	AuditFile         string // "" for none
+	Logger            hclog.Logger
+	// AuditLog replaces AuditFile for a caller that turns the log on and off. The gateway runs it.
+	AuditLog *audit.Log
+	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.
+	TrustedProxies []netip.Prefix
+	// Secured says that the cluster is secured, and that Client has its secret. Open then needs no quorum.
+	Secured bool
+	// Starting tells whether another role of this server still starts; nil for never. The gateway serves
+	// meanwhile, but its health checks fail, so that a rolling restart does not go on to the next server.
+	Starting func() bool
+	// Memory is that of the process. It sets how many transfers there may be, and how much they share; 0 gives the minimum.
+	Memory admission.Memory
+}
+
+// Gateway is the way from the protocols of one process to a cluster. It is safe for concurrent use.
+type Gateway struct {
+	Logger    hclog.Logger
+	Own       User // the gateway itself
+	Anonymous User // whoever shows no key
+
+	config      Config
+	mode        dfs.Mode
+	hosts       []string
+	certificate *edge.CertFiles // nil without TLS
+
+	users   lru.Cache[[sha256.Size]byte, User] // by the hash of the key
+	signers lru.Cache[string, signers]         // by access key ID
+	missed  lru.Cache[string, time.Time]       // when an access key ID was not found
+	lookups singleflight.Group
+	strange *semaphore.Weighted // lookups of keys that are not known yet
+
+	unknownNames, unknownTemporary *rate.Limiter // see lookups.go
+
+	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
+	trusted      bool                     // the NameNodes believe what it says of a connection
+	health       healthCheck
+	outage       atomic.Pointer[chan struct{}] // closed at its end; nil while there is none
+
+	encryptionRequired atomic.Bool // see EncryptionRequired
+
+	connections   *admission.Connections
+	budget        *admission.Budget
+	transfers     *admission.Slots
+	subscriptions *admission.Slots
+	reserve       *sharedMemory // see allowance.go
+	shared        *sharedMemory
+	turnedAway    atomic.Int64 // requests; the connections count themselves
+
+	registry        *prometheus.Registry
+	requests, bytes *prometheus.CounterVec
+	seconds         *prometheus.HistogramVec
+	s3              s3Meter
+	audit           *audit.Log // may be nil
+	auditStrangers  *rate.Limiter
+
+	ctx   context.Context // ends with Close
+	end   context.CancelFunc
+	tasks sync.WaitGroup
+}
+
+// Open asks the cluster whether it is secured. The caller must call Close.
+func Open(ctx context.Context, config Config) (*Gateway, error) {
+	config.Client.Notice, config.Client.Relayed = nil, true
+	g := &Gateway{
+		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
+		strange: semaphore.NewWeighted(maxLookups), auditStrangers: rate.NewLimiter(10, 500),
+		unknownNames: newLookupBudget(), unknownTemporary: newLookupBudget(),
+	}
+	g.divide(config.Memory)
+	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
+	g.users = lru.New(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
+	g.signers = lru.New[string, signers](maxSigners, nil)
+	g.missed = lru.New[string, time.Time](maxSigners, nil)
+	g.register()
+	if err := g.open(ctx); err != nil {
+		g.Close()
+		return nil, err
+	}
+	if g.Keyless() || g.HasCredential() { // the NameNodes would count each look as a rejection
+		g.tasks.Go(g.watchQuorum)
+	}
+	return g, nil
+}
+
+// divide sets the bounds that follow from the memory of the process.
+func (g *Gateway) divide(memory admission.Memory) {
+	g.connections = admission.NewConnections(max(minConnections, connectionsPerTransfer*memory.TransferCount()))
+	g.budget = admission.NewBudget(budgetBytes)
+	g.transfers = admission.NewSlots("transfers", memory.TransferCount())
+	g.subscriptions = admission.NewSlots("streams of events", maxSubscriptions)
+	g.reserve = newSharedMemory(memory.TransferReserve())
+	g.shared = newSharedMemory(memory.Transfers())
+}
+
+func (g *Gateway) open(ctx context.Context) (err error) {
+	if g.config.CertFile+g.config.KeyFile != "" {
+		g.certificate, err = edge.LoadCertFiles(g.config.CertFile, g.config.KeyFile)
+		if err != nil {
+			return err
+		}
+		g.tasks.Go(func() { g.certificate.Run(g.ctx, g.Logger) })
+	}
+	g.audit = g.config.AuditLog
+	if g.audit == nil && g.config.AuditFile != "" {
+		g.audit, err = audit.Open(g.config.AuditFile, audit.DefaultSize, g.Logger)
+		if err != nil {
+			return err
+		}
+	}
+	if g.audit != nil {
+		g.tasks.Go(func() { g.audit.Run(g.ctx) })
+	}
+	tlsIdentity, err := credential.ParseTLSIdentity(g.config.Client.Credential)
+	if err != nil {
+		return err
+	}
+	fingerprint := ""
+	if len(tlsIdentity.Believed) > 0 {
+		fingerprint = string(tlsIdentity.Believed[0])
+	}
+	g.Own, err = g.newUser("", g.config.Client.Credential)
+	if err != nil {
+		return err
+	}
+	g.Anonymous, err = g.newUser("", fingerprint)
+	if err != nil {
+		return err
+	}
+	if g.config.Secured {
+		g.mode, g.trusted = dfs.ModeSecured, true
+		return nil
+	}
+	who, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
+	if g.mode = dfs.Mode(who.Mode); errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential() {
+		g.mode, err = dfs.ModeSecured, nil
+	}
+	if err == nil {
+		g.hearsOfLeader() // so that the first response can say whether objects are encrypted
+	}
+	g.trusted = who.Role != "" || who.Key != nil && slices.Contains(who.Key.Grants, "admin")
+	if err == nil && g.mode != dfs.ModeSecured && g.config.Insecure {
+		edge.LogMode(g.Logger, dfs.ModeOpen)
+	}
+	return err
+}
+
+// Close is called when no face is served any more.
+func (g *Gateway) Close() {
+	g.end()
+	g.tasks.Wait()
+	g.users.Purge()
+	for _, u := range []User{g.Own, g.Anonymous} {
+		if u.Client != nil {
+			u.Close()
+		}
+	}
+}
+
+// TransferCount returns how many large transfers the gateway serves at a time, which follows from its memory.
+func (g *Gateway) TransferCount() int { return g.config.Memory.TransferCount() }
+
+// Keyless tells whether the cluster has no secret. Then everybody is Anonymous, and may do everything.
+func (g *Gateway) Keyless() bool { return !g.mode.HasSecret() }
+
+// LocalOnly tells whether only this machine may be answered.
+func (g *Gateway) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.config.Insecure }
+
+// HasCredential tells whether the gateway has a key or the secret.
+func (g *Gateway) HasCredential() bool {
+	tlsIdentity, err := credential.ParseTLSIdentity(g.config.Client.Credential)
+	return err == nil && (tlsIdentity.Certificate != nil || len(tlsIdentity.Bearer) > 0)
+}
+
+// ReloadCertificate reads the certificate and its key at once. After an error the earlier ones stay in use.
+func (g *Gateway) ReloadCertificate() error {
+	if g.certificate == nil {
+		return nil
+	}
+	return g.certificate.Replace()
+}
+
+func (g *Gateway) register() {
+	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests served."}, []string{"face", "operation", "code"})
+	g.bytes = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_bytes_total", Help: "Bytes of bodies, in and out."}, []string{"face", "direction"})
+	g.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "dfs_gateway_request_duration_seconds", Help: "Time from a request to the end of its response.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+	}, []string{"face", "operation"})
+	g.registry = prometheus.NewRegistry()
+	g.registry.MustRegister(g.requests, g.bytes, g.seconds, inspect.BuildInfo(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "dfs_gateway_transfers", Help: "Large transfers under way."}, func() float64 { return float64(g.transfers.Taken()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "dfs_gateway_turned_away_total", Help: "Requests and connections that were refused because the gateway was full."}, func() float64 { return float64(g.TurnedAway()) }))
+}
+
+// ServeMetrics answers GET /metrics and /health to everybody, until ctx ends.
+func (g *Gateway) ServeMetrics(ctx context.Context, listener net.Listener) error {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(g.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	mux.HandleFunc("GET /health", g.serveHealth)
+	return g.serve(ctx, listener, mux)
+}
+
+// Record is one request, for the metrics and the audit log.
+type Record struct {
+	Protocol, Operation string // from small sets
+	Code                string // of the response; likewise
+	ID                  string // the trace ID
+	Key                 string // name of the one that was proved
+	Address, Subject    string
+	Began               time.Time
+	In, Out             int64 // bytes
+	Err                 error
+
+	Person          audit.Person // behind Key
+	RoleARN, Reason string       // of STS: the role that was asked for, and why the request was refused
+}
+
+// Record counts and logs a request that is over. A failure that is not the caller's is a warning.
+func (g *Gateway) Record(r *Record) { g.record(r, nil) }
+
+func (g *Gateway) record(r *Record, objects []audit.Object) {
+	g.s3.record(r)
+	if isOverload(r.Err) {
+		g.turnedAway.Add(1)
+	}
+	g.requests.WithLabelValues(r.Protocol, r.Operation, r.Code).Inc()
+	g.seconds.WithLabelValues(r.Protocol, r.Operation).Observe(time.Since(r.Began).Seconds())
+	g.bytes.WithLabelValues(r.Protocol, "in").Add(float64(r.In))
+	g.bytes.WithLabelValues(r.Protocol, "out").Add(float64(r.Out))
+	subject := r.Subject[:min(len(r.Subject), dfs.MaxPathLength)]
+	switch {
+	case r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled) && r.Err != errNoQuorum:
+		g.Logger.Warn("a request failed", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "trace", r.ID, "error", r.Err)
+	case g.Logger.IsDebug():
+		g.Logger.Debug("request answered", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)
+	}
+	if g.audit.On() && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
+		g.audit.Add(audit.Record{
+			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Protocol + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
+			Person: r.Person, RoleARN: r.RoleARN, Reason: r.Reason,
+		})
+	}
+}
+
+// ETag returns that of a file, in quotes. One that did not come through S3 has no MD5; the "-1"
+// tells tools not to take its ETag for one.
+func ETag(e client.Entry) string {
+	if tag, ok := e.Attributes.Get(dfs.AttrETag); ok {
+		return `"` + tag + `"`
+	}
+	return `"` + dfs.Attributes("").ETag(e.Version) + `"`
+}

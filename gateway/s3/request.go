@@ -1,0 +1,257 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+const (
+	maxHeaders = 8 << 10 // bytes, as at Amazon
+	maxKey     = 1024    // likewise
+	sideBySide = 32      // calls that one request makes at once
+)
+
+// request is one request. Its handler runs when the signature is verified.
+type request struct {
+	*gateway.Exchange
+	protocol *Protocol
+	op       *operation
+
+	bucket    bucket
+	key       string // never cleaned
+	hostStyle bool   // the bucket is named in the host
+	query     url.Values
+	header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
+
+	signed     signature.Request
+	user       gateway.User    // acts for the signer
+	form       *signature.Form // of PostObject
+	constraint string          // the location that CreateBucket asks for
+	reserved   bool            // memory for a copy
+	out        response
+}
+
+func (c *request) serve() (err error) {
+	if err := c.parse(); err != nil {
+		return err
+	}
+	if c.isHealthProbe() {
+		return c.serveHealth()
+	}
+	if c.isMinIOAdmin() {
+		return c.refuseMinIOAdmin()
+	}
+	if c.isSTS() {
+		if err := c.allowOrigin(); err != nil {
+			return err
+		}
+		return c.serveSTS()
+	}
+	if err := c.CheckQuorum(); err != nil {
+		return err
+	}
+	if c.Request.Method == http.MethodOptions {
+		c.Operation = "Preflight"
+		return c.preflight()
+	}
+	if err := c.allowOrigin(); err != nil {
+		return err
+	}
+	if c.op, err = c.route(); err != nil {
+		return err
+	}
+	c.Operation = c.op.name
+	if err := c.authenticate(); err != nil {
+		return err
+	}
+	if c.op.on != onService && !s3meta.IsBucketName(c.bucket.name) {
+		return s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
+	}
+	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
+		return err
+	}
+	c.enter()
+	c.Admit(c.user)
+	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket.name); err != nil {
+		return err
+	}
+	if err := c.checkEncryptionHeaders(); err != nil {
+		return err
+	}
+	err = c.op.handle(c)
+	if c.key != "" {
+		c.RecordObject(c.bucket.dir, c.key, cmp.Or(c.out.version, c.query.Get("versionId")), "")
+	}
+	if err == nil && c.op.flags&noContent != 0 {
+		c.WriteHeader(http.StatusNoContent)
+	}
+	return c.explain(err)
+}
+
+// parse reads what the URL names.
+func (c *request) parse() (err error) {
+	size := len(c.Request.Host)
+	for name, values := range c.header {
+		for _, value := range values {
+			size += len(name) + len(": \r\n") + len(value)
+		}
+	}
+	if size > maxHeaders {
+		return s3err.New(http.StatusBadRequest, "RequestHeaderSectionTooLarge", "Your request header section exceeds the maximum allowed size.").With("MaxSizeAllowed", maxHeaders)
+	}
+	rest := strings.TrimPrefix(c.Request.URL.Path, "/")
+	if c.bucket.name, c.hostStyle = c.protocol.bucketOf(c.Request.Host); c.hostStyle {
+		c.key = rest
+	} else {
+		c.bucket.name, c.key, _ = strings.Cut(rest, "/")
+	}
+	c.key = c.protocol.objectKey(c.key)
+	c.bucket = c.bucketNamed(c.bucket.name)
+	if c.hostStyle {
+		c.Subject = "/" + c.bucket.name + c.Request.URL.Path
+	}
+	c.query, err = parseQuery(c.Request.URL.RawQuery)
+	return err
+}
+
+// bucketOf returns the bucket that a host names.
+func (f *Protocol) bucketOf(host string) (bucket string, named bool) {
+	if f.config.Domain == "" {
+		return "", false
+	}
+	if name, _, err := net.SplitHostPort(host); err == nil && !strings.Contains(f.config.Domain, ":") {
+		host = name
+	}
+	return strings.CutSuffix(strings.ToLower(host), "."+strings.ToLower(f.config.Domain))
+}
+
+// parseQuery takes a semicolon for text, as S3 does. It refuses a parameter with two values, whose
+// order no signature covers. The events to listen for are a set.
+func parseQuery(raw string) (url.Values, error) {
+	if raw == "" {
+		return nil, nil
+	}
+	query, err := url.ParseQuery(strings.ReplaceAll(raw, ";", "%3B"))
+	if err != nil {
+		return nil, s3err.ErrInvalidURI
+	}
+	for name, values := range query {
+		for _, value := range values {
+			if value != values[0] && name != "events" {
+				return nil, s3err.InvalidArgument("A query parameter may have only one value.", name, value)
+			}
+		}
+	}
+	return query, nil
+}
+
+// checkKeyText refuses what S3 does not take for a key.
+func checkKeyText(key string) error {
+	switch {
+	case len(key) > maxKey:
+		return s3err.New(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").With("Size", len(key)).With("MaxSizeAllowed", maxKey)
+	case !utf8.ValidString(key):
+		return s3err.ErrInvalidURI
+	}
+	return nil
+}
+
+// explain names the cause of a failure. It asks whether the bucket exists only when something in
+// it was not found.
+func (c *request) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if c.Context.Err() != nil && c.BodyErr() != nil { // the end of the connection has also ended the calls
+		return incomplete(c.BodyErr())
+	}
+	if errors.Is(err, client.ErrNoSuchBucket) {
+		return s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
+	}
+	// Reads and copies take several steps, and a writer that comes between them is no fault of theirs.
+	if errors.Is(err, client.ErrConflict) && (c.op.method == http.MethodGet || c.op.flags&copies != 0) {
+		return dfs.Errorf(dfs.Unavailable, "%w", err)
+	}
+	if errors.Is(err, client.ErrForbidden) && c.op.sub == "uploadId" { // the upload may have ended meanwhile
+		if _, gone := c.upload(); errors.Is(gone, s3err.ErrNoSuchUpload) {
+			return gone
+		}
+	}
+	if response := s3err.From(err); response.Is(s3err.ErrNoSuchKey) && !response.BucketExists || response.Is(s3err.ErrNoSuchUpload) {
+		_, lacking := c.bucket.entry()
+		return cmp.Or(lacking, err)
+	}
+	return err
+}
+
+// location returns the URL of the object.
+func (c *request) location() string {
+	scheme, bucket := "http://", "/"+c.bucket.name
+	if c.Request.TLS != nil {
+		scheme = "https://"
+	}
+	if c.hostStyle {
+		bucket = ""
+	}
+	return scheme + c.Request.Host + bucket + "/" + signature.EscapePath(c.key)
+}
+
+// number reads a parameter like max-keys.
+func number(name, text string, otherwise int) (int, error) {
+	if text == "" {
+		return otherwise, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 32)
+	switch {
+	case err != nil:
+		return 0, s3err.InvalidArgument("Provided "+text+" not an integer or within integer range", name, text)
+	case n < 0:
+		return 0, s3err.InvalidArgument("Argument "+text+" must be an integer between 0 and 2147483647", name, text)
+	}
+	return int(n), nil
+}
+
+// maxPage is how many entries a page of any listing has at most.
+const maxPage = 1000
+
+// pageSize reads a parameter that bounds a listing.
+func pageSize(query url.Values, name string) (int, error) {
+	n, err := number(name, query.Get(name), maxPage)
+	return min(n, maxPage), err
+}
+
+// retry does something again when another writer came between its look and its change.
+func retry(do func() error) (err error) {
+	for range 32 {
+		if err = do(); !errors.Is(err, client.ErrConflict) {
+			break
+		}
+	}
+	return err
+}
+
+// each makes calls side by side, and begins none after one has failed.
+func each(count int, do func(i int) error) error {
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(sideBySide)
+	for i := 0; i < count && failed.Err() == nil; i++ {
+		group.Go(func() error { return do(i) })
+	}
+	return group.Wait()
+}

@@ -1,0 +1,102 @@
+package accesstoken
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Ring is what a DataNode checks requests with. The zero Ring refuses all.
+type Ring struct {
+	Keys  [][]byte // of Mint.Keys
+	Epoch uint64   // of the cluster; access tokens of the epoch before it are the oldest that count
+}
+
+// The rejections of Check, all dfs.Unauthenticated.
+var (
+	ErrMissing = dfs.Errorf(dfs.Unauthenticated, "this DataNode requires a chunk access token: ask a NameNode for the file, and send the token from its response in %s", protocol.HeaderGrant)
+	ErrExpired = dfs.Errorf(dfs.Unauthenticated, "the chunk access token has expired: ask a NameNode again")
+	ErrInvalid = dfs.Errorf(dfs.Unauthenticated, "the chunk access token is not valid for this request at this DataNode, or the DataNode has not heard from a leader: ask a NameNode again")
+)
+
+// Check makes sure, by the head of a request alone, that a NameNode has allowed it. A
+// access token to read may be shown as it is, for curl; the Signature is zero then.
+func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Signature, error) {
+	entry, _, _ := strings.Cut(r.Header.Get(protocol.HeaderGrant), ",")
+	length := ChunkLength(r)
+	if r.Method != http.MethodPut {
+		length = 0 // CheckItem looks at the chunks of a batch
+	}
+	head, rest, err := g.parse(entry, operation, length)
+	if err != nil {
+		return Signature{}, err
+	}
+	nonce, shown, signed := strings.Cut(rest, ".")
+	for _, key := range g.Keys {
+		secret := accessTokenSecret(key, head, chunk)
+		if operation == Read && secret.is(rest) {
+			return Signature{}, nil
+		}
+		if s := (Signature{secret[:], nonce}); signed && s.of(r).is(shown) {
+			return s, nil
+		}
+	}
+	return Signature{}, ErrInvalid
+}
+
+// CheckBody makes sure that the JSON of a signed request is the one that was signed.
+// Errors: ErrInvalid.
+func CheckBody(header http.Header, body []byte) error {
+	if header.Get(protocol.HeaderGrant) != "" && !equal(header.Get(protocol.HeaderDigest), Digest(body)) {
+		return ErrInvalid
+	}
+	return nil
+}
+
+// CheckItem makes sure that a NameNode has allowed an item of a batch: see Prove. Data is
+// nil for Read.
+func (g Ring) CheckItem(proof string, operation Operation, chunk dfs.ChunkID, data []byte) error {
+	head, shown, err := g.parse(proof, operation, int64(len(data)))
+	if err != nil {
+		return err
+	}
+	digest := ""
+	if operation == Write {
+		digest = Digest(data)
+	}
+	for _, key := range g.Keys {
+		if secret := accessTokenSecret(key, head, chunk); itemMAC(secret[:], digest).is(shown) {
+			return nil
+		}
+	}
+	return ErrInvalid
+}
+
+// parse cuts an entry into its head and the rest, and refuses it unless the head allows the
+// operation on a chunk of that length.
+func (g Ring) parse(entry string, operation Operation, length int64) (head, rest string, err error) {
+	if entry == "" {
+		return "", "", ErrMissing
+	}
+	_, rest, _ = strings.Cut(entry, ".")
+	epochText, rest, _ := strings.Cut(rest, ".")
+	sizeText, rest, whole := strings.Cut(rest, ".")
+	epoch, badEpoch := strconv.ParseUint(epochText, 10, 63)
+	size, badSize := strconv.ParseInt(sizeText, 10, 64)
+	if !whole || badEpoch != nil || badSize != nil {
+		return "", "", ErrInvalid
+	}
+	head = entry[:len(entry)-len(rest)-1]
+	switch {
+	case head != string(Scope{Operation: operation, MaxSize: size}.appendHead(make([]byte, 0, maxHeadSize), epoch)):
+		return "", "", ErrInvalid
+	case operation == Write && length > size:
+		return "", "", ErrInvalid
+	case epoch+1 < g.Epoch:
+		return "", "", ErrExpired
+	}
+	return head, rest, nil
+}

@@ -1,0 +1,95 @@
+package eligibility
+
+import "slices"
+
+// Headroom is how many bytes must stay free beside the snapshots, for the log.
+const Headroom = 8 << 20
+
+// Facts is what a member reports about itself. health.Fitness has the same fields, and explains them.
+type Facts struct {
+	Applied       uint64
+	Settled       uint64
+	StateBytes    int64
+	StateLimit    int64
+	SnapshotBytes int64
+	Free          int64
+	Reaches       []string
+}
+
+// Member is one that is to be judged.
+type Member struct {
+	ID    string
+	Full  bool   // its disk has no room for more log
+	Facts *Facts // nil for a version that reports none; only Full then counts
+}
+
+// Needs is what the group asks of a member. The zero value asks only for room for the log.
+type Needs struct {
+	Applied       uint64   // the log index that it must have applied
+	StateBytes    int64    // of memory that the state takes
+	StateLimit    int64    // the limit of the group: see MajorityLimit
+	SnapshotBytes int64    // of one snapshot
+	Voters        []string // that run, and that it must reach
+}
+
+// Lack is why a member is not eligible.
+type Lack int
+
+// The lacks. Of several, the first one here is named: those that pass by themselves come last.
+const (
+	Nothing       Lack = iota
+	LogSpace           // its disk is full
+	Memory             // as the leader, it would refuse writes that the group has memory for
+	SnapshotSpace      // it could neither receive a snapshot nor write one
+	Progress           // it has not applied what was committed
+	Link               // it does not reach a voter that runs
+)
+
+// Include raises the needs by the facts of a member that follows the leader, or is the leader.
+// They may be nil.
+func (n *Needs) Include(f *Facts) {
+	if f == nil {
+		return
+	}
+	n.Applied = max(n.Applied, f.Settled)
+	n.StateBytes = max(n.StateBytes, f.StateBytes)
+	n.SnapshotBytes = max(n.SnapshotBytes, f.SnapshotBytes)
+}
+
+// FreeSpace returns how many bytes a member must have free. A snapshot is on the disk twice while it
+// is received or written.
+func (n Needs) FreeSpace() int64 { return 2*n.SnapshotBytes + Headroom }
+
+// Lack is the rule. A namespace that has reached the limit of the group makes no member ineligible that has
+// that much memory, so that a full cluster can still replace a voter, and be restarted with more memory.
+func (n Needs) Lack(m Member) Lack {
+	f := m.Facts
+	switch {
+	case m.Full:
+		return LogSpace
+	case f == nil:
+		return Nothing
+	case f.StateLimit > 0 && f.StateLimit <= n.StateBytes && isLess(f.StateLimit, n.StateLimit):
+		return Memory
+	case f.Free > 0 && n.SnapshotBytes > 0 && f.Free < n.FreeSpace():
+		return SnapshotSpace
+	case f.Applied < n.Applied:
+		return Progress
+	case len(n.Unreached(m)) > 0:
+		return Link
+	}
+	return Nothing
+}
+
+// Unreached returns the voters that a member must reach, and does not. It returns none for a member without facts.
+func (n Needs) Unreached(m Member) (ids []string) {
+	if m.Facts == nil {
+		return nil
+	}
+	for _, id := range n.Voters {
+		if id != m.ID && !slices.Contains(m.Facts.Reaches, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,108 @@
+package byterange
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// readStep is how many bytes are read and summed at a time: what a processor's cache holds.
+const readStep = 256 << 10
+
+// Range is a range of one chunk.
+type Range struct {
+	protocol.LocatedChunk
+	From, To int64 // bytes from the start of the chunk
+	At       int64 // the offset of the range in its file
+}
+
+// New returns the range for the bytes of a chunk from one offset to another.
+func New(chunk protocol.LocatedChunk, from, to int64) Range {
+	return Range{LocatedChunk: chunk, From: from, To: to}
+}
+
+// Length is how many bytes the range has.
+func (p Range) Length() int64 { return p.To - p.From }
+
+// Whole tells whether the range is all of its chunk.
+func (p Range) Whole() bool { return p.Length() == p.Size }
+
+// Blocks returns the range widened to whole blocks.
+func (p Range) Blocks() Range {
+	from := p.From / dfs.BlockSize * dfs.BlockSize
+	to := (p.To + dfs.BlockSize - 1) / dfs.BlockSize * dfs.BlockSize
+	return Range{LocatedChunk: p.LocatedChunk, From: from, To: min(to, p.Size), At: p.At - (p.From - from)}
+}
+
+func (p Range) byteRange() string { return fmt.Sprintf("bytes=%d-%d", p.From, p.To-1) }
+
+// Ask puts into a request what the DataNode is to send: the exact range, or else the blocks around it.
+// It sends blocks if it has to reconstruct the chunk.
+func (p Range) Ask(header http.Header) {
+	if p.Whole() {
+		return
+	}
+	header.Set(protocol.HeaderExactRange, p.byteRange())
+	header.Set("Range", p.Blocks().byteRange())
+	header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
+}
+
+// Read fills buffer, which has the length of the range, from a response to Ask. It calls fill for
+// the next bytes of the body. Errors: those of fill, and Corrupt unless the bytes are verified.
+func (p Range) Read(response *http.Response, fill func([]byte) error, buffer []byte) error {
+	sent, around, err := p.accept(response)
+	if err != nil {
+		return err
+	}
+	sum := around.Before
+	for _, part := range [][]byte{make([]byte, p.From-sent.From), buffer, make([]byte, sent.To-p.To)} {
+		for step := range slices.Chunk(part, readStep) {
+			if err := fill(step); err != nil {
+				return err
+			}
+			sum = sum.Update(step)
+		}
+	}
+	if sum = dfs.Combine(sum, around.After, p.Size-sent.To); sum != p.CRC32C {
+		return dfs.Errorf(dfs.Corrupt, "with its bytes %d to %d, its replica has the checksum %s, not %s", sent.From, sent.To-1, sum, p.CRC32C)
+	}
+	return nil
+}
+
+// accept reads the head of a response: which bytes follow, and the checksums of all others.
+func (p Range) accept(response *http.Response) (sent Range, around Outer, err error) {
+	if p.Whole() {
+		return p, Outer{}, p.expect(response, http.StatusOK, "")
+	}
+	exact := response.Header.Get(protocol.HeaderOuterChecksums)
+	sent = p
+	if exact == "" {
+		sent = p.Blocks()
+	}
+	if err := sent.expect(response, http.StatusPartialContent, fmt.Sprintf("bytes %d-%d/%d", sent.From, sent.To-1, p.Size)); err != nil {
+		return sent, around, err
+	}
+	if exact != "" {
+		around, err = parseOuter(exact)
+		return sent, around, err
+	}
+	blocks, err := protocol.ParseBlocks(response.Header.Get(protocol.HeaderBlocks), p.Size)
+	if err != nil {
+		return sent, around, dfs.Errorf(dfs.Corrupt, "its block checksums cannot be read: %w", err)
+	}
+	return sent, outerOfBlocks(blocks, sent), nil
+}
+
+// expect refuses a response about other bytes than were requested.
+func (p Range) expect(response *http.Response, status int, place string) error {
+	if response.ContentLength >= 0 && response.ContentLength != p.Length() {
+		return dfs.Errorf(dfs.Corrupt, "it sends %d bytes of its replica, not %d", response.ContentLength, p.Length())
+	}
+	if got := response.Header.Get("Content-Range"); response.StatusCode != status || got != place {
+		return dfs.Errorf(dfs.Corrupt, "it responded %d with the range %.60q, which was not requested", response.StatusCode, got)
+	}
+	return nil
+}

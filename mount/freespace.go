@@ -1,0 +1,89 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"path"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+const (
+	blockSize = 4096 // bytes in which statfs counts
+	// What statfs says is free when nothing is known. Zero would keep programs from trying.
+	unknownBytes, unknownFiles = 1 << 50, 1 << 32
+)
+
+// StatFs implements fuse.RawFileSystem. Free is what the quotas and the DataNodes have room for in
+// the directory that is asked about. Used is what lies below the root, or below that directory if
+// it has a tighter quota.
+func (fs *fileSystem) StatFs(_ <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	return fs.serve(in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
+}
+
+// freeSpaceAt returns that of a node's directory. One that is gone, hidden or in a snapshot has that of the root.
+func (fs *fileSystem) freeSpaceAt(ctx context.Context, n *node) (client.Room, error) {
+	root := fs.nodes.Info(fs.nodes.Root()).Path
+	whole, err := fs.c.Room(ctx, root)
+	if err != nil || n == nil {
+		return whole, err
+	}
+	location := fs.nodes.LocationOf(n)
+	dir := location.Path
+	if info := fs.nodes.Info(n); !info.IsDir() {
+		dir = path.Dir(dir)
+	}
+	if dir == root || !location.Attached || location.InSnapshot() {
+		return whole, nil
+	}
+	freeSpace, err := fs.c.Room(ctx, dir)
+	if code := dfs.CodeOf(err); dfs.Hidden(err) || code == dfs.NotDirectory || code == dfs.IsSymlink {
+		return whole, nil
+	}
+	if freeSpace.QuotaBytes >= whole.QuotaBytes {
+		freeSpace.UsedBytes = whole.UsedBytes
+	}
+	if freeSpace.QuotaFiles >= whole.QuotaFiles {
+		freeSpace.Used.Files = whole.Used.Files
+	}
+	return freeSpace, err
+}
+
+func (fs *fileSystem) statFs(ctx context.Context, n *node, out *fuse.StatfsOut) error {
+	if err := fs.cluster.Flush(ctx); err != nil {
+		return err
+	}
+	freeSpace, err := fs.freeSpaceAt(ctx, n)
+	if err != nil {
+		return err
+	}
+	free := uint64(min(freeSpace.FreeBytes, unknownBytes)) / blockSize
+	freeFiles := uint64(min(freeSpace.QuotaFiles, unknownFiles))
+	*out = fuse.StatfsOut{
+		Bsize: blockSize, Frsize: blockSize, NameLen: dfs.MaxNameLength,
+		Blocks: free + uint64(freeSpace.UsedBytes+blockSize-1)/blockSize, Bfree: free, Bavail: free,
+		Files: freeFiles + uint64(freeSpace.Used.Files), Ffree: freeFiles,
+	}
+	return nil
+}
+
+// mayWrite refuses at the open what the cluster would refuse at the close, where a shell does not look.
+func (fs *fileSystem) mayWrite(ctx context.Context, n *node) error {
+	info := fs.nodes.Info(n)
+	if inodes.SnapshotOf(info.Path) != "" {
+		return syscall.EROFS
+	}
+	if covered, _ := fs.cluster.Writable(info.Inode); covered {
+		return nil
+	}
+	if err := fs.cluster.Flush(ctx); err != nil {
+		return err
+	}
+	return fs.c.Preflight(ctx).Edit(info.Path)
+}

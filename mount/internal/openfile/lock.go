@@ -1,0 +1,106 @@
+//go:build linux
+
+package openfile
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+)
+
+// The turn of a file is held during requests to the cluster too. Waiters get it in the order of their arrival.
+// The methods of this file take it, so their callers do not have it.
+
+// ErrLeftRunning says that a request was given up, while its work goes on.
+var ErrLeftRunning = errors.New("the request was interrupted")
+
+// Take waits for the lock. Like all that waits for the queue, it fails when a late close has been refused for long.
+func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
+
+// TakeAtLast is Take for work that no rejection excuses. It fails only with ctx.
+func (f *File[F]) TakeAtLast(ctx context.Context) error { return f.take(ctx, false) }
+
+func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
+	if f.TryTake() {
+		return nil
+	}
+	var lasting <-chan struct{}
+	late := f.late.Load()
+	if late != nil {
+		late.Hurry()
+		if mayBeRefused {
+			lasting = late.Lasting()
+		}
+	}
+	select {
+	case f.lock <- struct{}{}:
+		return nil
+	case <-lasting:
+		return late.Rejection()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// TryTake does not wait.
+func (f *File[F]) TryTake() bool {
+	select {
+	case f.lock <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// Give ends a turn.
+func (f *File[F]) Give() { <-f.lock }
+
+// WithLock runs do with the lock. A commit must not end with the caller's timeout, so do is left running when
+// ctx ends, and must not use the memory of the request.
+func (f *File[F]) WithLock(ctx context.Context, do func() error) error {
+	if err := f.Take(ctx); err != nil {
+		return err
+	}
+	done, left := make(chan error), make(chan struct{})
+	f.m.Go(func() {
+		batch.GrowStack()
+		err := do()
+		f.Give()
+		select {
+		case done <- err:
+		case <-left:
+			if err != nil {
+				f.m.Log.Warn("an interrupted operation has failed", "error", err)
+			}
+		}
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		close(left)
+		return ErrLeftRunning
+	}
+}
+
+// Eventually is WithLock for work that must be done even if ctx ends before its lock comes.
+func (f *File[F]) Eventually(ctx context.Context, do func() error) error {
+	taken := f.TryTake()
+	done := make(chan error, 1)
+	f.m.Go(func() {
+		batch.GrowStack()
+		if !taken && f.TakeAtLast(f.m.Life) != nil {
+			return // the mount has ended, and so has ctx
+		}
+		err := do()
+		f.Give()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ErrLeftRunning
+	}
+}

@@ -1,0 +1,119 @@
+package namespace
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// maxNodeRequests is how many requests a DataNode is asked at once. Each may be
+// for many commits, and with more of them at once each would be for fewer.
+const maxNodeRequests = 1
+
+// Holding is what a DataNode says that it holds.
+type Holding = map[dfs.ChunkID]protocol.ChunkInfo
+
+// nodeRequests lets commits that ask a DataNode at the same time share a request.
+// Each DataNode has a queue of its own, so that a slow one only keeps those
+// waiting who ask it. A request goes off after everybody in it has asked: what
+// the response says was so when the commit had already come.
+type nodeRequests struct {
+	start func(func()) bool                              // as that of a batcher
+	ask   func(fsm.Node, []dfs.ChunkID) (Holding, error) // ends by itself, in bounded time
+
+	mu     sync.Mutex
+	queues map[nodeAddress]*nodeRequestQueue // those in use; guarded by mu
+}
+
+// nodeAddress tells DataNodes apart, also from what they were before.
+type nodeAddress struct {
+	id  dfs.NodeID
+	url string
+}
+
+type nodeRequestQueue struct {
+	batch.Batcher[[]dfs.ChunkID, nodeResponse]
+	users int // guarded by the mutex of the questions
+}
+
+type nodeResponse struct {
+	held Holding // of all who share the request
+	err  error
+}
+
+// begin asks a node about chunks. The caller must call wait, which returns what the node
+// holds of them, and maybe of others.
+func (q *nodeRequests) begin(ctx context.Context, node fsm.Node, ids []dfs.ChunkID) (wait func() (Holding, error)) {
+	if node.URL == "" {
+		ids = nil // a node without an address has taken no chunk
+	}
+	queue := q.take(node)
+	parts := queue.Submit(ctx, slices.Collect(slices.Chunk(ids, dfs.MaxChunksPerReport))...)
+	return func() (Holding, error) {
+		defer q.giveBack(node, queue)
+		all := make(Holding)
+		for i := range parts {
+			response, _, err := parts[i].Wait(ctx)
+			if err = cmp.Or(err, response.err); err != nil {
+				for j := range parts {
+					parts[j].Withdraw()
+				}
+				return nil, err
+			}
+			if len(parts) == 1 {
+				return response.held, nil
+			}
+			maps.Copy(all, response.held)
+		}
+		return all, nil
+	}
+}
+
+// take returns the queue of a node.
+func (q *nodeRequests) take(node fsm.Node) *nodeRequestQueue {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	key := nodeAddress{node.ID, node.URL}
+	queue := q.queues[key]
+	if queue == nil {
+		queue = new(nodeRequestQueue)
+		queue.Start, queue.Limit, queue.Fit = q.start, maxNodeRequests, fittingChunks
+		queue.Carry = func(batch [][]dfs.ChunkID) []nodeResponse {
+			held, err := q.ask(node, slices.Concat(batch...))
+			return slices.Repeat([]nodeResponse{{held, err}}, len(batch))
+		}
+		if q.queues == nil {
+			q.queues = make(map[nodeAddress]*nodeRequestQueue)
+		}
+		q.queues[key] = queue
+	}
+	queue.users++
+	return queue
+}
+
+func (q *nodeRequests) giveBack(node fsm.Node, queue *nodeRequestQueue) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if queue.users--; queue.users == 0 {
+		delete(q.queues, nodeAddress{node.ID, node.URL})
+	}
+}
+
+// fittingChunks returns how many lists of chunks, from the first on, fit into a
+// request. Each fits alone.
+func fittingChunks(lists [][]dfs.ChunkID) int {
+	total := 0
+	for i, ids := range lists {
+		if total += len(ids); total > dfs.MaxChunksPerReport && i > 0 {
+			return i
+		}
+	}
+	return len(lists)
+}
