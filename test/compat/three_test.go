@@ -218,10 +218,12 @@ func TestThreeServers(t *testing.T) {
 // outlastExpiry gives the leader the time to empty the trash, which it must not do.
 func (s *threeServers) outlastExpiry() { time.Sleep(10 * time.Second) }
 
-// wantEqualStates compares the backups of the three NameNodes, once they have applied the same entries.
+// wantEqualStates compares the snapshots of the three NameNodes, once they have applied the same entries.
+// Backups would not do: the log records each one, so the next has a later index.
 func (s *threeServers) wantEqualStates() {
 	s.t.Helper()
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+		s.dfs("admin", "snapshot")
 		states, indexes := map[string]bool{}, map[uint64]bool{}
 		for host := range s.hosts {
 			state, index := s.stateOf(host)
@@ -238,17 +240,16 @@ func (s *threeServers) wantEqualStates() {
 	s.t.Fatal("the NameNodes do not reach the same log entry")
 }
 
-// stateOf returns the documents in a backup of a NameNode, and the last entry that it had applied.
+// stateOf returns the documents in the last snapshot of a NameNode, and the last entry that it had applied.
 func (s *threeServers) stateOf(host int) (documents string, index uint64) {
 	s.t.Helper()
-	extract := exec.Command("tar", "-xO", snapshot.Files, snapshot.Nodes)
-	extract.Stdin = strings.NewReader(s.dfs("admin", "backup", "--from", hostURL(host), "-"))
-	documents = output(s.t, extract)
+	meta := fmt.Sprintf("host%d/meta/", host)
+	documents = output(s.t, s.program(s.t.Context(), "cat", meta+snapshot.Files, meta+snapshot.Nodes))
 	var files struct {
 		Index uint64 `json:"applied_index"`
 	}
 	if err := json.NewDecoder(strings.NewReader(documents)).Decode(&files); err != nil || files.Index == 0 {
-		s.t.Fatalf("the backup of host%d has no applied index: %v", host, err)
+		s.t.Fatalf("the snapshot of host%d has no applied index: %v", host, err)
 	}
 	return documents, files.Index
 }
