@@ -31,7 +31,7 @@ If the leader changes before that, run the command again.`,
 			if run.JSON {
 				return run.PrintJSON(map[string]int64{"bytes": bytes})
 			}
-			return run.Say("%s are released", health.Size(bytes))
+			return run.Say("%s are released; earlier namespace backups may lack chunks now, so take a new one with `dfs admin backup FILE`", health.Size(bytes))
 		}),
 	}
 }
