@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
 )
@@ -85,16 +86,18 @@ func SetHelp(root *cobra.Command) {
 	root.SetHelpCommand(help)
 }
 
-// withPlainSwitches blanks the values that pflag prints behind every boolean flag, which bury the flags' names.
+// withPlainSwitches keeps pflag from printing [=true|false] behind every boolean flag, which buries the flags' names.
+// It hides the method IsBoolFlag, by which pflag decides that.
 func withPlainSwitches(help func(*cobra.Command, []string)) func(*cobra.Command, []string) {
-	const values = "[=true|false]"
+	hide := func(flag *pflag.Flag) {
+		if flag.Value.Type() == "bool" {
+			flag.Value = struct{ pflag.Value }{flag.Value}
+		}
+	}
 	return func(command *cobra.Command, args []string) {
-		var text strings.Builder
-		out := command.OutOrStdout()
-		command.SetOut(&text)
+		command.LocalFlags().VisitAll(hide)
+		command.InheritedFlags().VisitAll(hide)
 		help(command, args)
-		command.SetOut(out)
-		command.Print(strings.ReplaceAll(text.String(), values, strings.Repeat(" ", len(values))))
 	}
 }
 
