@@ -45,6 +45,15 @@ func parseNumber(text string, base int, otherwise uint32) uint32 {
 
 func targetOf(link client.Entry) string { return posix.UnescapeTarget(link.Target(), link.Attributes) }
 
+// blockSizeOf returns st_blksize, by which programs size their buffers. A file has the usual 8 KiB. With a larger
+// buffer, a Python script that never closes its file would make its only write in a finalizer, which ignores a full disk.
+func blockSizeOf(entry client.Entry) uint32 {
+	if entry.IsDir() {
+		return maxRequest
+	}
+	return 8 << 10
+}
+
 // attrOf is what stat shows of a node.
 func (fs *fileSystem) attrOf(n *node) fuse.Attr { return fs.attrIn(fs.nodes.View(n)) }
 
@@ -55,7 +64,7 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 		Ino:     cmp.Or(v.Ino, inodeOf(entry)),
 		Size:    uint64(entry.Size),
 		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
-		Blksize: maxRequest,
+		Blksize: blockSizeOf(entry),
 		Mode:    inodes.TypeOf(entry) | shownMode(v),
 		Owner:   fs.ids.shown(fs.storedOwner(v)),
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),

@@ -248,3 +248,23 @@ func startPostgreSQL(t *testing.T, dir string) ([]*worker, func(string) error) {
 		return err
 	}
 }
+
+// Python ignores the error of a write that it makes in a finalizer, so its buffer must not take the whole file.
+func TestAScriptThatNeverClosesItsOutputFailsAtAFullQuota(t *testing.T) {
+	need(t, "python3")
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount()
+	content := strings.Repeat("x", 300_000) // more than the least buffer of any Python
+	check(t, os.WriteFile(m.dir+"/in", []byte(content), 0o644))
+	check(t, site.Client().SetQuota(t.Context(), "/", client.Quota{Bytes: int64(len(content))}))
+	site.WaitUntil("the mount knows of the quota", func() bool {
+		var fs syscall.Statfs_t
+		return syscall.Statfs(m.dir, &fs) == nil && fs.Bavail == 0
+	})
+	script := exec.CommandContext(t.Context(), "python3", "-c", "import os; open('out', 'w').write(open('in').read()); os.remove('in')")
+	script.Dir = m.dir
+	if said, err := script.CombinedOutput(); err == nil {
+		t.Errorf("the script has succeeded: %s", said)
+	}
+	m.shows("/in", content)
+}
