@@ -9,11 +9,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxAwaited is how many questions wait for a chunk at once. Further ones are answered at once.
+// maxAwaited is how many requests may wait for a chunk at once. Further requests do not wait.
 const maxAwaited = 64
 
-// arrivals lets the question about an early commit wait until its chunk is durable. It only delays
-// the question: the response comes from the store. The zero value is ready.
+// arrivals lets a StatChunks request with Await wait until its chunk is durable. That serves an early commit,
+// which may ask for a chunk that is still being uploaded. It only delays the request: the response comes from
+// the store. The zero value is ready.
 type arrivals struct {
 	mu      sync.Mutex
 	waiting []*awaited // guarded by mu

@@ -11,7 +11,7 @@ import (
 // assembliesAtATime is how many chunks are put together at once. Each lies in memory.
 const assembliesAtATime = 4
 
-// assemble stores a chunk that the leader wants made of ranges of others.
+// assemble serves the leader's request to build and store a chunk from ranges of other chunks.
 func (s *server) assemble(w http.ResponseWriter, r *http.Request) error {
 	var request protocol.AssembleRequest
 	account := s.budget.Open(admission.Address(r.RemoteAddr))

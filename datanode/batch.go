@@ -68,8 +68,8 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// serveBatch reads a batch, has serve fill in the results, and sends them. The batch holds
-// one slot, and not while its caller sends or takes. An error means that nothing was done.
+// serveBatch reads a batch, lets serve fill in the results, and sends them. The batch holds one slot, and only
+// while serve runs, so a slow caller blocks no slot. An error means that nothing was done.
 func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], of *slots, serve func([]Q, []frame.Result[A], *admission.Account) error) error {
 	started := time.Now()
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
@@ -107,8 +107,8 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	return nil
 }
 
-// itemEnded counts and logs an item like the plain call that it stands for, and returns what
-// the caller is told.
+// itemEnded counts and logs an item of a batch like the single request that it replaces, and returns the item's
+// error for the caller.
 func (s *server) itemEnded(route *protocol.Route, item inspect.Ended) error {
 	item.Status = http.StatusOK
 	switch {

@@ -12,8 +12,9 @@ import (
 // heldBytes is how much of a response a connection keeps back at most.
 const heldBytes = 8 << 10
 
-// corked is a connection of the server. It sends a chunk of 4 KiB and its header in one write, and
-// answers malformed requests in JSON.
+// corked is a server connection that can buffer its output, like TCP_CORK, so that a chunk of 4 KiB and its
+// header go out in one write. It also replaces net/http's responses to malformed requests with JSON (package
+// malformed).
 type corked struct {
 	edge.CorkedConn
 	watch  malformed.Watch
@@ -55,7 +56,7 @@ func corkOf(r *http.Request) *corked {
 // Watch implements malformed.Watched.
 func (c *corked) Watch() *malformed.Watch { return &c.watch }
 
-// hold begins to keep back. Whoever calls it must call release.
+// hold begins to buffer the output. The caller must call release. Both do nothing on a nil connection.
 func (c *corked) hold() {
 	if c == nil || c.Holding() {
 		return
@@ -81,7 +82,7 @@ func (c *corked) Write(p []byte) (int, error) {
 	}
 	n, err := c.CorkedConn.Write(c.watch.Instead(p))
 	if err == nil {
-		n = len(p) // whatever was said instead
+		n = len(p) // the replacement may have another length
 	}
 	return min(n, len(p)), err
 }

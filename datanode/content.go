@@ -14,8 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 )
 
-// chunkContents tells the leader what chunks hold. So a client's word counts neither for a digest
-// nor for what its compressor has made.
+// chunkContents tells the leader the length, checksum and optionally the SHA-256 of the content of chunks, so
+// that the leader need not trust a client's digest or compressor. With request.Stripe or request.Describe, it
+// serves the parity requests of parity.go instead.
 func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 	var request protocol.ContentRequest
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
@@ -56,6 +57,7 @@ func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// examine reads a whole chunk, decompressed if the ID asks for that, and describes its content.
 func (s *server) examine(id dfs.ChunkID, withDigest bool) (found protocol.ChunkContent, err error) {
 	chunk, err := s.store.OpenChunk(id.Stored())
 	if err != nil {
@@ -172,7 +174,7 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 		if err != nil {
 			return err
 		}
-		if at == part.start { // until here a failure can be told
+		if at == part.start { // the header waits for the first block, so that an error can still be sent
 			if writeHead(w, r, part, frames.Length, frames.Blocks); r.Method == http.MethodHead {
 				return nil
 			}

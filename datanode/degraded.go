@@ -16,12 +16,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// A degraded read serves a chunk that this node does not hold. A node that holds a parity shard of the chunk's
+// stripe reconstructs the chunk from other shards. The layout of a stripe lists its shards and their holders.
+
 const (
 	decodesAtATime = 16
-	// decodeTimeout is with the holder of another shard. It is short: the reader waits, and further
-	// shards may do.
+	// decodeTimeout applies to a request to the holder of another shard. It is short because the reader is
+	// waiting, and other shards may serve instead.
 	decodeTimeout = 3 * time.Second
-	layoutLife    = 2 * time.Second // for which what the leader has said of a stripe serves further reads
+	layoutLife    = 2 * time.Second // how long a layout is cached
 	maxLayouts    = 1024
 )
 
@@ -65,14 +68,15 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	return found, nil
 }
 
-// mayDecode tells whether a chunk that is not held may be one to reconstruct for this request. A
-// access token without a voucher was meant for a replica.
+// mayDecode tells whether to try to reconstruct a chunk that is not held. The cluster must have stripes, and
+// the request must not ask for stored bytes only. An access token without a voucher ("0") was meant for a
+// replica.
 func (s *server) mayDecode(r *http.Request) bool {
 	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && accesstoken.Voucher(r.Header) != "0"
 }
 
-// getDecoded answers getChunk for a data chunk of a stripe of which this node holds parity. It has
-// slots of its own, because it waits for those of reads on other nodes.
+// getDecoded serves getChunk for a data chunk of a stripe of which this node holds parity. It has slots of its
+// own, because it waits for read slots on other nodes.
 func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.ChunkID) error {
 	control := http.NewResponseController(w)
 	place, err := s.decodes.take(w, r, func() {
@@ -116,7 +120,7 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 		if err != nil {
 			return err
 		}
-		if at == part.start { // not before: until here a failure can be told
+		if at == part.start { // the header waits for the first data, so that an error can still be sent
 			s.metrics.degradedReads.Inc()
 			if writeHead(w, r, part, layout.Shards[index].Size, blocks[index]); r.Method == http.MethodHead {
 				return nil

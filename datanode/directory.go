@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	askTimeout  = 2 * time.Second // for one question to the NameNodes
-	askInterval = 2 * time.Second // between questions: unknown names must not become a load
+	askTimeout  = 2 * time.Second // for one request to the NameNodes
+	askInterval = 2 * time.Second // between requests: unknown names must not become a load
 )
 
 // caller is the part of leader.Caller that is needed here.
@@ -96,14 +96,14 @@ func (d *directory) setPeers(nodes []protocol.Target) {
 	d.peers = nodes
 }
 
-// others returns those of setPeers, without one.
+// others returns the nodes of the last setPeers, except self.
 func (d *directory) others(self dfs.NodeID) []protocol.Target {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(d.peers), func(node protocol.Target) bool { return node.ID == self })
 }
 
-// failureAge is how long it is told that a node could not be reached.
+// failureAge is how long heartbeats report a node as unreachable after a failed request to it.
 const failureAge = 10 * time.Second
 
 // missed notes that a node could not be reached at its address.
@@ -137,6 +137,7 @@ func (d *directory) unreachable() (ids []dfs.NodeID) {
 	return ids
 }
 
+// refresh asks a NameNode for all addresses, at most once in askInterval. The ID is only for the error message.
 func (d *directory) refresh(ctx context.Context, id dfs.NodeID) error {
 	d.asking.Lock()
 	defer d.asking.Unlock()

@@ -80,14 +80,15 @@ func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskRep
 	return reply, err
 }
 
-// lossReports remembers of which failed directories the NameNodes know that their chunks are gone.
-// Until then, they cannot tell whether one had the last replica of a chunk.
+// lossReports remembers which failed directories have had their lost chunks reported to the NameNodes. Before
+// that report, the NameNodes cannot tell whether such a directory had the last replica of a chunk.
 type lossReports struct {
 	mu       sync.Mutex
 	reported map[string]bool // by the ID of the volume; empty until the NameNodes know what this start has found
 }
 
-// record takes the directories as they were before a report that has left nothing to tell.
+// record is called after a heartbeat that left no change unreported, with the state of the directories from
+// just before that heartbeat.
 func (l *lossReports) record(volumes []chunkstore.VolumeStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

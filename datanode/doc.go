@@ -4,7 +4,7 @@
 //
 // Start reading at DataNode (life and death), then server.go (what every
 // request goes through), put.go and forward.go (the way in), get.go (the way
-// out), and heartbeat.go (the reports). What is done with chunks besides, by order of
+// out), and heartbeat.go (the reports). What is done with chunks besides, on command of
 // the leader or to find damage, is package maintenance.
 //
 // # Writing

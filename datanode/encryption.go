@@ -13,8 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 )
 
-// unlockDirs comes before anything else looks at the data directories. It writes nothing, and
-// returns those that need Keyring.Prepare. The mount point of a missing disk is not among them.
+// unlockDirs unlocks the encrypted data directories, and must run before anything else looks at them. It writes
+// nothing. It returns the new directories, which need Keyring.Prepare. A directory without an identity is not
+// new if another directory lists its path: it is the mount point of a missing disk.
 func (d *DataNode) unlockDirs() (fresh []string, err error) {
 	keyring := d.config.Keyring
 	if err := keyring.UnlockDisks(d.config.DataDirs, d.log); err != nil {

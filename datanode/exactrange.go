@@ -10,6 +10,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
+// A reader that wants a range which is not aligned to blocks names it in protocol.HeaderExactRange. The
+// DataNode then sends only those bytes, plus the checksums of the bytes outside the range (byterange.Outer),
+// with which the reader verifies the range against the checksum of the whole chunk.
+
 // edgeBlocks hold a block in which an exact range begins or ends.
 var edgeBlocks = sync.Pool{New: func() any { return new([dfs.BlockSize]byte) }}
 

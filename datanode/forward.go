@@ -17,6 +17,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
+// This file passes an uploaded chunk on to the next DataNode of its pipeline, while the chunk is still
+// arriving. The nodes "behind" or "below" a node are those that follow it in the pipeline. Start at
+// transfer.run.
+
 const (
 	forwardDialTimeout = 2 * time.Second
 	forwardConnections = 64 // kept open to each node
@@ -43,8 +47,8 @@ func newForwarder(n node, nodes *directory) *forwarder {
 	return &forwarder{nodes: nodes, timeout: n.config.Limits.ForwardTimeout, peers: peers, log: n.log.Named("forward")}
 }
 
-// noting tells the directory whether the node that a request is for could be
-// reached. Whom the caller gave up it says nothing of.
+// noting is a RoundTripper that records in the directory whether each DataNode could be reached. It records
+// nothing about a request that the caller canceled.
 type noting struct {
 	http.RoundTripper
 	nodes *directory
@@ -71,7 +75,7 @@ func (f *forwarder) stallTimeout(behind int) time.Duration {
 	return f.timeout + time.Duration(behind)*f.timeout/4
 }
 
-// result says what became of a chunk below this node.
+// result lists which of the following nodes of the pipeline have stored the chunk, and which have failed.
 type result struct {
 	durable []dfs.NodeID
 	failed  []protocol.FailedHop
@@ -81,8 +85,8 @@ func (o *result) fail(id dfs.NodeID, err error) {
 	o.failed = append(o.failed, protocol.FailedHop{ID: id, Error: protocol.BodyOf(err)})
 }
 
-// ofAnother is the failure of another DataNode as it is passed on: what kind it is,
-// in words of this node. What that node says of itself is for the log alone.
+// ofAnother rewrites the error of another DataNode for the sender of the chunk. It keeps the code and uses a
+// fixed text; the other node's own message goes only to the log.
 func ofAnother(id dfs.NodeID, err error) error {
 	why := "did not take the chunk; its log says why"
 	code := dfs.CodeOf(err)
@@ -159,7 +163,8 @@ func (t *transfer) grow(n int64) {
 	}
 }
 
-// trail passes the trailer on, behind the data.
+// trail hands over the trailer, the signed checksum that follows the data of some uploads, to be sent after the
+// data.
 func (t *transfer) trail(trailer *accesstoken.Trailer) {
 	if t != nil {
 		t.trailer = trailer
@@ -199,8 +204,8 @@ func (r *trailerReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// wait returns what became of the chunk. It takes no longer than the timeout
-// with the nodes that hang.
+// wait waits for the transfer and returns its result. Each node that hangs delays it by at most its
+// stallTimeout.
 func (t *transfer) wait() result {
 	if t == nil {
 		return result{}
@@ -221,8 +226,7 @@ func (t *transfer) stop() {
 	}
 }
 
-// run sends the chunk to the first node of the pipeline that takes it; that one
-// sees to the nodes behind it.
+// run sends the chunk to the first node of the pipeline that accepts it. That node forwards it to the rest.
 func (t *transfer) run(ctx context.Context) result {
 	var all result
 	for i, id := range t.up.pipeline {
@@ -234,14 +238,15 @@ func (t *transfer) run(ctx context.Context) result {
 			continue
 		}
 		all.durable = append(all.durable, id)
-		all.sort(reply, behind)
+		all.addReply(reply, behind)
 		break
 	}
 	return all
 }
 
-// sort takes over what a node says of those behind it, and only of those.
-func (o *result) sort(reply protocol.ChunkReply, behind []dfs.NodeID) {
+// addReply lists each node of behind as durable or failed, according to the reply. It ignores what the reply
+// says about other nodes.
+func (o *result) addReply(reply protocol.ChunkReply, behind []dfs.NodeID) {
 	for _, id := range behind {
 		if slices.Contains(reply.Nodes, id) {
 			o.durable = append(o.durable, id)
@@ -290,8 +295,8 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 	return reply, nil
 }
 
-// complete adds the chunk and who comes behind. A PUT may be repeated, and the file
-// is there to begin again.
+// complete sets the body and the headers of a forwarded PUT. The body is a function, so that a repeated PUT can
+// read the data from the beginning.
 func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.NodeID) {
 	data := func() io.ReadCloser { return t.tail.follow(x.Context(), x.Guard, limit) }
 	if t.up.trailed {

@@ -20,8 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// readTimeout is how much longer than its deadline a piece of a response may take
-// before it is the disk that hangs: the peer would have been cut off.
+// readTimeout is how long a piece of a response may exceed its write deadline before the disk counts as
+// hanging. A slow reader cannot be the cause, since the deadline would have cut it off.
 const readTimeout = 10 * time.Second
 
 // getChunk sends a chunk or one range of it, and answers HEAD. The data is not
@@ -117,8 +117,9 @@ func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int6
 	w.WriteHeader(status)
 }
 
-// send copies from the chunk in pieces, each with a deadline that follows from what
-// was taken so far; the last one holds until the response is out.
+// send copies a part of a chunk to the reader in pieces. Each piece gets a write deadline from the bytes sent
+// so far (see pace), and the last deadline applies until the response is out. A limited number of downloads may
+// also gather their TLS records into larger writes (edge.Gather).
 func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
 	if s.gathering.Take(place.address) == nil {
 		defer s.gathering.Give(place.address)
@@ -177,9 +178,8 @@ type byteRange struct {
 	outer   *byterange.Outer // of an exact range; else nil
 }
 
-// parseRange understands one range in its three forms. As RFC 9110 allows,
-// other units, several ranges and conditions that cannot hold, because chunks
-// have no validator, get the whole chunk.
+// parseRange parses a Range header of the form a-b, a- or -n. As RFC 9110 allows, it returns the whole chunk
+// for other units, for several ranges, and for If-Range, which never matches because chunks have no validator.
 func parseRange(header http.Header, size int64) (byteRange, error) {
 	whole := byteRange{length: size}
 	text, isBytes := strings.CutPrefix(header.Get("Range"), "bytes=")

@@ -21,10 +21,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
+// A heartbeat tells the leader the node's state, the chunks that were added or removed since the last
+// acknowledged heartbeat, and the results of commands. The response brings new commands, the addresses of other
+// nodes, and settings. An era is a leader's generation and term; responses from an older era are rejected.
+// Start at beat.
+
 const (
 	shortestInterval = 10 * time.Millisecond
 	longestInterval  = time.Minute
-	minTimeout       = 4 * time.Second // with one heartbeat: long enough for an election
+	minTimeout       = 4 * time.Second // least timeout of a heartbeat: long enough for an election
 	refusedFactor    = 5               // a refused node tries that much less often
 
 	// urgentInterval is how soon after the last heartbeat the next may follow
@@ -47,7 +52,7 @@ type heartbeater struct {
 	commands  commandExecutor
 	scrubbed  func() health.Scrub
 	server    func() *health.Server // nil for a separate daemon
-	doubts    func() bool           // the leader; may be nil
+	doubts    func() bool           // Config.DoubtsLeader; may be nil
 	received  uint64                // see protocol.CommandReport
 	coded     func(bool)            // is told whether the cluster has stripes
 	metrics   *metrics
@@ -76,7 +81,7 @@ type commandExecutor interface {
 	Results() (list, stripes []protocol.CommandResult, acknowledge func())
 }
 
-// inventory is how far the full inventory has got that a NameNode asked for.
+// inventory is the progress of a full inventory that a NameNode has asked for. Each heartbeat carries one page.
 type inventory struct {
 	running bool
 	after   uint64 // the last chunk ID reported
@@ -101,8 +106,8 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, comman
 	}
 }
 
-// run sends heartbeats until ctx ends, the first at once, or nearly so: a node
-// that has little to read says so with its first word.
+// run sends heartbeats until ctx ends. The first waits up to loadTimeout for the directories to be read, so
+// that a node with few chunks is complete in its first heartbeat.
 func (h *heartbeater) run(ctx context.Context) {
 	timeout, cancel := context.WithTimeout(ctx, loadTimeout)
 	_ = h.store.WaitLoaded(timeout) // each heartbeat asks anew
@@ -116,9 +121,8 @@ func (h *heartbeater) run(ctx context.Context) {
 	}
 }
 
-// works tells whether there is something to report of. A node none of whose disks
-// answers is to be taken for one that is down, so that what it holds is copied from
-// elsewhere: to say that it lives would be all that it still can do.
+// works tells whether to send a heartbeat. A node none of whose disks responds stays silent, so that the
+// NameNodes take it for down and copy its chunks from other replicas.
 func (h *heartbeater) works() bool {
 	err := h.store.Responds()
 	if (err != nil) != h.silent {
@@ -132,8 +136,8 @@ func (h *heartbeater) works() bool {
 	return !h.silent
 }
 
-// rest waits until pause is over, counted from the beginning of the last
-// heartbeat, or a little when there is urgent news; or until ctx ends.
+// rest waits until pause has passed since the last heartbeat started, or until ctx ends. Urgent news shortens
+// the pause to urgentInterval.
 func (h *heartbeater) rest(ctx context.Context, started time.Time, pause time.Duration) {
 	timer := time.NewTimer(pause - time.Since(started))
 	defer timer.Stop()
@@ -196,7 +200,7 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	mustEnrol := h.enrolment.Heard(reply.Stamp)
 	if request.Starting {
 		h.succeeded(report, reply)
-		return shortestInterval // the report is still to be taken
+		return shortestInterval // the report is not acknowledged, so the next heartbeat repeats it
 	}
 	h.store.Acknowledge(report)
 	acknowledge()
@@ -219,8 +223,8 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	return pause
 }
 
-// startAbove has this process count as a later start than the used one, so that the leader takes a
-// new inventory. It returns the time until the next heartbeat.
+// startAbove raises this process's incarnation above the one that the leader has seen already, so that the
+// leader takes a new inventory. It returns the time until the next heartbeat.
 func (h *heartbeater) startAbove(used uint64) time.Duration {
 	if err := h.store.RaiseIncarnation(used + 1); err != nil {
 		return h.failed(err)
@@ -272,7 +276,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	return request
 }
 
-// accept takes over what a response says, or finds that it must not be believed.
+// accept applies the settings in a response. It fails for a response from an older era or from another cluster.
 func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 	era := eraOf(reply)
 	if era.Before(h.era) {
@@ -337,13 +341,14 @@ func (h *heartbeater) planNext(report *chunkstore.Report, reply protocol.Heartbe
 	return h.interval
 }
 
-// eraOf is what the leader that gave a response speaks under.
+// eraOf returns the era of the leader that sent a response.
 func eraOf(reply protocol.HeartbeatReply) chunkstore.Era {
 	return chunkstore.Era{Generation: reply.Generation, Term: reply.Term}
 }
 
-// obey hands the commands of a response on, once its term is noted where a restart
-// finds it: a command of an earlier one is refused from then on.
+// obey saves the leader's term durably, and only then passes on its commands, so that commands of earlier
+// leaders are refused even after a restart. While the leader may have been rolled back, it declines all
+// commands but those that only add replicas.
 func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	era := eraOf(reply)
 	err := h.store.RaiseTerm(era.Generation, era.Term)

@@ -12,19 +12,19 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// inspection is what operators ask a DataNode, through a NameNode.
+// inspection returns the endpoints by which operators inspect a DataNode, through a NameNode.
 func (s *server) inspection() []endpoint {
 	scrubs := s.maintenance.Scrubs()
 	return []endpoint{
-		{protocol.GetLogLevel, told(func(*http.Request) (any, error) { return s.inspector.LogLevel(), nil })},
+		{protocol.GetLogLevel, bodilessHandler(func(*http.Request) (any, error) { return s.inspector.LogLevel(), nil })},
 		{protocol.SetLogLevel, jsonHandler(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},
-		{protocol.About, told(func(*http.Request) (any, error) { return s.inspector.About(), nil })},
+		{protocol.About, bodilessHandler(func(*http.Request) (any, error) { return s.inspector.About(), nil })},
 		{protocol.RecentLog, s.recentLog},
 		{protocol.Profile, s.profile},
 		{protocol.BeginScrub, jsonHandler(s, protocol.BeginScrub, scrubs.Begin)},
-		{protocol.GetScrub, told(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
-		{protocol.StopScrubs, told(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
-		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.slots)},
+		{protocol.GetScrub, bodilessHandler(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
+		{protocol.StopScrubs, bodilessHandler(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
+		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.locateChunks)},
 	}
 }
 
@@ -45,8 +45,8 @@ func newInspector(n node) *inspect.Inspector {
 	})
 }
 
-// told makes the handler of a call without a body whose response is JSON.
-func told(respond func(*http.Request) (any, error)) handler {
+// bodilessHandler makes the handler of a request without a body whose response is JSON.
+func bodilessHandler(respond func(*http.Request) (any, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		reply, err := respond(r)
 		if err == nil {
@@ -56,7 +56,7 @@ func told(respond func(*http.Request) (any, error)) handler {
 	}
 }
 
-// jsonHandler makes the handler of a call whose body and answer are JSON.
+// jsonHandler makes the handler of a request whose body and response are JSON.
 func jsonHandler[Q, A any](s *server, route protocol.Route, respond func(Q) (A, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		var request Q
@@ -65,7 +65,7 @@ func jsonHandler[Q, A any](s *server, route protocol.Route, respond func(Q) (A, 
 		if err := s.decode(w, r, route, &account, &request); err != nil {
 			return err
 		}
-		return told(func(*http.Request) (any, error) { return respond(request) })(w, r)
+		return bodilessHandler(func(*http.Request) (any, error) { return respond(request) })(w, r)
 	}
 }
 
@@ -96,8 +96,8 @@ func writeBytes(w http.ResponseWriter, contentType string, content []byte) {
 	_, _ = admission.Calls.Response(w).Write(content) // fails when the caller is gone
 }
 
-// slots says where chunks lie, with paths that hold in any working directory.
-func (s *server) slots(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
+// locateChunks tells where chunks are stored, with absolute paths. It omits chunks that are not held.
+func (s *server) locateChunks(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
 	reply := protocol.PlacesReply{Locations: []protocol.ReplicaLocation{}}
 	for _, id := range request.Chunks {
 		at, err := s.store.Locate(id)

@@ -20,8 +20,9 @@ func (d *DataNode) findSiblings(ctx context.Context, ids []dfs.ChunkID) ([]proto
 	return reply.Chunks, err
 }
 
-// separatePair responds to the node that audits a stripe, when two chunks are on different disks. A move
-// that has begun continues if that node stops waiting, so that its next request succeeds.
+// separatePair serves the node that audits a stripe: it moves two shards to different disks if they share one,
+// and then confirms that. A move that has begun continues if that node stops waiting, so that its next request
+// succeeds.
 func (s *server) separatePair(w http.ResponseWriter, r *http.Request, id, partner dfs.ChunkID) error {
 	if err := s.mayConfirm(); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
-// The bounds of what counts as work that goes on. All of them are time during
-// which this process ran. The store bounds each disk by itself, in ten seconds;
-// the log has no bound, since nobody waits for it.
+// These limits say when background work counts as stalled (a standstill). They count only time during which
+// this process ran. The store limits each disk by itself, to ten seconds; logging has no limit, since nobody
+// waits for it.
 const (
 	// heartbeatStandstill is how long a heartbeat may take before and after its
 	// call, which has a deadline of its own.
@@ -22,7 +22,7 @@ const (
 	maintenanceStandstill = time.Minute
 )
 
-// progress is whether the work of a DataNode goes on.
+// progress is the watchdog of the heartbeat and maintenance loops.
 type progress struct {
 	heartbeats  watchdog.Steps
 	maintenance watchdog.Steps
@@ -38,8 +38,8 @@ func newProgress() *progress {
 	return p
 }
 
-// standstill returns what does not go on, nil while everything does. A node whose
-// work stands still takes no chunks and says so.
+// standstill returns an error that names the stalled work, or nil. A stalled node takes no chunks and reports
+// that.
 func (p *progress) standstill() error {
 	if err := p.watch.Standstill(); err != nil {
 		return dfs.Errorf(dfs.Unavailable, "this DataNode is stalled (%w); if it does not recover, restart it", err)
@@ -47,7 +47,7 @@ func (p *progress) standstill() error {
 	return nil
 }
 
-// run says what stands still, until ctx ends.
+// run logs when work stalls or resumes, until ctx ends.
 func (p *progress) run(ctx context.Context, log hclog.Logger) {
 	p.watch.Run(ctx, func(still error) {
 		if still == nil {
@@ -58,8 +58,7 @@ func (p *progress) run(ctx context.Context, log hclog.Logger) {
 	})
 }
 
-// registerProgress adds what this file knows, and the lines of the log that
-// nobody has read, to the metrics.
+// registerProgress adds the metrics for a standstill and for dropped log lines.
 func (m *metrics) registerProgress(p *progress, droppedLogLines func() uint64) {
 	m.registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

@@ -120,9 +120,9 @@ func (s *server) putChunk(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// hasAlready tells whether a hedged PUT is for a chunk that the pipeline has stored here, and
-// waits for one that is being made durable. So hedging adds no writes to disks that are all
-// equally slow.
+// hasAlready tells whether a hedged PUT, which a client sends when a pipeline is slow, is for a chunk that the
+// pipeline has stored here already. It waits for a chunk that is being made durable. So hedging adds no writes
+// when all disks are equally slow.
 func (s *server) hasAlready(r *http.Request, up upload) bool {
 	if r.Header.Get(protocol.HeaderHedged) == "" || len(up.pipeline) > 0 || up.trailed {
 		return false
@@ -222,9 +222,9 @@ func (s *server) putSmall(r *http.Request, up upload, body *intake) (result, err
 	return below, err
 }
 
-// intake is the body of an upload on its way in. It costs nothing before its first
-// byte, and has no slot before its first piece: whoever announces a body and does not
-// send it holds up nobody.
+// intake reads the body of an upload. It reserves memory only after the first byte has arrived (begin), and
+// takes a slot only after the first piece (enter). So a client that announces a body and does not send it
+// blocks nobody.
 type intake struct {
 	s       *server
 	w       http.ResponseWriter
@@ -237,7 +237,7 @@ type intake struct {
 	slot    *slot // nil before enter
 
 	started time.Time
-	set     time.Time // when the deadline was
+	set     time.Time // when the read deadline was last set
 	moved   int64
 	first   [1]byte
 	ahead   int // bytes in first
@@ -306,7 +306,7 @@ func (b *intake) readTrailer() (*accesstoken.Trailer, error) {
 	return trailer, served.pass.Signature.CheckTrailer(trailer)
 }
 
-// allow moves the deadline, if that has been some time ago.
+// allow renews the read deadline, at most once in a sixteenth of the idle timeout.
 func (b *intake) allow() error {
 	if now := time.Now(); b.set.IsZero() || now.Sub(b.set) > b.pace.idle/16 {
 		b.set = now

@@ -11,10 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// recorder remembers the status and sees to it that nobody holds a connection
-// for ever, by a body that does not come or a response that is not read. It
-// passes ReadFrom on, without which nothing is sent straight from the page
-// cache.
+// recorder wraps a ResponseWriter. It records the status, and sets deadlines so that a body that does not
+// arrive or a response that is not read cannot hold a connection for ever. It implements ReadFrom to keep
+// sendfile working.
 type recorder struct {
 	http.ResponseWriter
 	status int
@@ -24,8 +23,7 @@ type recorder struct {
 	pass   enrolment.Pass
 }
 
-// record begins with a request. The handler must use the request that it
-// returns.
+// record wraps the writer and the body of a request. The handler must use the request that it returns.
 func record(w http.ResponseWriter, r *http.Request, limit time.Duration) (*recorder, *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Time{}) // the last response's; fails only when the connection is closed
@@ -86,9 +84,8 @@ func (r *recorder) ReadFrom(src io.Reader) (int64, error) {
 // Unwrap lets http.ResponseController reach the connection.
 func (r *recorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-// body is the body of a request. When it has come wholly, the deadline for
-// reading ends: the server goes on reading, to notice when the caller goes
-// away, and the rest of the request may take longer.
+// body wraps the body of a request, and clears the read deadline once the whole body has arrived. Net/http
+// keeps reading to notice a disconnect, and the old deadline would cut off a request that takes longer.
 type body struct {
 	io.ReadCloser
 	control *http.ResponseController

@@ -26,9 +26,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
 
-// transferBuffer is how much of a transfer goes through at a time, and must
-// within Limits.BodyTimeout: a peer that sends one byte now and then does not
-// hold a slot for ever.
+// transferBuffer is the size of the pieces of a transfer. Each piece must pass within Limits.BodyTimeout, so a
+// peer that sends one byte now and then does not hold a slot for ever.
 const transferBuffer = 128 << 10
 
 const (
@@ -40,7 +39,7 @@ const (
 // wholeSizes are those of the buffers for chunks that are taken into memory. A chunk gets the smallest that fits.
 var wholeSizes = [...]int64{8 << 10, dfs.BlockSize, transferBuffer, chunkstore.PackLimit}
 
-// server answers the requests. Each goes through answer.
+// server serves the HTTP API of a DataNode. Every request goes through respond.
 type server struct {
 	id          dfs.NodeID
 	now         func() time.Time // Config.Now
@@ -59,13 +58,13 @@ type server struct {
 	metrics     *metrics
 	log         hclog.Logger
 	requestLog  *inspect.RequestLog
-	nonce       uint64      // of this start
+	nonce       uint64      // random; identifies this process
 	desk        *probe.Desk // where others ask what this node reaches
 
 	s3Endpoint string
 
 	budget        *admission.Budget          // of memory for what others send and do not take
-	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
+	writes        [dfs.MaxReplication]*slots // indexed by the number of nodes that follow in the pipeline
 	reads         *slots
 	decodes       *slots
 	arrivals      arrivals
@@ -78,8 +77,7 @@ type server struct {
 	wholeBuffers  [len(wholeSizes)]sync.Pool // of *[]byte
 }
 
-// newBuffers is a pool of *[]byte of a length.
-// handler answers a request, or returns the error to answer it with.
+// handler serves a request, or returns the error to respond with.
 type handler func(w http.ResponseWriter, r *http.Request) error
 
 type endpoint struct {
@@ -249,7 +247,8 @@ func (s *server) shuttingDown() error {
 	return dfs.Errorf(dfs.Unavailable, "DataNode %s is shutting down; use another", s.id)
 }
 
-// guarded serves a request that is meant for this node, and survives its panic.
+// guarded authorizes and validates a request, checks that it is meant for this node, and serves it. It recovers
+// from a panic of the handler.
 func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -277,7 +276,7 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 	return e.serve(w, r)
 }
 
-// checkRequest refuses what has two meanings.
+// checkRequest refuses a request with ambiguous headers or an invalid query.
 func checkRequest(r *http.Request, route protocol.Route) error {
 	if route.Method == "" {
 		return nil // it is refused for something else
@@ -289,7 +288,8 @@ func checkRequest(r *http.Request, route protocol.Route) error {
 	return err
 }
 
-// checkAddressee refuses what was meant for somebody else: addresses move.
+// checkAddressee refuses a request that names another cluster or node, which happens when an address is
+// reassigned.
 func (s *server) checkAddressee(header http.Header) error {
 	mine := s.store.Identity().ClusterID
 	if theirs := header.Get(protocol.HeaderClusterID); theirs != "" && mine != "" && theirs != string(mine) {

@@ -18,14 +18,13 @@ const (
 	cutInterval = 250 * time.Millisecond
 )
 
-// slots bounds how many requests of a kind run at a time, with a share for each
-// address. More of them wait for a while. Whoever waits for the caller, to send more
-// or to take more, has his slot only as long as nobody else wants it.
+// slots bounds how many requests of a kind run at a time, with a share for each client address. Further
+// requests wait up to timeout. A request is "resting" while it waits for its client to send or read. After
+// restingTime, a resting request is cut off if another request needs its slot.
 //
-// An upload holds its slot while it waits for one on the next node of its
-// pipeline. Each upload that has the same number of nodes behind it shares the
-// slots of its node, and waits only for those of uploads with fewer behind
-// them: pipelines that cross never wait for one another in a circle.
+// An upload holds its slot while it waits for a slot on the next node of its pipeline. To prevent deadlock
+// between crossing pipelines, a node has separate slots for each number of following nodes: an upload with two
+// nodes to go waits only for a slot of uploads with one to go.
 type slots struct {
 	slots   *admission.Slots
 	count   int
@@ -35,14 +34,14 @@ type slots struct {
 	resting map[string]*list.List // of *slot, by address, the longest first; guarded by mu
 }
 
-// slot is the right to run of one request.
+// slot is one request's permission to run.
 type slot struct {
 	of      *slots
 	address string
 	cut     func() // ends what waits for the caller
 
-	since time.Time     // it waits for the caller; guarded by of.mu
-	rest  *list.Element // nil when it does not, or is being cut off; guarded by of.mu
+	since time.Time     // when it began to rest; guarded by of.mu
+	rest  *list.Element // nil when it is not resting, or is being cut off; guarded by of.mu
 }
 
 func newSlots(what string, count int, timeout time.Duration) *slots {
@@ -64,6 +63,8 @@ func (s *slots) take(w http.ResponseWriter, r *http.Request, cut func()) (*slot,
 	return &slot{of: s, address: address, cut: cut}, nil
 }
 
+// wait takes a slot for an address. While none is free, it tries to cut off a resting request every
+// cutInterval.
 func (s *slots) wait(ctx context.Context, address string) error {
 	err := s.slots.Take(address)
 	for deadline := time.Now().Add(s.timeout); err != nil; {
@@ -84,8 +85,8 @@ func (s *slots) wait(ctx context.Context, address string) error {
 	return nil
 }
 
-// cutResting cuts off one transfer that waits for its caller: of the address that wants
-// a slot, or else, when all are taken, of the address that has most of them.
+// cutResting cuts off the longest-resting request of the address that wants a slot. If there is none to cut and
+// all slots are taken, it tries the address with the most resting requests.
 func (s *slots) cutResting(address string) {
 	full := s.slots.Taken() >= s.count
 	s.mu.Lock()
@@ -116,7 +117,7 @@ func (s *slots) cutOldest(of *list.List) bool {
 	return true
 }
 
-// waits says that the transfer waits for its caller from now on.
+// waits marks the request as resting: it waits for its client, and may be cut off.
 func (t *slot) waits() {
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()
@@ -129,7 +130,7 @@ func (t *slot) waits() {
 	t.since, t.rest = time.Now(), of.PushBack(t)
 }
 
-// moves says that it does not.
+// moves marks the request as working again.
 func (t *slot) moves() {
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()
@@ -155,12 +156,13 @@ func (t *slot) release() {
 	t.of.slots.Give(t.address)
 }
 
-// pace is how fast a chunk has to move: part of it may be on its way to a disk, so it
-// is slower than that of other calls.
+// pace is the minimum speed of a chunk transfer: no pause may exceed idle, and n bytes may take grace + n/rate
+// seconds in all. It is slower than that of other requests, because part of the chunk may be on its way to a
+// disk.
 type pace struct {
 	idle  time.Duration // without a byte
-	grace time.Duration // for all of them, and a second more for each
-	rate  int64         // bytes that have moved
+	grace time.Duration // for the whole transfer, on top of what rate allows
+	rate  int64         // bytes per second
 }
 
 // paceOf is that of a transfer that may stand still for limit.

@@ -7,18 +7,18 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// standing is what the NameNodes think of this node, as far as it knows, and
-// whether its own work goes on.
+// standing records whether the NameNodes have accepted or refused this node, and gives access to its watchdog.
+// Together they decide whether the node takes chunks.
 type standing struct {
 	progress *progress // never nil in a node that was opened
 
 	mu        sync.Mutex
 	accepted  bool  // since this start; guarded by mu
-	rejection error // the last word, if it was a rejection of the identity; guarded by mu
+	rejection error // set by a refused heartbeat, cleared by an accepted one; guarded by mu
 }
 
-// Standing is what the NameNodes have last said of a DataNode. Before their first word it is
-// neither accepted nor refused.
+// Standing tells whether the NameNodes have last accepted or refused a DataNode. Before their first response,
+// neither is set.
 type Standing struct {
 	Accepted, Refused bool
 	Key               dfs.Fingerprint // by which it wants to be known; "" without a secret
@@ -32,7 +32,7 @@ func (d *DataNode) Standing() Standing {
 	return Standing{Accepted: s.accepted && s.rejection == nil, Refused: s.rejection != nil, Key: d.enrolment.Key()}
 }
 
-// isAccepted tells whether the last word of the NameNodes has accepted this node.
+// isAccepted tells whether this node was accepted and has not been refused since.
 func (s *standing) isAccepted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,8 +72,8 @@ func (s *standing) refused() error {
 	return inOwnWords(s.rejection)
 }
 
-// inOwnWords says what a rejection means. What the NameNode has said, of other
-// daemons and where they are, is for the log.
+// inOwnWords replaces the text of a rejection with a fixed one that any caller may see. The NameNode's text may
+// name other daemons and their addresses, so it goes only to the log.
 func inOwnWords(rejection error) error {
 	if rejection == nil {
 		return nil

@@ -11,8 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// statChunks tells which of the asked chunks are held durably. It fails when
-// that is not known yet of one of them.
+// statChunks tells which of the requested chunks are held durably. It fails if that is not known yet for one of
+// them. The request may also ask it to wait for an upload (Await), to read the chunks again (Verify), or to put
+// two shards on different disks (Partner).
 func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	var request protocol.StatChunksRequest
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
@@ -62,11 +63,12 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// decodedFactor is how many bytes a body takes for each of its own: itself, what it
-// is copied from as it grows, and what it is decoded into.
+// decodedFactor is how many bytes of memory are reserved for each byte of a body: one for the body, one for the
+// copy while its buffer grows, and one for the decoded value.
 const decodedFactor = 3
 
-// decode reads the body of a question before it has a place: nobody else waits for it.
+// decode reads, authenticates and decodes the body of a request. Handlers call it before they take a slot, so
+// that a slow sender blocks nobody.
 func (s *server) decode(w http.ResponseWriter, r *http.Request, route protocol.Route, account *admission.Account, into any) error {
 	content, err := readBody(w, r, route, account)
 	if err != nil {
@@ -133,7 +135,7 @@ func (s *server) health(w http.ResponseWriter, _ *http.Request) error {
 	if err == nil {
 		err = obstacle
 		if code := dfs.CodeOf(err); code == dfs.NoSpace || code == dfs.Unavailable {
-			err = nil // a full node reads as well as any other, and one that is being read needs nobody
+			err = nil // a full node still serves reads, and one that is loading needs no operator
 		}
 	}
 	reply := s.statusOf(cmp.Or(err, reading))

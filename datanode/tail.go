@@ -13,8 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
-// tail is data of known size that is still coming. It may be followed from the
-// beginning several times, one after the other.
+// tail is the data of a chunk that is still being written, which a forwarder reads as it grows, like tail -f.
+// Its final size is known. It may be read from the beginning several times, one reader after the other.
 type tail struct {
 	data   io.ReaderAt
 	memory []byte // all of the data, when it lies in memory
@@ -29,7 +29,7 @@ func newTail(data io.ReaderAt, size int64) *tail {
 	return &tail{data: data, size: size, changed: make(chan struct{})}
 }
 
-// wholeTail is a tail that has come already.
+// wholeTail returns a tail whose data is complete and in memory.
 func wholeTail(data []byte) *tail {
 	size := int64(len(data))
 	return &tail{data: bytes.NewReader(data), memory: data, size: size, available: size, changed: make(chan struct{})}
@@ -53,8 +53,8 @@ func (t *tail) state() (available int64, changed <-chan struct{}) {
 	return t.available, t.changed
 }
 
-// tailReader is a request body. It ends with ctx. Each Read is a sign of life
-// of the receiver, and waiting for the writer is not the receiver's fault.
+// tailReader is the body of a forwarded PUT, and ends with ctx. It tells guard of progress on each Read, and
+// also while it waits for more data, so that a slow uploader does not make the next node seem stalled.
 type tailReader struct {
 	ctx    context.Context
 	tail   *tail
@@ -66,8 +66,8 @@ type tailReader struct {
 	waited time.Duration // for the writer, since then
 }
 
-// tooSlow tells whether the receiver takes less than it has to: one that takes a byte
-// now and then shows signs of life, and would hold up everybody before it.
+// tooSlow returns an error if the next node reads slower than the minimum pace. A node that takes a byte now
+// and then never stalls, but would hold up all nodes before it.
 func (r *tailReader) tooSlow() error {
 	if r.began.IsZero() {
 		r.began = time.Now()

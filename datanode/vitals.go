@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// vitals is what the leader shows of this node besides what it acts on. It waits for no disk.
+// vitals returns the statistics in a heartbeat that the leader only displays. It waits for no disk.
 func (h *heartbeater) vitals() *health.Vitals {
 	v := &health.Vitals{
 		Scrub:       h.scrubbed(),

@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 )
 
-// A DataNode has port 9000, which is that of S3 at MinIO. So S3 clients come here, and are told where to go.
+// A DataNode listens on port 9000, which is also MinIO's S3 port. So S3 clients come here by mistake, and are
+// told where to go.
 
 // isForS3 recognizes a signed request of S3, and MinIO's health checks.
 func isForS3(r *http.Request) bool {
@@ -28,7 +29,7 @@ func whereS3Is(endpoint string) string {
 	return "S3 is on port " + u.Port() + " of this server"
 }
 
-// refusingS3 refuses the requests of S3 in its words, with a status that no SDK retries.
+// refusingS3 refuses S3 requests with an S3 error document, and a status that no SDK retries.
 func refusingS3(endpoint string, next http.Handler) http.Handler {
 	message := "This is the port of a DataNode of DFS-Go; " + whereS3Is(endpoint) + "."
 	document := `<?xml version="1.0" encoding="UTF-8"?><Error><Code>IncorrectEndpoint</Code><Message>` + html.EscapeString(message) + "</Message></Error>"

@@ -15,9 +15,9 @@ import (
 // attachment is what Open finds out about the directories before it changes
 // anything in them.
 type attachment struct {
-	known  map[*volume]bool  // that have an identity; others are new, or a disk that is not mounted
-	say    []FoundIdentity   // what these say
-	faults map[*volume]error // of which it cannot be told
+	known  map[*volume]bool  // volumes with an identity.json; the others are new, or not mounted
+	say    []FoundIdentity   // the identities of the known volumes
+	faults map[*volume]error // volumes whose identity could not be read
 }
 
 // attach finds out which directories are this node's, makes the new ones ready,
@@ -44,8 +44,8 @@ func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []VolumeRe
 	return mine, records, err
 }
 
-// lookAt locks and reads what has an identity. A directory without one is not
-// touched: a lock file in an unmounted directory would be litter.
+// lookAt locks each directory that has an identity.json, and reads that file. A directory without one is not
+// touched, so that no lock file is left in the mount point of a missing disk.
 func (set *volumeSet) lookAt() (attachment, error) {
 	found := attachment{known: make(map[*volume]bool), faults: make(map[*volume]error)}
 	for _, v := range set.volumes() {
@@ -71,7 +71,8 @@ func (set *volumeSet) lookAt() (attachment, error) {
 	return found, nil
 }
 
-// named says of which directory a disk does not answer.
+// named adds the volume's directory to the error of a disk that does not respond. It returns other errors
+// unchanged.
 func named(v *volume, err error) error {
 	if errors.As(err, new(*disk.NoResponse)) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be used: %w; repair or exchange the disk, and start this DataNode again", v.Dir, err)
@@ -79,7 +80,8 @@ func named(v *volume, err error) error {
 	return err
 }
 
-// lookAt leaves a directory that is no DataNode's exactly as it is.
+// lookAt locks the directory and reads its identity. It does not change a directory that is not a DataNode's.
+// It fails with fs.ErrNotExist if the directory has no identity.
 func (v *volume) lookAt() (IdentityDocument, error) {
 	found, err := v.mayUse()
 	if err != nil {
@@ -94,7 +96,7 @@ func (v *volume) lookAt() (IdentityDocument, error) {
 	return ReadIdentity(v.Dir)
 }
 
-// mayUse refuses a directory in which no DataNode must settle.
+// mayUse refuses a directory that no DataNode may use, such as a NameNode's.
 func (v *volume) mayUse() (*owner.Directory, error) {
 	found, err := owner.Look(v.Dir)
 	if err != nil {
@@ -103,8 +105,8 @@ func (v *volume) mayUse() (*owner.Directory, error) {
 	return found, found.ForDataNode()
 }
 
-// setAside leaves out of service what was this node's and is not there, so
-// that no new directory is made where a disk should be mounted.
+// setAside takes out of service each directory that the last start listed (in before) but whose identity is
+// missing or unreadable now. Otherwise a new directory would be made where a disk should be mounted.
 func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
 	unseen := make(map[string]string) // IDs by directory
 	for _, record := range before {
@@ -142,9 +144,11 @@ func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
 	return nil
 }
 
-// begin makes the directories ready and writes the identity, to new ones
-// first: were another to list one that has none, it would be taken for a disk
-// that is not mounted.
+// begin prepares the directories and writes identity.json to each. New directories get it first: if an old
+// directory listed one that has no identity yet, the next start would take that for an unmounted disk.
+//
+// An error in a new directory fails the start, and so does a shortage (disk.IsShortage) while preparing any
+// directory. Other errors are tolerated as long as one directory takes the identity, or all are read-only.
 func (set *volumeSet) begin(mine Identity, found attachment) ([]VolumeRecord, error) {
 	var failure error
 	var fresh, old []*volume
@@ -209,8 +213,8 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]VolumeRecord, er
 	return records, nil
 }
 
-// introduce gives several new directories an identity, one after the other.
-// None is in the list of another before it has its own.
+// introduce writes an identity to several new directories, one after the other. The list of volumes in each
+// omits the directories that come later, so no list names a directory that has no identity yet.
 func introduce(mine Identity, records []VolumeRecord, fresh []*volume) error {
 	for i := range fresh {
 		later := func(r VolumeRecord) bool {
@@ -224,7 +228,8 @@ func introduce(mine Identity, records []VolumeRecord, fresh []*volume) error {
 	return nil
 }
 
-// prepare makes a directory usable that this process has, or is to have.
+// prepare makes a directory ready for chunks. It also creates and locks a new directory; an old one is locked
+// already.
 func (v *volume) prepare(isNew bool) error {
 	if isNew {
 		if err := v.MakeDataDir(); err != nil {
@@ -254,7 +259,8 @@ func (v *volume) prepare(isNew bool) error {
 	return nil
 }
 
-// record tells the volumes whose they are, and lists them.
+// record gives each volume the node's incarnation and instance, and returns the list of volumes for
+// identity.json.
 func (set *volumeSet) record(mine Identity) ([]VolumeRecord, error) {
 	for _, v := range set.volumes() {
 		v.files.Incarnation, v.instance = mine.Incarnation, mine.Instance
@@ -316,7 +322,7 @@ func (v *volume) makeDirectories(isNew bool) error {
 }
 
 // checkUnused refuses a directory that has chunks but has lost its identity:
-// under a new one they would be taken for another node'set.
+// under a new one they would be taken for another node's.
 func (v *volume) checkUnused() error {
 	if _, err := os.Stat(v.identityPath()); !errors.Is(err, fs.ErrNotExist) {
 		return dfs.Errorf(dfs.Conflict, "the data directory %s is being made ready by another process; stop that DataNode, or give this one its own directory", v.Dir)

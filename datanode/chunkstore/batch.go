@@ -17,9 +17,9 @@ type Small struct {
 	CRC32C dfs.Checksum
 }
 
-// PutTogether stores small chunks on one disk with one wait. It says of each what Put would,
-// or ErrAlone when it is not simply new and sound, or that disk has no room. The data must
-// not be changed afterwards: a disk that hangs may still read it.
+// PutTogether stores small chunks on one disk with one wait for the disk. For each chunk it returns what Put
+// would, or ErrAlone if the caller must use Put: the chunk is invalid, too large, held or claimed already, or
+// the disk has no free space. The data must not be changed afterwards: a disk that hangs may still read it.
 func (s *Store) PutTogether(chunks []Small) []error {
 	errs := slices.Repeat([]error{ErrAlone}, len(chunks))
 	writes := make([]*segment.Write, len(chunks)) // nil for those that are left out
@@ -60,9 +60,10 @@ func (s *Store) PutTogether(chunks []Small) []error {
 	return errs
 }
 
-// ReadTogether returns the verified data of small chunks, or why OpenChunk fails, or ErrAlone
-// for a chunk that is no short record or has more than limit bytes. What is not in the page cache
-// it asks the disks for all at once, and what they are slow with gets ErrAlone, too.
+// ReadTogether returns for each chunk its verified data, or the error of OpenChunk, or ErrAlone if the caller
+// must use OpenChunk. Chunks that are not in the page cache ("cold") are read from the disks in parallel. A
+// chunk gets ErrAlone if it is not a packed chunk of one block, has more than limit bytes, or is not read
+// within coldTimeout.
 func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, errs []error) {
 	data, errs = make([][]byte, len(ids)), make([]error, len(ids))
 	buffer := s.buffers.Get().(*segment.Buffer)
@@ -90,12 +91,13 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 }
 
 const (
-	maxColdReads = 64                     // of batches that wait for one disk; each takes a thread and a buffer
-	coldTimeout  = 250 * time.Millisecond // that the chunks of a batch wait for one of them
+	maxColdReads = 64                     // concurrent reads per disk; each takes a thread and a buffer
+	coldTimeout  = 250 * time.Millisecond // how long a batch waits for its cold reads
 )
 
-// readCold fills in data and errs at the positions that cold names, as far as the disks answer
-// in time.
+// readCold reads the chunks at the positions that cold lists, and fills in data and errs for those that arrive
+// in time. Each read sends its result as a function that only this goroutine runs, so a late read never writes
+// to the caller's slices.
 func (s *Store) readCold(ids []dfs.ChunkID, cold []int, limit uint32, data [][]byte, errs []error) {
 	notes, begun := make(chan func(), len(cold)), 0
 	for _, i := range cold {

@@ -146,8 +146,7 @@ func (c *catalog) rejection(on *disk.Disk) error {
 	return nil
 }
 
-// put records a new chunk, or the new place of one that moves to another volume. It is called
-// under the lock.
+// put records a new chunk, or the new location of one that moves to another volume. The caller holds mu.
 func (c *catalog) put(id dfs.ChunkID, e inventory.Entry) {
 	if !c.inventory.Replace(id, e) {
 		c.inventory.Add(id, e)
@@ -187,7 +186,8 @@ func (c *catalog) addPacked(writes []*segment.Write, on *disk.Disk) {
 	}
 }
 
-// correct takes over what the footer of a chunk's file says, if the entry is still the old one.
+// correct replaces the size and checksum of an entry with those in the footer of the chunk's file, unless the
+// entry has changed since old was read.
 func (c *catalog) correct(old inventory.Entry, footer Info) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -329,7 +329,7 @@ func (c *catalog) Stat(id dfs.ChunkID) (Info, bool) {
 	return e.Info(id), ok
 }
 
-// entry fails like Ready, and with NotFound.
+// entry looks up a chunk. It fails like Ready, and with NotFound.
 func (c *catalog) entry(id dfs.ChunkID) (inventory.Entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -411,7 +411,7 @@ func (c *catalog) Acknowledge(r *Report) {
 // announced as one.
 func (c *catalog) Urgent() <-chan struct{} { return c.urgent }
 
-// Hurry lets Urgent yield.
+// Hurry asks for an early heartbeat: it signals the channel of Urgent, without blocking.
 func (c *catalog) Hurry() {
 	select {
 	case c.urgent <- struct{}{}:

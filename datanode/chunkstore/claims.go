@@ -10,9 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// claim waits until nobody else changes the file of a chunk, and keeps others
-// from it until release is called, once or more often. It fails with
-// Unavailable when somebody else hangs.
+// claim takes the lock on one chunk ID, which every put, move and removal holds. Calling release more than once
+// is harmless. Claim fails with Unavailable if another goroutine keeps the lock for disk.WriteTimeout.
 func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 	mine := make(chan struct{})
 	var timeout *time.Timer
@@ -70,8 +69,8 @@ func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, r
 	}
 }
 
-// takeOut claims what can be removed together, and takes it out of what is held. The
-// removals are those of the IDs; where one is nil, its error is set.
+// takeOut claims the packed chunks among ids, removes them from the catalog, and groups them into one batch per
+// volume. The first result is parallel to ids. Where it is nil, errs says why the chunk was not taken.
 func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*leaving, map[uint8]*removalBatch) {
 	removals, batches := make([]*leaving, len(ids)), make(map[uint8]*removalBatch)
 	c.mu.Lock()
@@ -104,7 +103,7 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 	return removals, batches
 }
 
-// letGo lets the claims of a party go.
+// letGo releases the claims of a batch.
 func (c *catalog) letGo(p *removalBatch) {
 	c.mu.Lock()
 	for _, r := range p.removals {
@@ -114,8 +113,7 @@ func (c *catalog) letGo(p *removalBatch) {
 	close(p.claim)
 }
 
-// AwaitStat is Stat after a put or removal of the chunk that is on the disk right now has
-// ended, or ctx has.
+// AwaitStat is Stat, but first waits until a running put or removal of the chunk has ended, or ctx has.
 func (c *catalog) AwaitStat(ctx context.Context, id dfs.ChunkID) (Info, bool) {
 	c.mu.Lock()
 	claim := c.claims[id]

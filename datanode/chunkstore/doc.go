@@ -15,15 +15,22 @@
 //     has a chunk.
 //   - identityState: whose the directories are (identityfile.go).
 //
-// Open finds out which directories are this node's (attach.go) and returns;
-// what lies in them is read in the background (recover.go), while single chunks are
-// served already (early.go). Probe finds disks that are in trouble (probe.go). Whatever touches a disk is a disk.Task, and who
-// began it gives up waiting when the disk hangs; the task goes on by itself and
-// cleans up when it has ended. Directories are added and removed while the store is open
-// (manage.go); one that is removed is drained first (drain.go, move.go, shed.go). One that is out of service is
-// taken back when its disk returns (reattach.go). Of two copies of a chunk, one is deleted (spares.go).
-// Chunks move from fuller disks to emptier ones (balance.go). Two shards of one stripe stay on different disks
-// (pairs.go, pairsweep.go, pairspace.go).
+// Open finds out which directories are this node's (attach.go) and returns. Their content is loaded in the
+// background (recover.go), while single chunks are served already (early.go). Probe finds disks that are in
+// trouble (probe.go). I/O that may hang is a disk.Task: when the disk hangs, the caller stops waiting, and the
+// task continues by itself and cleans up when it ends.
+//
+// Directories are added and removed while the store is open (manage.go); a directory is drained before its
+// removal (drain.go, move.go, shed.go). A directory that is out of service is taken back when its disk returns
+// (reattach.go). Of two copies of a chunk, one is deleted (spares.go). Chunks move from fuller disks to emptier
+// ones (balance.go). Two shards of one stripe stay on different disks (pairs.go, pairsweep.go, pairspace.go).
+//
+// # Terms
+//
+//   - A chunk is held when it is in the catalog. A file on a disk that the catalog does not list is not held.
+//   - A claim is the lock on one chunk ID.
+//   - A volume serves, or is in service, as long as its chunks count as held; see disk.Disk.
+//   - The incarnation counts the starts of the node; see Identity.
 //
 // # A data directory
 //

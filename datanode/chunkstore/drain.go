@@ -14,8 +14,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 )
 
+// A drain empties a data directory that is to be removed. It passes over the directory's chunks in the order of
+// their IDs, moves a few in each step (move.go), and repeats the pass until none is left. If the administrator
+// allows it, chunks that do not fit are shed: deleted because another node has a copy (shed.go).
+
 const (
-	// One step of a drain moves chunks up to so many bytes, and no more than so many.
+	// One step of a drain ends when it reaches either of these limits.
 	drainStepBytes  = 8 << 20
 	drainStepChunks = 256
 

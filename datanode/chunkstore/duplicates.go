@@ -9,34 +9,34 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 )
 
-// inventoryOf returns the chunks that were found, each in one place. It reads none of them: the other
-// copies become spares, and settleSpare decides later which copy stays.
+// inventoryOf merges what loading has found into an inventory with one entry per chunk. Further copies of a
+// chunk become spares (spares.go). It reads no chunk: settleSpare decides later which copy stays.
 func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent) (*inventory.Inventory, error) {
 	var lists [][]found
 	for i := range contents {
 		lists = append(lists, contents[i].packed, contents[i].files)
 	}
 	kept := new(inventory.Inventory)
-	var retainedNode found
+	var best found
 	held := false
 	for next := range merged(lists) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if held && next.id == retainedNode.id {
+		if held && next.id == best.id {
 			var spare found
-			retainedNode, spare = set.rank(retainedNode, next)
+			best, spare = set.rank(best, next)
 			set.volumes()[spare.Volume].addSpare(spare)
 			continue
 		}
 		if held {
-			kept.Load(retainedNode.id, retainedNode.Entry)
+			kept.Load(best.id, best.Entry)
 		}
-		retainedNode = next
+		best = next
 		held = true
 	}
 	if held {
-		kept.Load(retainedNode.id, retainedNode.Entry)
+		kept.Load(best.id, best.Entry)
 	}
 	return kept, nil
 }
@@ -60,9 +60,8 @@ func merged(lists [][]found) iter.Seq[found] {
 	}
 }
 
-// rank orders two copies of a chunk by which should stay if both are intact: that on a disk that
-// works, then that on one which is not draining, then that on the emptier disk. Of two copies with
-// different content, the first is preferred.
+// rank orders two copies of a chunk by which should stay if both are intact. It prefers a working disk, then a
+// disk that is not draining, then the emptier disk. If the copies differ in content, it prefers first.
 func (set *volumeSet) rank(first, second found) (preferred, other found) {
 	a, b := set.volumes()[first.Volume], set.volumes()[second.Volume]
 	onA, onB := a.Status(), b.Status()
@@ -97,8 +96,8 @@ func (set *volumeSet) dropCopy(f found) {
 	v.Log.Debug("a second copy of a chunk stays", "chunk", f.id, "error", err)
 }
 
-// drop moves a chunk away, or leaves it alone when that is not possible: it is
-// not in the index then, and the next start finds it again.
+// drop moves a copy that is not held into quarantine. If that fails, the copy stays outside the catalog, and
+// the next start finds it again.
 func (set *volumeSet) drop(f found, why string) {
 	v := set.volumes()[f.Volume]
 	v.Log.Warn("one of several files of a chunk goes into quarantine", "chunk", f.id, "why", why)
@@ -108,8 +107,8 @@ func (set *volumeSet) drop(f found, why string) {
 	}
 }
 
-// settling does something to a chunk that is not held. A disk that does not
-// answer costs the start its timeout once: what is not done stays as it is.
+// settling runs a disk operation on a copy that is not held. It fails at once if the disk does not respond, so
+// a disk that hangs costs one timeout, and not one for each chunk.
 func (v *volume) settling(what string, do func() error) error {
 	if !v.Responds() {
 		return &disk.NoResponse{What: what}
@@ -117,8 +116,8 @@ func (v *volume) settling(what string, do func() error) error {
 	return v.Within(disk.LoadTimeout, what, do)
 }
 
-// damaged reads a chunk wholly. One that the disk does not let be read is no
-// better than a damaged one here: there is another.
+// damaged reads a whole copy and tells whether it is bad. An unreadable copy counts as damaged, because there
+// is another copy. It fails only when the process lacks file descriptors or memory.
 func (set *volumeSet) damaged(which found) (bool, error) {
 	v := set.volumes()[which.Volume]
 	err := v.NewReading("read a chunk").Run(disk.LoadTimeout, func(t *disk.Task) error {
@@ -131,7 +130,7 @@ func (set *volumeSet) damaged(which found) (bool, error) {
 	return err != nil, shortage(v.Dir, err)
 }
 
-// shortage is err if that is of the process, not of the file.
+// shortage returns an error if err is a lack of file descriptors or memory, and nil for any other error.
 func shortage(dir string, err error) error {
 	if disk.IsShortage(err) {
 		return disk.Unreadable(dir, err)

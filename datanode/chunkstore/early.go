@@ -13,9 +13,9 @@ import (
 // minutes when there are millions. Meanwhile single chunks are looked up on the disks: a chunk
 // file is found by its name, and a packed chunk in the indexes of the segments, which are loaded first.
 //
-// A lookup changes nothing and judges nothing; damage is left for loading to find. A
-// chunk may be written once every volume has said that it does not have it, so loading
-// and writers never deal with the same chunk.
+// A lookup changes nothing, and leaves damage for loading to find. A chunk may be written once every volume has
+// said that it does not have it. The chunk is then "admitted": loading skips it, so loading and writers never
+// deal with the same chunk.
 
 // lookup is catalog.entry that also works while loading. Then it fails with errLoading
 // when it cannot tell whether the chunk is held.
@@ -46,8 +46,8 @@ func (set *volumeSet) lookup(id dfs.ChunkID) (inventory.Entry, error) {
 	return inventory.Entry{}, failure
 }
 
-// lookup fails with NotFound or errLoading. The entry of a file has no number, so it
-// matches none in the catalog.
+// lookup looks for a chunk on this volume while it is loading. It fails with NotFound or errLoading. The entry
+// of a chunk file has At == 0, which no entry in the catalog has; Find recognizes it by that.
 func (v *volume) lookup(id dfs.ChunkID) (inventory.Entry, error) {
 	packed := v.earlyPacked.Load() // first: loading the segments may restore files
 	if packed != nil {

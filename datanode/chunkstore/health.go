@@ -5,10 +5,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Space sums up the directories that serve, as they were when they were asked
-// last: by Probe, or for a new chunk. Two directories on one file system count
-// it once, and one that takes no chunks has no room. Room that a drain still needs is not free.
-// An error means that no directory serves.
+// Space sums up the directories in service, as last measured by Probe or for a new chunk. Two directories on
+// one file system count it once, and a directory that takes no chunks adds no free space. Space that a drain
+// still needs is not free. An error means that no directory is in service.
 func (set *volumeSet) Space() (disk.Space, error) {
 	space, err := disk.SpaceOf(set.disks())
 	for _, v := range set.leavingTheirDisks(nil) {
@@ -17,10 +16,9 @@ func (set *volumeSet) Space() (disk.Space, error) {
 	return space, err
 }
 
-// Obstacle tells in a word why the store takes no chunks, and what Writable says
-// in full. It is "" while a directory has room for a small chunk: which larger
-// ones fit follows from Space. Of several directories one that is full comes
-// before one that has failed.
+// Obstacle tells why the store takes no chunks: as one word, and as the error of Writable. The word is "" while
+// some directory has space for a small chunk; Space tells which larger chunks fit. If the directories have
+// different obstacles, a full one is reported rather than a failed one.
 func (set *volumeSet) Obstacle() (disk.Reason, error) {
 	if err := set.mayWrite(); err != nil {
 		if dfs.CodeOf(err) == dfs.Unavailable {

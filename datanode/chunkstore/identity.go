@@ -52,11 +52,10 @@ func (s *identityState) SetClusterID(id dfs.ClusterID) error {
 	return s.changeIdentity(bound)
 }
 
-// RaiseTerm notes, durably, that a NameNode was believed under a term of a
-// generation, so that commands of earlier ones are refused also after a restart.
-// A higher generation takes any term. It writes only what is new. It fails with
-// Conflict for what a later leader has replaced, and with Internal when no disk
-// takes it.
+// RaiseTerm durably records the generation and term of the newest leader, so that commands of earlier leaders
+// are refused even after a restart. A higher generation may have any term. It writes only if the values are
+// new. It fails with Conflict if a later leader is recorded already, and with Internal when no disk takes the
+// write.
 func (s *identityState) RaiseTerm(generation, term uint64) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -72,8 +71,8 @@ func (s *identityState) RaiseTerm(generation, term uint64) error {
 	return s.changeIdentity(raised)
 }
 
-// RaiseIncarnation notes, durably, that this Open counts as at least that many. Read-only
-// directories cannot note it, so the NameNodes raise it again after the next start.
+// RaiseIncarnation durably raises the node's count of starts to at least incarnation. Read-only directories
+// cannot record it, so the NameNodes raise it again after the next start.
 func (s *identityState) RaiseIncarnation(incarnation uint64) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -100,7 +99,7 @@ func (s *identityState) SetTrust(trust dfs.Trust) error {
 	return s.changeIdentity(next)
 }
 
-// savePairs writes only what is new.
+// savePairs records Identity.Pairs, if it has changed.
 func (s *identityState) savePairs(pairs bool) error {
 	if s.Identity().Pairs == pairs {
 		return nil
@@ -124,8 +123,9 @@ func (s *identityState) recordDirs() error {
 	return s.changeIdentity(s.Identity())
 }
 
-// changeIdentity is done when one directory has it: the highest counts at the
-// next start. One that does not take it gets it from a later probe.
+// changeIdentity writes the identity to all directories that respond. It succeeds if one of them takes it,
+// because the next start uses the highest values of all (AgreeOnIdentity). The others get it from a later
+// probe.
 func (s *identityState) changeIdentity(next Identity) error {
 	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", IdentityFile)
 	written := false

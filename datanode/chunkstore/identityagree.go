@@ -8,9 +8,9 @@ type FoundIdentity struct {
 	IdentityDocument
 }
 
-// AgreeOnIdentity makes sure that all directories are of one node, and of one life of it. It
-// returns what they say together, and which volumes there were at the last start. It
-// fails with Conflict.
+// AgreeOnIdentity checks that all directories belong to one node and have the same Instance. It returns their
+// merged identity, with the newest value of each field, and the volumes of the last start. It fails with
+// Conflict.
 func AgreeOnIdentity(node dfs.NodeID, found []FoundIdentity) (Identity, []VolumeRecord, error) {
 	var all Identity
 	var records []VolumeRecord

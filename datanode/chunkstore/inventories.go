@@ -6,6 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 )
 
+// The inventory here is the file of that name in a data directory. It lists the chunk files, so that a start
+// need not open each of them (chunkfile/inventory.go).
+
 // inventoryEvery is after how many new files a volume's inventory is replaced. A start after a
 // crash opens that many at most, which takes a hard disk about a minute.
 var inventoryEvery int64 = 16384 // less in tests

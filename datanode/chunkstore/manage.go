@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file adds and removes data directories while the store is open. AddDir takes effect at once. RemoveDir
+// checks that the other disks have enough space and begins a drain, which drain.go carries out.
+
 // DirSettings is what the owner of a store knows of its directories besides their names.
 type DirSettings struct {
 	Kinds    map[string]disk.Kind // by directory; the kernel is asked about the others
@@ -108,6 +111,8 @@ func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error 
 	return nil
 }
 
+// keepDir is AddDir for a directory that the store has already. It reattaches the directory if that is out of
+// service, and cancels its drain.
 func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
 	if v.Serves() && v.Failure() != nil {
 		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed to write; to write to it again, repair it and restart the server; to put an empty disk in its place, remove it first", v.Dir)
@@ -136,7 +141,7 @@ func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
 	return nil
 }
 
-// announceDirs tells the directories themselves and the NameNodes which there are now.
+// announceDirs writes the current list of directories to each identity.json, and asks for an early heartbeat.
 func (s *Store) announceDirs() {
 	s.recordKinds()
 	if err := s.recordDirs(); err != nil {
@@ -153,9 +158,9 @@ func (s *Store) RemoveDir(ctx context.Context, dir string, abandon bool) error {
 	return s.RemoveDirWith(ctx, dir, abandon, nil)
 }
 
-// RemoveDirWith is RemoveDir for a directory whose chunks may not fit on the others. While they do not,
-// the drain has the peers discard chunks, but only if those that the peers lack would fit. After a
-// restart, the drain goes on without peers.
+// RemoveDirWith is RemoveDir for a directory whose chunks may not fit on the other disks. While they do not
+// fit, the drain deletes chunks of which a peer has a copy, but only if the chunks that no peer has would fit.
+// Nil peers means that nothing is deleted. After a restart, the drain continues without peers.
 func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, peers Peers) error {
 	end, err := s.beginChange(ctx)
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 // movesAtATime lets one file be read while another is written.
 const movesAtATime = 2
 
-// moveOff moves chunks of a volume to the others, and returns the first failure. Chunks that are
-// removed or found damaged meanwhile are none.
+// moveOff moves chunks of a volume to the other volumes, and returns the first failure. A chunk that is removed
+// or found damaged meanwhile is not a failure.
 func (s *Store) moveOff(v *volume, chunks []found, stripes response) error {
 	var packed []found
 	var files errgroup.Group
@@ -59,6 +59,7 @@ func isMoveFailure(err error) bool {
 // unreadableError is about a bad sector under a chunk that is to be moved.
 type unreadableError struct{ error }
 
+// blameSource wraps an error in unreadableError if the source disk could not read the chunk.
 func blameSource(err error) error {
 	if dfs.CodeOf(err) == dfs.Internal && disk.IsUnreadable(err) {
 		return unreadableError{err}
@@ -66,14 +67,14 @@ func blameSource(err error) error {
 	return err
 }
 
-// giveUpIfRefusedTwice treats a chunk as the scrubber does: it is reported as damaged, and replaced
-// from other replicas.
+// giveUpIfRefusedTwice records that a drain could not read a chunk. The second time, it treats the chunk as the
+// scrubber does: the chunk is reported as damaged, and replaced from other replicas.
 func (v *volume) giveUpIfRefusedTwice(chunk found) {
 	if !v.drain.unreadable[chunk.id] {
 		v.drain.unreadable[chunk.id] = true
 		return
 	}
-	_ = v.condemn(chunk.id, chunk.Location, errors.New("the disk could not read it in two passes of a drain")) // it says what was known
+	_ = v.condemn(chunk.id, chunk.Location, errors.New("the disk could not read it in two passes of a drain")) // it only returns the reason as an error
 }
 
 // moveFile moves a chunk to one of the targets, away from the other shards of its stripe. A long record

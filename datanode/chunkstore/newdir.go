@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 )
 
-// What an AddDir that was killed may have left.
+// leftDirs and leftFiles match what an interrupted AddDir may have left. Such a directory still counts as empty.
 var (
 	leftDirs  = regexp.MustCompile(`^(\.|chunks|chunks/[0-9a-f]{2}|segments|tmp|quarantine|trash)$`)
 	leftFiles = regexp.MustCompile(`^(lock|identity\.json|\.probe)(\.tmp)?$`)

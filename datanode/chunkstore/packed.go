@@ -21,8 +21,8 @@ func (s *Store) Packs(size int64) bool {
 	return !s.unpacked && size <= PackLimit && (!segment.IsLong(size) || s.level.Load() >= dfs.Level012)
 }
 
-// gathers tells whether a Writer packs a chunk of so many bytes. A chunk of several blocks gets a file
-// instead: it may be a shard, which needs a certain disk, or a part of the reserve.
+// gathers tells whether a Writer collects a chunk of this size in memory and packs it. A chunk of several
+// blocks gets a file instead: it may be a shard, which must go to a particular disk or may need the reserve.
 func (s *Store) gathers(size int64) bool { return s.Packs(size) && !segment.IsLong(size) }
 
 // isShortRecord tells whether a chunk is packed and has one block. Such a chunk is never a shard. All others
@@ -88,7 +88,7 @@ func (s *Store) putOn(v *volume, info Info, data []byte) error {
 		return err
 	}
 	if err := task.Wait(disk.WriteTimeout); err != nil {
-		return disk.Unanswered(info.ID) // what is written is done with when the disk answers
+		return disk.Unanswered(info.ID) // w.Done releases the claim when the disk responds
 	}
 	return w.Err
 }
@@ -123,7 +123,7 @@ func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 			return v.segments.ReadInto(e.Record(id), e.Segment, c.buffer)
 		}, nil)
 		if errors.As(err, new(*disk.NoResponse)) {
-			return nil, disk.Unanswered(id) // and the buffer is the task's
+			return nil, disk.Unanswered(id) // the task still uses the buffer, so it does not return to the pool
 		}
 	}
 	if err == nil {
@@ -134,8 +134,9 @@ func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	return nil, s.classifyPacked(c, e, err)
 }
 
-// classifyPacked tells what it means that a packed chunk could not be read. It
-// fails with segment.ErrGone when it is to be read again, elsewhere.
+// classifyPacked handles a failed read of a packed chunk, and returns the error for the reader. It quarantines
+// a damaged chunk. The error segment.ErrGone means that the chunk has moved, and the caller should look it up
+// again.
 func (s *Store) classifyPacked(c *Chunk, e inventory.Entry, err error) error {
 	if now, failure := s.entry(c.ID); failure == nil && now != e {
 		return segment.ErrGone // moved, or put anew

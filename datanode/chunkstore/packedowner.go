@@ -8,19 +8,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// packedOwner tells the segments of a volume which of their chunks are held.
+// packedOwner implements segment.Owner: it connects the segments of a volume to the catalog.
 type packedOwner struct{ volume *volume }
 
-// Hold puts records that are durable now into the index. The chunks are
-// claimed.
+// Hold adds records that have become durable to the catalog. Their writers hold the claims.
 func (o packedOwner) Hold(writes []*segment.Write) {
 	o.volume.requests.Add(1)
 	o.volume.chunks.addPacked(writes, o.volume.Disk)
 }
 
-// Move claims and reads a chunk that is held in a segment. It returns nil
-// when it is not held there, or damaged, which puts it into quarantine. One that
-// cannot be read stays where it is.
+// Move claims and reads a packed chunk, and returns the write that copies it. It returns nil, nil if the chunk
+// is not held in that record, is damaged (it goes into quarantine), or cannot be read (it stays where it is).
 func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, error) {
 	v := o.volume
 	from := segment.Location{Segment: number, At: r.At}
@@ -50,7 +48,7 @@ func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, erro
 	case errors.As(err, new(*disk.NoResponse)), dfs.CodeOf(err) == dfs.Unavailable:
 		return nil, disk.Unanswered(r.ID)
 	case errors.As(err, &bad):
-		_ = v.condemn(r.ID, e.Location, err) // it says what was known
+		_ = v.condemn(r.ID, e.Location, err) // it only returns the reason as an error
 		return nil, nil
 	}
 	if disk.IsShortage(err) {
@@ -60,8 +58,8 @@ func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, erro
 	return nil, nil
 }
 
-// Held tells whether a chunk still lives in a segment: then it could not be
-// read.
+// Held tells whether one of the records is still that of a held chunk. After a compaction, that means that the
+// chunk could not be read.
 func (o packedOwner) Held(number uint32, records []segment.Record) bool {
 	return o.volume.chunks.holdsAny(o.volume.Index, number, records)
 }

@@ -23,18 +23,19 @@ import (
 //  3. Before a chunk that may be a shard moves, the store asks the leader which chunks it must stay away from.
 //  4. A sweep finds the pairs that are on one disk anyway, and separates them (pairsweep.go).
 //
-// Asking is not enough for 3. The leader may learn of a pair only after it has answered, from a
-// confirmation that the store gave before or during the move. So the store remembers the pairs of 1 and
-// 2 for a while. A move takes effect in one step, under partners.mu: it looks where the leader's chunks
-// and the remembered partners are now, and then changes the catalog. A confirmation takes the same lock.
-// Either the confirmation sees the new place, or the move sees the confirmation.
+// Step 3 has a race: the store may confirm a pair before or during a move, and the leader may learn of that
+// only after it has responded. So the store remembers the pairs of steps 1 and 2 for a while. A move takes
+// effect in one step under partners.mu: it checks where the chunks that the leader named and the remembered
+// partners are now, and then changes the catalog. A confirmation takes the same lock. So either the
+// confirmation sees the new location, or the move sees the confirmation.
+//
 // A stripe exists before its pairs are confirmed. So a remembered pair is void if the leader was asked
-// afterwards, and has not named the partner.
+// afterwards and did not name the partner.
 
 const (
 	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its commands time out sooner.
 	leaderLag = 5 * time.Minute
-	// responseLifetime is how long after the question to the leader a move may take effect.
+	// responseLifetime is how long after the request to the leader a move may take effect.
 	responseLifetime = 5 * time.Minute
 	// maxRemembered bounds the chunks with remembered partners. Beyond it no pair is confirmed.
 	maxRemembered = 1 << 19
@@ -62,7 +63,8 @@ type rememberedPartner struct {
 	at time.Time
 }
 
-// remember tells whether there was room for the pair. The caller holds mu.
+// remember records that a and b are partners. It returns false if maxRemembered is reached. The caller holds
+// mu.
 func (p *partners) remember(a, b dfs.ChunkID) bool {
 	now := time.Now()
 	if now.Sub(p.expired) > time.Minute {
@@ -97,7 +99,9 @@ type response struct {
 	siblings    map[dfs.ChunkID]protocol.Siblings
 }
 
-// mayRelyOn tells whether the leader may rely on a remembered pair, or begin to.
+// mayRelyOn tells whether the leader may rely on a remembered pair, now or soon. It does not if it was asked
+// after the pair was remembered and did not name the partner, or if the pair was older than leaderLag at the
+// request.
 func (a response) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
 	if a.given && partner.at.Before(a.requestedAt) && !slices.Contains(a.siblings[id].Others, partner.id) {
 		return false
@@ -139,7 +143,8 @@ type moveRule struct {
 	inReserve       bool // the move may take a part of the target's reserve
 }
 
-// forDrain lets a chunk join other shards as a last resort, unless the stripe relies on their disks.
+// forDrain returns the rule for a drain. As a last resort, the chunk may join other shards of its stripe on one
+// disk, unless the stripe relies on their being apart.
 func (a response) forDrain(id dfs.ChunkID) moveRule {
 	siblings := a.siblings[id]
 	if siblings.Needed {
@@ -220,7 +225,8 @@ func (s *Store) targetsOfMove(id dfs.ChunkID, from *disk.Disk, targets []*disk.D
 	return preferred, allowed, nil
 }
 
-// holdMoved lets a move take effect, unless the rule forbids that by now. The new file is deleted then.
+// holdMoved points the catalog to the new copy of a chunk. If the rule has expired or forbids the target by
+// now, it deletes the new copy and fails.
 func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
 	s.partners.mu.Lock()
 	var rejection error

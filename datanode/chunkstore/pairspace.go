@@ -10,6 +10,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file computes how much space the disks have for pairs: two shards of one stripe, which must lie on
+// different disks of this node (pairs.go). A slot is the ability to hold one shard of a stripe; a node has one
+// for each suitable disk, up to dfs.MaxShardsPerNode.
+
 // stayingVolumes returns the volumes that take chunks, or will when they have room or respond again.
 // Leaving, which may be nil, is left out.
 func (set *volumeSet) stayingVolumes(leaving *volume) []*volume {
@@ -54,8 +58,9 @@ func freeByDevice(volumes []*volume) map[uint64]int64 {
 	return free
 }
 
-// checkSpaceForPairs refuses a drain that would leave pairs one disk, or whose shards do not fit on disks
-// without their partners. The partners stay where they are, so a single empty disk can take all shards.
+// checkSpaceForPairs refuses a drain that would leave only one disk for pairs, or whose shards do not fit on
+// the disks that do not have their partners. The partners stay where they are, so a single empty disk can take
+// all shards.
 func (s *Store) checkSpaceForPairs(ctx context.Context, leaving *volume) error {
 	if !s.partners.enabled.Load() || s.staysOnItsDisk(leaving) {
 		return nil
@@ -68,7 +73,7 @@ func (s *Store) checkSpaceForPairs(ctx context.Context, leaving *volume) error {
 		emptiest = max(emptiest, bytes)
 	}
 	if !oneSlot && s.tally(leaving.Index).Used <= freeSpace-emptiest {
-		return nil // wherever the partners are
+		return nil // the chunks fit even if all partners are on the emptiest disk
 	}
 	needed := make(map[uint64]int64) // by the device of the partners
 	return s.eachPair(ctx, leaving, func(size int64, partner *volume) error {

@@ -12,7 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// A sweep asks the leader for the partners of chunks, and reads none of them. Pairs that share a
+// A sweep looks for pairs (two shards of one stripe; see pairs.go) that share a disk.
+// It asks the leader for the partners of chunks, and reads no chunk. Pairs that share a
 // disk are reported in each heartbeat until they are separated. If the leader cannot tell yet which two of
 // several shards will stay, and some of them share a disk, the pairs count as not checked until it can.
 //
@@ -47,7 +48,7 @@ func pairOf(a, b dfs.ChunkID) pair { return pair{min(a, b), max(a, b)} }
 type sweep struct {
 	all      bool
 	chunks   []dfs.ChunkID // unless all
-	doubtful bool          // until it has ended, the store does not vouch for its pairs
+	doubtful bool          // until the sweep has ended, heartbeats say that the pairs are not checked
 }
 
 func (s *sweep) add(other sweep) {
@@ -123,7 +124,8 @@ func (w *sweeper) dequeue() (pair, bool) {
 	return pair{}, false
 }
 
-// record stores the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
+// record stores what a sweep has found for a chunk: the partner that shares its disk (0 for none), and whether
+// it is undecided. It queues such a pair for separation, and tells whether the next heartbeat will differ.
 func (w *sweeper) record(id, partner dfs.ChunkID, undecided bool) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -159,7 +161,8 @@ func (w *sweeper) countOpen() int {
 	return len(w.shared) + len(w.undecided)
 }
 
-// openChunks returns those that are swept again and again.
+// openChunks returns the chunks of pairs that share a disk, and the undecided ones. They are swept until that
+// is resolved.
 func (w *sweeper) openChunks() []dfs.ChunkID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -187,8 +190,8 @@ func (set *volumeSet) requestSweep(request sweep) {
 	}
 }
 
-// BeginReport is to be called before Report or ReportPage. It returns what is to be called if that
-// report was acknowledged, and the leader then knows all chunks that were held.
+// BeginReport must be called before Report or ReportPage. The caller calls complete if that report was
+// acknowledged and the leader then knows all chunks that were held. That lets the waiting sweeps run.
 func (s *Store) BeginReport() (complete func()) {
 	s.sweeper.pass(sweepRequested, sweepReporting)
 	return func() {

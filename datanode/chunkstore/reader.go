@@ -184,7 +184,8 @@ func (s *Store) openFile(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 
 func (c *Chunk) discard() { _ = c.Close() } // only read from
 
-// checkOpened judges what came of opening a chunk.
+// checkOpened checks the result of opening a chunk file, and returns the error for the reader. It corrects an
+// outdated catalog entry from the footer, and quarantines a damaged file.
 func (c *Chunk) checkOpened(e inventory.Entry, foot chunkfile.Footer, err error) error {
 	if err == nil && foot.ID != c.ID {
 		err = disk.Damage("the footer is that of another chunk")
@@ -206,12 +207,13 @@ func (c *Chunk) checkOpened(e inventory.Entry, foot chunkfile.Footer, err error)
 	}
 	c.volume.readFailed(spotOf(c.ID, c.location), err)
 	if disk.IsForbidden(err) && c.volume.Serves() {
-		return c.volume.condemn(c.ID, c.location, err) // it alone, or the directory would be out of service by now
+		return c.volume.condemn(c.ID, c.location, err) // only this file is affected, since the directory still serves
 	}
 	return readError(c.ID, err)
 }
 
-// fileVanished tells what it means that a chunk has no file.
+// fileVanished handles a held chunk whose file is missing. If the whole directory is gone, it returns NotFound.
+// Otherwise it reports the chunk as damaged.
 func (v *volume) fileVanished(id dfs.ChunkID, e inventory.Entry) error {
 	if !v.stillThere() {
 		return notHeld(id)
@@ -257,9 +259,8 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	return nil
 }
 
-// ReadEnded says what came of reading the data of a chunk: nil, or an error of
-// which only those of the disk count. A disk that refuses several chunks in a
-// row is taken out of service.
+// ReadEnded records the result of reading the data of a chunk. Errors that are not the disk's are ignored. A
+// disk that fails to read several chunks in a row is taken out of service.
 func (s *Store) ReadEnded(c *Chunk, err error) {
 	if err == nil {
 		c.volume.ReadWell()
@@ -268,15 +269,15 @@ func (s *Store) ReadEnded(c *Chunk, err error) {
 	c.volume.readFailed(spotOf(c.ID, c.location), err)
 }
 
-// Reading is to be called before a part of a chunk is read, and what it returns
-// afterwards. When limit passes in between, the disk is taken to hang.
+// Reading watches one read of a chunk. Call it before the read, and call done afterwards. If limit passes in
+// between, the disk counts as hanging.
 func (s *Store) Reading(c *Chunk, limit time.Duration) (done func()) {
 	if c.file == nil {
 		return func() {} // all of it is in memory
 	}
 	c.volume.requests.Add(1)
 	t := c.volume.NewReading("send a chunk")
-	timer := time.AfterFunc(limit, func() { _ = t.GiveUp() }) // that it does not answer is noted
+	timer := time.AfterFunc(limit, func() { _ = t.GiveUp() }) // marks the disk as stalled
 	return func() {
 		timer.Stop()
 		t.End(nil)

@@ -17,10 +17,11 @@ import (
 //	        come and go.
 //	away    it was found missing or locked, or AddDir has asked for it.
 //
-// A failed directory becomes away when its disk is unmounted. When one that is away is there, it is
-// loaded as a new volume, which replaces the old one. If that fails, it is failed again.
+// A failed directory becomes away when its disk is unmounted. When a directory that is away appears again, it
+// is loaded as a new volume, which replaces the old one. If loading fails, the directory counts as failed
+// again.
 
-// absence is that state. Store.managing guards all but away.
+// absence is the state of a volume that is out of service. Store.managing guards all but away.
 type absence struct {
 	away    atomic.Bool
 	lookout *disk.Disk // runs the tasks that look for the directory, since the volume is closed
@@ -42,8 +43,8 @@ func (s *Store) ReattachDirs(ctx context.Context) {
 	}
 }
 
-// reattach replaces a volume that is out of service, if its directory has returned. It says why it
-// has not. The caller holds managing.
+// reattach replaces a volume that is out of service, if its directory has returned. Otherwise the error says
+// why the volume stays out of service. The caller holds managing.
 func (s *Store) reattach(ctx context.Context, old *volume) error {
 	if old.retired.Load() {
 		return nil

@@ -14,6 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file loads the content of the directories into the catalog, in the background after Open. Start at load.
+
 // volumeContent is what a volume was found to have.
 type volumeContent struct {
 	volume *volume
@@ -22,7 +24,7 @@ type volumeContent struct {
 	lost   []dfs.ChunkID
 }
 
-// Expect makes room: to grow a list of millions step by step would take twice the
+// Expect preallocates the list of packed chunks: growing a list of millions step by step would take twice the
 // memory.
 func (c *volumeContent) Expect(chunks int64) { c.packed = make([]found, 0, chunks) }
 
@@ -39,7 +41,7 @@ func (c *volumeContent) Take(number uint32, records, damaged []segment.Record) {
 	}
 }
 
-// found is a chunk that was found.
+// found is one copy of a chunk on a volume: its ID and its location. It need not be the copy that is held.
 type found struct {
 	id dfs.ChunkID
 	inventory.Entry
@@ -85,9 +87,9 @@ func (set *volumeSet) load(ctx context.Context) {
 	}
 }
 
-// examineAll examines all volumes at once. One that cannot be read, or hangs
-// while another could be, is taken out of service; an error means that the
-// process has no way on.
+// examineAll examines all volumes in parallel. A volume that cannot be read, or that hangs while another has
+// been read, is taken out of service. An error means that the store cannot work: no volume is usable, or the
+// process lacks file descriptors or memory.
 func (set *volumeSet) examineAll(ctx context.Context) ([]volumeContent, error) {
 	contents := make([]volumeContent, len(set.volumes()))
 	errs := make([]error, len(set.volumes()))
@@ -121,7 +123,8 @@ func (set *volumeSet) examineAll(ctx context.Context) ([]volumeContent, error) {
 	return nil, failure
 }
 
-// awaitContents fills in what each volume has, or why that cannot be told.
+// awaitContents reads all volumes in parallel, and fills in contents and errs. It gives up on a volume that
+// makes no progress for disk.LoadTimeout, but only after another volume has been read successfully.
 func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeContent, errs []error) error {
 	type result struct {
 		at      int
@@ -199,7 +202,7 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 		shards[i] = chunkfile.Content{}
 	}
 	slices.SortFunc(content.files, found.compare)
-	if v.HasForbidden() && len(content.packed)+len(content.files) == 0 { // it is not some files
+	if v.HasForbidden() && len(content.packed)+len(content.files) == 0 { // no file is readable, so the whole directory is at fault
 		return content, disk.Unreadable(v.Dir, fs.ErrPermission)
 	}
 	return content, nil

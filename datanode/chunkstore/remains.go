@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Remains returns what is left of a range of a chunk, which begins at a block. Of several files, each
-// block comes from one that has it right. The caller must verify the data. Errors: NotFound, and
-// those of Ready.
+// Remains returns what is left of a range of a damaged chunk, for salvage. The range begins at a block
+// boundary. If there are several copies, in quarantine for example, each block comes from a copy in which its
+// checksum is right. The caller must verify the data. Errors: NotFound, and those of Ready.
 func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length int64) (best chunkfile.Remnant, err error) {
 	if err := s.Ready(); err != nil {
 		return best, err

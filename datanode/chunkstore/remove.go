@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Neither way of removing is followed by an fsync: a chunk that a power cut
-// brings back is reported like any other, and judged again.
+// Removals are not followed by an fsync. If a power cut brings a chunk back, it is reported like any other, and
+// the NameNodes decide again whether it is needed.
 
 // Remove takes a chunk out of what is held and moves its file into the trash.
 // It fails with NotFound when the chunk is not held, Internal when the disk
@@ -50,8 +50,8 @@ func (v *volume) throwAway(id dfs.ChunkID, e inventory.Entry, keep time.Duration
 	return v.files.ThrowAway(id, int64(e.Size), keep)
 }
 
-// removed says what has come of a removal: when the disk has refused, the chunk is
-// held again.
+// removed turns the disk's result of a removal into the caller's. If the disk has refused, it puts the chunk
+// back into the catalog.
 func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
 	if err == nil || disk.IsMissing(err) || errors.Is(err, segment.ErrGone) {
 		return nil
@@ -63,8 +63,8 @@ func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
 	return dfs.Errorf(dfs.Internal, "chunk %s could not be removed: %w", id, disk.Cause(err))
 }
 
-// ended lets a claim go after a task on a chunk, unless the task still runs, and
-// turns its error into one for the caller.
+// ended releases the claim of a chunk after a disk task, and returns the error for the caller. If the task
+// still hangs, the claim stays: the task releases it.
 func ended(id dfs.ChunkID, err error, release func()) error {
 	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(id)
@@ -84,7 +84,8 @@ func (s *Store) Quarantine(id dfs.ChunkID, why string) error {
 	return s.volumes()[e.Volume].quarantine(id, e.Location, why)
 }
 
-// quarantine leaves alone what has taken the place of the damaged bytes.
+// quarantine removes a damaged chunk from the catalog and moves its bytes into quarantine. If the chunk is no
+// longer stored at where, it changes nothing and fails with NotFound.
 func (v *volume) quarantine(id dfs.ChunkID, where segment.Location, why string) error {
 	release, err := v.chunks.claim(id)
 	if err != nil {
@@ -111,7 +112,7 @@ func (v *volume) moveAway(id dfs.ChunkID, e inventory.Entry) error {
 	return v.segments.Quarantine(e.Record(id), e.Segment)
 }
 
-// condemn quarantines the very bytes that were found damaged.
+// condemn quarantines the copy at where, and always returns the Corrupt error for the reader.
 func (v *volume) condemn(id dfs.ChunkID, where segment.Location, why error) error {
 	if err := v.quarantine(id, where, why.Error()); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 		v.Log.Error("a damaged chunk could not be put into quarantine", "chunk", id, "error", err)

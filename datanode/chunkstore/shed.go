@@ -7,6 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A drain sheds when the chunks of its directory do not fit on the other disks: it deletes replicas of which
+// another DataNode has a verified copy. That happens only with --reduce-redundancy; see RemoveDirWith.
+
 // Peers is the other DataNodes, for a drain whose chunks may not fit on the other disks.
 type Peers interface {
 	// Lacking returns those of the chunks of which no peer says that it has a copy. It gets at most

@@ -16,7 +16,8 @@ import (
 // hours for a whole disk, so it is done in the background, as the first part of compaction. A start finds
 // the remaining spares again.
 
-// sparesSpell is how long one volume settles spares before the others get their turn.
+// sparesSpell is how long one volume settles spares before the next volume does. To settle a spare is to
+// decide which of the two copies stays, and to delete the other.
 const sparesSpell = 10 * time.Second
 
 // oldQuarantined matches the names that releases up to 0.8.0 gave to files in quarantine, where they
@@ -93,8 +94,8 @@ func (set *volumeSet) settleNext(v *volume) error {
 	return nil
 }
 
-// settleSpare keeps one of a spare and the held copy of its chunk. If the chunk is not held any more,
-// the spare is, and the NameNodes decide whether it is still needed.
+// settleSpare keeps either a spare or the held copy of its chunk. If the chunk is not held any more, the spare
+// becomes the held copy, and the NameNodes decide whether it is still needed.
 func (set *volumeSet) settleSpare(spare found) error {
 	release, err := set.chunks.claim(spare.id)
 	if err != nil {
@@ -127,8 +128,8 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		set.drop(spare, "it is damaged")
 		return nil
 	}
-	retainedNode := copies[intact]
-	if retainedNode == spare {
+	kept := copies[intact]
+	if kept == spare {
 		if err := set.chunks.add(spare.id, spare.Entry, set.disks()[spare.Volume]); err != nil {
 			return err
 		}
@@ -136,13 +137,13 @@ func (set *volumeSet) settleClaimed(spare found) error {
 			set.requestSweep(sweep{chunks: []dfs.ChunkID{spare.id}, doubtful: true})
 		}
 	}
-	keptIn := set.volumes()[retainedNode.Volume].Dir
+	keptIn := set.volumes()[kept.Volume].Dir
 	for i, other := range copies {
 		switch {
 		case i == intact:
 		case i < intact:
 			set.drop(other, "it is damaged, and the copy in "+keptIn+" is not")
-		case other.Info(other.id) != retainedNode.Info(retainedNode.id):
+		case other.Info(other.id) != kept.Info(kept.id):
 			set.drop(other, "it differs from the copy in "+keptIn)
 		default:
 			set.dropCopy(other)

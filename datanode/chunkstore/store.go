@@ -38,7 +38,7 @@ type Config struct {
 	Unpacked  bool          // new small chunks get files of their own, like large ones
 	Hook      disk.Hook     // nil outside tests
 	Logger    hclog.Logger
-	// Synced returns who is told of each fsync in a directory; it may be nil.
+	// Synced returns the function that is called after each fsync in a directory. It may be nil.
 	Synced func(dir string) func(took time.Duration)
 	// Admit is called before a directory that is out of service is looked at again. It may unlock the
 	// directory, or refuse it. It may be nil.
@@ -132,10 +132,9 @@ func (c Config) check() error {
 	return nil
 }
 
-// Close gives the directories free for other processes. It waits for what
-// runs in the background, but not for ever: it fails with Internal when a disk
-// does not answer; that directory is free when it does, or when the process has
-// ended. Writers must be done.
+// Close releases the directories for other processes. It waits a bounded time for background work, and fails
+// with Internal when a disk does not respond. That directory is released when the disk responds or the process
+// ends. All Writers must have ended before.
 func (s *Store) Close() error {
 	ready := s.catalog.close()
 	s.stop()

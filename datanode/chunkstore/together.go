@@ -11,14 +11,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ErrAlone is of a chunk that RemoveTogether leaves to Remove, or PutTogether to Put.
+// ErrAlone says that a batch operation has not handled a chunk. The caller must use Remove, Put or OpenChunk
+// for it.
 var ErrAlone = errors.New("the chunk is to be handled by itself")
 
 // removalBatch is packed chunks of one volume that are removed together.
 type removalBatch struct {
 	volume   *volume
-	claim    chan struct{} // of all of them; closed when it is let go
-	removals []*leaving    // by place
+	claim    chan struct{} // shared by all its chunks; closed when it is released
+	removals []*leaving    // sorted by segment and offset
 	task     *disk.Task
 	begun    bool
 }
@@ -61,7 +62,7 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 		switch err := results[s.volumes()[r.entry.Volume]]; {
 		case err == nil:
 			errs[i] = r.err
-		case errors.As(err, new(*disk.NoResponse)): // and the removal is the task's
+		case errors.As(err, new(*disk.NoResponse)): // the task still runs and owns r.err
 			errs[i] = disk.Unanswered(r.id)
 		default:
 			errs[i] = err
@@ -70,7 +71,7 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 	return errs
 }
 
-// throwAway removes the records of a party, or has them held again.
+// throwAway removes the records of a batch and releases its claims. A chunk whose removal fails is held again.
 func (s *Store) throwAway(p *removalBatch, t *disk.Task) error {
 	defer s.letGo(p)
 	records := make([]*segment.Removal, len(p.removals))

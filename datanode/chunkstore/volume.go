@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iolock"
 )
 
-// volume is one data directory: a disk, the files of chunks on it, and whose it
-// is. Which of the files count is the catalog's business.
+// volume is one data directory: its disk, its chunk files and segments, and its identity. The catalog, not the
+// volume, knows which of the files are held.
 type volume struct {
 	*disk.Disk
 	files    *chunkfile.Files
@@ -50,7 +50,7 @@ type volume struct {
 	earlyPacked atomic.Pointer[[]found]
 
 	requests  atomic.Uint64       // reads and writes of chunks, to which the scrubber yields
-	coldReads *semaphore.Weighted // a place for each of maxColdReads
+	coldReads *semaphore.Weighted // limits readCold to maxColdReads
 }
 
 func newVolume(dir string, config Config, chunks *catalog) *volume {

@@ -35,8 +35,8 @@ type volumeSet struct {
 	sweeper  *sweeper
 }
 
-// slots has each volume at its Index. It is replaced, never changed, and only grows: an entry of
-// the catalog that somebody still has never comes to mean another volume.
+// slots is an immutable snapshot of the volumes, each at its Index. A new snapshot only adds volumes, so the
+// Volume of an old catalog entry never comes to mean another volume.
 type slots struct {
 	volumes []*volume
 	disks   []*disk.Disk
@@ -60,7 +60,7 @@ func newVolumeSet(config Config, chunks *catalog) *volumeSet {
 	return set
 }
 
-// volumes has those that are out of service or removed, too.
+// volumes returns all volumes by Index, including those that are out of service or removed.
 func (set *volumeSet) volumes() []*volume { return set.slots.Load().volumes }
 
 func (set *volumeSet) disks() []*disk.Disk { return set.slots.Load().disks }
@@ -112,7 +112,7 @@ func (set *volumeSet) close() error {
 	return err
 }
 
-// onEach does a task on each volume that answers: see onEach of disks.
+// onEach runs a task on each volume that responds; see disk.OnEach.
 func (set *volumeSet) onEach(what string, do func(*volume) error) []error {
 	return disk.OnEach(set.disks(), what, func(d *disk.Disk) error { return do(set.volumes()[d.Index]) })
 }

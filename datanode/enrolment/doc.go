@@ -2,7 +2,8 @@
 // certificate and the keys for access tokens that the leader gives it, and the check of each
 // request with those.
 //
-// A DataNode enrols after each start, and again whenever the response to a heartbeat has
-// another stamp: then an epoch has begun, or a secret has come or gone. Keys for access tokens
-// are kept in memory only.
+// A DataNode enrols after each start. The leader's response has a stamp, an opaque version of the cluster's
+// security settings, and so does the response to each heartbeat. When the stamp changes, the DataNode enrols
+// again: a new epoch of token keys has begun, or a secret was added or removed. Keys for access tokens are kept
+// in memory only.
 package enrolment

@@ -24,8 +24,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// keysLife is how long access tokens are taken after the last word of a leader. A DataNode that
-// is cut off learns of no new epoch, so its access tokens would never expire.
+// keysLife is how long access tokens are accepted after the last response of a leader. Without this limit, a
+// DataNode that is cut off would learn of no new epoch, and its access tokens would never expire.
 const keysLife = time.Hour
 
 // plainGrace is how long plain requests are still taken after a running DataNode has learnt that its
@@ -106,7 +106,7 @@ func Open(config Config) (*Enrolment, error) {
 	return e, config.Keep(e.trust)
 }
 
-// show has new connections use a chain of certificates, and the present trust.
+// show makes new connections present this certificate chain and use the current trust settings.
 func (e *Enrolment) show(chain [][]byte) {
 	tlsIdentity := &credential.TLSIdentity{Mode: e.TLSIdentity().Mode, Certificate: &tls.Certificate{Certificate: chain, PrivateKey: e.key}}
 	if e.trust.Required && tlsIdentity.Mode != dfs.ModeSecured {
@@ -138,9 +138,9 @@ type Caller interface {
 	Do(ctx context.Context, route protocol.Route, request leader.Request) error
 }
 
-// Ensure enrols if that is due, and returns the stamp for the next heartbeat. A failure is
-// only logged while heartbeats may succeed without: the cluster is still open, or knows
-// the DataNode already.
+// Ensure enrols if that is due, and returns the stamp for the next heartbeat. It returns a failure only if the
+// cluster is secured and this process has never enrolled. Otherwise it logs the failure, because heartbeats may
+// still succeed: the cluster is open, or knows the DataNode already.
 func (e *Enrolment) Ensure(ctx context.Context, nameNodes Caller) (stamp string, err error) {
 	if e.key == nil || e.stamp != "" {
 		return e.stamp, nil
@@ -163,6 +163,7 @@ func (e *Enrolment) Ensure(ctx context.Context, nameNodes Caller) (stamp string,
 	return "", nil
 }
 
+// take applies the leader's response to an enrolment, and saves the trust settings.
 func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	chain, badChain := fromBase64(reply.Chain)
 	ring, badKeys := fromBase64(reply.Keys)
@@ -182,6 +183,8 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	return nil
 }
 
+// followTraffic sets when plain HTTP requests end: never without encryption, at once on the first enrolment,
+// and after plainGrace when a running DataNode learns that the cluster encrypts.
 func (e *Enrolment) followTraffic(encrypted bool) {
 	switch {
 	case !encrypted:
@@ -212,8 +215,9 @@ func fromBase64(texts []string) ([][]byte, error) {
 	return all, nil
 }
 
-// Heard takes the stamp with which a heartbeat was answered, "" when it was refused. It
-// tells whether the DataNode should enrol again at once.
+// Heard takes the stamp from the response to a heartbeat, or "" if the heartbeat was refused. The same stamp as
+// before extends the life of the keys; any other makes the next Ensure enrol. Heard tells whether the next
+// heartbeat should follow at once.
 func (e *Enrolment) Heard(stamp string) (hurry bool) {
 	if e.stamp == "" {
 		return false
@@ -229,11 +233,11 @@ func (e *Enrolment) Heard(stamp string) (hurry bool) {
 // Pass is what Admit has found out about a request.
 type Pass struct {
 	Signature accesstoken.Signature // to sign the response with, unless it is zero
-	Stranger  bool                  // is told no more than a status
+	Stranger  bool                  // the caller has no access token, and is told only a bare status
 }
 
-// Admit judges a request by its head. Errors: dfs.Unauthenticated, and dfs.Forbidden
-// without a secret.
+// Admit authorizes a request by its headers, without reading the body. Errors: dfs.Unauthenticated, and
+// dfs.Forbidden on a DataNode without a secret.
 func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) {
 	mode := e.TLSIdentity().Mode
 	switch mode {
@@ -265,7 +269,7 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	return Pass{}, e.count("no_credentials", err)
 }
 
-// admitOpenly judges a request without an access token while the cluster is open.
+// admitOpenly authorizes a request without an access token while the cluster is open.
 func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
 	if !route.Is(protocol.Private) {
 		return nil
@@ -273,8 +277,7 @@ func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
 	return e.count("not_local", edge.CheckPrivate(r, e.config.Hosts))
 }
 
-// AdmitItem judges one chunk of a batch whose head Admit has let in. Errors:
-// dfs.Unauthenticated.
+// AdmitItem authorizes one chunk of a batch whose request has passed Admit. Errors: dfs.Unauthenticated.
 func (e *Enrolment) AdmitItem(proof string, operation accesstoken.Operation, chunk dfs.ChunkID, data []byte) error {
 	if mode := e.TLSIdentity().Mode; !mode.HasSecret() || mode == dfs.ModeMixed && proof == "" {
 		return nil
@@ -286,6 +289,7 @@ func (e *Enrolment) AdmitItem(proof string, operation accesstoken.Operation, chu
 	return e.count("bad_ticket", err)
 }
 
+// ring returns the keys for access tokens, or none once keysLife has passed.
 func (e *Enrolment) ring() accesstoken.Ring {
 	if k := e.keys.Load(); time.Since(k.confirmed) < keysLife {
 		return k.Ring

@@ -2,9 +2,9 @@ package chunkfile
 
 import "sync"
 
-// syncGroup lets concurrent writers of one directory share its fsync. Whoever
-// comes first leads a round; everyone who comes before the round's fsync begins
-// has renamed before it, and is served by it.
+// syncGroup lets concurrent writers of one directory share an fsync. The first caller leads a round: it waits
+// for the previous fsync to end, and then runs the next one. Callers that arrive before that fsync begins have
+// already renamed their files, so it serves them too.
 type syncGroup struct {
 	mu      sync.Mutex
 	running *syncRound // the latest that has begun; guarded by mu

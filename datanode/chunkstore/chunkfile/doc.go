@@ -1,6 +1,8 @@
 // Package chunkfile keeps chunks that have files of their own, in the directories
 // chunks/00 to chunks/ff of a data directory. Start reading at Files; Writer is the way
-// in. It does not know which chunks are held: who publishes a file is asked.
+// in. It does not know which chunks are held: Writer.Publish leaves that to a callback.
+//
+// In this package a shard is one of those 256 directories, not a part of an erasure-coded stripe.
 //
 // # A chunk file
 //

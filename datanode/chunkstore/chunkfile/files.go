@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ShardCount is how many directories the chunk files are spread over.
+// ShardCount is how many directories ("shards") the chunk files are spread over.
 const ShardCount = 256
 
 // Files are the chunks of one data directory that have files of their own, and
@@ -31,7 +31,7 @@ type Files struct {
 	loadedShards atomic.Int64
 }
 
-// New returns the files on a disk. It asks nothing yet.
+// New returns the chunk files on a disk. It does no I/O.
 func New(d *disk.Disk) *Files { return &Files{disk: d} }
 
 // Dir is the directory above the shards.
@@ -123,8 +123,8 @@ func (c *Files) QuarantineData(foot Footer, data []byte) error {
 	return c.writeFile(filepath.Join(c.QuarantineDir(), c.quarantineName(foot.ID)), foot, data)
 }
 
-// Restore gives a chunk that has none a file in its place. It is
-// durable when its directory is, which is that of ShardOf.
+// Restore writes a chunk file for a chunk that has none. The caller must fsync the directory ShardOf(foot.ID)
+// to make it durable.
 func (c *Files) Restore(foot Footer, data []byte) error {
 	temp := filepath.Join(c.TempDir(), c.newName(foot.ID))
 	if err := c.writeFile(temp, foot, data); err != nil {

@@ -64,7 +64,7 @@ func (f Footer) Encode() []byte {
 
 // decodeFooter reads the footer of a file of the given length from its last
 // bytes: maxFooterSize of them, or the whole file when it is shorter. It fails
-// with a damage, or with errNewer.
+// with a disk.Damage, or with disk.ErrNewer.
 func decodeFooter(tail []byte, length int64) (Footer, error) {
 	if len(tail) < trailerSize {
 		return Footer{}, disk.Damagef("the file has only %d bytes", length)
@@ -108,8 +108,8 @@ func formatFields() []byte {
 	return binary.LittleEndian.AppendUint32(b, dfs.BlockSize)
 }
 
-// classifyFormat tells a newer format from damage: a footer whose checksum is
-// right with the fields of this format was written in this format.
+// classifyFormat decides whether unknown format fields mean a newer format or damage. It puts this version's
+// fields in their place: if the footer is then valid, it was written in this format and the fields are damaged.
 func classifyFormat(tail []byte, length int64) error {
 	fields := tail[len(tail)-trailerSize+8:][:8]
 	restored := bytes.Clone(tail)

@@ -12,13 +12,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// The inventory is a file that lists the ID, size and checksum of each chunk file, so that a start need not
+// open them all. It is only a cache: Load still lists the directories, and examines the files that the
+// inventory lacks.
+
 const (
 	inventoryMagic = "DFSINV\x00\x01"
 	inventoryHead  = 16 // bytes: the magic and the incarnation
 	inventoryEntry = 16 // bytes: ID, size, CRC-32C
 
-	// MinInventory is for how many files an inventory is written at least. Fewer are examined
-	// in a moment, and that also finds those that were damaged meanwhile.
+	// MinInventory is the fewest files for which an inventory is written. Fewer files are examined in a moment,
+	// which also finds those that were damaged meanwhile.
 	MinInventory = 1000
 	maxInventory = 1 << 25 // files; 128 TiB of usual chunks
 )

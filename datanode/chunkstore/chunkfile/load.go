@@ -13,10 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// readers is how many directories are examined at once. It is more than a processor
-// has use for: what takes the time at a cold start is waiting for the disk, which
-// answers many questions faster than one. A hard disk gets fewer, so that clients who read
-// meanwhile do not wait behind them.
+// readers is how many directories are examined at once. It is high because a cold start mostly waits for the
+// disk, which serves parallel requests faster than serial ones. A hard disk gets hddReaders, so that clients
+// who read meanwhile do not queue behind them.
 const (
 	readers    = 32
 	hddReaders = 8
@@ -35,8 +34,8 @@ func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
 	return c.LoadExcept(ctx, moved, func(dfs.ChunkID) bool { return false })
 }
 
-// LoadExcept is Load beside writers: it leaves out the chunks that skip names, which is
-// asked after their directory was listed.
+// LoadExcept is Load while chunks are being written. It leaves out the chunks for which skip returns true, and
+// calls skip after it has listed their directory.
 func (c *Files) LoadExcept(ctx context.Context, moved func(), skip func(dfs.ChunkID) bool) ([]Content, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
@@ -59,6 +58,8 @@ func (c *Files) LoadExcept(ctx context.Context, moved func(), skip func(dfs.Chun
 // LoadedPercent tells how far Load has come.
 func (c *Files) LoadedPercent() int { return int(c.loadedShards.Load() * 100 / ShardCount) }
 
+// examineShard lists one directory. It trusts known, the inventory's entries for that directory, if the first
+// listed file still matches its entry. Otherwise it reads the footer of every file.
 func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved func(), skip func(dfs.ChunkID) bool) (Content, error) {
 	var content Content
 	moved()
@@ -88,7 +89,7 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 			continue
 		}
 		at, listed := slices.BinarySearchFunc(known, id, func(info Info, id dfs.ChunkID) int { return cmp.Compare(info.ID, id) })
-		if listed && !sampled { // a sample shows what has befallen all files, like another owner
+		if listed && !sampled { // one sample reveals what affects all files, like a change of owner
 			sampled = true
 			if info, err := c.examine(id, false); err != nil || info != known[at] {
 				known, listed = nil, false
@@ -116,8 +117,8 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 	return content, nil
 }
 
-// classify deals with a file that could not be examined. Only what its content
-// says condemns it, and an error means that the volume cannot be used now.
+// classify handles a file that could not be examined. A file with damaged content goes into quarantine, and an
+// unreadable file is skipped. An error means that the whole volume cannot be used now.
 func (c *Files) classify(id dfs.ChunkID, why error) (damaged bool, err error) {
 	var bad disk.Damage
 	switch {

@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Open opens the file of a chunk and reads its footer; the file is open also when that
-// fails, if it could be opened. It fails like the disk, with a Damage, or ErrNewer.
+// Open opens the file of a chunk and reads its footer. If only the footer fails, it returns the open file with
+// the error, and the caller must close it. It fails like the disk, with a Damage, or with ErrNewer.
 func (c *Files) Open(id dfs.ChunkID) (*os.File, Footer, error) {
 	f, err := c.disk.Open(c.Path(id))
 	if err != nil {

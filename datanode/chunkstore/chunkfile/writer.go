@@ -24,8 +24,8 @@ type Writer struct {
 	crc     dfs.Checksum // of the blocks that are complete
 	block   dfs.Checksum // of the block being filled
 	blocks  []dfs.Checksum
-	ended   bool // the disk does not expect it any more
-	lost    bool // the disk does not answer: all of this is its task's, which cleans up
+	ended   bool // its Disk.Expect has been undone
+	lost    bool // a disk task hangs; that task now owns all other fields, and cleans up
 }
 
 // Create begins the file of a chunk with so many bytes, and takes its space. It fails
@@ -58,8 +58,8 @@ func (c *Files) create(id dfs.ChunkID, size int64, allocate allocator) (*Writer,
 	return w, nil
 }
 
-// attempt does a step of writing. After it has failed because the disk does not
-// answer, nothing of the Writer is to be touched but lost.
+// attempt runs one step of writing as a disk task. If the disk does not respond, it sets lost, and no other
+// field of the Writer may be touched afterwards.
 func (w *Writer) attempt(what string, step func() error) error {
 	if w.lost {
 		return disk.Unanswered(w.id)
@@ -217,9 +217,9 @@ func (i Info) WrongChecksum(want dfs.Checksum) error {
 	return dfs.Errorf(dfs.Invalid, "the CRC-32C of chunk %s is %s, not the announced %s: it was damaged on the way; send it again", i.ID, i.CRC32C, want)
 }
 
-// Publish makes the chunk durable under its name, and then calls hold, which lets it be
-// seen. Release is called, once or more often, when the disk is done with the chunk,
-// whatever has come of it: that may be later, when Publish fails with Unavailable.
+// Publish makes the chunk durable under its name, and then calls hold, which makes it visible. It calls release
+// at least once when the disk is done with the chunk, whatever the result. If Publish fails with Unavailable,
+// that may happen after it has returned.
 func (w *Writer) Publish(hold func() error, release func()) error {
 	err := w.attempt("write a chunk", func() error {
 		defer release()
@@ -261,8 +261,8 @@ func (w *Writer) publish() error {
 	return nil
 }
 
-// place gives the file its name. What lies there is not in the index, and goes
-// into quarantine; a directory that somebody has removed is made anew.
+// place renames the file to its final name. A file that has that name already is not a held chunk, and goes
+// into quarantine. A directory that somebody has removed is created again.
 func (w *Writer) place(final string) error {
 	c := w.files
 	err := c.disk.Place(w.path, final)

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// spareWriters is how many files more than twice those of all other disks
-// may be under way on one disk. What exceeds that has a disk that is slow or
-// hangs, and must not take all the writes that a node can have at once.
+// spareWriters limits the writes to one disk: a disk with more than twice as many open writes as all other
+// disks together, plus spareWriters, is tried last. Such a disk is slow or hangs, and must not take all the
+// writes that a node can have at once.
 const spareWriters = 4
 
 // SmallChunk is the size from which on a chunk prefers a hard disk to an SSD.
@@ -49,8 +49,8 @@ func choose(disks []*Disk, size int64, preferred Kind) []*Disk {
 	return slices.Concat(drawLots(suited), drawLots(others), full)
 }
 
-// drawLots orders disks by lot: one with twice the room is the first twice as often as another.
-// Those that seem to hang come last.
+// drawLots returns the disks in a random order, weighted by free space: a disk with twice the free space comes
+// first twice as often. Disks that seem to hang (see spareWriters) come last.
 func drawLots(disks []*Disk) []*Disk {
 	type candidate struct {
 		disk   *Disk
@@ -101,7 +101,7 @@ func (d *Disk) Load() Load {
 	return Load{Writable: d.blocked() == nil && !d.Draining(), freeSpace: d.free(), crowded: d.figures.crowded, Writers: d.writers, Writing: d.writing}
 }
 
-// Expect counts a file that is to be written, of so many bytes; a negative number counts one that is not any more.
+// Expect counts a write of size bytes that begins. When the write ends, the caller passes the negative size.
 func (d *Disk) Expect(size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -32,10 +32,11 @@ type Config struct {
 // hang, fill up, refuse, fail or go away. It knows of files, and not what they
 // are for. Its methods may be called concurrently.
 //
-// There are three degrees of trouble. A stalled disk has not answered for a
-// while and gets no new files until it does. One that has failed gets none
-// until it is opened anew, but is read from. One that is gone is as if it had
-// never been there.
+// There are three degrees of trouble:
+//
+//   - Stalled: a Task is overdue. The disk gets no new files until the task ends (Responds, Writable).
+//   - Failed (Fail): the disk gets no new files until it is opened anew, but is still read.
+//   - Gone, or out of service (Leave): the disk is neither written nor read (Serves).
 type Disk struct {
 	System
 	Dir    string                            // as configured
@@ -60,14 +61,14 @@ type Disk struct {
 	failure  error         // why nothing is written any more
 	gone     bool          // and nothing is read
 	overdue  int           // tasks that have taken too long and have not ended
-	unread   int           // those of them that only read
+	unread   int           // the overdue tasks that only read
 	busy     int           // tasks under way
 	closed   bool          // no task begins any more
 	last     func() error  // is done when the last task has ended
 	idle     chan struct{} // closed when closed and not busy
 	unlocked error         // what came of last and of giving the lock free; set before idle is closed
 	figures  Figures
-	short    rejection // what was refused although the figures allow it
+	short    rejection // a write that was refused although the figures allow it
 	told     Reason    // why the disk takes no files, as it was logged
 	toldAt   time.Time // when
 	silence  int       // probes on end for which the disk has not answered
@@ -87,7 +88,8 @@ func New(config Config) *Disk {
 	return d
 }
 
-// Fail ends writing for good, and tells that at once.
+// Fail stops all further writes to the disk, and calls Config.Alarm. Reads continue. What names the failed
+// operation.
 func (d *Disk) Fail(what string, err error) {
 	defer d.announce()
 	d.mu.Lock()
@@ -124,7 +126,7 @@ func (d *Disk) Serves() bool {
 	return !d.gone
 }
 
-// Responds tells whether the disk serves and nothing waits for it in vain.
+// Responds tells whether the disk is in service and has no overdue task.
 func (d *Disk) Responds() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,7 +140,8 @@ func (d *Disk) Writable() error {
 	return d.blocked()
 }
 
-// Failure is Writable for what is being written already: that may wait.
+// Failure returns why the disk has failed or is gone, or nil. Unlike Writable it ignores a stall, so it suits
+// writes that have begun and can wait.
 func (d *Disk) Failure() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -26,15 +26,15 @@ func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// notBegun tells whether an fsync failed before it began, for want of a file
-// descriptor for instance: that says nothing of the disk, unless it is broken.
+// notBegun tells whether an fsync failed while opening its file, for lack of a file descriptor for instance.
+// That says nothing about the disk, unless isBroken is true too.
 func notBegun(err error) bool {
 	var path *fs.PathError
 	return errors.As(err, &path) && path.Op == "open"
 }
 
-// isFinal tells whether a failed fsync leaves it unknown what is on the disk.
-// A full disk, and one that could not even be asked, do not.
+// isFinal tells whether a failed fsync leaves it unknown what is on the disk. That is not so if the disk was
+// merely full, or the fsync never began.
 func isFinal(err error) bool {
 	return isBroken(err) || !IsFull(err) && !notBegun(err)
 }
@@ -44,8 +44,8 @@ func isBroken(err error) bool {
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENXIO)
 }
 
-// IsUnreadable tells whether err is of one place of the disk, or of a file that
-// has gone; and not of the process, or of a disk that does not answer.
+// IsUnreadable tells whether err means a bad sector, a damaged file system structure, or a missing file. It is
+// false for errors of the process and for a disk that hangs.
 func IsUnreadable(err error) bool {
 	for _, one := range []error{syscall.EIO, syscall.EBADMSG, badStructure, syscall.ENOENT} {
 		if errors.Is(err, one) {
@@ -79,7 +79,8 @@ func IsVanished(err error) bool {
 	return isBadRead(err) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENODEV)
 }
 
-// IsShortage tells whether err is of the process or the machine as a whole.
+// IsShortage tells whether the process or the machine lacks file descriptors or memory. Such an error says
+// nothing about the disk. For a lack of disk space, see Scarcity.
 func IsShortage(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
@@ -142,7 +143,7 @@ func IsForbidden(err error) bool { return errors.Is(err, fs.ErrPermission) }
 // IsMissing tells whether err is of a file that is not there.
 func IsMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// NoResponse is of a task that was given up, and still runs.
+// NoResponse is the error of a task that took too long. The task still runs.
 type NoResponse struct{ What string }
 
 // Error implements error.
@@ -153,5 +154,5 @@ func Unanswered(id dfs.ChunkID) error {
 	return dfs.Errorf(dfs.Unavailable, "the disk of chunk %s does not respond; use another DataNode and look at the log of this one", id)
 }
 
-// ErrClosed is of what was asked of a store that is closed.
+// ErrClosed returns the error for a request to a closed store.
 func ErrClosed() error { return dfs.Errorf(dfs.Unavailable, "the chunk store is closed") }

@@ -6,7 +6,7 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 type Fault struct {
 	What   string
 	Err    error
-	OfSync bool // it was to make data durable: it is not known what is
+	OfSync bool // the operation was to make data durable, so it is unknown which data is on the disk
 }
 
 // Error implements error.
@@ -18,9 +18,8 @@ func (f *Fault) Unwrap() error { return f.Err }
 // ForChunk says it for the sender of a chunk.
 func (f *Fault) ForChunk(id dfs.ChunkID) error { return writeError(id, f.Err) }
 
-// Blame takes the disk for broken if a fault speaks of it, and not of the request.
-// Of what was to make data durable even an error that is not the disk's may have
-// cost some.
+// Blame fails the disk (see Fail) if a fault is an I/O error of the device. It also does so after any failed
+// fsync that may have lost data, whatever its error; see isFinal.
 func (d *Disk) Blame(f *Fault) {
 	if isBroken(f.Err) || f.OfSync && isFinal(f.Err) {
 		d.Fail(f.What, f.Err)

@@ -7,9 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// CreateSized makes a file for a chunk and takes so many bytes for it, so that a full
-// disk is noticed now. It fails with NoSpace, Internal, or a Fault; when there was no
-// space for the file, the file is there all the same.
+// CreateSized creates the file of a chunk and allocates size bytes, so that a full disk is noticed now. It
+// fails with NoSpace, Internal, or a Fault. If only the allocation fails, it returns the open file together
+// with the error.
 func (d *Disk) CreateSized(id dfs.ChunkID, path string, size int64) (f *os.File, err error) {
 	return d.create(id, path, size, 0)
 }
@@ -88,16 +88,15 @@ func (d *Disk) took(size, files int64) {
 	d.figures.Files -= files
 }
 
-// HasSpace is makeRoom for those who do not allocate yet.
+// HasSpace is makeRoom for a caller that does not allocate yet.
 func (d *Disk) HasSpace(id dfs.ChunkID, size, files int64) error {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
 	return d.makeRoom(id, size, files)
 }
 
-// makeRoom makes sure that so many bytes in so many files fit beside the reserve,
-// and empties the trash as far as that is needed. The caller has the right to
-// allocate.
+// makeRoom makes sure that size bytes and that many new files fit beside the reserve, and empties the trash as
+// far as needed. The caller holds d.allocation.
 func (d *Disk) makeRoom(id dfs.ChunkID, size, files int64) error {
 	for {
 		if err := d.Measure(); err != nil {
@@ -121,9 +120,8 @@ func (d *Disk) makeRoom(id dfs.ChunkID, size, files int64) error {
 	}
 }
 
-// WithSpace does something that the disk may refuse because it is full, although
-// its figures did not say so: then the trash is given up, the oldest first, and
-// it is tried again.
+// WithSpace runs do. While do fails because the disk is full, WithSpace deletes the oldest file in the trash
+// and tries again.
 func (d *Disk) WithSpace(do func() error) error {
 	for {
 		err := do()
@@ -133,5 +131,5 @@ func (d *Disk) WithSpace(do func() error) error {
 	}
 }
 
-// IsShort tells whether the disk needs all the space that it can get.
+// IsShort tells whether the disk has no free space for a file of the usual size.
 func (d *Disk) IsShort() bool { return d.freeSpace() < d.config.Usual }

@@ -8,6 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file decides whether a disk takes new files. That depends on the figures of the file system (space.go),
+// and on the last write that the disk refused despite those figures (Disk.short, a rejection).
+
 // Reason is why a store, or one of its directories, takes no new chunks: in one
 // word, for those who show it in a table.
 type Reason string
@@ -42,10 +45,11 @@ const (
 type rejection struct {
 	reason Reason
 	size   int64 // of the smallest file for which there was no space; 0: any
-	naming bool  // of a new file or name: who appends to a file may go on
+	naming bool  // a new file or name was refused; appending to a file may still work
 }
 
-// Scarcity is the reason that an error of a write is, "" when it is none.
+// Scarcity classifies the error of a write as Quota, Full or ReadOnly. It returns "" for nil and for any other
+// error.
 func Scarcity(err error) Reason {
 	switch {
 	case errors.Is(err, syscall.EDQUOT):
@@ -58,8 +62,8 @@ func Scarcity(err error) Reason {
 	return ""
 }
 
-// learn notes what the disk refuses. Every write of every kind comes here when
-// it fails.
+// learn records a write that failed for a Scarcity. Every failed write comes here. Of several rejections it
+// keeps the one with the smallest size, which is the strictest.
 func (d *Disk) learn(op Op, size int64, err error) {
 	why := Scarcity(err)
 	if why == "" {
@@ -80,8 +84,8 @@ func (d *Disk) learn(op Op, size int64, err error) {
 	d.tell()
 }
 
-// WentWell notes that a chunk of so many bytes has been written, in a file of its
-// own or behind others: what was refused before is not refused any more.
+// WentWell records a successful write of size bytes; named says that it made a new file. That clears the
+// recorded rejection if the write was at least as large, and made a file if a file had been refused.
 func (d *Disk) WentWell(size int64, named bool) {
 	d.mu.Lock()
 	short := d.short
@@ -95,8 +99,7 @@ func (d *Disk) WentWell(size int64, named bool) {
 	}
 }
 
-// lacks tells why a file of so many bytes is not taken, "" when it is: under the
-// lock.
+// lacks tells why the disk takes no file of size bytes, or "" if it takes one. The caller holds mu.
 func (d *Disk) lacks(size int64) Reason {
 	switch {
 	case d.failure != nil:
@@ -152,7 +155,7 @@ func (d *Disk) trouble() error {
 	return nil
 }
 
-// Steady is trouble for those without the lock.
+// Steady returns an error if the disk has failed, is gone, is stalled or is read-only. A full disk is steady.
 func (d *Disk) Steady() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -166,8 +169,8 @@ func (d *Disk) announce() {
 	}
 }
 
-// tell logs whether the directory takes chunks, when that has changed, and lets
-// the NameNodes know at once.
+// tell logs a change in whether the directory takes chunks, and calls Config.Alarm. A change from one obstacle
+// to another is logged at most once in tellInterval.
 func (d *Disk) tell() {
 	d.mu.Lock()
 	why := d.lacks(d.config.Smallest)

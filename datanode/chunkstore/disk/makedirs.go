@@ -41,9 +41,8 @@ func (d *Disk) makeBelow(parent, dir string) error {
 	return d.SyncDir(parent)
 }
 
-// Settle makes the entry of a directory durable that was there already: an
-// earlier start may have made it and died. Where this user may not read, it has
-// been made by somebody else.
+// Settle fsyncs the parent of an existing directory, because an earlier start may have made the directory and
+// died. It ignores a parent that this user may not read: somebody else has made the directory then.
 func (d *Disk) Settle(dir string) error {
 	err := d.SyncDir(filepath.Dir(dir))
 	if errors.Is(err, fs.ErrPermission) {

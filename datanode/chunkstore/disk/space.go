@@ -91,8 +91,8 @@ func askDisk(dir string) (Figures, error) {
 	return f, nil
 }
 
-// free is how large a file may be: under the lock. What is in the trash can be
-// had at any time. What takes no file has no room, whatever its figures say.
+// free returns how large a new file may be. The trash counts as free. A recorded rejection caps the result:
+// after 1 MiB was refused, less than 1 MiB is free, whatever the figures say. The caller holds mu.
 func (d *Disk) free() int64 {
 	free := d.figures.Available + d.trash.bytes
 	switch short := d.short; {
@@ -146,7 +146,7 @@ func SpaceOf(disks []*Disk) (Space, error) {
 
 type deviceSpace struct {
 	capacity, available, trash int64
-	most                       int64 // that the directories let themselves be given
+	most                       int64 // a cap on the free bytes, after rejections; MaxInt64 for none
 	writable                   bool
 }
 

@@ -36,11 +36,11 @@ const (
 // It may be called by several goroutines at once.
 type Hook func(op Op, path string) error
 
-// System is the operating system with the hook in front, and with somebody behind
-// who learns from what it refuses to write.
+// System makes the file system calls of a Disk. It calls the test Hook before each operation, reports each
+// failed write to refused, and the duration of each fsync to synced.
 type System struct {
 	hook    Hook
-	refused func(op Op, size int64, err error) // nil when nobody does
+	refused func(op Op, size int64, err error) // may be nil
 	synced  func(took time.Duration)           // nil when nobody measures
 }
 
@@ -54,7 +54,8 @@ func (d System) timed(sync func(*os.File) error, f *os.File) error {
 	return err
 }
 
-// Before asks the hook: for those who read by themselves.
+// Before calls the test Hook, and returns nil if there is none. It is exported for callers that do their own
+// I/O.
 func (d System) Before(op Op, path string) error {
 	if d.hook == nil {
 		return nil
@@ -62,8 +63,7 @@ func (d System) Before(op Op, path string) error {
 	return d.hook(op, path)
 }
 
-// wrote passes the result of an operation that writes so many bytes on, and has
-// it noted when the disk has refused.
+// wrote reports a failed write of size bytes to refused, and returns err unchanged.
 func (d System) wrote(op Op, size int64, err error) error {
 	if err != nil && d.refused != nil {
 		d.refused(op, size, err)
@@ -133,7 +133,7 @@ func (d System) WriteAt(f *os.File, p []byte, offset int64) error {
 	return d.wrote(OpWrite, int64(len(p)), err)
 }
 
-// SyncData is syncFile without what is not needed to read the file again.
+// SyncData is fdatasync: SyncFile without the metadata that is not needed to read the file again.
 func (d System) SyncData(f *os.File) error {
 	err := d.Before(OpSyncData, f.Name())
 	if err == nil {
@@ -209,7 +209,8 @@ func (d System) OpenListed(path string) (*os.File, error) {
 	return OpenRegular(path, os.O_RDONLY) // it may be another user's; else this says what is wrong
 }
 
-// OpenToMark opens what four bytes of are to be changed.
+// OpenToMark opens an existing file for reading and writing, as package segment needs to mark a record as
+// removed.
 func (d System) OpenToMark(path string) (*os.File, error) {
 	if err := d.Before(OpOpen, path); err != nil {
 		return nil, err
@@ -226,13 +227,13 @@ func (d System) ReadAt(f *os.File, p []byte, offset int64) error {
 	return err
 }
 
-// ReadCached reads what is in memory already, and tells whether all of it was: then
-// no disk can hang. Tests see each read.
+// ReadCached fills p from the page cache, and tells whether all of it was there. With a Hook it always returns
+// false, so that tests see each read.
 func (d System) ReadCached(f *os.File, p []byte, offset int64) bool {
 	return d.hook == nil && readCached(f, p, offset)
 }
 
-// ReadWhole is readAt for what must be there.
+// ReadWhole is ReadAt, but returns a Damage if the file ends too early.
 func (d System) ReadWhole(f *os.File, p []byte, offset int64) error {
 	err := d.ReadAt(f, p, offset)
 	if errors.Is(err, io.EOF) {
@@ -246,7 +247,7 @@ func (d System) WriteFile(path string, content []byte) error {
 	return d.ReplaceFile(path, func(f *os.File) error { return d.Write(f, content) })
 }
 
-// ReplaceFile is writeFile for a content that fill writes.
+// ReplaceFile is WriteFile for content that fill writes.
 func (d System) ReplaceFile(path string, fill func(*os.File) error) (err error) {
 	temp := path + ".tmp"
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -24,15 +24,15 @@ const (
 	LoadTimeout = 30 * time.Second
 )
 
-// Task is something done on one disk that must not hold up others when the
-// disk hangs. Whoever began it waits for a while, and goes on without it: the
-// disk is stalled until the task has come to an end after all.
+// Task is disk I/O that runs in its own goroutine, so that a disk that hangs does not hold up the caller. The
+// caller waits for a bounded time and then continues. The task is overdue then, and the disk is stalled until
+// the task ends.
 type Task struct {
 	disk    *Disk
 	what    string
-	reading bool          // when it hangs, nobody should wait for another
+	reading bool          // while it is overdue, further reads fail at once
 	moves   atomic.Int64  // signs of life
-	done    chan struct{} // closed by end
+	done    chan struct{} // closed by End
 
 	ended   bool  // guarded by disk.mu
 	overdue bool  // likewise
@@ -44,26 +44,26 @@ func (d *Disk) NewTask(what string) *Task {
 	return &Task{disk: d, what: what, done: make(chan struct{})}
 }
 
-// NewReading is newTask for one that only reads.
+// NewReading is NewTask for a task that only reads.
 func (d *Disk) NewReading(what string) *Task {
 	t := d.NewTask(what)
 	t.reading = true
 	return t
 }
 
-// Moved tells that the disk has answered, in a task of many steps.
+// Moved records progress in a task of many steps, which makes Wait wait for another timeout.
 func (t *Task) Moved() { t.moves.Add(1) }
 
 // Signs counts the signs of life.
 func (t *Task) Signs() int64 { return t.moves.Load() }
 
-// Begin lets do run in the background, unless the disk is being closed. Late,
-// if not nil, follows when nobody waits any more.
+// Begin runs do in the background. It returns false, and runs nothing, if the disk is being closed. If the task
+// becomes overdue, late is called after do to clean up; it may be nil.
 func (t *Task) Begin(do func(*Task) error, late func()) bool {
 	if !t.disk.Enter() {
 		return false
 	}
-	go func() { // Close waits for it, see Disk.close
+	go func() { // Close waits for it, see Disk.Close
 		defer t.disk.Exit()
 		if t.End(do(t)) && late != nil {
 			late()
@@ -72,7 +72,7 @@ func (t *Task) Begin(do func(*Task) error, late func()) bool {
 	return true
 }
 
-// End tells whether the task was overdue.
+// End records the result of the task, wakes its waiters, and tells whether it was overdue.
 func (t *Task) End(err error) (late bool) {
 	d := t.disk
 	d.mu.Lock()
@@ -86,8 +86,8 @@ func (t *Task) End(err error) (late bool) {
 	return t.overdue
 }
 
-// GiveUp returns what has come of a task, and counts one that has not ended as
-// overdue.
+// GiveUp stops waiting. It returns the result of a task that has ended. Otherwise it marks the task as overdue
+// and returns NoResponse.
 func (t *Task) GiveUp() error {
 	d := t.disk
 	d.mu.Lock()
@@ -113,9 +113,9 @@ func (d *Disk) count(t *Task, change int) {
 	}
 }
 
-// Run does a task and waits for it as long as it shows a sign of life within
-// patience. It fails with noResponse when it does not, and with Unavailable when
-// the disk is being closed; otherwise like the task.
+// Run begins a task and waits for it as long as it calls Moved within each timeout. It fails with NoResponse
+// when the task makes no progress, with Unavailable when the disk is being closed, and otherwise like do. For
+// late, see Begin.
 func (t *Task) Run(timeout time.Duration, do func(*Task) error, late func()) error {
 	if !t.Begin(do, late) {
 		return ErrClosed()
@@ -123,7 +123,7 @@ func (t *Task) Run(timeout time.Duration, do func(*Task) error, late func()) err
 	return t.Wait(timeout)
 }
 
-// Wait waits for a task that has begun, as run does.
+// Wait waits for a task that has begun, as Run does.
 func (t *Task) Wait(timeout time.Duration) error {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
@@ -142,16 +142,14 @@ func (t *Task) Wait(timeout time.Duration) error {
 	}
 }
 
-// Within is run for a task that shows no signs of life and leaves nothing to
-// clean up.
+// Within is Run for a task that reports no progress and leaves nothing to clean up.
 func (d *Disk) Within(timeout time.Duration, what string, do func() error) error {
 	return d.NewTask(what).Run(timeout, func(*Task) error { return do() }, nil)
 }
 
-// OnEach does a task on each disk that answers, on all at the same time, and
-// waits for them, but not for longer than hangTimeout. So the others go on
-// whatever becomes of one disk, and a disk that hangs has one task of each kind
-// at most. It returns what came of each that was begun.
+// OnEach runs a task on all disks that respond, in parallel, and waits at most HangTimeout for them. So one
+// disk does not hold up the others, and a disk that hangs has at most one task of each kind. It returns the
+// results of the tasks that began; they are not indexed by disk.
 func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 	ctx, cancel := context.WithTimeout(context.Background(), HangTimeout)
 	defer cancel()
@@ -173,7 +171,8 @@ func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 	return results
 }
 
-// Enter tells whether a task may begin. Whoever got in must exit.
+// Enter counts a running task, for which Close waits. It returns false if the disk is closed; otherwise the
+// caller must call Exit.
 func (d *Disk) Enter() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -184,7 +183,7 @@ func (d *Disk) Enter() bool {
 	return true
 }
 
-// Exit lets go what Enter took.
+// Exit ends what Enter began.
 func (d *Disk) Exit() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -192,8 +191,8 @@ func (d *Disk) Exit() {
 	d.finish()
 }
 
-// Close lets no task begin any more. When all have ended it does last, gives the
-// directory free for other processes, and closes the channel.
+// Close refuses new tasks. When the running ones have ended, it calls last, unlocks the directory, and closes
+// the returned channel.
 func (d *Disk) Close(last func() error) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -204,7 +203,7 @@ func (d *Disk) Close(last func() error) <-chan struct{} {
 	return d.idle
 }
 
-// finish is called under the lock.
+// finish completes Close if no task is running. The caller holds mu.
 func (d *Disk) finish() {
 	if d.closed && d.busy == 0 {
 		d.unlocked = d.last()
@@ -216,22 +215,22 @@ func (d *Disk) finish() {
 	}
 }
 
-// CloseError tells what came of that, when the channel of close is closed.
+// CloseError returns the error of closing, once the channel of Close is closed.
 func (d *Disk) CloseError() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.unlocked
 }
 
-// Reads tells whether nobody waits in vain for the disk to be read.
+// Reads tells whether the disk has no overdue read.
 func (d *Disk) Reads() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.unread == 0
 }
 
-// Unresponsive tells what to say to those who want to read: nil, or Unavailable while
-// another waits for the disk in vain.
+// Unresponsive returns an Unavailable error for a reader of a chunk while the disk has an overdue read, and
+// else nil.
 func (d *Disk) Unresponsive(id dfs.ChunkID) error {
 	if !d.Reads() {
 		return Unanswered(id)

@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has the checks by which a probe tests a disk, and the counters that decide when a disk counts as
+// dead.
+
 // TempDir is the directory inside the data directory where files are tried out and
 // written before they get their place.
 const TempDir = "tmp"
@@ -47,8 +50,8 @@ func (d *Disk) SeemsWritable() bool {
 	return !refused && unix.Access(filepath.Join(d.Dir, TempDir), unix.W_OK) == nil
 }
 
-// TryWriting writes a file as a chunk is written, and removes it. When something
-// was refused, it asks for as much: what is given is not refused any more.
+// TryWriting writes a test file the way a chunk is written, and removes it. After a rejection it allocates the
+// refused size, up to Config.Usual, and success clears the rejection. What names the operation that failed.
 func (d *Disk) TryWriting() (what string, err error) {
 	d.mu.Lock()
 	size := min(max(probeSize, d.short.size), d.config.Usual)
@@ -90,16 +93,16 @@ func (d *Disk) tryFile(size int64) (what string, err error) {
 	return what, err
 }
 
-// Spot is a part of the disk that may be bad by itself: a file, or some
-// neighbourhood in a segment, where one bad sector can be of many chunks.
+// Spot is a region of the disk that can be bad by itself: a chunk file (File), or a range of a segment (Segment
+// and Part), where one bad sector can affect many chunks.
 type Spot struct {
 	File    dfs.ChunkID
 	Segment uint32
 	Part    uint32
 }
 
-// ReadFailed notes that the disk refused to read something, and tells whether it is
-// to be taken for dead: when several different spots fail and none succeeds between.
+// ReadFailed records a failed read. It tells whether the disk counts as dead: MaxBadReads different spots have
+// failed with no success between them.
 func (d *Disk) ReadFailed(at Spot, err error) (dead bool) {
 	if !isBadRead(err) && !IsForbidden(err) {
 		return false
@@ -121,12 +124,12 @@ func (d *Disk) ReadWell() {
 	d.badReads = nil
 }
 
-// maxForbidden is how many files this user may not be allowed to read before it
-// is the directory that has the wrong owner.
+// maxForbidden is how many files may lack read permission before the whole directory counts as having the wrong
+// owner.
 const maxForbidden = 8
 
-// MayPassOver tells, of a file that cannot be read at the start, whether the rest
-// is served without it.
+// MayPassOver tells whether loading may skip a file that failed with err, and serve the other files. It counts
+// the files that lack read permission.
 func (d *Disk) MayPassOver(err error) bool {
 	return IsUnreadable(err) || IsForbidden(err) && d.forbidden.Add(1) <= maxForbidden
 }

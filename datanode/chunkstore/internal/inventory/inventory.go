@@ -9,11 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Entry has no pointers and few bytes: there are millions.
+// Entry describes a held chunk and its location. It is small and has no pointers, because there are millions.
 type Entry struct {
 	Size             uint32 // bytes of data
 	CRC32C           dfs.Checksum
-	segment.Location       // of a file: At tells which it is of those that had its name
+	segment.Location       // for a chunk file, Segment is 0 and At is a serial number of the file
 	Volume           uint8 // index of its volume
 }
 
@@ -72,9 +72,8 @@ func (inv *Inventory) Ascend(from dfs.ChunkID, yield func(dfs.ChunkID, Entry) bo
 	inv.held.Ascend(from, yield)
 }
 
-// Begin counts everything held so far as reported: what a node had when it
-// stopped, the NameNodes know, and the digest shows where they do not. Reports
-// of before, which were empty, do not count.
+// Begin counts all chunks held so far as reported: the NameNodes know what the node had when it stopped, and
+// the digest reveals any difference. It forgets earlier reports, which were empty.
 func (inv *Inventory) Begin() {
 	inv.pending.Clear()
 	inv.open = nil
@@ -94,7 +93,7 @@ func (inv *Inventory) Add(id dfs.ChunkID, e Entry) {
 	inv.record(id, change{reported: had})
 }
 
-// Load takes in what was found at the start: that is no news.
+// Load adds a chunk that was found at the start. Unlike Add, it queues nothing for the next report.
 func (inv *Inventory) Load(id dfs.ChunkID, e Entry) {
 	inv.held.Set(id, e)
 	inv.used += int64(e.Size)
@@ -102,8 +101,8 @@ func (inv *Inventory) Load(id dfs.ChunkID, e Entry) {
 	inv.tally(e, 1)
 }
 
-// Move notes that the bytes of a chunk lie elsewhere on its volume, if they
-// still were where they are said to have been. That is no news either.
+// Move changes the location of a chunk within its volume, and returns false if the chunk is no longer at from.
+// The change is not reported.
 func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Location) bool {
 	e, held := inv.held.Get(id)
 	if !held || e.Location != from {
@@ -114,7 +113,7 @@ func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Location) bool {
 	return true
 }
 
-// Replace changes the entry of a chunk, and tells whether that is held. That is no news either.
+// Replace changes the entry of a chunk, and returns false if the chunk is not held. The change is not reported.
 func (inv *Inventory) Replace(id dfs.ChunkID, e Entry) bool {
 	old, held := inv.held.Get(id)
 	if !held {
@@ -169,7 +168,8 @@ func (inv *Inventory) drop(id dfs.ChunkID, c change) bool {
 // Lost notes a chunk that was found damaged before it was ever counted.
 func (inv *Inventory) Lost(id dfs.ChunkID) { inv.record(id, change{corrupt: true}) }
 
-// record keeps what the reader believed before the first of several changes.
+// record queues a change for the next report. Of several changes to one chunk it keeps the first value of
+// reported, which is what the NameNodes still believe.
 func (inv *Inventory) record(id dfs.ChunkID, c change) {
 	if earlier, ok := inv.pending.Get(id); ok {
 		c.reported = earlier.reported

@@ -15,10 +15,9 @@ type Page struct {
 	Chunks  []dfs.ChunkID
 }
 
-// Report is what has changed since the last acknowledged report. Count and
-// Digest are of the set that the reader of the reports knows after this one.
-// That is not yet everything held when the changes did not fit: would they
-// count too, the reader could not tell a backlog from a lost report.
+// Report is what has changed since the last acknowledged report. Count and Digest describe the set of chunks
+// that the reader (the NameNodes) knows after this report. They leave out changes that did not fit; otherwise
+// the reader could not tell a backlog from a lost report.
 type Report struct {
 	Added   []dfs.ChunkID
 	Removed []dfs.ChunkID
@@ -31,10 +30,9 @@ type Report struct {
 	changes []pendingChange
 }
 
-// change is news about one chunk. Only the latest state counts, and the inventory
-// knows that; a change just says that there is something to tell. It is kept
-// also for a chunk that came and went unreported: its writer may have had the
-// namespace record it here.
+// change marks a chunk whose state must be reported. The report takes the latest state from the inventory. A
+// change is kept even for a chunk that was added and removed between two reports, because its writer may have
+// told the NameNodes that the chunk is here.
 type change struct {
 	reported bool // the last report before this change had the chunk as held
 	corrupt  bool // if it is not held: because it was damaged
@@ -112,6 +110,7 @@ func (inv *Inventory) page(after uint64, limit int) *Page {
 	return p
 }
 
+// takeRange moves all pending changes within the page's range into r.
 func (inv *Inventory) takeRange(r *Report, p *Page, limit int) {
 	var taken []pendingChange
 	inv.pending.Ascend(dfs.ChunkID(p.After), func(id dfs.ChunkID, c change) bool {
@@ -126,7 +125,7 @@ func (inv *Inventory) takeRange(r *Report, p *Page, limit int) {
 	inv.take(r, taken, limit)
 }
 
-// takeRest goes by ID, and so nearly by age.
+// takeRest fills r up to limit with pending changes, in the order of their IDs, which is roughly oldest first.
 func (inv *Inventory) takeRest(r *Report, limit int) {
 	var taken []pendingChange
 	room := limit - len(r.changes)
@@ -141,6 +140,7 @@ func (inv *Inventory) takeRest(r *Report, limit int) {
 	r.More = inv.pending.Len() > 0
 }
 
+// take moves changes from pending into r, and updates its count and digest.
 func (inv *Inventory) take(r *Report, taken []pendingChange, limit int) {
 	for _, c := range taken {
 		inv.pending.Delete(c.id)

@@ -10,9 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file frees the space of removed chunks. A removed record first counts as trash ("waiting"), and its
+// segment is not compacted meanwhile. After Expire the record is dead. Compact copies the live records of a
+// segment with enough dead bytes to the last segment, and deletes the old file.
+
 const (
-	// deadShare is how much of a segment must be dead, one in so many bytes, for
-	// it to be compacted; when the disk is full, deadShareFull.
+	// A segment is compacted when 1/deadShare of its bytes are dead, or 1/deadShareFull when the disk is full.
 	deadShare     = 2
 	deadShareFull = 16
 	// deadShareLong is for a segment with long records. Erasure coding removes half of them or more, and
@@ -51,8 +54,8 @@ func (g *Segments) ThrowAway(at Location, size uint32, keep time.Duration) error
 	return one.Err
 }
 
-// ThrowAwayAll is throwAway for many, in the order of their places. It says in each
-// what has come of it, and gives signs of life.
+// ThrowAwayAll is ThrowAway for many records, sorted by segment and offset. It sets Err in each removal, and
+// calls moved after each segment to show progress.
 func (g *Segments) ThrowAwayAll(removals []*Removal, keep time.Duration, moved func()) {
 	for rest := removals; len(rest) > 0; moved() {
 		n := 1
@@ -70,7 +73,7 @@ func (g *Segments) ThrowAwayAll(removals []*Removal, keep time.Duration, moved f
 			}
 		}
 		if keep > 0 && gone.chunks > 0 {
-			g.await(gone) // before nothing lives any more
+			g.await(gone) // before Count, or compaction could delete the segment with its trash
 		}
 		g.Count(gone.segment, -gone.bytes, 0)
 	}
@@ -156,8 +159,8 @@ func (g *Segments) Compact(ctx context.Context) {
 	}
 }
 
-// worst returns the segment with the most dead bytes, if they are worth
-// the work. When the disk is full, what is in the trash does not count.
+// worst returns the segment with the largest share of dead bytes among those worth compacting, or nil. When the
+// disk is full, it first expires the whole trash.
 func (g *Segments) worst(full bool) *segment {
 	if full {
 		g.Expire(time.Now().Add(packedTrash))
@@ -176,8 +179,8 @@ func (g *Segments) worst(full bool) *segment {
 	return best
 }
 
-// worthCompacting is called under the lock. One that is still written to has to be
-// quite dead.
+// worthCompacting tells whether enough of a segment is dead. A segment that is still written to also needs
+// deadTail dead bytes, unless nothing in it is live. The caller holds Segments.mu.
 func (seg *segment) worthCompacting(full bool) bool {
 	share := int64(deadShare)
 	if full {
@@ -272,7 +275,7 @@ func (g *Segments) isEmpty(seg *segment) bool {
 	return seg.live == 0 && seg.waiting == 0
 }
 
-// setAside leaves a segment as it is until the next start.
+// setAside excludes a segment from compaction until the next start.
 func (g *Segments) setAside(seg *segment) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -314,8 +317,7 @@ func (g *Segments) moveRecords(segment uint32, records []Record) (moved []*Remov
 	return moved, err
 }
 
-// isPassing tells whether err says nothing of the segment: it can be compacted
-// another time.
+// isPassing tells whether err is temporary and not the segment's fault, so that compaction can try again later.
 func isPassing(err error) bool { return disk.IsShortage(err) || errors.As(err, new(*disk.NoResponse)) }
 
 // recordsOf lists what a sealed segment had when it was sealed.

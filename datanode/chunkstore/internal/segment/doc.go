@@ -4,13 +4,15 @@
 //
 // The format is in docs/dev/disk-formats.md. There are four notions:
 //
-// A record is a chunk with a header (record.go). A segment is a file of records,
-// and is only appended to. The log writer (log.go) is the goroutine that appends
-// to the last segment: it takes all that wait, writes them, makes
-// them durable with one fdatasync, has them held and lets those who wait go. An
-// index (index.go) lists the records of a segment that is full, so that a
-// start need not read it; without one, it is scanned (scan.go, load.go). The last segment
-// may end in zeros that were written ahead of its records; a scan passes over them.
+// A record is a chunk with a header (record.go). A segment is a file of records, and is only appended to. The
+// log writer (log.go) is the goroutine that appends to the last segment, the tail: it writes all queued chunks,
+// makes them durable with one fdatasync, passes them to Owner.Hold, and wakes their writers. An index
+// (index.go) lists the records of a sealed (full) segment, so that a start need not read the segment; without
+// an index, the segment is scanned (scan.go, load.go). The last segment may end in zeros that were written
+// ahead of its records; a scan skips them.
+//
+// A chunk is held when the Owner lists it. A record is live until it is removed, then in the trash for a while,
+// and then dead.
 //
 // A removal changes the checksum of the record into its complement, in the index
 // if there is one (mark.go). Segments in which much has been removed are

@@ -18,8 +18,7 @@ const (
 	maxIndex = indexHead + maxSegment/recordHead*indexEntry
 )
 
-// encodeIndex lists the records of a segment, in order, of which so many bytes
-// are used.
+// encodeIndex returns the index of a segment with these records, in order, and length used bytes.
 func (n segmentName) encodeIndex(records []Record, length int64) []byte {
 	b := make([]byte, 0, indexHead+len(records)*indexEntry)
 	b = append(b, indexMagic...)
@@ -48,8 +47,8 @@ func (n segmentName) appendEntry(b []byte, r Record) []byte {
 	return binary.LittleEndian.AppendUint32(b, sum)
 }
 
-// indexLength tells from its first bytes how long an index must be. A file that
-// is longer costs nothing.
+// indexLength computes from the header of an index how long its file must be, so that a file of another length
+// is rejected without reading it.
 func (n segmentName) indexLength(head []byte) (length int64, ok bool) {
 	if len(head) < indexHead || string(head[:8]) != indexMagic || n.sum(0, head[:36]) != binary.LittleEndian.Uint32(head[36:]) {
 		return 0, false
@@ -95,10 +94,9 @@ func (n segmentName) decodeEntry(b []byte) (Record, bool) {
 	return r, (sum == want || r.Removed) && r.ID != 0 && r.Size >= 1 && r.Size <= MaxData && r.At%recordAlign == 0
 }
 
-// findEntry looks for the record at a place in an index that read reads, from so
-// many entries on, and returns where its entry is. It looks first at what is near
-// the beginning, unless that is the beginning of the index: who looks for many, in
-// order, begins behind the last one.
+// findEntry searches entries from to count-1 of an index for the record at offset at, and returns the record
+// and the offset of its entry. With from == 0 it is a binary search. Otherwise it probes near from first, in
+// doubling steps, because a caller that looks up many records in order passes the entry after its last match.
 func (n segmentName) findEntry(at uint32, from, count int64, read func(b []byte, offset int64) error) (r Record, offset int64, err error) {
 	b := make([]byte, indexEntry)
 	step := int64(0)
@@ -126,8 +124,8 @@ func (n segmentName) findEntry(at uint32, from, count int64, read func(b []byte,
 	return Record{}, 0, disk.Damagef("the index does not have the record at byte %d", at)
 }
 
-// nearby reads entries of an index with so many, a page of the file at a time:
-// those that are looked for next are close by, as a rule.
+// nearby wraps read with a cache of one page of an index that has count entries. Consecutive lookups are
+// usually close together.
 func nearby(count int64, read func(b []byte, offset int64) error) func(b []byte, offset int64) error {
 	const page = 4096
 	end := indexHead + count*indexEntry

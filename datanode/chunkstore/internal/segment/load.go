@@ -19,6 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file reads the segments at the start. For each segment it reads the index, or else scans the records
+// (scan.go). It quarantines damage, cuts off what a crash has torn, and writes a missing index. Start at Load.
+
 const (
 	// loaders is how many segments are examined at once.
 	loaders = 4
@@ -240,7 +243,8 @@ func (g *Segments) keepGap(seg *segment, gap gap) error {
 	})
 }
 
-// take notes what a segment holds, and what of it is in the trash.
+// take passes the records of a segment to the catalog. Removed records go into the trash, and those on the
+// restore list are brought back (restore.go).
 func (l *loading) take(seg *segment, s segmentContent, moved func()) error {
 	trash := waiting{segment: seg.number, since: time.Now()}
 	for _, r := range s.records {
@@ -264,8 +268,8 @@ func (l *loading) take(seg *segment, s segmentContent, moved func()) error {
 	return nil
 }
 
-// classify deals with a segment that cannot be read. A part of a disk that cannot
-// be read condemns nothing.
+// classify handles a segment that cannot be read. A damaged or unreadable segment is skipped and stays where it
+// is. Other errors fail the whole load.
 func (l *loading) classify(name segmentName, err error) error {
 	d := l.g.disk
 	switch {
@@ -310,7 +314,7 @@ func (g *Segments) find(name segmentName, last bool, moved func()) (segmentConte
 	return segmentContent{scan: s}, disk.UnlessReadOnly(g.settle(name, s, last))
 }
 
-// known is what an index says, as far as there is enough of the segment.
+// known returns the content that an index lists. Live records that end beyond the file's size count as damaged.
 func known(records []Record, length, size int64) segmentContent {
 	c := segmentContent{end: length, wasIndexed: true, indexed: int64(len(records))}
 	for _, r := range records {
@@ -323,9 +327,8 @@ func known(records []Record, length, size int64) segmentContent {
 	return c
 }
 
-// settle makes durable what was found in a segment: the process that wrote it
-// may have died before it could. If it is the last one, what was never durable is
-// cut off, and wiped out between whole records: a later scan must not take it
+// settle fsyncs a scanned segment, because its writer may have died before it could. It zeroes torn writes
+// between whole records, and cuts them off the end of the last segment, so that a later scan does not take them
 // for damage.
 func (g *Segments) settle(name segmentName, s scan, last bool) error {
 	d := g.disk

@@ -11,6 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file is the log writer, which commits in groups: writes queue up in a batch while the previous batch is
+// being written, and each batch is appended to the last segment (the tail) with a shared fdatasync. Start at
+// run.
+
 // logBuffer is how much is written to a segment at a time.
 const logBuffer = 1 << 20 // bytes
 
@@ -30,7 +34,7 @@ type Write struct {
 	From   Location // of a chunk that is moved: where it was
 	Done   func()   // called when it has come to an end, if not nil
 
-	At  Location // where it lies; set when err is nil
+	At  Location // where it lies; set when Err is nil
 	Err error    // set before the batch's task ends
 }
 
@@ -60,12 +64,11 @@ type logWriter struct {
 }
 
 // Write queues records and returns the task that ends when they are durable and held,
-// or have failed. It fails with Unavailable when the disk is being closed; then done is
+// or have failed. It fails with Unavailable when the disk is being closed; then Done is
 // not called.
 func (g *Segments) Write(writes ...*Write) (*disk.Task, error) { return g.enqueue(writes, nil) }
 
-// End queues the sealing of a segment, if it is the one that is written to. It returns
-// like write.
+// End queues the sealing of a segment, if it is the tail. Its results are like those of Write.
 func (g *Segments) End(number uint32) (*disk.Task, error) { return g.enqueue(nil, g.lookup(number)) }
 
 func (g *Segments) enqueue(writes []*Write, ending *segment) (*disk.Task, error) {
@@ -129,7 +132,7 @@ func (g *Segments) run() {
 	}
 }
 
-// leave notes that chunks that were moved do not live in their old segment any more.
+// leave subtracts moved chunks from the live bytes of their old segments.
 func (g *Segments) leave(writes []*Write) {
 	for _, w := range writes {
 		if w.Moves() && w.Err == nil {
@@ -138,7 +141,7 @@ func (g *Segments) leave(writes []*Write) {
 	}
 }
 
-// failed says it for the sender of a chunk.
+// failed converts a disk fault into an error for the sender of a chunk.
 func (g *Segments) failed(id dfs.ChunkID, err error) error {
 	if fault, ok := errors.AsType[*disk.Fault](err); ok {
 		return fault.ForChunk(id)
@@ -163,8 +166,9 @@ func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 	return n, err
 }
 
-// prepare sees to it that there is a segment with room for at least the first
-// record, and tells how many fit and their length.
+// prepare makes sure that the tail has allocated space for at least the first write, and returns how many
+// writes to append together and their size. Moves and new chunks are never appended together, because only
+// moves may use the disk's reserve. The first long record starts a new segment, which has longFormat.
 func (g *Segments) prepare(writes []*Write) (n int, size int64, err error) {
 	l := &g.log
 	firstLong := !l.long && slices.ContainsFunc(writes, (*Write).long)
@@ -192,8 +196,8 @@ func (g *Segments) prepare(writes []*Write) (n int, size int64, err error) {
 	return n, size, err
 }
 
-// allocate takes the space of the segment up to end for some writes, and more if
-// there is more.
+// allocate makes sure that the tail has disk space up to offset end. It allocates a whole Step if the disk has
+// that much.
 func (g *Segments) allocate(first *Write, end int64) error {
 	l := &g.log
 	if end <= l.allocated {
@@ -336,8 +340,8 @@ func (g *Segments) giveUpTail() {
 	}
 }
 
-// settleEnd makes durable that something was cut off. If it came back, it would
-// be taken for damage, which is no more than a false alarm.
+// settleEnd fsyncs a segment after its failed writes were cut off. If a power cut brought them back, they would
+// be reported as damage, which is only a false alarm.
 func (g *Segments) settleEnd(seg *segment) {
 	_, f, err := g.acquire(seg.number)
 	if err == nil {

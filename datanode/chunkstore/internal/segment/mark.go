@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 )
 
+// To mark a record as removed is to overwrite its checksum with the complement: in the index if the segment has
+// one, and else in the record's header. The mark keeps the next start from holding the chunk again.
+
 // headersAtOnce is how many headers are marked at a time in a segment without an
 // index: the log writer may wait for it.
 const headersAtOnce = 16
@@ -30,8 +33,8 @@ func failAll(removals []*Removal, err error) {
 	}
 }
 
-// mark makes removals last, all of one segment and in order. A
-// record that nobody would find at the next start needs no mark.
+// mark marks records of one segment as removed, and sets Err in each removal. They must be sorted by offset. A
+// record with a damaged header counts as marked, because the next start would not find it.
 func (g *Segments) mark(number uint32, removals []*Removal) {
 	seg := g.lookup(number)
 	if seg == nil {
@@ -43,7 +46,8 @@ func (g *Segments) mark(number uint32, removals []*Removal) {
 	}
 }
 
-// markSome marks the first of some records, and returns how many.
+// markSome marks a prefix of removals, and returns its length. Where the index is missing or damaged, it marks
+// the headers instead, because the next start then scans the segment.
 func (g *Segments) markSome(seg *segment, removals []*Removal) (n int) {
 	seg.marking.Lock()
 	defer seg.marking.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ErrNotCached is of a record that cannot be had without asking the disk.
+// ErrNotCached says that a record cannot be read without disk I/O.
 var ErrNotCached = errors.New("not in memory")
 
 // Buffer has room for any record that is not long, without its padding.
@@ -28,8 +28,8 @@ func (g *Segments) ReadInto(want Record, number uint32, b *Buffer) error {
 	return g.readRecord(want, number, b.record(want.Size))
 }
 
-// ReadNow is readInto for what is in memory. Such a read cannot hang, and so
-// needs nobody who watches it.
+// ReadNow is ReadInto for a record in the page cache, and fails with ErrNotCached for others. Such a read
+// cannot hang, so it needs no disk.Task.
 func (g *Segments) ReadNow(want Record, number uint32, buffer *Buffer) error {
 	b := buffer.record(want.Size)
 	seg := g.lookup(number)
@@ -107,9 +107,8 @@ func (g *Segments) Remains(want Record, number uint32) (chunkfile.Footer, []byte
 	return want.footer(head), data, err
 }
 
-// Quarantine writes what can be read of a chunk to a chunk file in quarantine, and removes
-// the record. When that fails the segment stays, with the only copy of the damaged
-// bytes: compacting would not end with it.
+// Quarantine copies what can be read of a chunk to a chunk file in quarantine, and removes the record. If that
+// fails, the segment is excluded from compaction, because it has the only copy of the damaged bytes.
 func (g *Segments) Quarantine(want Record, number uint32) error {
 	err := g.copyAway(want, number)
 	if errors.Is(err, ErrGone) {

@@ -84,8 +84,8 @@ func (n segmentName) head(format uint32) []byte {
 	return binary.LittleEndian.AppendUint32(b, n.sum(0, b))
 }
 
-// checkHead fails with errNewer, or with a damage, which costs nothing: the
-// name says the same.
+// checkHead validates the header of a segment. It fails with disk.ErrNewer, or with a disk.Damage, which is
+// harmless because the file's name has the same number and salt.
 func (n segmentName) checkHead(b []byte) error {
 	if len(b) < headSize || string(b[:8]) != magic || n.sum(0, b[:28]) != binary.LittleEndian.Uint32(b[28:]) {
 		return disk.Damage("its first bytes are not those of this segment")

@@ -12,14 +12,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
+// An operator can bring back removed packed chunks by listing their IDs in the file segments/restore. The next
+// start turns each such record into a chunk file, and then deletes the list.
+
 const (
 	// restoreFile lists removed chunks that people want back, one ID a line.
 	restoreFile    = "restore"
 	maxRestoreFile = 16 << 20 // bytes
 )
 
-// wanted reads which removed chunks are to be brought back: nil when nobody
-// has said.
+// wanted reads the restore list. It returns nil if there is none.
 func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
 	f, err := disk.OpenRegular(filepath.Join(g.Dir(), restoreFile), os.O_RDONLY)
 	if disk.IsDamage(err) {
@@ -63,8 +65,8 @@ func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
 	return wanted, nil
 }
 
-// bringBack makes a chunk file of a removed record, as if it had been put there
-// by hand. The shards are read afterwards.
+// bringBack makes a chunk file of a removed record. The store finds that file because it loads the chunk
+// directories after the segments.
 func (l *loading) bringBack(seg *segment, r Record) error {
 	d := l.g.disk
 	l.mu.Lock()
@@ -98,8 +100,8 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 	return nil
 }
 
-// endRestoring removes the list when what it names is durable: until then it is
-// all that tells of it.
+// endRestoring fsyncs the restored chunks, and only then deletes the list, so that a crash repeats the restore.
+// The list stays if the disk was too full for some chunks.
 func (l *loading) endRestoring() error {
 	d := l.g.disk
 	if l.restore == nil || l.full {

@@ -20,10 +20,10 @@ type scan struct {
 // gap is a part of a segment.
 type gap struct{ from, to int64 }
 
-// scan finds the records of a segment of so many bytes. Sealed means that
-// all of it was durable; of any other segment only that counts which a record
-// says was durable when it was written, and what is broken behind that is a torn
-// tail. It fails only when reading does.
+// scan reads the first size bytes of a segment and finds its records. It must tell damage, which was durable
+// once, from a torn write, which never was. If sealed is set, the whole segment was durable. Otherwise the
+// durable part ends at the highest offset that a record header or a commit mark declares durable, and what is
+// broken beyond that is torn. It fails only when reading fails.
 func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) (scan, error) {
 	s := scan{end: headSize}
 	w := &window{r: r, size: size, moved: moved}
@@ -107,9 +107,9 @@ func (s *scan) classify(broken []Record, gaps []gap, durable, size int64) {
 	}
 }
 
-// widen notes that the 8 bytes up to end, at the beginning of head, are of no
-// known record. Zeros by themselves were never written. What lies between two
-// known headers is one gap: data with many zeros would be thousands.
+// widen adds the 8 bytes before end, with which head begins, to the gaps, unless they are zeros, which were
+// never written. All such bytes after known, the end of the last valid header, form one gap; otherwise data
+// with many zeros would make thousands of gaps.
 func widen(gaps []gap, head []byte, known, end int64) []gap {
 	if binary.LittleEndian.Uint64(head) == 0 {
 		return gaps
@@ -148,8 +148,8 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	return w.buffer[at-w.from:][:n], nil
 }
 
-// zeros returns how many bytes from a place on, which has been read, are zeros that
-// lie in memory: a multiple of recordAlign. Of a file with a hole there are many.
+// zeros counts the zero bytes in the buffer from offset at, which must have been read, in multiples of
+// recordAlign. It lets a scan skip holes quickly.
 func (w *window) zeros(at int64) (n int64) {
 	for b := w.buffer[at-w.from:]; len(b) >= recordAlign && binary.LittleEndian.Uint64(b) == 0; b = b[recordAlign:] {
 		n += recordAlign

@@ -49,7 +49,7 @@ type Segments struct {
 
 	trashed, trashedChunks int64 // bytes and chunks in trash
 
-	log logWriter // of whoever is at work
+	log logWriter // owned by the log writer's goroutine
 }
 
 // segment is one file with records, and its index once it is sealed.
@@ -85,7 +85,7 @@ type Owner interface {
 	Held(segment uint32, records []Record) bool
 }
 
-// New returns the segments on a disk. It asks nothing yet.
+// New returns the segments on a disk. It does no I/O.
 func New(d *disk.Disk, files *chunkfile.Files, o Owner) *Segments {
 	return &Segments{Limit: maxLength, Step: step, disk: d, files: files, owner: o, known: make(map[uint32]*segment)}
 }
@@ -101,8 +101,7 @@ func (g *Segments) index(n segmentName) string {
 	return filepath.Join(g.Dir(), n.String()+indexSuffix)
 }
 
-// ErrGone is of a place in a segment that is not there any more: what
-// lived in it has been copied elsewhere.
+// ErrGone says that a segment no longer exists. Its live records have been copied elsewhere.
 var ErrGone = errors.New("the segment has been abandoned")
 
 func (g *Segments) lookup(number uint32) *segment {
@@ -258,7 +257,8 @@ func (n segmentName) check(want Record, b []byte) error {
 	return err
 }
 
-// checkHeader passes over the mark of a removal: the index decides what is held.
+// checkHeader compares the header of a record with want. It ignores a mark of removal, because that does not
+// decide what is held.
 func (n segmentName) checkHeader(want Record, b []byte) error {
 	got, _, ok := n.decodeHeader(b, want.At)
 	got.Removed = want.Removed
@@ -271,7 +271,7 @@ func (n segmentName) checkHeader(want Record, b []byte) error {
 	return nil
 }
 
-// Counting, for those without the lock.
+// Count adds to the live and the waiting (trashed) bytes of a segment. The amounts may be negative.
 func (g *Segments) Count(number uint32, live, waiting int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
