@@ -33,8 +33,8 @@ func CheckAssembly(r *protocol.AssembleRequest) error {
 	return nil
 }
 
-// Assemble stores a new chunk that is made of ranges of others, as a request says that
-// CheckAssembly has passed. Each range is verified against the checksum in the request.
+// Assemble stores a new chunk that is made of ranges of other chunks. The request must have passed CheckAssembly.
+// Each range is verified against the checksum in the request.
 func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chunkstore.Info, error) {
 	writer, err := u.store.Create(r.ID, r.Size) // first, so that a full disk costs no transfer
 	if err != nil {
@@ -62,7 +62,8 @@ func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 	return writer.Commit(dfs.ChecksumOf(data))
 }
 
-// storeCompressed compares the chunk's table with the content. The leader then has its frames checked.
+// storeCompressed stores a compressed chunk, after comparing the checksum in its frame table with that of the
+// uncompressed content. The leader has the frames themselves checked later.
 func (u *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkstore.Info, error) {
 	frames, err := compressed.NewReader(bytes.NewReader(chunk), int64(len(chunk)))
 	if err != nil {

@@ -30,9 +30,9 @@ const (
 	trimsInBatch = 64
 )
 
-// commands carries out the commands of leaders: heartbeats take them in, and the
-// goroutine of run sees to them. Copies (and verifying), deletes and trims have
-// a lane each: a copy that is slow does not hold up what makes room for it.
+// commands carries out the commands of the leader: take queues those of a heartbeat response, and run executes
+// them. Copies (with verifications), deletes, trims and stripe conversions each wait in a lane, which is a queue
+// with its own workers (lane.go). So a slow copy does not hold up the deletes that free space for it.
 type commands struct {
 	store   *chunkstore.Store
 	fetcher *fetcher
@@ -58,7 +58,7 @@ type command struct {
 	number   uint64
 }
 
-// task is what makes two commands the same.
+// task is the key by which a lane recognizes a command that is already queued or running.
 type task struct {
 	kind   string
 	chunk  dfs.ChunkID
@@ -72,7 +72,8 @@ func (o command) task() task {
 	return task{kind: o.Kind, chunk: o.Chunk}
 }
 
-// cost is the command's part of a batch. Only copies and trims share one.
+// cost returns how much of a batch the command fills; a full batch costs dfs.BatchCost. Only copies and trims
+// share a batch with other commands.
 func (o command) cost() int {
 	switch o.Kind {
 	case protocol.CommandCopy:
@@ -103,8 +104,8 @@ const (
 	commandDone    = "done"
 	commandFailed  = "failed"
 	commandRefused = "refused" // not understood, or of a term that is over
-	commandDropped = "dropped" // no room
-	commandExpired = "expired" // waited for longer than it holds
+	commandDropped = "dropped" // its lane was full
+	commandExpired = "expired" // waited for protocol.CommandLifetime or longer
 )
 
 // voidError says why a command must not be carried out any more.
@@ -128,7 +129,7 @@ func newCommands(config Config, store *chunkstore.Store, fetcher *fetcher, trimm
 	}
 }
 
-// writableDisks counts those that can take a copy.
+// writableDisks counts the disks that can take a copy.
 func writableDisks(store *chunkstore.Store) int {
 	count := 0
 	for _, v := range store.Volumes() {
@@ -213,7 +214,7 @@ func (o *commands) carryOut(ctx context.Context, batch ...command) {
 	}
 	failed := 0
 	results := make([]protocol.CommandResult, len(batch))
-	for i, err := range o.obey(ctx, batch, results) {
+	for i, err := range o.execute(ctx, batch, results) {
 		next, result := &batch[i], &results[i]
 		void, isVoid := errors.AsType[*voidError](err)
 		switch {
@@ -243,9 +244,9 @@ func (o *commands) carryOut(ctx context.Context, batch ...command) {
 	}
 }
 
-// fence fails with a voidError when a command must not be carried out any more.
-// What cannot be undone asks right before it does it, and not only when the
-// command's turn comes.
+// fence fails with a voidError when a command must not be carried out any more: its leader was replaced, or it has
+// expired. A step that cannot be undone calls fence again right before it acts, and not only when the command
+// leaves its lane.
 func (o *commands) fence(next command) error {
 	identity := o.store.Identity()
 	if now := identity.Era(); next.era.Before(now) {
@@ -257,8 +258,8 @@ func (o *commands) fence(next command) error {
 	return nil
 }
 
-// obey returns the error of each command, and puts what audits find into results.
-func (o *commands) obey(ctx context.Context, batch []command, results []protocol.CommandResult) []error {
+// execute runs a batch. It returns the error of each command, and puts what audits find into results.
+func (o *commands) execute(ctx context.Context, batch []command, results []protocol.CommandResult) []error {
 	errs := make([]error, len(batch))
 	var copies []protocol.Command
 	var trims []*trim
@@ -266,7 +267,7 @@ func (o *commands) obey(ctx context.Context, batch []command, results []protocol
 	for i, next := range batch {
 		fence := func() error { return o.fence(next) }
 		if isAboutStripe(next.Kind) {
-			errs[i] = o.coder.obey(ctx, next.Command, fence, &results[i])
+			errs[i] = o.coder.execute(ctx, next.Command, fence, &results[i])
 			continue
 		}
 		if errs[i] = fence(); errs[i] != nil {
@@ -300,17 +301,17 @@ func (o *commands) obey(ctx context.Context, batch []command, results []protocol
 	return errs
 }
 
-// verify reads a chunk again. To find it damaged is a success: it is out of
-// service then, and the next heartbeat says so. A replica can be all that was
-// once written and yet not be what the namespace knows; the leader's word on
-// that is enough to take it out of service, for nothing is lost: the file is
-// kept in quarantine.
+// verify reads a chunk again. Finding it damaged is a success: the store takes it out of service, and the next
+// heartbeat reports that.
+//
+// A replica can also be intact and yet differ from the size and checksum that the namespace has. The leader's word
+// is enough to take such a replica out of service, because nothing is lost: the file is kept in quarantine.
 func (o *commands) verify(wanted protocol.Command, fence func() error) error {
 	err := o.store.Verify(wanted.Chunk)
 	switch {
 	case dfs.CodeOf(err) == dfs.Corrupt:
 		return nil
-	case err != nil || wanted.Size == 0: // a leader that does not say what it should be
+	case err != nil || wanted.Size == 0: // size 0: the leader has sent no size and checksum
 		return err
 	}
 	want := infoOf(wanted)
@@ -339,7 +340,7 @@ func (o *commands) count(kind, result string) {
 	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandDelete, protocol.CommandTrim, protocol.CommandSalvage:
 	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
 	default:
-		kind = "unknown" // no label is made up by others
+		kind = "unknown" // so that the sender cannot create metric labels
 	}
 	o.metrics.commands.WithLabelValues(kind, result).Inc()
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Confirm reads a replica again and promises to keep it, for a node that is about to give up
-// another. With lately, a reading for a promise that still holds is enough.
+// Confirm reads a replica again and promises to keep it (see keep.go), for a node that is about to give up its own
+// replica. If lately is true, it skips the read when the replica was read and found good within promiseLifetime.
 func (u *Worker) Confirm(id dfs.ChunkID, lately bool) (info protocol.ChunkInfo, ok bool) {
 	settle, ok := u.keeps.promise(id)
 	if !ok {

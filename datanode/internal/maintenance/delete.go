@@ -10,16 +10,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// deletedTogether is how many small chunks are deleted under one fence: a matter of
-// milliseconds.
+// deletedTogether is how many small chunks are deleted after one check of the fence (see commands.fence). That
+// takes milliseconds.
 const deletedTogether = 256
 
-// delete gives up chunks that nothing uses any more. One that is not held is
-// done. A chunk that cannot be removed does not stand in the way of the others;
-// the first such failure is returned.
+// delete removes chunks that nothing uses any more. A chunk that this node does not hold counts as done. A chunk
+// that cannot be removed does not stop the others; the first such failure is returned.
 //
-// Nobody is asked, and what is promised to retained replicas does not count: what is
-// garbage once is garbage for ever. The fence is there for the leader that errs.
+// Unlike a trim, a delete asks no other node, and ignores the promises of keep.go: a chunk that is garbage once is
+// garbage for ever. The fence guards against a leader that is wrong.
 func (o *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() error) error {
 	var failure error
 	failed, deleted := 0, 0

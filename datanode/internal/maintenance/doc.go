@@ -15,13 +15,13 @@
 // directory. Each command is answered in a later heartbeat with done, failed or busy
 // (results.go). None is repeated here: that is up to the leader's queue.
 //
-// Each kind waits in a lane of its own (lane.go), and leaves it in batches of about
+// Each kind waits in a lane, a queue with its own workers (lane.go), and leaves it in batches of about
 // 4 MiB that share requests and fsyncs (fetchbatch.go). While clients keep the node
-// busy, a lane works a sixth of the time (pace.go). Commands that take something
-// away are void after a while, and ask for their term again right before they
-// do. For a trim the leader's word is not enough: the node asks those that are
-// to keep their replicas, and they read them again first. Why two nodes never
-// give up theirs trusting each other is told in keep.go.
+// busy, a lane works a sixth of the time (pace.go). Commands that remove data
+// expire after a while, and their term is checked again right before the removal (the
+// fence). For a trim the leader's word is not enough: the node asks the nodes that are
+// to keep their replicas, and these reread them first. keep.go explains why two nodes
+// never both remove their replicas, each relying on the other.
 //
 // Of the commands about stripes (stripes.go), encoding and auditing have a lane of
 // their own, so that no repair waits for them. Where a node keeps two shards of a stripe, no audit or

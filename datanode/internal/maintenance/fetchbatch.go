@@ -121,7 +121,7 @@ func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items [
 	return results, nil
 }
 
-// sources returns the other nodes that a command names, those that have failed lately last.
+// sources returns the other nodes that a command names. Nodes that have failed within avoidFor come last.
 func (f *fetcher) sources(o protocol.Command) []protocol.Target {
 	var good, avoided []protocol.Target
 	for _, source := range o.Sources {

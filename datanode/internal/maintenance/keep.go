@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// promiseLifetime is how long a node keeps a replica at least that it has
-	// confirmed. It is three times as long as the asker may act on the response.
+	// promiseLifetime is how long a node keeps a replica, at least, after confirming it. That is three times as
+	// long as the asking node may act on the confirmation.
 	promiseLifetime = 3 * trimBound
 
 	// maxPromises bounds what is promised at a time. Beyond it nothing is
@@ -20,30 +20,27 @@ const (
 	sweepInterval = time.Second
 )
 
-// keeps is which replicas this node is about to give up, and which it has
-// promised to keep, so that two nodes never give theirs up trusting each other.
+// keeps records which replicas this node is about to give up, and which it has promised to keep. It prevents two
+// nodes from both removing their replica of a chunk, each relying on the other.
 //
-// Whoever trims first marks its replica as going, then asks the retained replicas, and
-// unmarks it when it has given the replica up or decided to keep it. Whoever is
-// asked looks for the mark first, and reads its replica then. That order alone
-// makes trimming safe, however slow messages and nodes are: take of all that
-// ever trim a chunk, and were confirmed, the one that marked last. Each of its
-// retained replicas was asked after that moment. If one of them were a trimmer, it had
-// marked before; so when it was asked it was still marked, and refused, or had
-// given its replica up, and found nothing to confirm (what a disk has not yet
-// finished to remove is not held any more, either). So none of them is a
-// trimmer: as many replicas as the command wants are read, found good, and stay.
+// A node that trims (removes an excess replica) first marks its replica as going, then asks the nodes that are to
+// retain theirs, and unmarks its replica when it has removed it or decided to keep it. A node that is asked looks
+// for its own mark first, and only then reads its replica.
 //
-// The promise is a second wall: whoever has confirmed does not even begin to
-// give up its own replica while the asker may be counting on it. That one rests
-// on clocks, but each only on its own and on none being set: the asker acts
-// within trimBound of the moment before it asked, the promise is made after
-// that moment, and holds for three times as long. If it runs out all the same,
-// because the asker was stopped in between, the first wall stands: the asker's
-// mark is there as long as it may act, and it confirms nothing to anyone.
+// That order alone makes trimming safe, however slow messages and nodes are. Among all nodes that ever trim a
+// chunk and get their confirmations, take the node that marked last. It asked each retaining node after that
+// moment. A retaining node that also trims would have marked earlier. So when it was asked, it was either still
+// marked, and refused, or had removed its replica, and found nothing to confirm (a replica that a disk is still
+// removing is not held any more, either). Hence no confirming node trims, and as many replicas as the command
+// wants are read, found good, and stay.
 //
-// Nothing of this needs to survive a restart: a node that was restarted does not
-// act on answers that it got before.
+// The promise is a second safeguard: a node that has confirmed a replica does not even begin to trim it while the
+// asker may rely on it. This depends on clocks, but each node only measures durations on its own clock: the asker
+// acts within trimBound of the moment before it asked, and the promise is made after that moment and lasts three
+// times as long. If the promise expires anyway, because the asker was paused, the first safeguard still holds: the
+// asker's mark stays as long as it may act, so it confirms nothing to anyone.
+//
+// None of this needs to survive a restart: a restarted node does not act on confirmations that it got before.
 type keeps struct {
 	mu       sync.Mutex
 	going    map[dfs.ChunkID]struct{} // guarded by mu
@@ -54,7 +51,7 @@ type keeps struct {
 // promise is made before the replica is read, and ends with the lifetime after
 // that, or at once if the replica was not good.
 type promise struct {
-	reading int // answers being found
+	reading int // confirmations that are still reading the replica
 	until   time.Time
 	read    time.Time // when it was last read and found good
 }
@@ -126,14 +123,14 @@ func (k *keeps) recordRead(id dfs.ChunkID) {
 	k.promised[id] = p
 }
 
-// readLately tells whether that was so within the lifetime of a promise.
+// readLately tells whether a replica was read and found good within promiseLifetime.
 func (k *keeps) readLately(id dfs.ChunkID) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return time.Since(k.promised[id].read) < promiseLifetime
 }
 
-// hasCapacity is called with mu held.
+// hasCapacity tells whether another promise fits, and forgets expired ones now and then. The caller holds mu.
 func (k *keeps) hasCapacity() bool {
 	if now := time.Now(); now.Sub(k.swept) >= sweepInterval {
 		k.swept = now

@@ -8,25 +8,25 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// lane is a queue: work that waits for its turn, and those who see to it, a few pieces
-// at a time. Work that must not wait for work of another kind has a lane of its
-// own. The key says which pieces of work are the same.
+// lane is a bounded queue of work items of type W, with workers that handle a few items at a time. Work that must
+// not wait behind work of another kind has a lane of its own. The key K identifies an item, so that the same work
+// is not queued twice.
 type lane[K comparable, W any] struct {
-	limit func() int // at a time; it may change
+	limit func() int // how many batches may run at a time; it may change
 	queue chan K
 
 	mu   sync.Mutex
-	open map[K]W // waiting or being seen to; guarded by mu
+	open map[K]W // the items that are queued or running; guarded by mu
 }
 
-// newLane makes a lane with room for as many pieces as may wait.
-func newLane[K comparable, W any](room, limit int) *lane[K, W] {
-	return newGrowingLane[K, W](room, func() int { return limit })
+// newLane makes a lane in which capacity items may wait, and limit batches may run at a time.
+func newLane[K comparable, W any](capacity, limit int) *lane[K, W] {
+	return newGrowingLane[K, W](capacity, func() int { return limit })
 }
 
 // newGrowingLane is newLane with a limit that is asked for before each batch.
-func newGrowingLane[K comparable, W any](room int, limit func() int) *lane[K, W] {
-	return &lane[K, W]{limit: limit, queue: make(chan K, room), open: make(map[K]W)}
+func newGrowingLane[K comparable, W any](capacity int, limit func() int) *lane[K, W] {
+	return &lane[K, W]{limit: limit, queue: make(chan K, capacity), open: make(map[K]W)}
 }
 
 var (
@@ -34,7 +34,8 @@ var (
 	errLaneHas  = errors.New("the same command is under way")
 )
 
-// enter does not wait. It fails with errLaneFull, or with errLaneHas for work that is open already.
+// enter queues an item without waiting. It fails with errLaneFull, or with errLaneHas if an item with the same key
+// is queued or running.
 func (l *lane[K, W]) enter(key K, work W) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,13 +63,13 @@ func (l *lane[K, W]) work(key K) W {
 	return l.open[key]
 }
 
-// run lets do see to the work until ctx ends, and waits for what is under way.
+// run calls do with each item until ctx ends, and then waits for the calls that are running.
 func (l *lane[K, W]) run(ctx context.Context, do func(context.Context, W)) {
 	l.runBatches(ctx, func(W) int { return dfs.BatchCost }, func(batch []W) { do(ctx, batch[0]) })
 }
 
-// runBatches is run for batches. A batch is what is waiting when a worker is free, up to the
-// piece with which it costs dfs.BatchCost.
+// runBatches is run for batches. When a worker is free, it takes the waiting items until their costs add up to
+// dfs.BatchCost or the queue is empty.
 func (l *lane[K, W]) runBatches(ctx context.Context, cost func(W) int, do func([]W)) {
 	ended := make(chan struct{})
 	running := 0

@@ -2,7 +2,7 @@ package maintenance
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are about what is issued, suspected and scrubbed.
+// metrics count the leader's commands, the chunks that readers suspect, and the work of the scrubber.
 type metrics struct {
 	commands        *prometheus.CounterVec
 	deleted         prometheus.Counter

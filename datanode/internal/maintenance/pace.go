@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// restFactor is how many times as long as they have worked commands pause on a busy node,
-	// however fast its disks are. They get a sixth of its time, and the other nodes' copies
-	// take about as much again by reading from it. Copies of large chunks go by Config.RepairShare.
+	// restFactor is how long commands pause on a busy node, as a multiple of the time that they have worked,
+	// however fast its disks are. So they get a sixth of the node's time; the copies of other nodes take about as
+	// much again by reading from it. Copies of large chunks use Config.RepairShare instead.
 	restFactor = 5
 	// maxRest bounds the pause after one batch, which may have spent its time waiting for a
 	// node that hangs.
@@ -43,11 +43,12 @@ type pacer struct {
 	clients *clientLoad
 
 	mu      sync.Mutex
-	charged time.Time // work until then is paid for: workers that overlap pay once
+	charged time.Time // work up to this moment has earned its pause, so overlapping work counts once
 	resume  time.Time
 }
 
-// restFactorOf returns the restFactor that leaves work a percentage of the time.
+// restFactorOf returns the rest factor with which work gets share percent of the time: 25 gives 3. A share of 0
+// selects the default, restFactor.
 func restFactorOf(share int) float64 {
 	if share == 0 {
 		return restFactor

@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
+// A pair is two shards of one stripe on the same DataNode, and each is the other's partner. The node must keep
+// them on different disks, and confirm that before an audit or a trim of the stripe succeeds.
+
 // partnerOf returns the other shard that the holder of a shard has, or 0. It goes by the holders and not by
 // Shard.Partner, so that no pair stays unconfirmed. Each shard must have a holder.
 func partnerOf(s *protocol.Stripe, shard protocol.Shard) dfs.ChunkID {

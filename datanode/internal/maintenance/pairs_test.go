@@ -66,7 +66,7 @@ func TestNoReplicaGoesBeforeEachPairIsOnTwoDisks(t *testing.T) {
 		if err := checkCommand(command, "dn1"); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		err := testCommands(st, holdersOf(command, c.apart)).coder.obey(t.Context(), command, func() error { return nil }, new(protocol.CommandResult))
+		err := testCommands(st, holdersOf(command, c.apart)).coder.execute(t.Context(), command, func() error { return nil }, new(protocol.CommandResult))
 		if _, held := st.Stat(1); held != c.held || (err != nil) != c.held {
 			t.Errorf("%s: the replica is held: %t (%v)", name, held, err)
 		}

@@ -16,10 +16,9 @@ import (
 // The list of one takes half a megabyte at most.
 const maxScrubs = 64
 
-// Scrubs are those that operators have asked for. Unlike the scrubber they read at the pace of a
-// repair, and past the page cache. They take turns chunk by chunk, so that the scrub of a
-// file does not wait for that of the whole node. They are kept in memory only. The methods
-// may be called concurrently.
+// Scrubs runs the scrubs that operators have requested. Unlike the background scrubber, they read at the pace of a
+// repair, and bypass the page cache. They take turns chunk by chunk, so that the scrub of a file does not wait for
+// the scrub of the whole node. They are kept in memory only. The methods may be called concurrently.
 type Scrubs struct {
 	store   *chunkstore.Store
 	metrics *metrics
@@ -31,17 +30,17 @@ type Scrubs struct {
 	done    []*scrub // the oldest first; guarded by mu
 }
 
-// scrub is one of them. All fields but name and state belong to run.
+// scrub is one requested scrub. All fields but name and state belong to the goroutine of Scrubs.run.
 type scrub struct {
 	name  dfs.RequestID
 	state protocol.ScrubReply // guarded by the mutex of Scrubs
 
 	volumes  int // that were in service when it began
 	all      bool
-	after    dfs.ChunkID         // how far one of all chunks has come
-	last     dfs.ChunkID         // where it ends: it must not run after uploads for ever
-	chunks   []dfs.ChunkID       // what is left of another
-	uncached map[string]struct{} // files of segments
+	after    dfs.ChunkID         // with all: the last chunk that was read
+	last     dfs.ChunkID         // with all: the last chunk to read, so that uploads do not prolong the scrub
+	chunks   []dfs.ChunkID       // without all: the chunks that are left to read
+	uncached map[string]struct{} // the segment files that were dropped from the page cache
 }
 
 func newScrubs(store *chunkstore.Store, metrics *metrics, log hclog.Logger) *Scrubs {
@@ -109,7 +108,7 @@ func (s *Scrubs) State(name dfs.RequestID) (protocol.ScrubReply, error) {
 	return protocol.ScrubReply{}, dfs.Errorf(dfs.NotFound, "it knows no scrub %.80q: it was restarted, or %d others have ended since; scrub again", name, maxScrubs)
 }
 
-// Stop ends all that are under way, and returns how many those were.
+// Stop ends all running scrubs, and returns how many there were.
 func (s *Scrubs) Stop() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

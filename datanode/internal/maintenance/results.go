@@ -43,8 +43,8 @@ func (r *results) add(o *protocol.Command, result protocol.CommandResult, failur
 	}
 }
 
-// Results returns those for the next heartbeat; stripes is for protocol.HeartbeatRequest.Stripes. They are
-// returned again until acknowledge is called. It is for one goroutine.
+// Results returns the results to send with the next heartbeat; stripes is for protocol.HeartbeatRequest.Stripes.
+// The same results are returned again until acknowledge is called. Only one goroutine may call it.
 func (u *Worker) Results() (list, stripes []protocol.CommandResult, acknowledge func()) {
 	r := &u.commands.results
 	r.mu.Lock()
@@ -64,7 +64,8 @@ func (u *Worker) Decline(o *protocol.Command, why error) {
 	u.commands.reject(o, protocol.ResultBusy, why)
 }
 
-// reject answers a command that is not taken. A leader of level 12 expects no response then.
+// reject records the result of a command that is not queued. A command without an ID comes from a leader of level
+// 12, which expects no result in that case.
 func (o *commands) reject(item *protocol.Command, status string, why error) {
 	if item.ID != 0 {
 		o.results.add(item, protocol.CommandResult{Status: status}, why)

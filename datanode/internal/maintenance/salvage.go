@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 )
 
-// checkSalvage is checkCommand for what only a command to salvage has.
+// checkSalvage validates the fields that only a salvage command has. checkCommand validates the others.
 func checkSalvage(o protocol.Command) error {
 	switch {
 	case len(o.Sources) > dfs.MaxReplication:
@@ -59,7 +59,8 @@ func (o *commands) salvage(ctx context.Context, command protocol.Command) error 
 	return nil
 }
 
-// copyTwin writes the content of the command's twin, compressed if the lost chunk was.
+// copyTwin rebuilds a lost chunk from its twin, another chunk with the same content. It compresses the content if
+// the lost chunk was compressed.
 func (f *fetcher) copyTwin(ctx context.Context, command protocol.Command, to io.Writer) error {
 	twin := protocol.LocatedChunk{ID: command.Twin.ID, Size: command.Twin.Size, CRC32C: command.Twin.CRC32C, Locations: command.Sources}
 	data := make([]byte, twin.Size)

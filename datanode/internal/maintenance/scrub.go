@@ -22,8 +22,8 @@ const (
 	// scrubRetry is how long a disk that does not respond is left alone.
 	scrubRetry = 5 * time.Second
 
-	// countsPerInterval is how often a pass counts what is left of it, at most: chunks come
-	// and go.
+	// countsPerInterval is how often, at most, a pass recounts its remaining chunks within one scrub interval. It
+	// recounts because chunks come and go.
 	countsPerInterval = 64
 
 	// newDirInterval is how often the scrubber looks for directories that were added.
@@ -139,7 +139,7 @@ func (s *scrubber) progress() chunkstore.ScrubState {
 	return sum
 }
 
-// overdue is for how long the latest disk has been scrubbing beyond the interval.
+// overdue returns by how much the pass of the slowest disk has exceeded its interval; 0 if none has.
 func (s *scrubber) overdue() (longest time.Duration) {
 	for _, d := range s.current() {
 		if state := d.shown.Load(); d.dir.Serves() && !state.Done && !state.Started.IsZero() {
@@ -296,7 +296,7 @@ func (s *diskScrubber) check(chunk chunkstore.Info) bool {
 		s.state.Damaged++
 		s.metrics.scrubDamaged.Inc()
 	case dfs.Internal:
-		if disk.IsUnreadable(err) { // and not a want of memory or of a permission, which says nothing of it
+		if disk.IsUnreadable(err) { // a lack of memory or of a permission says nothing about the chunk
 			s.unreadable[chunk.ID] = struct{}{}
 		}
 		s.metrics.scrubUnreadable.Inc()
@@ -309,9 +309,8 @@ func (s *diskScrubber) check(chunk chunkstore.Info) bool {
 	return true
 }
 
-// condemnUnreadable gives up the chunks that the disk refused to read in two
-// passes on end though it read others: their sectors are bad, and not a cable
-// or the whole disk, which may come back.
+// condemnUnreadable quarantines the chunks that the disk failed to read in two passes in a row, provided that it
+// read other chunks. Then their sectors are bad, and not a cable or the whole disk, which may recover.
 func (s *diskScrubber) condemnUnreadable() {
 	for id := range s.unreadable {
 		_, twice := s.unreadableBefore[id]

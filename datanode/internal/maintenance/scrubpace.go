@@ -48,8 +48,8 @@ func (p *fixedPace) next(step scrubStep) time.Time {
 }
 
 const (
-	// idleScrubRate is the least that an idle disk is scrubbed at, in bytes per second.
-	// What that gains on the deadline is given back when clients come.
+	// idleScrubRate is the lowest rate at which an idle disk is scrubbed, in bytes per second. A pass that gets
+	// ahead of its deadline this way slows down when clients come.
 	idleScrubRate = 10 << 20
 
 	// busyScrubPause is how many times as long as a read the scrubber pauses at least while
@@ -60,7 +60,7 @@ const (
 // intervalPace spreads what is left of one disk's pass over the time until its deadline.
 // Clients come first, even if the pass becomes overdue.
 type intervalPace struct {
-	requests func() uint64 // counts those of clients on the disk
+	requests func() uint64 // counts the requests of clients on the disk
 	seen     uint64
 }
 

@@ -31,8 +31,8 @@ type coder struct {
 	confirm func(id dfs.ChunkID, lately bool) (protocol.ChunkInfo, bool) // a replica on this node
 }
 
-// obey carries a command out unless its fence forbids it. An audit puts what it has found into result.
-func (c *coder) obey(ctx context.Context, o protocol.Command, fence func() error, result *protocol.CommandResult) error {
+// execute carries a command out unless its fence forbids it. An audit puts what it has found into result.
+func (c *coder) execute(ctx context.Context, o protocol.Command, fence func() error, result *protocol.CommandResult) error {
 	err := fence()
 	if err == nil {
 		result.Parity, err = c.carryOut(ctx, o, fence)
@@ -63,9 +63,10 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Command, fence func() e
 	return nil, session.Reconstruct(ctx, stripe.Index(o.Stripe, o.Chunk))
 }
 
-// trim gives up replicas of shards when the holder of every shard of the stripe has confirmed its
-// own. The argument in keep.go holds for a stripe as for a chunk: of all who trim in it, the one that
-// marked last was confirmed a full set of shards, on distinct disks, none of which is given up.
+// trim gives up this node's excess replicas of shards, once the holder of every shard of the stripe has confirmed
+// its own. The safety argument of keep.go holds for a stripe as for a chunk: among all nodes that trim in the
+// stripe, the one that marked its replica last got confirmations for a full set of shards, on distinct disks, and
+// none of those shards is given up.
 func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error) error {
 	var trims []*trim
 	defer func() {
@@ -98,7 +99,8 @@ func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error
 	return nil
 }
 
-// confirmShard has the holder of a shard promise to keep it, on another disk than its partner unless that is 0.
+// confirmShard has the holder of a shard promise to keep it. Partner is the other shard of the stripe on that
+// holder, or 0 for none; the holder must then also confirm that the two are on different disks.
 func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner dfs.ChunkID) error {
 	holder := shard.Holders[0]
 	var reply protocol.StatChunksReply

@@ -53,7 +53,7 @@ func TestShardsGoOnlyWhenAllOthersAreConfirmed(t *testing.T) {
 			header := http.Header{http.CanonicalHeaderKey(protocol.HeaderNodeID): {r.URL.Hostname()}}
 			return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(body))}, err
 		})
-		err := o.coder.obey(t.Context(), command, func() error { return c.void }, new(protocol.CommandResult))
+		err := o.coder.execute(t.Context(), command, func() error { return c.void }, new(protocol.CommandResult))
 		if _, held := st.Stat(2); held != c.held || (err != nil) != c.held {
 			t.Errorf("%s: the replica is held: %t (%v)", name, held, err)
 		}

@@ -17,9 +17,9 @@ const (
 	// not fit is left to the scrubber.
 	suspicionQueue = 64
 
-	// suspicionRest is how long a chunk that was verified is not verified again,
-	// and suspicionRate how many are verified in that time: anyone may suspect,
-	// and must not keep the disk busy with it.
+	// suspicionRest is how long a verified chunk is not verified again, and suspicionRate is how many chunks are
+	// verified in that time at most. Any reader may report a chunk, and must not be able to keep the disk busy
+	// that way.
 	suspicionRest = 10 * time.Second
 	suspicionRate = 64
 )
@@ -49,13 +49,14 @@ func (s *suspicions) run(ctx context.Context) { s.lane.run(ctx, s.verify) }
 
 // raise notes that a chunk should be verified. It does not wait.
 func (s *suspicions) raise(id dfs.ChunkID) {
-	if !s.rested(id) || errors.Is(s.lane.enter(id, id), errLaneFull) {
+	if !s.mayVerify(id) || errors.Is(s.lane.enter(id, id), errLaneFull) {
 		s.count("dropped")
 	}
 }
 
-// rested tells whether the chunk may be verified again, and any chunk at all.
-func (s *suspicions) rested(id dfs.ChunkID) bool {
+// mayVerify tells whether a chunk may be verified now: it was not verified within suspicionRest, and fewer than
+// suspicionRate other chunks were.
+func (s *suspicions) mayVerify(id dfs.ChunkID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for other, at := range s.verified {
@@ -71,7 +72,7 @@ func (s *suspicions) verify(ctx context.Context, id dfs.ChunkID) {
 	if ctx.Err() != nil {
 		return // the node is being closed
 	}
-	if !s.rested(id) { // others were before it in the queue
+	if !s.mayVerify(id) { // others were before it in the queue
 		s.count("dropped")
 		return
 	}

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// trimBound is how long after the first question to its retained replicas a replica
-	// may be given up; see keeps.
+	// trimBound is how long a node may still remove its replica after it began to ask for confirmations; see
+	// keeps.
 	trimBound = 5 * time.Second
 
 	maxConfirmation = 64 << 10 // bytes
 )
 
-// trimmer gives up replicas that are too many, when enough of the nodes that
-// are to keep theirs have read them again.
+// trimmer removes excess replicas, once enough of the nodes that are to retain theirs have reread and confirmed
+// them. keep.go explains why that is safe.
 type trimmer struct {
 	self    dfs.NodeID
 	store   *chunkstore.Store
@@ -57,10 +57,10 @@ func (t *trim) decided() bool {
 	return t.confirmed >= t.Keep || len(t.Retained)-len(t.rejections) < t.Keep
 }
 
-// trim gives up the replicas of different chunks, and returns the result for each. One that
-// is not held is done. A trim fails with Conflict when the replica is not what the command says,
-// is promised to another node, or when too few retained replicas confirm, Timeout when they took too
-// long, and like its fence, which is asked last; the replica stays then.
+// trim removes this node's replicas of different chunks, and returns an error or nil for each. A chunk that the
+// node does not hold counts as done. When a trim fails, the replica stays. It fails with Conflict when the replica
+// differs from the command, is promised to another node, or gets too few confirmations; with Timeout when the
+// confirmations took too long; and with the error of its fence, which is checked last.
 func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	var marked []*trim
 	for _, one := range trims {
@@ -88,7 +88,8 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	return errs
 }
 
-// remove gives up replicas whose retained replicas were asked at a time, and have confirmed theirs.
+// remove deletes the replicas of trims that have enough confirmations, which were requested at requestedAt. It
+// skips a trim whose fence fails or whose confirmations are too old, and sets its error.
 func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
 	allowed := func(one *trim) bool {
 		one.err = one.fence()
@@ -125,7 +126,7 @@ func chunksOf(trims []*trim) []dfs.ChunkID {
 	return ids
 }
 
-// verdict is what a retained replica has said of some trims.
+// verdict is the response of one retaining node about some trims.
 type verdict struct {
 	retainedNode dfs.NodeID
 	trims        []*trim
@@ -133,9 +134,8 @@ type verdict struct {
 	err          error
 }
 
-// confirm asks all retained replicas at once, and hands trims to remove as soon as enough of their retained replicas
-// have confirmed them: one that hangs holds up only the trims that need it. Those that too few
-// confirm get their error.
+// confirm asks all retaining nodes at once, and passes each trim to remove as soon as it has enough confirmations.
+// So a node that hangs delays only the trims that need it. A trim with too few confirmations gets an error.
 func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*trim)) {
 	byRetainedNode, queries := make(map[protocol.Target][]*trim), 0
 	for _, one := range trims {
@@ -179,8 +179,8 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 	}
 }
 
-// record counts what a retained replica has said. It confirms only with the size and the checksum that the
-// namespace knows.
+// record counts a node's response as a confirmation or a rejection. A confirmation must have the size and the
+// checksum that the namespace knows.
 func (t *trim) record(v *verdict) {
 	switch {
 	case v.err != nil:
@@ -192,7 +192,7 @@ func (t *trim) record(v *verdict) {
 	}
 }
 
-// ask lets one retained replica read its replicas again, and returns those that it found good.
+// ask has one retaining node reread its replicas of some chunks, and returns the replicas that it found good.
 func (t *trimmer) ask(ctx context.Context, retainedNode protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
 	request := peer.Request{Route: protocol.StatChunks, To: retainedNode, MaxResponse: maxConfirmation}
 	var reply protocol.StatChunksReply

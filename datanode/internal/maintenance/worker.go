@@ -64,15 +64,15 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 	return u
 }
 
-// Run looks after the data directories, carries out commands, and looks into what
-// readers suspect, until ctx ends. It returns when nothing of that is under way any
-// more. The steps tell whether it comes further with the directories.
+// Run looks after the data directories, carries out commands, and verifies the chunks that readers suspect, until
+// ctx ends. It returns when all of that has stopped. It reports the progress of the directory checks to steps, for
+// the watchdog.
 func (u *Worker) Run(ctx context.Context, steps *watchdog.Steps) {
 	var work sync.WaitGroup
 	work.Go(func() { keepStore(ctx, u.store, steps) })
 	work.Go(func() { compactStore(ctx, u.store) })
-	work.Go(func() { eachTime(ctx, func() { u.store.ReattachDirs(ctx) }) })
-	work.Go(func() { eachTime(ctx, func() { u.store.CheckSizes(ctx, u.paceOfRepair(ctx)) }) })
+	work.Go(func() { periodically(ctx, func() { u.store.ReattachDirs(ctx) }) })
+	work.Go(func() { periodically(ctx, func() { u.store.CheckSizes(ctx, u.paceOfRepair(ctx)) }) })
 	work.Go(func() { u.commands.run(ctx) })
 	work.Go(func() { u.store.DrainDirs(ctx, u.paceOfRepair(ctx)) })
 	work.Go(func() { u.store.KeepPairsApart(ctx, u.paceOfRepair(ctx)) })
@@ -111,7 +111,7 @@ func (u *Worker) ServedClient(took time.Duration) { u.commands.clients.add(took)
 // Suspect has a chunk read again soon, because a reader found it bad.
 func (u *Worker) Suspect(id dfs.ChunkID) { u.suspicions.raise(id) }
 
-// Scrubs returns those that operators ask for. Run carries them out.
+// Scrubs returns the scrubs that operators have requested. Run carries them out.
 func (u *Worker) Scrubs() *Scrubs { return u.scrubs }
 
 // Promise promises another DataNode to keep a replica, unless it is about to be given
@@ -121,8 +121,8 @@ func (u *Worker) Promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 	return u.keeps.promise(id)
 }
 
-// Discard gives up those of some replicas of which one of the peers has a copy, which it reads again
-// and promises to keep. It is for a disk that must leave although its chunks do not fit on the others.
+// Discard removes each of the given replicas for which one of the peers rereads its own copy and promises to keep
+// it. It is for a disk that must be removed although its chunks do not fit on the node's other disks.
 func (u *Worker) Discard(ctx context.Context, chunks []chunkstore.Info, peers []protocol.Target) {
 	if len(peers) == 0 {
 		return

@@ -12,8 +12,9 @@ import (
 // maxCandidates bounds how many occurrences of the magic Described tries.
 const maxCandidates = 8
 
-// Described returns the stripe whose description ends a chunk, or nil. Tail is the chunk's last
-// bytes. Any file can end like that: only ComputeParity proves it.
+// Described returns the stripe that is described at the end of a parity chunk (see parity.go), or nil. Tail is the
+// chunk's last bytes. A user's file can end in the same bytes, so only ComputeParity proves that the chunk is
+// parity.
 func Described(chunk protocol.ChunkInfo, tail []byte) *protocol.Stripe {
 	start := len(tail)
 	for range maxCandidates {

@@ -2,11 +2,15 @@
 // and decodes shards. It reads shards from this node's store or from others, a window at a time, and
 // believes no byte that does not match the namespace's checksum.
 //
+// A stripe is K data chunks and the M parity chunks over them; each of these is a shard. A holder is a
+// DataNode that has a shard, or is to store it. To prove parity is to check it against the data.
+//
 //   - parity.go: the code, and the layout of a parity chunk
 //   - source.go: verified reads of one shard
 //   - session.go: reads of any shard, decoded if need be
 //   - encode.go: making parity, and proving it
 //   - salvage.go: a chunk from the good blocks of damaged replicas and shards
+//   - adopt.go: recognizing a stripe from the description at the end of a parity chunk
 //
 // A Session is for one goroutine. The package has no lock of its own.
 package stripe

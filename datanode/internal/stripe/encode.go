@@ -38,7 +38,7 @@ func (s *Session) Encode(ctx context.Context) error {
 	for i, whole := range parity {
 		target := s.sources[data+i]
 		if s.Reserve && !target.local() {
-			continue // only a command opens a node's reserve, so that holder has one of its own
+			continue // only a command may use a node's reserved space, so that holder gets its own command
 		}
 		whole = append(whole, describe(s.stripe, data+i, s.blocksRead())...)
 		storing.Go(func() error {

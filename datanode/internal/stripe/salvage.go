@@ -47,8 +47,8 @@ func (n *Node) Salvage(ctx context.Context, chunk protocol.Shard, s *protocol.St
 	return nil
 }
 
-// decodeBlock computes a block of one shard from those of the others that have a level of trust. It
-// returns nil if they are too few.
+// decodeBlock computes the block of one shard at an offset from the blocks of the other shards. It uses only
+// blocks with at least the given trust, and returns nil if there are too few.
 func decodeBlock(ctx context.Context, s *protocol.Stripe, shards []*remains, index int, at int64, level trust) ([]byte, error) {
 	blocks := make([][]byte, len(shards))
 	needed := s.Data
@@ -80,7 +80,7 @@ const (
 	verified
 )
 
-// remains reads what the holders of a chunk have left of it.
+// remains reads the damaged replicas of one shard block by block, and picks a good copy of each block.
 type remains struct {
 	protocol.Shard // without the holders that have failed
 	node           *Node

@@ -60,7 +60,7 @@ func (s *Session) Close() {
 // Memory returns how many bytes a Read takes at most.
 func (s *Session) Memory() int64 { return int64(s.stripe.Data+1) * window }
 
-// buffer returns room for size bytes of a shard, in whole blocks.
+// buffer returns the session's buffer for a shard, cut to size bytes rounded up to whole blocks.
 func (s *Session) buffer(index int, size int64) []byte {
 	if s.buffers[index] == nil {
 		s.buffers[index] = windows.Get().(*[window]byte)
@@ -68,8 +68,8 @@ func (s *Session) buffer(index int, size int64) []byte {
 	return s.buffers[index][:roundUp(size)]
 }
 
-// readAll reads the same bytes of some shards at once, puts those that can be read into shards, and
-// returns why another cannot.
+// readAll reads the same range of several shards in parallel, and stores each successful read in shards. It
+// returns the first error, if any read has failed.
 func (s *Session) readAll(ctx context.Context, indexes []int, at, size int64, shards [][]byte) error {
 	errs := make([]error, len(indexes))
 	var reading sync.WaitGroup
@@ -85,8 +85,9 @@ func (s *Session) readAll(ctx context.Context, indexes []int, at, size int64, sh
 	return cmp.Or(errs...)
 }
 
-// cheapest returns the shards in a range of indexes that may be readable from an offset on: first
-// those that are only padding there, then those on this node.
+// cheapest returns the shards with indexes in [from, to) that may be readable at an offset, the cheapest first:
+// shards that end before the offset and are only zero padding there, then shards on this node, then all others
+// that have a holder.
 func (s *Session) cheapest(from, to int, at int64) (indexes []int) {
 	for _, wanted := range []func(*source) bool{
 		func(source *source) bool { return source.Size <= at },
@@ -133,7 +134,8 @@ func (s *Session) solve(shards [][]byte, index int, buffer []byte) ([]byte, erro
 	return shards[index], nil
 }
 
-// description reads that of a parity chunk.
+// description reads the stripe description at the end of a parity chunk (see parity.go), and returns the block
+// checksums of the data chunks from it.
 func (s *Session) description(ctx context.Context, index int) ([][]dfs.Checksum, error) {
 	at, end := s.span/dfs.BlockSize*dfs.BlockSize, s.sources[index].Size
 	buffer := s.buffer(index, end-at)
@@ -177,9 +179,9 @@ func upTo(count int) []int {
 	return indexes
 }
 
-// Read returns bytes of a shard from an offset on: at least one, and none from end on, which must
-// not be beyond its data or parity. They come from one of its holders, or are decoded, and are valid
-// until the next call. Those of a data chunk are verified.
+// Read returns the first bytes of the range [from, end) of a shard, at least one. End must not lie beyond the
+// shard's data or parity. The bytes come from a holder or are decoded, and are valid until the next call. The
+// bytes of a data chunk are verified.
 func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte, error) {
 	at := from / dfs.BlockSize * dfs.BlockSize
 	size := min(window, roundUp(end)-at, s.span-at, s.sources[index].Size-at)

@@ -18,8 +18,8 @@ type Node struct {
 	Self    dfs.NodeID
 	Store   *chunkstore.Store
 	Peers   *peer.Client
-	Timeout time.Duration                   // with a holder, for its next block
-	Allowed func(bytes int64) time.Duration // for so many, all in all
+	Timeout time.Duration                   // how long to wait for the next block from a holder
+	Allowed func(bytes int64) time.Duration // how long a transfer of so many bytes may take in total
 	Count   func(bytes int)                 // is told of what was read, here or elsewhere
 }
 
@@ -126,8 +126,8 @@ func (s *source) fetch(ctx context.Context, at int64, data []byte) ([]dfs.Checks
 	return protocol.ParseBlocks(response.Header.Get(protocol.HeaderBlocks), s.Size)
 }
 
-// suspect has the first holder read its replica again. It believes only what it finds itself, and
-// if it never hears of this, its scrubber will find the damage.
+// suspect asks the first holder to verify its replica. The holder believes only what it finds itself. Errors are
+// ignored: if the request is lost, the holder's scrubber will find the damage.
 func (s *source) suspect(ctx context.Context) {
 	if s.local() {
 		_ = s.node.Store.Verify(s.ID) // damage is quarantined and logged
