@@ -62,7 +62,7 @@ func (c *CreateBucket) permit(v View) error {
 	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {
 		err = cmp.Or(err, v.authorize(q))
 	}
-	if _, q.Action = iam.SettingOwnership.Actions(); b.ObjectACLs() { // they let each writer publish
+	if _, q.Action = iam.SettingOwnership.Actions(); b.ObjectACLs() { // object ACLs let each writer publish
 		err = cmp.Or(err, v.authorize(q))
 	}
 	return err
@@ -81,7 +81,8 @@ func (c *SetBucketAccess) code(x *codec.Coder) {
 	codec.Text(x, &c.Value, iam.MaxSetting)
 }
 
-// permit lets every writer remove what is not set: frameworks make buckets private at each start.
+// permit needs the right to own the bucket. To remove a setting that is not set, the right to write is enough:
+// frameworks make their buckets private at each start.
 func (c *SetBucketAccess) permit(v View) error {
 	_, action := c.Setting.Actions()
 	right := dfs.RightOwn
@@ -132,7 +133,8 @@ func (s *tables) setSetting(b *iam.Bucket, setting iam.Setting, value string) er
 	return b.Set(setting, value)
 }
 
-// configure changes a setting of b, which is in no table, and checks it against the rest of the state.
+// configure changes a setting of b, and validates it against the rest of the state. The bucket b must be a copy
+// that is not in the table yet.
 func (tx *transaction) configure(b *iam.Bucket, path dfs.Path, setting iam.Setting, value string) error {
 	if tx.level < dfs.ConditionsLevel {
 		if err := iam.CheckBasic(setting, value); err != nil {
@@ -188,8 +190,9 @@ func (v View) settingOf(path dfs.Path, setting iam.Setting) string {
 	return ""
 }
 
-// BucketAccess returns the owner and the ownership of a bucket, and a setting unless that is "".
-// That a setting is not set, everybody may know who sees the bucket and is not denied it.
+// BucketAccess returns the owner and the ownership of a bucket, and the value of a setting unless setting is "".
+// Reading a value needs a right. But anybody who sees the bucket may learn that a setting is not set, unless a
+// policy denies reading it.
 func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership, value string, _ error) {
 	action, _ := setting.Actions()
 	if action == "" && setting != "" {

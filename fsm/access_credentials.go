@@ -148,8 +148,8 @@ func (s *State) Credential(id string) *access.Credential { return s.keys.Credent
 // Credentials returns all by ID. They must not be changed.
 func (s *State) Credentials() []*access.Credential { return s.keys.Credentials() }
 
-// NeedsContext tells whether anything looks at the context of a caller. Until then it would only
-// lengthen the log. Below GrantsLevel nothing does.
+// NeedsContext tells whether any policy, ACL or notification rule may read the context of a caller, such as its
+// address. While none does, the context would only lengthen the log. Below GrantsLevel none does.
 func (s *State) NeedsContext() bool {
 	return s.buckets.Policies > 0 || s.buckets.Open > 0 || s.buckets.Notifies() || s.keys.HasPolicies()
 }

@@ -57,8 +57,8 @@ func codeUserDetails(x *codec.Coder, details *dfs.UserDetails) {
 	})
 }
 
-// SetProvider adds an identity provider, or replaces its settings. The result counts the credentials
-// that another issuer has ended.
+// SetProvider adds an identity provider, or replaces its settings. A change of the issuer ends temporary
+// credentials, and Result.Count says how many.
 type SetProvider struct {
 	Settings     dfs.ProviderSettings
 	ClientSecret access.Sealed // zero for none
@@ -212,7 +212,7 @@ type LogIn struct {
 	Claims     access.Claims
 	Key        dfs.KeyID     // that the leader expects, and has sealed Secret for
 	Secret     access.Sealed // taken if the key is new, or its secret is lost
-	Lost       bool          // the key has no secret that the leader can open, as a new one has not
+	Lost       bool          // the key is new, or the leader cannot unseal its secret
 	Credential NewTemporary
 	Login      bool // see access.Temporary
 }
@@ -289,8 +289,9 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	return Result{ID: uint64(issued.ID)}, nil
 }
 
-// prepareDirectories makes those in which a user may write. From level 10 on it brings back none that
-// was deleted. The trash knows of those whose key has gone, or that were deleted at an earlier level.
+// prepareDirectories makes the directories in which a user who logs in may write. From dfs.ConvergenceLevel (10)
+// on, it does not make a directory again that was deleted. It also checks the trash, which covers directories
+// whose key was removed since, or that were deleted at an earlier level.
 func (tx *transaction) prepareDirectories(key access.Key, first bool) {
 	if tx.level < dfs.ConvergenceLevel {
 		tx.makeWritable(tx.grantsToPrepare(key, first))
@@ -326,7 +327,7 @@ type AssumeRole struct{ Credential NewTemporary }
 
 func (c *AssumeRole) code(x *codec.Coder) { c.Credential.code(x) }
 
-func (*AssumeRole) permit(View) error { return nil } // apply judges, since its rules bind admins too
+func (*AssumeRole) permit(View) error { return nil } // apply checks the caller, since its rules bind admins too
 
 func (c *AssumeRole) apply(tx *transaction) (Result, error) {
 	switch key := tx.acting.Key(); {
@@ -367,7 +368,8 @@ func (c *EndTemporary) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// endTemporary also ends the access tokens of logins. Other credentials get none: a gateway reads for them.
+// endTemporary ends temporary credentials. If one of them is a login, it also ends the access tokens for chunks.
+// Other credentials get no such tokens, because a gateway reads for them.
 func (tx *transaction) endTemporary(ids ...dfs.TemporaryID) {
 	logins := false
 	for _, id := range ids {

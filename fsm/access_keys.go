@@ -20,7 +20,8 @@ func codeSealed(s *access.Sealed, x *codec.Coder) {
 	x.Fingerprint(&s.By)
 }
 
-// checkSealed refuses what was sealed before a rotation and comes after it.
+// checkSealed refuses a secret that was encrypted (sealed) under a cluster secret that is no longer the one in
+// use. That happens when a rotation overtakes the command on its way into the log.
 func (tx *transaction) checkSealed(secret access.Sealed) error {
 	if secret.By != tx.policy.InUse() {
 		return dfs.Errorf(dfs.Conflict, "the secret of the cluster has just changed; try again")
@@ -240,7 +241,7 @@ func (c *SetUnixUser) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.SetUnixUser(c.ID, c.User)
 }
 
-// setPolicy takes what a method of the policy has returned.
+// setPolicy installs the security policy that a method of access.Policy has returned, unless that method failed.
 func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error) {
 	if err == nil {
 		tx.policy = next
@@ -248,7 +249,8 @@ func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error)
 	return Result{}, err
 }
 
-// endAccessTokens lets all chunk access tokens expire, because none says whose it is. Other clients get new ones.
+// endAccessTokens lets all chunk access tokens expire, by advancing two epochs. It cannot end only those of one
+// key, because a token does not say whose it is. Clients that still have their rights get new tokens.
 func (tx *transaction) endAccessTokens() {
 	if tx.level >= dfs.Level012 && tx.policy.InUse() != "" {
 		tx.policy = tx.policy.Advance(tx.policy.Epoch + 2)

@@ -9,13 +9,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// The ACL of an object is the attribute dfs.AttrACL, so it belongs to the version and follows it.
-// What a caller sends under that name is a wish: settleACL checks it and fills in the owner.
+// The ACL of an object is the attribute dfs.AttrACL, so it belongs to the version and follows it. The ACL that a
+// caller sends is only a request. To settle it is to validate it, to fill in the owner, and to drop it if it is
+// not to be stored.
 
 // aclCommand is a command that brings attributes. From level 6 on, settleACL rewrites them between
 // permit and apply.
 type aclCommand interface{ settleACL(*transaction) error }
 
+// settleEdit settles and authorizes an ACL, if there is one, among the attributes to be set on an existing file.
 func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	if _, wished := attributes.Get(dfs.AttrACL); wished {
 		if n, path, err := tx.present(t); err == nil { // also a deleted file, which may get a name again
@@ -33,6 +35,7 @@ func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	return nil
 }
 
+// settleWrite settles and authorizes the ACL of a file or an object that is being uploaded.
 func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) error {
 	if conditions == nil {
 		return nil
@@ -52,7 +55,8 @@ func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) er
 	return tx.authorizeSharing(conditions.Attributes, bucket, key, nil)
 }
 
-// authorizeSharing judges an ACL for others that comes with content. The record n is nil for a new object.
+// authorizeSharing authorizes an ACL that comes with content, if it grants something to others than the writer.
+// The record n is nil for a new object.
 func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
 	text, _ := settled.Get(dfs.AttrACL)
 	writer := string(tx.acting.Key())
@@ -70,7 +74,8 @@ func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path,
 	return tx.acting.authorize(q)
 }
 
-// settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.
+// settleACL replaces the requested ACL in attributes with the ACL to store, if any, for an object at or in path.
+// Old is the existing record, whose owner is kept; nil for a new object.
 func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old *tree.Inode) error {
 	text, wished := attributes.Get(dfs.AttrACL)
 	if !wished && tx.buckets.ObjectACLs == 0 {

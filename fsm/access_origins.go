@@ -11,6 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
+// This file keeps a bucket policy's deny in force for data that has left its path, in a snapshot or in the trash.
+// It also gives a bucket its settings back when it is copied from a snapshot to its old path. A scope is a
+// directory with bucket settings, with its path (see scopesOf).
+
 // scopesAt is scopesOf for any path. What lies in a snapshot is bound by the buckets that are at its
 // original path now, and by those in which it lay.
 func (s *tables) scopesAt(path dfs.Path) []access.Scope {
@@ -41,8 +45,8 @@ func (s *tables) withFormerScope(scopes []access.Scope, at dfs.Path, dir uint64)
 	return append(scopes, scope)
 }
 
-// denyingBelow returns the buckets below a directory whose policies have a deny; for a snapshot, in
-// both senses of scopesAt.
+// denyingBelow returns the buckets below a directory whose policies have a deny. For a directory in a snapshot,
+// those are the buckets below its original path now, and the buckets that the snapshot holds.
 func (s *tables) denyingBelow(dir dfs.Path) (found []*iam.Bucket) {
 	above := strings.TrimSuffix(originalOf(dir).String(), "/") + "/"
 	top, err := s.tree.ResolveDirectory(dir)
@@ -92,8 +96,9 @@ type revival struct {
 	versioning       dfs.BucketConfig
 }
 
-// revivals returns what the buckets get that a complete job copies from a snapshot back to their
-// own paths: the settings that they had last. Any other copy is a plain directory.
+// revivals returns the settings for the buckets that a complete copy job brings from a snapshot back to their own
+// paths. They get the settings that they had last. A bucket that is copied anywhere else becomes a plain
+// directory.
 func (tx *transaction) revivals(c *Copy, job uint64) (all []revival, err error) {
 	if tx.level < dfs.OriginsLevel || c.To != originalOf(c.From) {
 		return nil, nil
@@ -120,7 +125,8 @@ func (tx *transaction) revivals(c *Copy, job uint64) (all []revival, err error) 
 	return all, err
 }
 
-// revive also drops the CORS rules of the snapshot, unless the original still has them.
+// revive gives a copied bucket its settings. It drops the CORS rules that came from the snapshot, unless the
+// original directory still has the same rules.
 func (tx *transaction) revive(r revival) {
 	dir, _ := tx.tree.DirectoryByID(r.copied)
 	if r.access != nil {

@@ -65,8 +65,9 @@ func (v View) claim(a dfs.Attributes) (dfs.Attributes, error) {
 	return withoutOwnerKey(a).With(owner)
 }
 
-// asUser gives something new the owner, the group and the permissions that the caller's Unix user would. What
-// names an owner or a group, as all from a mount does, has its permissions already.
+// asUser gives a new file or directory the owner, the group and the permissions that it would get from the
+// caller's Unix user. Attributes that already name an owner or a group, as those from a mount always do, keep
+// their permissions.
 func (tx *transaction) asUser(above uint64, directory bool, a dfs.Attributes) (dfs.Attributes, error) {
 	user := tx.acting.UnixUser()
 	_, hasUID := a.Get(dfs.AttrUID)
@@ -136,14 +137,14 @@ func (tx *transaction) OwnParent(above uint64, name string, given dfs.Attributes
 	case given.Private(true) && !v.AllUsers() && !v.passes(given, dfs.MaySearch):
 		owned, err = v.claim(given)
 	}
-	if err != nil { // its ACLs leave no room
+	if err != nil { // with its ACLs, the attributes are too large
 		owned, _ = v.claim(dfs.Attributes("").ClosedParent())
 	}
 	return owned
 }
 
-// ownFile is ownNew for content that is drafted. A file that replaces another keeps its owner, unless it brings
-// other permissions.
+// ownFile is ownNew for the file that draft prepares (content_write.go). A file that replaces another keeps the
+// old file's owner, unless it brings other permissions.
 func (tx *transaction) ownFile(d *destination, a dfs.Attributes) (dfs.Attributes, error) {
 	switch {
 	case tx.level < dfs.Level012:
@@ -190,8 +191,8 @@ func samePermissions(a, b dfs.Attributes) bool {
 		a.Permissions().Without(dfs.AttrMode) == b.Permissions().Without(dfs.AttrMode)
 }
 
-// ownChanged judges the attributes that n, which is at path, has after some were set and removed. It returns them
-// with the owner that follows.
+// ownChanged authorizes a change of the attributes of n, which is at path. Next is the attributes after set and
+// remove were applied. It returns next, with the owner that results from the change.
 func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
 	if tx.level < dfs.Level012 || len(remove) == 0 && !set.HasPermissions() {
 		return next, nil
@@ -202,7 +203,7 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	switch {
 	case v.AllUsers() && chowns && !namesKey:
 		next = withoutOwnerKey(next)
-	case !v.AllUsers() && namesKey && withoutOwnerKey(set) != "": // a restore brings it among the others; as for something new, it does not count
+	case !v.AllUsers() && namesKey && withoutOwnerKey(set) != "": // a restore sends the owner key with other attributes; ignore it, as for a new file
 		var err error
 		if next, err = withOwnerKeyOf(old, withoutOwnerKey(next)); err != nil {
 			return "", err

@@ -30,7 +30,8 @@ func (v View) authorizeAdmin() error {
 	return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant admin", v.Key())
 }
 
-// authorizeFile judges a file that is to appear. To replace one needs more than to add one.
+// authorizeFile authorizes making a file at a path. A new file needs the right to add, and replacing one needs the
+// right to write.
 func (v View) authorizeFile(path dfs.Path, overwrite bool) error {
 	if err := v.Authorize(dfs.RightAdd, path); err != nil || !overwrite {
 		return err
@@ -70,7 +71,7 @@ func (v View) authorizeUpload(id dfs.UploadID, conditions *dfs.Conditions) error
 	return nil
 }
 
-// authorizeWrite is authorizeFile with what the terms, which may be nil, touch besides.
+// authorizeWrite is authorizeFile, plus the rights for whatever else the conditions touch. They may be nil.
 func (v View) authorizeWrite(path dfs.Path, overwrite bool, conditions *dfs.Conditions) error {
 	t := orZero(conditions)
 	switch {
@@ -114,7 +115,7 @@ func (v View) authorizeDeparture(path, to dfs.Path) error {
 	return cmp.Or(v.authorizeQuotas(dir, path), rejection)
 }
 
-// authorizeQuotas judges the quotas that leave or reach a path along with a directory.
+// authorizeQuotas authorizes the quotas that leave or reach a path along with a directory.
 func (v View) authorizeQuotas(dir *tree.Inode, path dfs.Path) error {
 	switch {
 	case v.state.tree.QuotaOf(dir) != dfs.Quota{}:
@@ -125,7 +126,8 @@ func (v View) authorizeQuotas(dir *tree.Inode, path dfs.Path) error {
 	return nil
 }
 
-// authorizeQuota leaves a quota to those above the directory: its own users are whom it bounds.
+// authorizeQuota leaves a quota to the owners of a directory above it. The users of the directory itself must not
+// change the quota that limits them.
 func (v View) authorizeQuota(path dfs.Path) error {
 	if !path.IsRoot() && v.May(dfs.RightOwn, path.Parent()) {
 		return nil
@@ -139,9 +141,11 @@ func (v View) OwnsTrashed(item *tree.Trashed) bool {
 	return v.Admin() || item.Key == v.Key() && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
 }
 
-// LostToAdmin tells whether an admin, or the cluster itself, has deleted something in a directory where the
-// caller may write. The caller may restore it, but not destroy it. It must be this very directory, so that a
-// successor gets nothing, and nothing below it on the way to the item may be closed.
+// LostToAdmin tells whether an admin, or the cluster itself, has deleted the item from a directory where the
+// caller may write. The caller may restore such an item, but not destroy it.
+//
+// The directory must be the same inode as then, so that whoever gets a new directory at that path gets nothing. No
+// directory between it and the item may be closed to the caller.
 func (v View) LostToAdmin(item *tree.Trashed) bool {
 	t, origin, dir := v.state.tree, item.Origin(), item.Path.Parent()
 	byAdmin := item.Key == "" || v.state.keys.Get(item.Key).IsAdmin()
@@ -176,13 +180,13 @@ func (v View) authorizeTrash(ids ...string) error {
 	return nil
 }
 
-// authorizeLease judges a lock, or for the zero Path a session.
+// authorizeLease authorizes a lock on a path or, for the zero Path, a session.
 func (v View) authorizeLease(path dfs.Path) error {
 	switch {
 	case v.mayLockOffsite(path):
 	case !path.IsZero():
 		return v.Authorize(dfs.RightWrite, path)
-	case v.Key() != dfs.Anonymous && v.state.level >= dfs.PolicyEditsLevel && v.state.buckets.Policies > 0: // one may let it read
+	case v.Key() != dfs.Anonymous && v.state.level >= dfs.PolicyEditsLevel && v.state.buckets.Policies > 0: // a bucket policy may let the key read
 	case v.Key() == dfs.Anonymous || !v.Anywhere(dfs.RightRead):
 		return dfs.Errorf(dfs.Forbidden, "key %s may open no session; that needs a key with a grant to read", v.Key())
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// What a View is asked in the terms of grants becomes here an action on a resource, for
-// access.Rights.Allows. So a policy binds every way in.
+// This file translates a question about grants ("may the caller read this path?") into S3 actions on resources
+// ("s3:GetObject on this key"), which access.Rights.Allows evaluates. That is how a policy binds every protocol,
+// and not only S3.
 
 // need is a request that must be allowed or, with denyOnly, must not be denied.
 type need struct {
@@ -20,8 +21,8 @@ type need struct {
 	denyOnly bool
 }
 
-// refused returns the first of the needs that is not met, or nil. A grant of right at path must meet
-// them all: where no policy can deny anything, it answers alone, and needs is not called.
+// refused returns the first of the needs that is not met, or nil. The needs must be such that a grant of right at
+// path meets them all: where no policy can deny anything, the grant alone decides, and needs is not called.
 func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
 	if v.hidesUndo(path) {
 		return &access.Request{Right: right, Path: path}
@@ -100,7 +101,7 @@ func (v View) at(path dfs.Path) *tree.Inode {
 	return found.Inode
 }
 
-// request asks about the resource that has suffix behind a path. What lies in a snapshot is judged
+// request asks about the resource that has suffix behind a path. A path in a snapshot is evaluated
 // as its original.
 func (v View) request(action string, right dfs.Right, path dfs.Path, suffix string) *access.Request {
 	original := originalOf(path)
@@ -137,6 +138,8 @@ func (v View) requestTree(action string, right dfs.Right, path dfs.Path, n *tree
 	return q
 }
 
+// originalOf returns the live path that a path in a snapshot stands for: /a/.snapshot/monday/b gives /a/b. Any
+// other path is returned unchanged.
 func originalOf(path dfs.Path) dfs.Path {
 	if !strings.Contains(path.String(), "/"+dfs.SnapshotDir) {
 		return path
@@ -197,7 +200,8 @@ func (v View) authorize(q *access.Request) error {
 	return v.rejection(q)
 }
 
-// undenied is demand for a request that needs no allow of its own.
+// undenied is authorize for a request that needs no allow of its own: it fails only if a policy denies the
+// request.
 func (v View) undenied(q *access.Request) error {
 	if v.Denies(q) {
 		return v.rejection(q)
@@ -205,9 +209,8 @@ func (v View) undenied(q *access.Request) error {
 	return nil
 }
 
-// rejection says that a request is forbidden to a caller who may know of its bucket, and to others
-// that there is nothing. A gateway is told that it is forbidden, in the same words whatever is at the
-// path. It is nil for nil.
+// rejection returns the error for a refused request, or nil if q is nil. A caller who may know of the bucket gets
+// Forbidden, and other callers get NotFound. A gateway gets Forbidden, with the same text whatever is at the path.
 func (v View) rejection(q *access.Request) error {
 	if q == nil {
 		return nil
@@ -234,7 +237,8 @@ func (v View) rejection(q *access.Request) error {
 	return err
 }
 
-// knowsOf tells whether a rejection may say that it is one.
+// knowsOf tells whether the caller may know of the request's bucket, so that it may get Forbidden and not
+// NotFound.
 func (v View) knowsOf(q *access.Request) bool {
 	if v.seesMissing(q) {
 		return false
@@ -270,8 +274,9 @@ func (v View) sees(dir dfs.Path) bool {
 	return v.KnowsBucket(dir, q.Above) || len(q.Above) > 0 && v.Allows(q)
 }
 
-// listed tells whether the caller could find the entry of a path in a listing. A deny of reading
-// then keeps nobody from looking before a write, as file systems do. S3 has no such look.
+// listed tells whether the caller could find the entry of a path by listing its parent. Such a caller may stat the
+// path even if a policy denies reading it, because file systems stat before they write. This does not apply to S3
+// requests, which need no such step.
 func (v View) listed(path dfs.Path) bool {
 	dir := v.at(path.Parent())
 	return v.Context().Get(iam.Operation) == "" && path.Name() != dfs.SnapshotDir && dir != nil && dir.Directory && v.May(dfs.RightRead, path.Parent())

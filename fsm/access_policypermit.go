@@ -12,7 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// The actions of commands and queries that are more than their right says.
+// This file authorizes the commands and queries that stand for more S3 actions than their right implies, such as
+// deletes, moves, tags and bucket settings.
 
 func (v View) isFile(path dfs.Path) bool {
 	n, err := v.state.tree.Lookup(path)
@@ -45,8 +46,8 @@ func (v View) needsOfDelete(right dfs.Right, path dfs.Path) (needs []need) {
 	return append(needs, need{Request: v.requestTree(iam.DeleteObject, right, path, n)})
 }
 
-// authorizeTransfer keeps n, or for nil what is at from, from leaving the reach of a deny, and from bringing
-// something to where that is denied. Right is what grants must give at the target.
+// authorizeTransfer authorizes a move or copy of n, or of what is at from if n is nil. The caller must be allowed
+// to get it at from, so that data cannot escape a deny, and to put it at to. Right is what grants must give at to.
 func (v View) authorizeTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) error {
 	n = cmp.Or(n, v.at(from))
 	arrival := v.requestTree(iam.PutObject, right, to, n)
@@ -56,8 +57,8 @@ func (v View) authorizeTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Righ
 	return cmp.Or(v.authorize(v.requestTree(iam.GetObject, dfs.RightRead, from, n)), v.authorize(arrival))
 }
 
-// attributeActions change an attribute of a directory or of a file. An attribute of the wrong kind
-// of record means nothing there.
+// attributeActions maps an attribute to the S3 action that changes it: under true for a directory, under false for
+// a file. An attribute of the one kind means nothing on the other kind.
 var attributeActions = map[bool]map[string]string{
 	true: {
 		dfs.AttrLifecycle: iam.PutLifecycleConfiguration, dfs.AttrCORS: iam.PutBucketCORS, dfs.AttrTags: iam.PutBucketTagging,
@@ -142,7 +143,7 @@ func (v View) authorizeFolder(bucket dfs.Path, key string, set dfs.Attributes) e
 	return err
 }
 
-// authorizeTags judges the tags that come with an object.
+// authorizeTags authorizes the tags that come with an object.
 func (v View) authorizeTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
 	tags, _ := attributes.Get(dfs.AttrTags)
 	if tags == "" {
@@ -226,7 +227,8 @@ func (v View) objectRejection(q *access.Request, bucket dfs.Path) error {
 	return v.rejection(q)
 }
 
-// authorizeListing needs a grant on the directory of the prefix, which also holds the names that begin alike.
+// authorizeListing authorizes a listing by prefix. It needs a grant on the directory that holds the prefix: the
+// prefix a/b also matches a/bc, so a grant on a/b is not enough.
 func (v View) authorizeListing(action string, bucket dfs.Path, query tree.ObjectQuery) error {
 	dir, _ := dfs.SplitKey(bucket, query.Prefix)
 	q := v.objectRequest(action, dfs.RightRead, bucket, query.Prefix, nil)

@@ -54,7 +54,7 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 // maxEmptied is how many names of a directory Preflight counts.
 const maxEmptied = 1024
 
-// unlessFileByFile drops the rejection after which a client goes on file by file.
+// unlessFileByFile drops dfs.CrossDevice. That is no obstacle, because a client then proceeds file by file.
 func unlessFileByFile(err error) error {
 	if dfs.CodeOf(err) == dfs.CrossDevice {
 		return nil

@@ -13,9 +13,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Grants say where a key may read and write. A mode can only hide something there: see dfs.Attributes.Private.
-// View.passes is the one predicate. View.refused and View.Allows ask it about every path; whatever tells of
-// names or entries below a path asks Sees, Passes or masked.
+// Grants say where a key may read and write. Within that, a Unix mode can only hide something. A file or directory
+// is private if it has an owner and its mode excludes others (dfs.Attributes.Private). It is closed to a caller
+// whom its owner, mode and ACL shut out.
+//
+// View.passes is the one predicate for this. View.refused and View.Allows consult it for every path. Code that
+// reveals names or entries below a path must use Sees, Passes or masked.
 
 // depth is how much of a path a View checks for privacy.
 type depth uint8
@@ -27,7 +30,7 @@ const (
 	ignoresPrivacy       // to ask what grants and policies alone say
 )
 
-// upTo returns a view that checks no more than so much.
+// upTo returns a view that checks privacy no further than d says.
 func (v View) upTo(d depth) View {
 	v.checks = max(v.checks, d)
 	return v
@@ -36,7 +39,7 @@ func (v View) upTo(d depth) View {
 // hasPrivate tells whether anything may be private. While nothing is, no path is walked.
 func (s *tables) hasPrivate() bool { return s.level >= dfs.Level012 && s.tree.MayHoldPrivate() }
 
-// Guarded tells whether anything may be closed to the caller, also in the past of which events tell.
+// Guarded is like guarded, but also counts private directories of the past that events still refer to.
 func (v View) Guarded() bool {
 	return v.state.level >= dfs.Level012 && !v.AllUsers() && (v.state.hasPrivate() || v.state.events.HasPrivate())
 }
@@ -55,7 +58,7 @@ func (v View) owns(a dfs.Attributes) bool {
 	return has && v.UnixUser() != nil && v.UnixUser().UID == uid
 }
 
-// passes tells whether the caller has a permission on something private.
+// passes tells whether the caller owns something private, or gets the wanted permission from its mode or ACL.
 func (v View) passes(a dfs.Attributes, wanted fs.FileMode) bool {
 	user := v.UnixUser()
 	if key, _ := a.Get(dfs.AttrOwnerKey); key != "" {
@@ -121,8 +124,8 @@ func (v View) authorizeOpenFor(q *access.Request) error {
 	return cmp.Or(v.upTo(allButFile).authorizeOpen(q.Path), v.authorizeInode(&version, q.Path))
 }
 
-// unlisted returns the length of the path of the first directory that keeps a listing of top from reaching
-// dir and what is in it, and whether there is one.
+// unlisted finds the first private directory that keeps a recursive listing of top from showing the names in dir.
+// It returns the length of that directory's path, and whether there is such a directory.
 func (v View) unlisted(top, dir dfs.Path) (length int, found bool) {
 	v.state.tree.PrivateOn(dir, func(n *tree.Inode, at int) bool {
 		length = at
@@ -189,8 +192,9 @@ func (s *tables) innermostPrivate(path dfs.Path) (id uint64) {
 	return id
 }
 
-// Watched returns an event as a watcher of top may know it, and whether that is anything. A name is hidden by
-// the directories that are above its path now, and by the private one in which it lay, wherever that is now.
+// Watched returns an event as a watcher of top may see it, and false if it may see nothing of it. A name is hidden
+// by the private directories above its path now, and by the private directory in which it lay, wherever that is
+// now. A rename of which only one end is visible becomes a deletion or a creation.
 func (v View) Watched(top dfs.Path, e event.Event) (event.Event, bool) {
 	sees := func(path dfs.Path, private uint64) bool {
 		return !path.Within(top) || v.Sees(top, path) && v.seesInto(top, private)

@@ -33,7 +33,7 @@ func (s *tables) withBlocks(rights access.Rights) access.Rights {
 	return rights.WithBlocks(publicBlocks{s}).WithGuardedACLs()
 }
 
-// publicBlocks is the access.Blocks of a state. What lies in a snapshot is judged as its original.
+// publicBlocks is the access.Blocks of a state. What lies in a snapshot is evaluated as its original.
 type publicBlocks struct{ state *tables }
 
 func (p publicBlocks) Restricts(path dfs.Path) bool {

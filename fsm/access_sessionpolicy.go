@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// The actions that only the session policy of a temporary credential has to allow: see access.Rights.Strict.
+// A request can imply further actions: a PutObject with tags implies PutObjectTagging. The session policy of a
+// temporary credential must allow each of them. This file checks that; see access.Rights.Strict.
 
 func sessionRejection(action string, path dfs.Path) error {
 	return dfs.Errorf(dfs.Forbidden, "the session policy of this credential does not allow %s on %s", cmp.Or(action, "this"), path)
@@ -35,7 +36,7 @@ const (
 	uploadLockHold  = "x-amz-object-lock-legal-hold"
 )
 
-// lockOfUpload reads them for the conditions of a policy.
+// lockOfUpload reads the object lock from the attributes of a multipart upload, for the conditions of a policy.
 func lockOfUpload(attributes dfs.Attributes) *dfs.ObjectLock {
 	mode, _ := attributes.Get(uploadLockMode)
 	date, _ := attributes.Get(uploadLockUntil)

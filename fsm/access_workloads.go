@@ -36,7 +36,8 @@ func (*RemoveIdleWorkloads) apply(tx *transaction) (Result, error) {
 // HasIdleWorkloads tells whether RemoveIdleWorkloads would remove any.
 func (s *State) HasIdleWorkloads() bool { return len(s.removableWorkloads(1)) > 0 }
 
-// removableWorkloads leaves out those whose name something refers to: another subject could get that name.
+// removableWorkloads returns up to limit idle workload keys. It leaves out a key whose name something still refers
+// to, because another subject could get that name after the removal.
 func (s *tables) removableWorkloads(limit int) (keys []*access.Key) {
 	idle := s.keys.IdleWorkloads(s.clock)
 	if len(idle) == 0 {

@@ -7,13 +7,12 @@ import (
 )
 
 const (
-	// counterJump is how far the counters jump at least when a history is given up:
-	// further than it can have come with IDs that this state does not know of.
+	// counterJump is the least by which the ID counters jump when a history is given up. It is more than the lost
+	// history can have issued beyond what this state knows.
 	counterJump = 1 << 32
-	// generationBits is how many bits of the ID of a chunk or an upload count
-	// within a generation, which is a time in milliseconds: nobody gives out as
-	// many in one. So a history begins above all that an earlier one has given
-	// out, also when both were begun from the same copy.
+	// generationBits is how many low bits of a chunk or upload ID count within a generation. A generation is a
+	// time in milliseconds, and no cluster issues 2^22 IDs per millisecond. So a new history begins above all IDs
+	// of an earlier one, even if both began from the same copy.
 	generationBits = 22
 	// eventShift keeps the indexes of events below 2^53, for readers of JSON that have only floats.
 	eventShift = 12
@@ -22,7 +21,7 @@ const (
 // afterJump is where a counter of chunks or uploads goes on in a generation.
 func afterJump(counter, generation uint64) uint64 {
 	next := counter + counterJump
-	if generation < 1<<(63-generationBits) { // no time otherwise
+	if generation < 1<<(63-generationBits) { // a larger generation is not a time, and would overflow
 		next = max(next, generation<<generationBits)
 	}
 	return next

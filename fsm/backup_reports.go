@@ -13,6 +13,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has the commands and queries for snapshot schedules and for monitoring off-site copies. An off-site
+// copy is made outside the NameNodes by a runner, which reports each run here. A point is a restore point: the
+// result of one complete run.
+
 // ScheduleSnapshots has the leader take snapshots of a directory. The zero Schedule ends that.
 type ScheduleSnapshots struct {
 	Path dfs.Path
@@ -26,7 +30,8 @@ func (c *ScheduleSnapshots) code(x *codec.Coder) {
 	x.Int(&c.KeepDaily)
 }
 
-// permit leaves a schedule to those above the directory, as authorizeQuota does.
+// permit leaves a schedule to the owners of a directory above the scheduled one, as authorizeQuota does for
+// quotas.
 func (c *ScheduleSnapshots) permit(v View) error {
 	if v.maySchedule(c.Path) {
 		return nil
@@ -48,7 +53,8 @@ func (c *ScheduleSnapshots) apply(tx *transaction) (Result, error) {
 	})
 }
 
-// ReportOffsite notes that a run of an off-site copy has begun or, with a Point, is complete.
+// ReportOffsite records that a run of an off-site copy has begun or, if Point is set, has completed that restore
+// point.
 type ReportOffsite struct {
 	Path    dfs.Path
 	Target  string
@@ -57,8 +63,8 @@ type ReportOffsite struct {
 	Taken   int64 // of the point's snapshot, in Unix milliseconds
 	Forget  bool  // stop watching the copy instead
 
-	// Whole has the inodes of the directories that the point holds with all that is in them, as far as
-	// OffsiteGaps asks for them. From level 13 on.
+	// Whole has the inodes of the directories that the restore point holds completely, among those that
+	// OffsiteGaps checks. Nil means that the runner does not report them. It needs dfs.Level012 (level 13).
 	Whole *[]uint64
 }
 
@@ -137,6 +143,7 @@ func (s *tables) problemOf(c *backups.Copy) string {
 	return c.Problem
 }
 
+// levelOfGrants returns the feature level that a command needs in order to carry these grants.
 func levelOfGrants(grants []dfs.Grant) uint64 {
 	if slices.Contains(grants, dfs.AllUsers) {
 		return dfs.Level012
@@ -174,7 +181,8 @@ type ScheduledDirectory struct {
 	dfs.Schedule
 }
 
-// Schedules returns the directories of the namespace that have one. Those in the trash pause.
+// Schedules returns the directories that have a snapshot schedule. It leaves out directories in the trash, whose
+// schedules pause.
 func (s *State) Schedules() (all []ScheduledDirectory) {
 	for _, row := range s.backups.Schedules() {
 		text, reachable := s.tree.PathOf(row.Dir)
@@ -185,7 +193,7 @@ func (s *State) Schedules() (all []ScheduledDirectory) {
 	return all
 }
 
-// SnapshotNames returns those of the directory with an inode, the oldest first.
+// SnapshotNames returns the names of the snapshots of the directory with an inode, the oldest first.
 func (s *State) SnapshotNames(dir uint64) (names []string) {
 	for _, snapshot := range s.tree.Snapshots(dir) {
 		names = append(names, snapshot.Name)
@@ -203,7 +211,7 @@ type OffsiteCopy struct {
 	Problem string        // why the last run has failed, if it has
 }
 
-// OffsiteCopies returns them by directory and target.
+// OffsiteCopies returns the watched off-site copies, sorted by directory and target.
 func (s *State) OffsiteCopies() (all []OffsiteCopy) {
 	for _, c := range s.backups.Copies() {
 		all = append(all, OffsiteCopy{c.Dir, c.Target, time.Duration(c.Seconds) * time.Second, c.Point, time.UnixMilli(c.Taken).UTC(), s.problemOf(c)})
@@ -211,9 +219,10 @@ func (s *State) OffsiteCopies() (all []OffsiteCopy) {
 	return all
 }
 
-// OffsiteGaps returns what the last point of a copy lacks, or holds only in part, among the top
-// directories, the buckets and the copied directory. Those above them count only if nothing else does.
-// Known is false if the runner has not reported what the point holds.
+// OffsiteGaps returns the directories that the last restore point of a copy lacks, or holds only in part. It
+// checks the copied directory itself and, where the copy covers their parent, the top-level directories and the
+// buckets. Buckets is the directory that holds the S3 buckets. Known is false if the runner has not reported what
+// the restore point holds.
 func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, known bool) {
 	c, _ := s.backups.Get(backups.Copy{Dir: of.Dir, Target: of.Target})
 	if c == nil || !c.Surveyed {
@@ -234,16 +243,19 @@ func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, 
 				gaps = append(gaps, path)
 			}
 			names++
+			// A report names at most MaxWholeDirectories, so each of the two parents is checked for half as many.
 			return names < dfs.MaxWholeDirectories/2
 		})
 	}
+	// The copied directory is a gap itself if it is incomplete. But the root and the directory of the buckets are
+	// named only if no gap was found inside them: a copy of / that lacks /logs reports /logs, and not also /.
 	if dir, err := s.tree.Directory(c.Dir); err == nil && lacks(dir) && (gaps == nil || !c.Dir.IsRoot() && c.Dir != buckets) {
 		gaps = append(gaps, c.Dir)
 	}
 	return gaps, true
 }
 
-// Schedule returns that of a directory, the zero Schedule for none.
+// Schedule returns the snapshot schedule of a directory, or the zero Schedule if it has none.
 func (v View) Schedule(path dfs.Path) (dfs.Schedule, error) {
 	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return dfs.Schedule{}, err

@@ -14,12 +14,13 @@ import (
 // maxSnapshotSearch is how many names a command looks at for the snapshots below a directory.
 const maxSnapshotSearch = 1024
 
-// maySchedule tells whether the caller is one of those above a directory.
+// maySchedule tells whether the caller may set the schedule of a directory: it must own the parent.
 func (v View) maySchedule(dir dfs.Path) bool {
 	return !dir.IsRoot() && v.May(dfs.RightOwn, dir.Parent())
 }
 
-// authorizeSnapshotName comes after the right to write was checked.
+// authorizeSnapshotName reserves the names of scheduled snapshots for those who may set the schedule. The right to
+// write must have been checked before.
 func (v View) authorizeSnapshotName(dir dfs.Path, name string) error {
 	if v.state.level < dfs.ScheduledLevel || !dfs.IsScheduledSnapshot(name) || v.maySchedule(dir) {
 		return nil
@@ -27,7 +28,8 @@ func (v View) authorizeSnapshotName(dir dfs.Path, name string) error {
 	return dfs.Errorf(dfs.Forbidden, "key %s may not create or delete the snapshot %s of %s: such names belong to the schedule, and need own on a directory above it, or admin", v.Key(), name, dir)
 }
 
-// authorizeScheduled judges the removal of the directory top, which is or was at path.
+// authorizeScheduled refuses to remove the directory top, which is or was at path, if it holds scheduled snapshots
+// that the caller does not control.
 func (v View) authorizeScheduled(top *tree.Inode, path dfs.Path) error {
 	if v.state.level < dfs.ScheduledLevel || !top.Directory {
 		return nil

@@ -16,7 +16,7 @@ type SnapshotSizes struct {
 	// It includes their share of parity.
 	Yielding map[NodeNum]int64
 
-	Total int64 // without those
+	Total int64 // without the bytes in Yielding
 	Work  int   // files and chunks that were looked at
 
 	bySnapshot  map[uint64]int64
@@ -26,7 +26,8 @@ type SnapshotSizes struct {
 // HasPast tells whether snapshots show anything that the present lacks.
 func (s *State) HasPast() bool { return s.tree.PastLen() > 0 }
 
-// SnapshotSizes takes a time that grows with what has changed under snapshots. Ask a frozen copy of your own.
+// SnapshotSizes computes the sizes. Its time grows with what has changed under snapshots, so call it on a frozen
+// copy (Machine.Freeze) that nobody else uses.
 func (s *State) SnapshotSizes() *SnapshotSizes {
 	sizes := &SnapshotSizes{Yielding: make(map[NodeNum]int64), bySnapshot: make(map[uint64]int64), byDirectory: make(map[uint64]int64)}
 	directlyIn := make(map[uint64]int64)
@@ -52,8 +53,8 @@ func (s *State) SnapshotSizes() *SnapshotSizes {
 	return sizes
 }
 
-// rehearse calls freed with each chunk that tree.Tree.RehearseDeletion leaves without a reference. It returns
-// how many files and chunks it has looked at.
+// rehearse simulates deleting all snapshots (tree.Tree.RehearseDeletion), and calls freed with each chunk that
+// would lose its last reference. It returns how many files and chunks it has looked at.
 func (s *State) rehearse(freed func(last *tree.Snapshot, dir uint64, id dfs.ChunkID, size int64)) (work int) {
 	released := make(map[dfs.ChunkID]uint32) // of chunks with several references
 	s.tree.RehearseDeletion(func(last *tree.Snapshot, dir uint64, chunks []dfs.ChunkID) {
@@ -81,11 +82,11 @@ type SizedSnapshot struct {
 // SnapshotBytes returns what only snapshots hold of a directory and all below it, and the snapshots of
 // the directory itself that the caller may see.
 func (v View) SnapshotBytes(path dfs.Path, sizes *SnapshotSizes) (int64, []SizedSnapshot, error) {
-	shelf, err := path.Join(dfs.SnapshotDir)
+	snapshotDir, err := path.Join(dfs.SnapshotDir)
 	if err != nil {
 		return 0, nil, err
 	}
-	if err := v.Authorize(dfs.RightRead, shelf); err != nil {
+	if err := v.Authorize(dfs.RightRead, snapshotDir); err != nil {
 		return 0, nil, err
 	}
 	dir, err := v.state.tree.Directory(path)
@@ -111,19 +112,20 @@ func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn 
 	})
 }
 
-// snapshotsOf returns those that a listing of the directory's dfs.SnapshotDir shows, in the order of their sizes' rehearsal.
+// snapshotsOf returns the snapshots that the caller would see by listing the directory's dfs.SnapshotDir, in the
+// order in which SnapshotSizes simulates their deletion.
 func (v View) snapshotsOf(dir uint64, path string, sizes *SnapshotSizes) (all []SizedSnapshot) {
-	shelf, err := dfs.ParsePath(strings.TrimSuffix(path, "/") + "/" + dfs.SnapshotDir)
-	whole := v.Admin() || err == nil && v.May(dfs.RightRead, shelf)
+	snapshotDir, err := dfs.ParsePath(strings.TrimSuffix(path, "/") + "/" + dfs.SnapshotDir)
+	whole := v.Admin() || err == nil && v.May(dfs.RightRead, snapshotDir)
 	seen := make(map[string]bool)
 	if !whole && err == nil {
-		ways, _ := v.Ways(shelf)
+		ways, _ := v.Ways(snapshotDir)
 		for _, name := range ways {
 			seen[name] = true
 		}
 	}
 	snapshots := v.state.tree.Snapshots(dir)
-	if err == nil && v.listsUndo(shelf) {
+	if err == nil && v.listsUndo(snapshotDir) {
 		snapshots = append(v.state.tree.UndoSnapshots(), snapshots...)
 	}
 	for _, s := range snapshots {

@@ -11,10 +11,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// An undo snapshot keeps deleted secrets and old modes, and nobody has asked for it. So to all but admins
-// there is none, whatever their grants and policies say.
+// An undo snapshot is a snapshot of the root that the cluster takes by itself. It keeps deleted secrets and old
+// modes although no user has asked for that. So only admins see it, whatever other grants and policies say.
 
-// hidesUndo is asked before any grant or policy.
+// hidesUndo tells whether a path lies in an undo snapshot that the caller must not see. It overrides every grant
+// and policy.
 func (v View) hidesUndo(path dfs.Path) bool { return !v.Admin() && v.state.tree.InUndo(path) }
 
 // undoRejection is what the caller would get if the snapshot did not exist.
@@ -38,7 +39,7 @@ func (v View) listWithUndo(dir dfs.Path, after string, limit int) ([]Entry, bool
 	return entries[:min(limit, len(entries))], more || len(entries) > limit, err
 }
 
-// UndoSnapshots returns their names, the oldest first, and when the last was taken.
+// UndoSnapshots returns the names of the undo snapshots, the oldest first, and when the last was taken.
 func (s *State) UndoSnapshots() (names []string, last time.Time) {
 	for _, one := range s.tree.UndoSnapshots() {
 		names, last = append(names, one.Name), time.UnixMilli(one.Taken)

@@ -10,8 +10,7 @@ import (
 // each in its package. They hold from level 2 on. What a bound refuses is OverLimit, which no
 // request is remembered for: it may be asked again.
 
-// MayAllocate tells whether count more chunks may be allocated to an open upload, or
-// for 0 to a new one, as Apply will judge.
+// MayAllocate tells whether Apply would allocate count more chunks to an open upload or, if id is 0, to a new one.
 func (s *State) MayAllocate(id dfs.UploadID, count int) error {
 	own := 0
 	if u, ok := s.store.Open.Uploads.Get(id); ok {
@@ -55,8 +54,8 @@ func (s *State) Bounds(report func(name string, used, limit int)) {
 	report("namenodes_ever_added", s.members.Len(), fleet.MaxMembers)
 }
 
-// What the records of the large tables take in memory, in bytes, the trees around
-// them and what the garbage collector has not come to included. Rather too much.
+// The memory that one record of each large table takes, in bytes. This includes the tree around it and uncollected
+// garbage, and errs on the high side.
 const (
 	inodeWeight   = 160
 	requestWeight = 400

@@ -14,7 +14,7 @@ const (
 	maxClock = 253402300799999
 )
 
-// advanceClock never moves it back.
+// advanceClock moves the state's clock forward to the stamp of an entry. It never moves the clock back.
 func (p *position) advanceClock(stamp int64) {
 	if p.level < dfs.ClockLevel && p.clock != 0 {
 		stamp = min(stamp, p.clock+legacyClockStep)

@@ -45,7 +45,7 @@ func (c *Heartbeats) apply(tx *transaction) (Result, error) {
 	var result Result
 	for i := range c.Reports {
 		num := c.Reports[i].Node
-		// Of the parts of one report, only the last can add up.
+		// A report may come in several parts. Only the last part decides whether an inventory is needed.
 		result.NeedInventory = slices.DeleteFunc(result.NeedInventory, func(n NodeNum) bool { return n == num })
 		if tx.store.TakeReport(tx.now(), &c.Reports[i]) {
 			result.NeedInventory = append(result.NeedInventory, num)
@@ -143,8 +143,8 @@ func (c *SettleNode) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// DropLost lets go of chunks that are kept aside, at most Limit of those with
-// IDs above After and up to Through: they are deleted like other orphans.
+// DropLost releases chunks of a lost history (see State.Renew), which DataNodes have kept until now. They are then
+// deleted like other orphans. It takes at most Limit chunks, with IDs above After and up to Through.
 type DropLost struct {
 	After   dfs.ChunkID
 	Through dfs.ChunkID

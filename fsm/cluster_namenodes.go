@@ -32,9 +32,9 @@ func (c *SetMember) apply(tx *transaction) (Result, error) {
 // Incarnation is one start of a NameNode.
 type Incarnation = fleet.Incarnation
 
-// SeatMember takes note of a NameNode as SetMember does, and of the incarnation
-// that acts as the member from here on. An earlier one, or another with the same
-// count, is refused unless an operator has ordered it.
+// SeatMember records a NameNode as SetMember does, and also which incarnation (one start of its process) acts as
+// the member from now on. An earlier incarnation, or a different one with the same count, is refused unless
+// Ordered says that an operator has asked for it.
 type SeatMember struct {
 	ID          dfs.NodeID
 	Instance    string

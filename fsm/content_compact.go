@@ -9,6 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has two commands for files that edits have fragmented into extents. Compact merges ranges into a new
+// chunk. Flatten builds a plain copy: the content of one layout (one arrangement of a file's extents) as a list of
+// whole chunks, for clients that cannot read extents.
+
 // MaxMoves is how many ranges one chunk of a Compact may be made of.
 const MaxMoves = 4096
 
@@ -97,7 +101,8 @@ func (c *Compact) check(tx *transaction, file *tree.Inode) error {
 	return tx.checkReserved(c.Pool, &c.Chunk, file)
 }
 
-// MaxPlainCopies is how many plain copies there can be. They are leases, and leave room for others.
+// MaxPlainCopies is how many plain copies there can be. Each is a lease, and most leases must remain for other
+// uses.
 const MaxPlainCopies = lease.Max / 4
 
 // Flatten adds chunks to the plain copy of a layout, and renews its lease. If there is none, it
@@ -207,7 +212,7 @@ type PlainCopy struct {
 	Chunks        int
 }
 
-// PlainCopies returns all of them.
+// PlainCopies returns all plain copies, complete or not.
 func (s *State) PlainCopies() (all []PlainCopy) {
 	for token, plain := range s.tree.PlainCopies {
 		all = append(all, PlainCopy{token, plain.Layout(), plain.Size, plain.ChunkCount()})

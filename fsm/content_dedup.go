@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
+// Deduplication lets an upload reuse a stored chunk that has the same SHA-256 digest. It works within a scope, a
+// directory with dedup on. The upload claims the chunk by naming a witness: a file in the scope that has it.
+
 // RecordContents says what DataNodes have found in chunks that are not committed yet. Chunks that are
 // gone, or whose content is settled, are passed over.
 type RecordContents struct{ Chunks []storage.Examined }
@@ -161,6 +164,7 @@ func (s *tables) targetOf(u *upload.Upload) dfs.Path {
 	return path
 }
 
+// scopeOf returns the scope in which the file of an upload is going to lie, if there is one.
 func (s *tables) scopeOf(u *upload.Upload) (Scope, bool) {
 	if path := s.targetOf(u); !path.IsZero() {
 		return s.ScopeAt(path)

@@ -38,8 +38,8 @@ type Write struct {
 	Late       *Late // only with Unfinished
 }
 
-// Late is what must hold for a Write that is applied at or after a time. The state judges that, because a write can
-// stall anywhere between its sender and the log.
+// Late is the conditions that a Write must meet if it is applied at or after the time From. The state machine
+// checks them, because a write can stall anywhere between its sender and the log.
 type Late struct {
 	From    int64  // on the clock of the state
 	Version uint64 // of the file; 0 for any
@@ -110,7 +110,7 @@ func (s *tables) chunkSize(id dfs.ChunkID) int32 {
 	return c.Length()
 }
 
-// editing is a Write that is being judged.
+// editing is the working state of a Write while it is validated.
 type editing struct {
 	*tree.Editor
 	file    tree.Inode // what it will be
@@ -187,7 +187,8 @@ func (tx *transaction) checkSession(token uint64) error {
 	return nil
 }
 
-// checkExtentCount makes a writer wait for compaction.
+// checkExtentCount refuses a change that adds extents beyond dfs.MaxExtents, so that the writer waits for
+// compaction.
 func checkExtentCount(path string, old *tree.Inode, count int) error {
 	if count > dfs.MaxExtents && count > old.ChunkCount() {
 		return dfs.Errorf(dfs.OverLimit, "%s would have more than %d extents; try again when compaction has merged some", path, dfs.MaxExtents)
@@ -303,7 +304,8 @@ func (w *editing) edit(edits []dfs.Edit) error {
 	return nil
 }
 
-// lay puts the part of x that an edit takes where the edit says.
+// lay copies the part of extent x that lies in the source range of edit e to its target offset in the file. It
+// returns false once x is beyond that range.
 func (w *editing) lay(x dfs.Extent, e dfs.Edit) (more bool) {
 	if more = e.Length > 0 && x.Offset < e.From+e.Length; more {
 		x = x.Clip(e.From, e.From+e.Length)
@@ -337,7 +339,8 @@ func (w *editing) clone(e dfs.Edit) error {
 	return nil
 }
 
-// seal holds the chunks of the payload while use retains those that it needs.
+// seal commits the chunks of the payload, and holds a reference to each while use runs. The function use takes
+// references to the chunks that the file needs; seal then releases its own.
 func (c *Write) seal(tx *transaction, u *upload.Upload, use func()) {
 	var sealed []dfs.ChunkID
 	if c.Pool != 0 {

@@ -6,9 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ReserveChunks makes a pool: Count chunks that files of one chunk may be made
-// of by PutFile. Like an upload it is open until it expires, which no use of it puts
-// off, or until all of its chunks are in files.
+// ReserveChunks makes a pool: Count chunk IDs, from which PutFile makes files of one chunk. Like an upload, a pool
+// is open until it expires, or until all its chunks are in files. Using it does not postpone its expiry.
 type ReserveChunks struct {
 	Count int
 }
@@ -94,7 +93,7 @@ func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	return tx.publish(&d, sealed), nil
 }
 
-// checkChunk makes sure that the chunk can become the file, where base stands.
+// checkChunk makes sure that the chunk can become the file. Base is the version now at the path, or 0 for none.
 func (c *PutFile) checkChunk(tx *transaction, base uint64) error {
 	known, ok := tx.store.Chunks.Get(c.Chunk.ID)
 	if _, open := tx.store.Open.Pools.Get(c.Pool); !open || !ok || known.Upload != c.Pool {

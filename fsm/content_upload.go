@@ -18,7 +18,7 @@ type BeginUpload struct {
 	ChunkSize   int64
 	Overwrite   bool
 	Targets     [][]NodeNum
-	Conditions  *dfs.Conditions // from level 4 on: makes it late, and is judged again by the Commit
+	Conditions  *dfs.Conditions // from level 4 on: makes the upload late (see doc.go); Commit checks again
 }
 
 func (c *BeginUpload) code(x *codec.Coder) {
@@ -71,7 +71,7 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 	return Result{Upload: id, First: first, Count: len(c.Targets)}, nil
 }
 
-// checkFile judges what does not depend on the state.
+// checkFile validates the arguments of a new file that do not depend on the state.
 func checkFile(path dfs.Path, replication int, chunkSize int64) error {
 	if path.IsRoot() {
 		return dfs.Errorf(dfs.IsDirectory, "/ is a directory; a file cannot take its place")
@@ -217,8 +217,7 @@ func (c *AbortUpload) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// ExpiredUpload names an upload and the sign of life it is judged by: a later
-// one saves it.
+// ExpiredUpload names an upload, and its last sign of life as the leader saw it. A later sign of life saves it.
 type ExpiredUpload struct {
 	Upload  dfs.UploadID
 	Touched int64 // State clock, milliseconds

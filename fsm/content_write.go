@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Content becomes a file in three steps: destination says where, draft says whether it fits, and
-// publish, which cannot fail, does it.
+// Content becomes a file in three steps. First, destination finds where it goes. Then draft builds the new record
+// and checks limits and quotas, without changing the state. Last, publish, which cannot fail, installs the record.
 
 // destination is where content goes.
 type destination struct {
@@ -64,7 +64,8 @@ func (tx *transaction) destination(path dfs.Path, overwrite bool, conditions *df
 	return d, err
 }
 
-// findConsumed judges the directory, if any, that goes when a file appears at path.
+// findConsumed finds and validates d.Consume, the directory that is deleted in the same step as the file appears
+// at path, such as that of a multipart upload. There may be none.
 func (tx *transaction) findConsumed(d *destination, path dfs.Path) (err error) {
 	if d.Consume.IsZero() {
 		return nil
@@ -78,8 +79,8 @@ func (tx *transaction) findConsumed(d *destination, path dfs.Path) (err error) {
 	return cmp.Or(tx.tree.CheckDiscard(d.consumed, d.Consume), tx.checkLocks(&d.If, d.Consume, true))
 }
 
-// conditionsOf returns the terms, which may be nil, of a command for an open upload. One that was begun
-// by key goes on by that key.
+// conditionsOf returns the conditions, which may be nil, of a command for an open upload. An upload that was begun
+// by an object's key continues by that key.
 func conditionsOf(u *upload.Upload, conditions *dfs.Conditions) *dfs.Conditions {
 	if conditions == nil && u.Object != "" {
 		return &dfs.Conditions{Object: &dfs.ObjectConditions{Key: u.Object}}
@@ -96,7 +97,7 @@ func (tx *transaction) destinationOf(u *upload.Upload, conditions *dfs.Condition
 	return destination{Location: tx.tree.LocationIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkLocation(u)
 }
 
-// destination judges a final commit, whose chunks are checked.
+// destination validates a final commit, whose chunks were checked before, and prepares its file.
 func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, err error) {
 	if u.Late.IsZero() != (c.Conditions == nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
@@ -119,8 +120,8 @@ func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, 
 	return d, cmp.Or(err, tx.draft(&d, made))
 }
 
-// checkRepeats refuses a file that would have adopted one chunk twice: readers take that for
-// a sign of a NameNode that lies. One with a digest may repeat: see setContent.
+// checkRepeats refuses a file that would have adopted one chunk twice, because readers take that as a sign of a
+// NameNode that lies. A chunk with a digest may repeat: see setContent.
 func (tx *transaction) checkRepeats(d *destination, u *upload.Upload) error {
 	if u.Late.IsZero() {
 		return nil
@@ -139,7 +140,7 @@ func (tx *transaction) checkRepeats(d *destination, u *upload.Upload) error {
 	return nil
 }
 
-// repeats reorders ids.
+// repeats tells whether an ID occurs twice. It reorders ids.
 func repeats(ids []dfs.ChunkID) bool {
 	slices.Sort(ids)
 	return len(slices.Compact(ids)) < len(ids)
@@ -221,14 +222,14 @@ func (tx *transaction) checkLength(d *destination, file *tree.Inode, c payload) 
 	return checkExtentCount(d.path, d.Old, count)
 }
 
-// mayGoOn stops an upload that no quota will let be committed. Chunks may have been stored
-// twice, so only half of them count; the commit judges exactly.
+// mayGoOn stops an upload early that is already too large for a quota. Its size is only estimated: chunks may have
+// been stored twice, so only half of them count. The commit checks the exact size.
 func (tx *transaction) mayGoOn(u *upload.Upload) error {
 	replacing := *u
 	replacing.Overwrite = true // the commit may append
 	d, err := tx.destinationOf(&replacing, nil)
 	if err != nil {
-		return nil // the commit will tell, or has other terms
+		return nil // the commit will report it, or brings other conditions
 	}
 	stored := int64(max(0, len(u.Allocated)-u.Promised-upload.FewestPromised) / 2)
 	if u.Dedup { // its chunks may be small
@@ -239,7 +240,7 @@ func (tx *transaction) mayGoOn(u *upload.Upload) error {
 
 // publish makes the file of a sealed upload appear. The file takes over the upload's references.
 func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
-	path, _ := dfs.ParsePath(d.path) // for events, of a level at which it is one
+	path, _ := dfs.ParsePath(d.path) // only for events; at the levels that have events, it always parses
 	if d.makesDirectory() {
 		return tx.publishDirectory(d, path)
 	}

@@ -46,6 +46,21 @@
 // To read the clock in Apply, or to skip an entry that cannot be decoded, makes the NameNodes differ
 // without an error. The next failover would then change what users see.
 //
+// # Terms
+//
+//   - A key is a user's identity, with grants (rights on paths). An object's key is its S3 name.
+//   - A level is a feature level (level.go). dfs.Level011 and dfs.Level012 are named after the releases
+//     0.11 and 0.12, and are the levels 12 and 13.
+//   - A tail is optional fields that a later level has added at the end of a command (codec.Tail).
+//   - A late upload is begun with dfs.Conditions, which some messages call terms. Its path is resolved
+//     at the commit, and not at the beginning.
+//   - A pool is chunk IDs that are reserved in advance for small files (content_pool.go).
+//   - A record is a tree.Inode. A slot is the place of an object's key in the tree.
+//   - An implicit directory was made only as a parent, and can be pruned once it is empty.
+//   - A pin keeps an open file readable after it is deleted. It belongs to a session, which is a lease.
+//   - Something is private if it has an owner and its mode excludes others. It is closed to a caller
+//     whom that mode shuts out (access_private.go).
+//
 // # Files
 //
 // state.go has the replicated data, in type tables. Its parts with rules of their own are the

@@ -24,8 +24,8 @@ type entry struct {
 	command Command
 }
 
-// RequestInfo is a request: its ID, and a digest of all that its caller sent, 0 when that
-// is not known. The zero RequestInfo is nobody's: a task of the leader.
+// RequestInfo identifies a request: its ID, a digest of all that its caller sent (0 when unknown), and the caller.
+// The zero RequestInfo stands for a task of the leader itself.
 type RequestInfo struct {
 	ID     dfs.RequestID
 	Digest uint64
@@ -90,8 +90,8 @@ func decodeSome(data []byte, wanted func(number) bool) ([]entry, error) {
 	return entries, nil
 }
 
-// isWanted looks at the number of a command. What has none is for decodeEntry to
-// refuse.
+// isWanted tells whether wanted accepts the number of an encoded command. Data without a readable number counts as
+// wanted, so that decodeEntry refuses it.
 func isWanted(data []byte, wanted func(number) bool) bool {
 	n, ok := envelope.NumberOf(data)
 	return !ok || wanted(n)
@@ -128,10 +128,9 @@ func Check(data []byte) error {
 	return nil
 }
 
-// CheckGroup tells whether an entry of the log, with one command or several, is
-// one that some version can read. One that is damaged is to be refused before it
-// is in the log, where it would stop every NameNode; one that only a later version
-// can read is not damaged, and stops those that cannot.
+// CheckGroup tells whether a log entry, with one command or several, is one that some version can read. A damaged
+// entry must be refused before it is in the log, where it would stop every NameNode. An entry that only a later
+// version can read is not damaged: it passes, and stops only the NameNodes that cannot read it.
 func CheckGroup(data []byte) error {
 	_, err := decodeEntries(data)
 	if err == nil || Newer(err) {

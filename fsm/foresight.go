@@ -6,10 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Foresight is what log entries say of NameNodes that were not applied yet. Some
-// may never be; but that a process was a member, and what it had acknowledged, is
-// true in any case, and has to be known before there is a leader again who could
-// say what was committed. The zero Foresight knows nothing.
+// Foresight is what the log entries that are not applied yet say about the NameNodes. Some of those entries may
+// never be committed. But it is true in any case that a process was a member, and what it had acknowledged. That
+// must be known before there is a leader again who could say what was committed. The zero Foresight knows nothing.
 type Foresight struct {
 	mu      sync.Mutex
 	last    uint64 // index of the last entry that was read

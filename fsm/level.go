@@ -81,6 +81,7 @@ func levelOf(n number, command Command) uint64 {
 	return kinds[n].level
 }
 
+// levelOfTail returns the level that a command needs if it has conditions, or an anchor among them.
 func levelOfTail(conditions, anchor bool) uint64 {
 	switch {
 	case anchor:
@@ -122,8 +123,8 @@ const ExtentsLevel uint64 = dfs.ExtentsLevel
 // PolicyLevel is the level from which directories have storage policies. DataNodes must support it, too.
 const PolicyLevel uint64 = dfs.PolicyLevel
 
-// bounded tells whether the rules hold that came with level 2: before, all versions
-// of the group must judge as the first did.
+// bounded tells whether the limits that came with level 2 apply. Below that level, every version must accept what
+// the first release accepted.
 func (p *position) bounded() bool { return p.level >= 2 }
 
 // checkLevel refuses a level that this version does not know, and says which version it needs.
@@ -157,7 +158,8 @@ func (c *RaiseLevel) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// raiseLevel never lowers it.
+// raiseLevel sets a higher level, and migrates the state for each level that it crosses. It never lowers the
+// level.
 func (s *tables) raiseLevel(level uint64, needs string) {
 	if level <= s.level {
 		return

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Result is the typed answer of a command that was carried out.
+// Result is the typed response to a command that was carried out.
 type Result = request.Result
 
 // Machine owns the State. Apply and Replace are called by one goroutine; the
@@ -109,8 +109,8 @@ func (m *Machine) halt(err error) error {
 	return err
 }
 
-// Refuse stops the machine for a state that it was to take over and cannot read.
-// What an older one would be missing must not be answered from.
+// Refuse halts the machine because it cannot read a state that it was to take over. Its older state lacks changes,
+// and must not serve requests.
 func (m *Machine) Refuse(err error) { _ = m.halt(err) }
 
 // Halted returns why the machine stopped applying, nil while it goes on. The
@@ -190,8 +190,8 @@ func (m *Machine) endTransaction() {
 	m.tx = transaction{} // or it would keep a replaced state in memory
 }
 
-// remember keeps the response to a request. From level 2 on that takes little,
-// whatever was asked, and what there was no room for may be asked again.
+// remember stores the response to a request, for retries. From level 2 on, the response is shortened to a bounded
+// size, and a dfs.OverLimit rejection is not stored, so that a retry can succeed.
 func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 	r := &request.Response{ID: e.Request, Index: index, Command: e.Number, Result: result}
 	if err != nil {
@@ -212,8 +212,8 @@ func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 	s.requests.Add(r)
 }
 
-// repeat gives a request the response that it was given first. Where a file is that
-// it made, the response says as of now; nothing when its directory is gone.
+// repeat returns the stored response to a request that is retried. If the request made a file, the response has
+// the path that the file's directory has now, or no path if that directory is gone.
 func (s *tables) repeat(r *request.Response, command number, digest uint64) (Result, error) {
 	switch {
 	case requestKind(r.Command) != requestKind(command):

@@ -46,7 +46,7 @@ func (d *Delegation) Overlaps(path dfs.Path) bool {
 // Delegations returns all, by token. The result never changes, and must not be changed.
 func (s *State) Delegations() []Delegation { return s.delegations }
 
-// indexDelegation comes after the lease of a delegation was added.
+// indexDelegation adds a delegation to tables.delegations. It is called after the delegation's lease was added.
 func (s *tables) indexDelegation(l *lease.Lease) {
 	d := Delegation{Token: l.Token, Key: l.Key, Session: l.Delegation.Session, Dir: l.Delegation.Dir, Write: l.Delegation.Write}
 	s.delegations = append(slices.Clip(s.delegations), d)
@@ -126,7 +126,7 @@ func (s *tables) pathOfDirectory(id uint64) dfs.Path {
 	return path
 }
 
-// MayDelegate judges a Delegate as Apply would.
+// MayDelegate validates a Delegate as Apply would.
 func (v View) MayDelegate(c *Delegate) error {
 	s := v.state
 	if err := v.Permit(c); err != nil {
@@ -195,10 +195,10 @@ func (c *Delegate) apply(tx *transaction) (Result, error) {
 type DelegationConditions struct {
 	Quota     bool // one on bytes applies
 	Snapshots bool // some directory has one, and cannot be removed
-	Replay    bool // operations may have terms, and so outlast a revocation
+	Replay    bool // operations may have conditions, and so outlast a revocation
 }
 
-// DelegationConditions returns those of a subtree that has just been delegated to the caller for writing.
+// DelegationConditions returns the conditions of a subtree that has just been delegated to the caller for writing.
 func (v View) DelegationConditions(path dfs.Path) DelegationConditions {
 	dir, err := v.state.tree.Directory(path)
 	if err != nil {

@@ -20,7 +20,9 @@ func (d *Delegated) Error() string { return errDelegated.Error() }
 // Unwrap gives it the code dfs.OverLimit.
 func (d *Delegated) Unwrap() error { return errDelegated }
 
-// footprint is what a command may touch of all that a holder relies on. Each path stands for all below it.
+// footprint is what a command may change or read, as far as the holder of a delegation relies on it. Each path
+// stands for its whole subtree. A command whose footprint overlaps another mount's delegation must wait for a
+// recall.
 type footprint struct {
 	changes, reads []dfs.Path
 	key            dfs.KeyID // whose rights it may lessen
@@ -194,8 +196,8 @@ func (s *tables) footprintOfS3(command Command) (_ footprint, known bool) {
 	return footprint{everything: true}, false
 }
 
-// leavesNamespace lists the commands that change no name, attribute, content or right that a holder relies on.
-// A holder keeps no layouts, so it does not matter how and where content is stored.
+// leavesNamespace tells whether a command leaves the namespace alone: it changes no name, attribute, content or
+// right that a holder relies on. A holder keeps no layouts, so it does not matter how and where content is stored.
 func leavesNamespace(command Command) bool {
 	switch command.(type) {
 	case *Delegate: // it is checked against the delegations themselves
@@ -277,7 +279,7 @@ func below(dir dfs.Path, relative string) dfs.Path {
 	return path
 }
 
-// pathsOfUpload returns where a file may appear, and what goes when it does.
+// pathsOfUpload returns the paths at which an upload's file may appear, and the directory that it consumes.
 func (s *tables) pathsOfUpload(path dfs.Path, conditions *dfs.Conditions) []dfs.Path {
 	t := orZero(conditions)
 	if t.Object != nil {

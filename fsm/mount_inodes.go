@@ -114,7 +114,7 @@ func (c *MakeNode) code(x *codec.Coder) {
 	codeUnfinished(x, &c.Unfinished)
 }
 
-// unnamedFile stands for the name of a file that never had one, when grants are judged.
+// unnamedFile stands for the name of a file that never had one, when grants are checked.
 const unnamedFile = "(unnamed)"
 
 func (c *MakeNode) tailLevel() uint64 { return c.Unfinished.level() }
@@ -247,7 +247,8 @@ func (k *Keeping) code(x *codec.Coder) {
 	x.Uint(&k.Inode)
 }
 
-// around calls free, which takes the name path from old, or fails and changes nothing.
+// around calls free, which removes the name path from the file old, or fails and changes nothing. It pins old
+// first if k asks for that, and undoes the pin if free fails. Old may be nil.
 func (k Keeping) around(tx *transaction, old *tree.Inode, path dfs.Path, free func() error) (Result, error) {
 	if old == nil {
 		return Result{}, free()
@@ -301,7 +302,7 @@ func (c *RemoveName) apply(tx *transaction) (Result, error) {
 	})
 }
 
-// named returns the path of a name, and what has it or nil.
+// named returns the path that a Ref names, and the record at that path, or nil if the name is free.
 func (tx *transaction) named(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
 	path, err := tx.locateName(tx.acting, ref)
 	if err != nil {
@@ -404,7 +405,7 @@ func (c *ChangeNode) apply(tx *transaction) (Result, error) {
 	return Result{ID: f.ID}, nil
 }
 
-// timeSet is told which attributes a command has set.
+// timeSet tells the tree if the attributes that a command has set include the modification time of n.
 func (tx *transaction) timeSet(n *tree.Inode, set dfs.Attributes) {
 	if _, ok := set.Get(dfs.AttrMTime); ok {
 		tx.tree.TimeWasSet(n)

@@ -60,8 +60,8 @@ func await(news *chan struct{}) <-chan struct{} {
 	return *news
 }
 
-// Invalidations returns those that follow a log index, up to the index through, and a channel that
-// is closed when there are more. They must not be changed. Errors: dfs.TooLate.
+// Invalidations returns the invalidations after the log index since, the index through which they are complete,
+// and a channel that is closed when there are more. The slice must not be changed. Errors: dfs.TooLate.
 func (m *Machine) Invalidations(since uint64) (all []Invalidation, through uint64, news <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

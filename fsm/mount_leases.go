@@ -96,7 +96,7 @@ func (tx *transaction) endLease(token uint64) bool {
 // ExpireLease ends a lease, unless it was renewed since the leader looked.
 type ExpireLease struct {
 	Token, Renewals uint64
-	File            *uint64 // unless nil, the session stays. It loses this inode with its locks, or for 0 becomes silent
+	File            *uint64 // unless nil, the session stays: it loses this file with its locks, or for 0 becomes silent
 }
 
 func (c *ExpireLease) code(x *codec.Coder) {
@@ -193,14 +193,16 @@ func (tx *transaction) endLeasesOfRemovedKeys() {
 	}
 }
 
-// pinnedHere spares a pin at the very path of a change: each read is judged by that path anyway. The key
-// of a session does not tell what the credential of a workload may read.
+// pinnedHere tells whether a pin was made at the very path of a change. blindPins leaves such a pin alone, because
+// each read is authorized by that path anyway. Checking the session's key would not do: it does not tell what the
+// credential of a workload may read.
 func (tx *transaction) pinnedHere(pinned, changed dfs.Path) bool {
 	return tx.level >= dfs.WorkloadsLevel && pinned == changed
 }
 
-// blindPins is told of a file that changes at a path. Whoever has pinned it elsewhere and may not
-// read it there, must not get to see the change once the file is deleted.
+// blindPins is called when a file changes at a path. A session that has pinned the file at another path, and may
+// not read it at this one, must not see the change once the file is deleted. So blindPins clears the path of such
+// a pin, by which reads of a deleted file are authorized.
 func (tx *transaction) blindPins(inode uint64, path dfs.Path) {
 	if tx.tree.Pinned(inode) == nil {
 		return

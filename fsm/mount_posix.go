@@ -46,7 +46,7 @@ func (c *ExchangeNames) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// movable is named for something that must exist, and that nobody else has locked.
+// movable is like transaction.named, but the name must exist, and nobody else may have locked it.
 func (tx *transaction) movable(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
 	path, n, err := tx.named(ref)
 	if err != nil {
@@ -58,7 +58,7 @@ func (tx *transaction) movable(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
 	return path, n, tx.checkLocks(new(dfs.Condition), path, true)
 }
 
-// mergeAttributes returns those of n, which is at path, after the caller has changed some.
+// mergeAttributes returns the attributes of n, which is at path, after the caller has set and removed some.
 func (tx *transaction) mergeAttributes(n *tree.Inode, path dfs.Path, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
 	next, err := tx.chmodded(n.Attributes(), set, remove)
 	if err != nil {

@@ -122,8 +122,9 @@ func (tx *transaction) stampInodesWith(clock int64) {
 	tx.tree.At(moment)
 }
 
-// checkLateClose judges a Write that names a delegation as its session: the commit of a file whose close has
-// returned. After a revocation it must find the file as its writer left it. The path is zero for a deleted file.
+// checkLateClose validates a Write that names a delegation as its session: the commit of a file whose close(2) has
+// already returned. After a revocation, the file must still be as its writer left it. The path is zero for a
+// deleted file.
 func (tx *transaction) checkLateClose(c *Write, old *tree.Inode, path dfs.Path) error {
 	l, ok := tx.leases.Get(c.Session)
 	if ok && l.Delegation.Revoked && (path.IsZero() || old.Version() != c.Base) {

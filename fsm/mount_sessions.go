@@ -109,7 +109,7 @@ func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) er
 	}
 }
 
-// viewOf returns that of the key of a session.
+// viewOf returns the view of the key that holds a session.
 func (tx *transaction) viewOf(l *lease.Lease) (View, error) {
 	rights, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
 	return View{Rights: rights, state: tx.acting.state}, err
@@ -244,7 +244,8 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 	return Result{ID: inode}, nil
 }
 
-// rememberLocks comes before a session expires. One that is ended on purpose cannot reclaim anything.
+// rememberLocks records the locks of a session that is about to expire, for ReclaimLocks. It is not called for a
+// session that is ended on purpose, which cannot reclaim anything.
 func (tx *transaction) rememberLocks(session uint64) {
 	if tx.level < dfs.ReclaimLevel {
 		return

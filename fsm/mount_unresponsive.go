@@ -133,8 +133,9 @@ func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
 	return f.changes, deep
 }
 
-// overtakePins is told of an edit in place, by a session or by 0. Other sessions may have older writes on their
-// way. A silent one loses the file now, and any other if it becomes silent before its next renewal.
+// overtakePins is called after an edit in place. Writer is the session that made it, or 0 for none. Other sessions
+// that have the file open may have older writes in flight. A silent session loses the file now. Any other session
+// is marked (Pin.Missed), and loses the file if it becomes silent before its next renewal.
 func (tx *transaction) overtakePins(inode, writer uint64) {
 	if tx.level < dfs.Level012 {
 		return

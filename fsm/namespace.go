@@ -100,7 +100,8 @@ func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// setAttributes also makes a directory one that somebody wants.
+// setAttributes replaces the attributes of n. It also makes an implicit directory explicit, so that it is not
+// pruned.
 func (tx *transaction) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
 	if n.Implicit || n.Attributes() != attributes {
 		changed := *n
@@ -315,7 +316,7 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	return nil
 }
 
-// locationFor judges the target of a rename or a copy; with trash, what it replaces is kept.
+// locationFor finds and validates the target of a rename or a copy. With trash, what it replaces is kept.
 func (tx *transaction) locationFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing, trash bool) (tree.Location, error) {
 	find := tx.tree.LocationFor
 	if trash {
@@ -378,7 +379,8 @@ func (c *SetAttributes) code(x *codec.Coder) {
 	x.Names(&c.Remove, dfs.MaxAttributes)
 }
 
-// permit asks for the action of each attribute that has one, and for the rest as for any edit.
+// permit needs the S3 action of each attribute that has one, such as PutObjectTagging for tags. If every attribute
+// has one and the target is still at c.Path, that is enough. Otherwise it also needs the right to edit the target.
 func (c *SetAttributes) permit(v View) error {
 	_, _, edit := v.find(dfs.RightWrite, c.Target)
 	n, path, err := v.state.tree.Changeable(c.Path, c.Inode)

@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// What arrives at a path by a move, a link, a copy or a restore brings nothing that the caller could
-// not set there. The files of a tree are not looked at, and a file with several names can be changed
-// under another, so for a deny both count as having any tags and any ACL.
+// A move, a link, a copy or a restore must not bring anything to a path that the caller could not set there, such
+// as tags, an ACL or lifecycle rules. The files of a tree are not examined for a deny, and a file with several
+// names can be changed under another name. So for a deny, both count as having any tags and any ACL.
 
 // checkDisplaced keeps a caller who may only add from replacing an object that is not at the path.
 func (tx *transaction) checkDisplaced(at tree.Location, file *tree.Inode, path string) error {
@@ -25,7 +25,7 @@ func (tx *transaction) checkDisplaced(at tree.Location, file *tree.Inode, path s
 	return tx.acting.authorizeObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
 }
 
-// checkMoved judges n, which is renamed or restored.
+// checkMoved authorizes what n brings along when it is renamed or restored.
 func (tx *transaction) checkMoved(n *tree.Inode, from, to dfs.Path) error {
 	switch {
 	case tx.level < GrantsLevel || from == to:
@@ -38,7 +38,8 @@ func (tx *transaction) checkMoved(n *tree.Inode, from, to dfs.Path) error {
 	return tx.checkOwnAttributes(n, to)
 }
 
-// checkLinked judges both names of a file; from is the zero Path for one that has none.
+// checkLinked authorizes the attributes of a file under its old name and its new one. From is the zero Path for a
+// file without a name.
 func (tx *transaction) checkLinked(n *tree.Inode, from, to dfs.Path) error {
 	if from.IsZero() {
 		return tx.checkOwnAttributes(n, to)
@@ -46,7 +47,7 @@ func (tx *transaction) checkLinked(n *tree.Inode, from, to dfs.Path) error {
 	return cmp.Or(tx.checkAnyAttributes(n, from), tx.checkAnyAttributes(n, to))
 }
 
-// checkOwnAttributes judges the tags and the ACL of a file as if they were set at path.
+// checkOwnAttributes authorizes the tags and the ACL of a file as if the caller set them at path.
 func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 	rejection := tx.acting.authorizeTagsOf(n, path)
 	text, _ := n.Attributes().Get(dfs.AttrACL)
@@ -84,8 +85,8 @@ func (s *tables) holdsFiles(n *tree.Inode) bool {
 	return !n.Directory || inside.Files > 0
 }
 
-// authorizeAny judges an action for the files of n, were n at path. A deny counts whatever they have. A caller
-// who is not allowed the action can bring only files that do not need it.
+// authorizeAny authorizes an action for the files of n, as if n were at path. A deny applies whatever attributes
+// they have. A caller who is merely not allowed the action may bring only files for which needs is false.
 func (v View) authorizeAny(action string, n *tree.Inode, path dfs.Path, needs func(file dfs.Attributes) bool) error {
 	if !v.state.holdsFiles(n) {
 		return nil

@@ -11,7 +11,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// recordDeparture notes that the caller has deleted n, which was at path, or has moved it to another.
+// This file serves 'dfs history', which tells who last deleted or moved a path. Such an event is a departure.
+// Departures are stored by the inode of the parent directory and the name, not by path. Several directories may
+// have had the same path over time, so a query walks down the path and follows all of them.
+
+// recordDeparture records that the caller has moved n from path to the path to, or has deleted n if to is zero.
+// Two kinds of internal entries get no record: the files and directories of multipart uploads, and the hidden file
+// that stands for an S3 folder (s3_folders.go).
 func (tx *transaction) recordDeparture(n *tree.Inode, path, to dfs.Path) {
 	if bucket, _ := multipartOn(path); tx.level < dfs.Level012 || !bucket.IsZero() || n.IsFolder() {
 		return
@@ -29,15 +35,15 @@ type Departure struct {
 	Path    dfs.Path
 	ShownTo dfs.Path // To, if the caller may read there
 
-	in *standing
+	in *occupant // the directory that held the name
 }
 
-// standing is a directory that is or was at a path.
-type standing struct {
+// occupant is a directory that is or was at a path. If /a was deleted and made again, /a has two occupants.
+type occupant struct {
 	id          uint64
 	permissions dfs.Attributes // its owner, mode and ACLs, now or when it left the path
-	until       uint64         // the serial at which it left; what happened in it later, happened elsewhere
-	parent      *standing      // nil for the root
+	until       uint64         // the serial at which it left the path, or MaxUint64; later departures were elsewhere
+	parent      *occupant      // nil for the root
 }
 
 // History is what is known of the deletions and moves at a path.
@@ -47,7 +53,11 @@ type History struct {
 	Since      int64       // clock; those before may be forgotten
 }
 
-// History returns the last departure of a path and of each directory above it, and the newest limit of those of the names in it.
+// History returns the last departure of a path and of each directory above it, and the departures of the names in
+// it, of which it keeps the newest limit.
+//
+// Although it only reads, it needs the right to write at the path. That is the documented rule of 'dfs history'
+// (docs/reference/protect.md), which also shows how to restore the path.
 func (v View) History(path dfs.Path, limit int) (History, error) {
 	if err := v.Authorize(dfs.RightWrite, path); err != nil {
 		return History{}, err
@@ -57,7 +67,7 @@ func (v View) History(path dfs.Path, limit int) (History, error) {
 	}
 	h := History{Since: v.state.departures.Since}
 	root, _ := v.state.tree.DirectoryByID(tree.Root)
-	dirs, at := []*standing{{id: tree.Root, permissions: root.Attributes().Permissions(), until: math.MaxUint64}}, dfs.Root
+	dirs, at := []*occupant{{id: tree.Root, permissions: root.Attributes().Permissions(), until: math.MaxUint64}}, dfs.Root
 	for _, name := range path.Names() {
 		at, _ = at.Join(name) // it is a part of path
 		var found []Departure
@@ -73,31 +83,33 @@ func (v View) History(path dfs.Path, limit int) (History, error) {
 	return h, nil
 }
 
-// descend returns the directories that are or were at a path, and its departures, given those at its parent.
-func (s *tables) descend(parents []*standing, path dfs.Path) (dirs []*standing, found []Departure) {
-	byID := make(map[uint64]*standing) // one that has come back is found twice
-	add := func(dir *standing) {
+// descend takes one step down a path. Given the occupants of the parent path, it returns the occupants of path,
+// and the departures from path.
+func (s *tables) descend(parents []*occupant, path dfs.Path) (dirs []*occupant, found []Departure) {
+	byID := make(map[uint64]*occupant) // a directory that has left and come back is found twice
+	add := func(dir *occupant) {
 		if known := byID[dir.id]; known == nil || known.until < dir.until {
 			byID[dir.id] = dir
 		}
 	}
 	for _, parent := range parents {
 		if n := s.tree.Child(parent.id, path.Name()); n != nil && n.Directory {
-			add(&standing{n.ID, n.Attributes().Permissions(), parent.until, parent})
+			add(&occupant{n.ID, n.Attributes().Permissions(), parent.until, parent})
 		}
 		r := s.departures.Get(parent.id, path.Name())
 		if r != nil && r.Directory != 0 {
-			add(&standing{r.Directory, r.Permissions, min(r.Serial, parent.until), parent})
+			add(&occupant{r.Directory, r.Permissions, min(r.Serial, parent.until), parent})
 		}
 		if r != nil && r.Serial < parent.until {
 			found = append(found, Departure{Departure: r, Path: path, in: parent})
 		}
 	}
-	return slices.SortedFunc(maps.Values(byID), func(a, b *standing) int { return cmp.Compare(a.id, b.id) }), found
+	return slices.SortedFunc(maps.Values(byID), func(a, b *occupant) int { return cmp.Compare(a.id, b.id) }), found
 }
 
-// departuresIn returns those of the names in the directories that are or were at a path.
-func (s *tables) departuresIn(dirs []*standing, path dfs.Path) (found []Departure) {
+// departuresIn returns the departures of the names in dirs, the occupants of path, from the time when they were
+// there.
+func (s *tables) departuresIn(dirs []*occupant, path dfs.Path) (found []Departure) {
 	for _, dir := range dirs {
 		s.departures.In(dir.id, func(r *event.Departure) {
 			if below, err := path.Join(r.Name); err == nil && r.Serial < dir.until { // else no path led there
@@ -128,8 +140,12 @@ func (v View) newestVisible(all []Departure, requested dfs.Path, limit int) (vis
 	return visible
 }
 
-// maySeeDeparture decides whether the caller sees a record in the History of a path at which it may write. The
-// directories that led to the record are d.in and its parents, with the permissions that they have, or had when they left.
+// maySeeDeparture decides whether the caller sees a departure in the History of the requested path.
+//
+// The caller must be allowed to search every private directory that led to the name (passes checks the owner, mode
+// and ACL). Those directories are d.in and its parents, with their present permissions, or those that they had
+// when they left. That suffices for the requested path and its ancestors, whose names the caller has given. For a
+// name inside the requested directory, the caller must also be allowed to list d.in and to read the name's path.
 func (v View) maySeeDeparture(d *Departure, requested dfs.Path) bool {
 	for dir := d.in; dir != nil; dir = dir.parent {
 		if dir.permissions.Private(true) && !v.AllUsers() && !v.passes(dir.permissions, dfs.MaySearch) {

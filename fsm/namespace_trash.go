@@ -78,7 +78,8 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 // maxRestoreSearch is how many names a restore looks at for settings: everybody waits meanwhile.
 const maxRestoreSearch = 4096
 
-// directoriesWithSettings returns the IDs of those in the tree top, which is to be restored at to.
+// directoriesWithSettings returns the IDs of the directories with settings (dfs.Attributes.HasSettings) in the
+// tree top, which is to be restored at to.
 func (tx *transaction) directoriesWithSettings(top *tree.Inode, to dfs.Path) (ids []uint64, _ error) {
 	collect := func(dir *tree.Inode) bool {
 		if dir.Attributes().HasSettings() {
@@ -93,7 +94,7 @@ func (tx *transaction) directoriesWithSettings(top *tree.Inode, to dfs.Path) (id
 	return ids, nil
 }
 
-// reveal moves n from below a hidden root into the namespace.
+// reveal moves n into the namespace from a hidden place: the trash, or the staging area of a copy.
 func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Location) error {
 	if err := tx.tree.Move(n, from, to, at, tx.clock); err != nil {
 		return err

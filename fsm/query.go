@@ -75,7 +75,7 @@ func (s *State) BucketUsages(root dfs.Path) iter.Seq[tree.BucketUsage] {
 }
 
 // Counts returns how many names (the root not counted), chunks and open
-// uploads there are. Chunks in pools are not counted: they are IDs in stock.
+// uploads there are. Chunks in pools are not counted: they are only reserved IDs.
 func (s *State) Counts() (inodes, chunks, uploads int) {
 	chunks = s.store.Chunks.Len()
 	s.store.Open.Pools.Scan(func(_ dfs.UploadID, p *upload.Pool) bool {
@@ -153,8 +153,8 @@ func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, m
 	return s.page(path, after, limit)
 }
 
-// Response returns what the request was answered, if it is remembered. An ID that
-// was used to ask for something else gets the rejection that Apply would give.
+// Response returns the stored response to a request, if it is remembered. An ID that was used to ask for something
+// else gets the rejection that Apply would give.
 func (s *State) Response(request RequestInfo, command Command) (result Result, err error, known bool) {
 	r, ok := s.requests.Get(request.ID)
 	if !ok || request.ID == "" {
@@ -164,8 +164,8 @@ func (s *State) Response(request RequestInfo, command Command) (result Result, e
 	return result, err, true
 }
 
-// Memory tells how far back answers are remembered: those of all requests after
-// the log entry at oldest, and of every one ever when whole.
+// Memory tells how far back responses are remembered: for all requests after the log entry oldest, or for every
+// request ever if whole is true.
 func (s *State) Memory() (oldest uint64, whole bool) {
 	if s.requests.Len() < request.Max {
 		return 0, true

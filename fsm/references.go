@@ -38,12 +38,13 @@ func (f *File) IsNoncurrent() bool { return f.holding.Died == 0 && f.holding.IsN
 // namespace: walk a frozen copy, so that Apply does not wait.
 func (s *State) Walk(fn func(*File) bool) { s.walk(false, fn) }
 
-// WalkDistinct is Walk for those who ask what each chunk needs. It gives no Extents. Of a version or
-// a snapshot of a file it may leave out chunks that came with another one of the same replication,
-// so that its time grows with the stored metadata and not with versions times chunks.
+// WalkDistinct is Walk for callers that only ask what each chunk needs. It gives no Extents. For a version or a
+// snapshot of a file, it may leave out chunks that it has already given for another version with the same
+// replication. So its time grows with the stored metadata, and not with versions times chunks.
 func (s *State) WalkDistinct(fn func(*File) bool) { s.walk(true, fn) }
 
-// lineage is what the versions and snapshots of one file have in common, if they demand the same.
+// lineage groups the versions and snapshots of one file that need the same redundancy. WalkDistinct visits the
+// chunks that they share only once.
 type lineage struct {
 	under       uint64
 	name        string

@@ -14,11 +14,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// A listener gets the events of s3_notify.go without a rule. This file says who hears which.
+// A listener is a client that streams the events of s3_notify.go without a notification rule. This file decides
+// which events a listener may receive ("hear").
 //
-// The caller chooses the position from which it listens, so the events may be older than its rights. Each
-// record therefore has the keys and the settings of buckets of its time, and is judged twice: by those, and
-// by the present ones. The caller hears what both allow.
+// The caller chooses the position from which it listens, so the events may be older than its rights. Each record
+// therefore has the keys and the bucket settings of its time, and is authorized twice: by those, and by the
+// present ones. The caller hears what both allow.
+//
+// A gap is a record that stands for the events of a tree that was too large to announce (maxAnnounced).
 
 // maxHeardBytes bounds the records of one call of Machine.Listen.
 const maxHeardBytes = 512 << 10
@@ -195,14 +198,14 @@ const (
 	hearsAll
 )
 
-// eventRequests are those on which it depends who hears an event.
+// eventRequests are the access requests that decide who hears an event.
 type eventRequests struct {
 	listen, listWatched access.Request
 	ofObject            bool // else the next two are not asked
 	get, list           access.Request
 }
 
-// eventRequests takes the key "" for the event of a bucket.
+// eventRequests builds the requests for an event. The key is "" for an event about a bucket.
 func (v View) eventRequests(l *Listener, r *outbox.Record, bucket dfs.Path, key string) eventRequests {
 	q := eventRequests{
 		listen:      *v.listenRequest(l, bucket),

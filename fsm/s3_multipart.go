@@ -153,9 +153,12 @@ func (v View) forUploadedKey(q *access.Request) *access.Request {
 	return object
 }
 
-// mayReadParts tells whether the caller gets the content of the multipart upload in dir by its rights on the key.
-// To write the key suffices only for a gateway that completes the upload. One that is no admin cannot
-// vouch for that, and its requests have no address: then the upload must be the caller's own.
+// mayReadParts tells whether the caller may read the parts of the multipart upload in dir through its rights on
+// the object's key. The right to write that key is always needed. It is enough by itself only when a gateway
+// completes the upload. Otherwise the caller must also be allowed to get the object.
+//
+// There is one exception. A gateway that is no admin cannot vouch that it is completing an upload, and its
+// requests have no address. For those, it is enough that the upload is the caller's own.
 func (v View) mayReadParts(dir dfs.Path) bool {
 	if owns := v.ownsMultipart(dir); !owns || v.state.level < dfs.OriginsLevel || v.operation().Event == iam.ObjectCompleted {
 		return owns

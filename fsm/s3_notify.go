@@ -14,13 +14,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file produces S3 event notifications. An event goes to two kinds of receivers: it is queued in the
+// replicated outbox for each webhook whose bucket rule matches, and it is recorded in the history for listeners
+// (s3_listen.go). The events for watchers of the namespace are separate: see emit in transaction.go.
+
 // Webhook is a target of notifications, with those that it has not acknowledged.
 type Webhook = outbox.Webhook
 
 // Notification is an event of a bucket on its way to a Webhook.
 type Notification = outbox.Event
 
-// Webhooks returns all by name.
+// Webhooks returns all webhooks, sorted by name.
 func (s *State) Webhooks() []Webhook { return s.outbox.All() }
 
 // SetWebhook adds a webhook, or gives one another URL and token.
@@ -147,19 +151,19 @@ func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode)
 // of the buckets above it, and of those that come or go with it.
 func (tx *transaction) queueTree(event string, path dfs.Path, dir *tree.Inode) {
 	if tx.level >= dfs.Level012 && !tx.onlyListeners && tx.buckets.Notifies() {
-		freeSpace := tx.queueWithin(maxQueuedAtOnce, event, tx.scopesOf(path.Parent()), path, dir)
-		tx.queueBuckets(freeSpace, event, path, dir)
+		budget := tx.queueWithin(maxQueuedAtOnce, event, tx.scopesOf(path.Parent()), path, dir)
+		tx.queueBuckets(budget, event, path, dir)
 	}
 }
 
 // queueBuckets is queueTree for the buckets that come or go.
-func (tx *transaction) queueBuckets(freeSpace int64, event string, path dfs.Path, top *tree.Inode) {
+func (tx *transaction) queueBuckets(budget int64, event string, path dfs.Path, top *tree.Inode) {
 	if inside, _ := tx.tree.Usage(top); inside.Files == 0 {
 		return
 	}
 	for id, b := range tx.buckets.Notifying {
 		if dir, at := tx.findBelow(id, top, path); !at.IsZero() {
-			freeSpace = tx.queueWithin(freeSpace, event, []access.Scope{{Dir: at, Bucket: b}}, at, dir)
+			budget = tx.queueWithin(budget, event, []access.Scope{{Dir: at, Bucket: b}}, at, dir)
 		}
 	}
 }
@@ -180,22 +184,22 @@ func (tx *transaction) findBelow(id uint64, top *tree.Inode, path dfs.Path) (*tr
 	return dir, at
 }
 
-// queueWithin queues the events of a tree for the rules of some buckets, and returns what is left of room.
-// If they do not fit, each file counts as dropped.
-func (tx *transaction) queueWithin(freeSpace int64, event string, scopes []access.Scope, path dfs.Path, dir *tree.Inode) int64 {
+// queueWithin queues the events of a tree for the rules of some buckets. Budget is how many events may still be
+// queued, and it returns what is left of that. If the events do not fit, each file counts as dropped.
+func (tx *transaction) queueWithin(budget int64, event string, scopes []access.Scope, path dfs.Path, dir *tree.Inode) int64 {
 	webhooks := tx.webhooksBelow(event, scopes, path)
 	inside, _ := tx.tree.Usage(dir)
 	needed := (inside.Files + inside.Directories) * int64(len(webhooks))
-	if needed > freeSpace {
+	if needed > budget {
 		for _, name := range webhooks {
 			tx.outbox.Drop(name, uint64(inside.Files))
 		}
-		return freeSpace
+		return budget
 	}
 	if needed > 0 {
 		tx.queueBelow(tx.byCaller(Notification{Name: event}), scopes, path, dir)
 	}
-	return freeSpace - needed
+	return budget - needed
 }
 
 // queueBelow queues an event like the given one for each file of a tree. Unlike notifyBelow, it looks up no path.
@@ -349,6 +353,8 @@ func (tx *transaction) recordGap(event string, dir dfs.Path) {
 	tx.record(dir, outbox.Record{Event: tx.byCaller(Notification{Name: event, Key: dir.String()}), Gap: true})
 }
 
+// record adds r to the history for listeners, with the keys, bucket settings and private directories that apply
+// now.
 func (tx *transaction) record(path dfs.Path, r outbox.Record) {
 	r.Above = append(tx.scopesOf(path), tx.departed...)
 	r.Keys = tx.keys.Frozen()

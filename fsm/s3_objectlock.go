@@ -50,7 +50,7 @@ func (tx *transaction) checkRetention(ref *ObjectRef, old, next dfs.Retention, r
 	return dfs.Errorf(dfs.Retained, "this version of %.200q is retained in %s mode until %s", ref.Key, old.Mode, dfs.FormatTime(time.UnixMilli(old.Until)))
 }
 
-// checkNewLock judges a lock that is asked for.
+// checkNewLock validates a lock that a command asks for.
 func (tx *transaction) checkNewLock(slot *tree.Slot, bucket dfs.Path, lock dfs.ObjectLock) error {
 	switch {
 	case lock == dfs.ObjectLock{}:

@@ -37,7 +37,7 @@ func (r *ObjectRef) missing() error {
 	return dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", r.Key, r.Bucket)
 }
 
-// check judges a condition on n, which may be nil.
+// check evaluates a condition on n, which may be nil.
 func (r *ObjectRef) check(match dfs.ObjectMatch, n *tree.Inode) error {
 	switch {
 	case match == dfs.ObjectMatch{}:
@@ -141,8 +141,9 @@ func (tx *transaction) releaseKey(slot *tree.Slot, keepVersion bool) {
 	tx.emit(event.Event{Type: event.Attributes, Path: slot.Dir})
 }
 
-// makesDirectory tells whether a drafted write by key is what S3 clients call a folder: an empty
-// object whose key ends in a slash. A directory can have no versions.
+// makesDirectory tells whether a write by key, after draft, becomes a directory. That is so for what S3 clients
+// call a folder, an empty object whose key ends in a slash. It is not so in a versioned bucket, because a
+// directory has no versions: see s3_folders.go.
 func (d *destination) makesDirectory() bool {
 	return d.Object != nil && d.slot.Rest == "" && d.file.Size == 0 && d.slot.Config().Versioning == ""
 }
@@ -282,8 +283,8 @@ func (tx *transaction) emitRemoval(slot *tree.Slot, n *tree.Inode) {
 	}
 }
 
-// deleteDirectory deletes a key that a directory stands for. One that did not come through S3 goes
-// only when it is empty, and then alone.
+// deleteDirectory deletes a key that a directory stands for. A directory that was put through S3 only stops being
+// an object. Any other directory is deleted only if it is empty.
 func (tx *transaction) deleteDirectory(slot *tree.Slot) error {
 	dir := slot.Current
 	if _, put := dir.Attributes().Get(dfs.AttrETag); put {
@@ -316,11 +317,11 @@ func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.
 		return nil
 	}
 	at, path, err := tx.tree.Claim(slot)
-	freeSpace := at
+	forQuota := at
 	if !how.TrashAs.IsZero() {
-		freeSpace.Old = nil
+		forQuota.Old = nil
 	}
-	if err := cmp.Or(err, tx.tree.CheckPromotion(freeSpace, heir)); err != nil {
+	if err := cmp.Or(err, tx.tree.CheckPromotion(forQuota, heir)); err != nil {
 		return err
 	}
 	tx.tree.DestroyVersion(n, how)

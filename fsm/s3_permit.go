@@ -35,8 +35,8 @@ func (v View) authorizeBypass(ref *ObjectRef, release Release, n *tree.Inode) er
 	return v.authorizeRelease(iam.BypassGovernanceRetention, ref, n)
 }
 
-// authorizeRelease is for weakening the lock of n. A bucket inside the one with object lock can deny
-// that and not allow it: its owner may be another.
+// authorizeRelease authorizes weakening the lock of n. The policy of a bucket that is nested inside the bucket
+// with object lock can deny that, but cannot allow it, because the nested bucket may have another owner.
 func (v View) authorizeRelease(action string, ref *ObjectRef, n *tree.Inode) error {
 	q := v.objectRequest(action, dfs.RightOwn, ref.Bucket, ref.Key, n)
 	if v.Denies(q) {
@@ -47,8 +47,8 @@ func (v View) authorizeRelease(action string, ref *ObjectRef, n *tree.Inode) err
 	return v.authorize(q)
 }
 
-// committing returns the view for the step of a write that sets the lock, or leaves the object without
-// one. Other steps do not know it. The terms may be nil.
+// committing returns the view for the step of a write that sets the object lock, or leaves the object without one.
+// Earlier steps do not know the lock. The conditions t may be nil.
 func (v View) committing(t *dfs.Conditions) View {
 	if t != nil && t.Object != nil {
 		v.Rights = v.WithLock(&t.Object.Lock)

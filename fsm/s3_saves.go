@@ -106,7 +106,7 @@ func (v View) AwaitsFinish(t Target) bool {
 	return notifies || found.Size == 0 && v.state.tree.RetainsByDefault(found.Inode)
 }
 
-// outdatedAttributes returns the names of those that a file loses when it is edited in place.
+// outdatedAttributes returns the names of the attributes that a file loses when it is edited in place.
 func (tx *transaction) outdatedAttributes(file *tree.Inode) []string {
 	names := file.Attributes().OfContent()
 	if tx.level >= dfs.SavesLevel {
@@ -132,15 +132,15 @@ func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, pa
 		beforeSetClock := age < 0 && tx.level >= dfs.ClockLevel
 		partOfSave := old.WrittenInPlace() && !old.Lock().Hold && age <= saveGrace.Milliseconds() && !beforeSetClock
 		if !partOfSave {
-			return tx.reversion(old, &changed, path)
+			return tx.makeVersion(old, &changed, path)
 		}
 	}
 	tx.tree.Modify(old, &changed)
 	return nil
 }
 
-// reversion makes a new version with the content of old, and the attributes of changed.
-func (tx *transaction) reversion(old, changed *tree.Inode, path dfs.Path) error {
+// makeVersion makes a new version with the content of old, and the attributes of changed.
+func (tx *transaction) makeVersion(old, changed *tree.Inode, path dfs.Path) error {
 	written, err := dfs.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.UnixMilli(old.MTime))})
 	attributes, tooLarge := written.Change(changed.Attributes(), nil)
 	if err := cmp.Or(err, tooLarge, tx.tree.CheckRewrite(old, changed)); err != nil {

@@ -5,10 +5,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// copyAdapter returns a function that gives the record of which the copy is made: the original, or
-// one without a weaker redundancy. What comes back from a snapshot to its own path keeps what was
-// chosen for it: a file its replication, and a directory that still exists, as in the trash, the
-// redundancy that it had last.
+// copyAdapter returns a function that gives the record to copy in place of an original. That is the original
+// itself, or a variant without a redundancy setting that is weaker than the policy at the target.
+//
+// What is copied from a snapshot back to its own path keeps what was chosen for it. A file keeps its replication.
+// A directory that still exists, for example in the trash, gets the redundancy that it had last.
 func (tx *transaction) copyAdapter(c *Copy) func(original *tree.Inode) *tree.Inode {
 	if tx.level < dfs.CopyPolicyLevel {
 		return func(n *tree.Inode) *tree.Inode { return n }

@@ -134,8 +134,8 @@ func newGapFinder(caller View, top *tree.Inode, mode PolicyMode) gapFinder {
 	return gapFinder{newPolicyCache(&caller.state.tables), caller, top, mode}
 }
 
-// find judges a record, which may be nil, by its own directory. So each hard link raises the file
-// to what it needs.
+// find tells whether the replication of a record, which may be nil, differs from the policy of its own directory.
+// So each hard link raises the file to what that link's directory needs.
 func (f gapFinder) find(key tree.RecordKey, n *tree.Inode) (PolicyGap, bool) {
 	if n == nil {
 		return PolicyGap{}, false

@@ -62,8 +62,9 @@ func (d *destination) chooseReplication(own bool) {
 	}
 }
 
-// overridesPolicy is false only for the replication that a policy names. So a file can be made to follow
-// its directory again, and clients of 0.6.0, which set that on each file, exempt none.
+// overridesPolicy tells whether a replication that is set on a file counts as the file's own. It does, unless it
+// equals the replication that a policy names for the directory. So a file can be made to follow its directory
+// again, and clients of 0.6.0, which set the policy's value on each file, exempt no file from the policy.
 func (s *tables) overridesPolicy(file *tree.Inode, replication int) bool {
 	r := newPolicyCache(s).in(file.Parent)
 	return !r.set || r.Replication() != replication

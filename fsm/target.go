@@ -29,7 +29,8 @@ func checkVersion(c *dfs.Condition, n *tree.Inode, path dfs.Path) error {
 	return nil
 }
 
-// checkAnchor judges dfs.Conditions.Anchor for a path that lacks so many parents.
+// checkAnchor enforces dfs.Conditions.Anchor: the directory that many steps above the path must exist. Missing is
+// how many parents the path lacks. An anchor of 0 demands nothing.
 func checkAnchor(path dfs.Path, anchor uint8, missing int) error {
 	if anchor == 0 || missing < int(anchor) {
 		return nil

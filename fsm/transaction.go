@@ -23,12 +23,13 @@ type transaction struct {
 	invalidated *[]tree.Change // collects the inodes that it changes, from level 6 on
 
 	history        *outbox.History
-	onlyListeners  bool           // the events are of a tree that webhooks have heard of, or do not
+	onlyListeners  bool           // webhooks get no events now: see notifyBelow
 	departed       []access.Scope // the directories with settings that the events are below, and that have left their paths
 	departedGuards []outbox.Guard // likewise, the private ones
 }
 
-// checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.
+// checkCondition checks the caller's version and lock conditions for a change of n, which is at path and may be
+// nil. Deep means that everything below the path changes, too.
 func (tx *transaction) checkCondition(c *dfs.Condition, n *tree.Inode, path dfs.Path, deep bool) error {
 	return cmp.Or(checkVersion(c, n, path), tx.checkLocks(c, path, deep))
 }
@@ -96,7 +97,7 @@ func (tx *transaction) emitParents(dir dfs.Path, count int) {
 	}
 }
 
-// makeParents makes the directory dir, in which a place is, and returns its ID.
+// makeParents makes the missing directories of a location, of which dir is the lowest, and returns the ID of dir.
 func (tx *transaction) makeParents(at tree.Location, dir dfs.Path, implicit bool) uint64 {
 	tx.emitParents(dir, len(at.Missing))
 	return tx.tree.MakeParents(at, tx.clock, implicit)

@@ -14,7 +14,7 @@ import (
 // that are searched are sorted. A state without that is refused before it
 // replaces a good one.
 //
-// Sums (references, digests) are not judged: if a bug made them wrong, they are
+// Sums (references, digests) are not validated: if a bug made them wrong, they are
 // equally wrong on every NameNode, and to refuse them would keep all of them
 // from starting.
 func (s snapshotCodec) validate(progress func()) error {

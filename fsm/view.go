@@ -29,8 +29,9 @@ func (s *State) As(by access.Caller) (View, error) {
 	return v, err
 }
 
-// view keeps the snapshots of public directories private from a level on. Queries can do so as
-// soon as there are snapshots; commands must be judged as the older members of the group do.
+// view returns the view of a caller. From the level privateFrom on, the snapshots of public directories are
+// private. Queries apply that rule as soon as there are snapshots. Commands apply it only from a later level,
+// because every NameNode, also of an older version, must reach the same result.
 func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	if s.level < dfs.ConditionsLevel {
 		by.Context = by.Context.Basic()
@@ -51,17 +52,18 @@ func (v View) Upload(id dfs.UploadID) (Upload, error) {
 	return v.state.Upload(id)
 }
 
-// Base judges the beginning of an upload without making one, and returns the version that it
-// would replace, 0 for none.
+// Base validates the beginning of an upload without making one, and returns the version that it would replace, 0
+// for none.
 func (v View) Base(c *BeginUpload) (uint64, error) {
 	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Conditions != nil {
-		return 0, err // terms are for Apply to judge
+		return 0, err // only Apply evaluates conditions
 	}
 	return v.state.Base(c.Path, c.Overwrite)
 }
 
-// find is tree.Tree.Find with a right on the path that is named and on the one that is meant. A
-// deleted file is judged by where the caller has pinned it, and is said to be there.
+// find is tree.Tree.Find, and needs a right both on the path that the target names and on the path that its inode
+// has now. A deleted file is authorized by the path at which the caller has pinned it, and is returned with that
+// path.
 func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 	if err := v.Authorize(right, t.Path); err != nil {
 		return tree.Ref{}, t.Path, err
