@@ -1,3 +1,3 @@
-// Package impostor speaks raft to a Raft port after whatever greeting it likes. It
-// is for tests.
+// Package impostor lets tests pose as a NameNode: it connects to a Raft port with any greeting (wire.Hello), and
+// then speaks raft's protocol.
 package impostor

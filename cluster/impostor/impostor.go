@@ -87,10 +87,11 @@ func NewOn(t testing.TB, over network.Network, greeting wire.Hello) *raft.Networ
 	return tr
 }
 
-// forResponse is for what must come, on a machine that may be slow.
+// forResponse is the timeout for a response that must come. It is long because a test machine may be slow.
 const forResponse = 60 * time.Second
 
-// Greeting is what a member of the group says of itself, or who takes its part.
+// Greeting returns a Hello that claims to be the member id, with a term, log and start count far ahead of a
+// test's.
 func Greeting(id dfs.NodeID, cluster dfs.ClusterID, addr string) wire.Hello {
 	return wire.Hello{
 		Kind: wire.KindRaft, Cluster: cluster, ID: id, Instance: "impostor", Term: 1 << 30, LastIndex: 1 << 30, Address: addr,

@@ -19,15 +19,15 @@ type Info struct {
 	LastIndex    uint64 // of its log
 	AppliedIndex uint64
 	HasState     bool // it is, or was, a member of a group
-	Full         bool // its disk has no room for more log
+	Full         bool // its disk has no space for more log
 	PeersDigest  dfs.Checksum
 	Standing
 
 	Facts *eligibility.Facts // only in a welcome
 }
 
-// Standing says which process a NameNode is, of which history of the
-// cluster, and what it can read.
+// Standing is the part of a handshake that says which process a NameNode is, to which generation of the cluster
+// it belongs, and which feature levels it can read.
 type Standing struct {
 	Incarnation Incarnation
 	Generation  uint64 // the number of the cluster's history; a restore or a recovery raises it
@@ -44,8 +44,9 @@ type Incarnation struct {
 	Nonce uint64 // random; 0 only in a Known of a member that has no seat yet
 }
 
-// ReplacedBy tells whether a process of the same directory must be older than
-// other, or a copy: starts are counted before anything is sent.
+// ReplacedBy tells whether process i must be older than other, a process of the same meta-dir, or run on a copy
+// of that meta-dir. A start is counted before the process sends anything, so a true successor has a higher
+// count. It returns false if either count or nonce is unknown (0).
 func (i Incarnation) ReplacedBy(other Incarnation) bool {
 	switch {
 	case i.Nonce == 0 || other.Nonce == 0 || i.Count == 0 || other.Count == 0 || i == other:

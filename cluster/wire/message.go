@@ -17,9 +17,9 @@ const MaxEntrySize = 256 << 10
 
 // What a connection carries after the handshake is raft's own protocol, as in
 // raft v1.7.3: a byte that says which message it is, and the message; for a
-// snapshot its bytes follow. The response is a sentence, empty when all went well,
-// and the response proper. Old and new versions understand each other, so nothing of
-// it changes but what is believed.
+// snapshot its bytes follow. The response is an error text, empty on success,
+// and the response proper. Old and new versions must understand each other, so the format
+// is unchanged; only the validation is stricter.
 const (
 	messageAppend   byte = 0
 	messageVote     byte = 1
@@ -41,11 +41,11 @@ const (
 	maxMembers       = 64       // of a configuration
 	maxConfiguration = 32 << 10 // bytes
 	maxExtensions    = 1 << 10  // bytes
-	MaxTerm          = 1 << 60  // far from where counting ends
+	MaxTerm          = 1 << 60  // far from overflow
 	MaxIndex         = 1 << 60  // likewise
 	maxSnapshotSize  = 1 << 40  // bytes
 	maxErrorText     = 512      // bytes of a sentence in a response
-	MaxResponse      = 64 << 10 // bytes that a peer may answer with
+	MaxResponse      = 64 << 10 // bytes that a peer may respond with
 	maxPeerHeader    = 255      // bytes of an ID
 	maxMoment        = 16       // bytes of a time
 )
@@ -257,8 +257,8 @@ func (u *unpacker) installSnapshot() *raft.InstallSnapshotRequest {
 	return q
 }
 
-// ParseConfiguration reads a configuration, as raft.DecodeConfiguration does,
-// which ends the process when it cannot; and refuses what could be none.
+// ParseConfiguration decodes and validates a Raft configuration. Unlike raft.DecodeConfiguration, which ends the
+// process on bad input, it returns an error.
 func ParseConfiguration(b []byte) (raft.Configuration, error) {
 	var c raft.Configuration
 	rest := bytes.NewReader(b)
@@ -301,7 +301,7 @@ func (u *unpacker) server() (s raft.Server) {
 	return s
 }
 
-// PackResponse writes a response behind b.
+// PackResponse appends a response to b, in MessagePack.
 func PackResponse(b []byte, response raft.RPCResponse) []byte {
 	sentence := ""
 	if response.Error != nil {
@@ -313,6 +313,7 @@ func PackResponse(b []byte, response raft.RPCResponse) []byte {
 		}
 	}
 	b = packText(b, sentence)
+	// begin starts a map (0x80) with the three fields of the header, and so many further fields to come.
 	begin := func(fields byte, h raft.RPCHeader) {
 		b = append(b, 0x80|fields+3)
 		b = packText(packText(b, "ID"), string(h.ID))

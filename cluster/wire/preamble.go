@@ -63,7 +63,7 @@ const (
 	flagFull
 )
 
-// Flags at the end of the standing, in a hello and a welcome; unknown ones are
+// Flags at the end of the encoded member.Standing, in a hello and a welcome; unknown ones are
 // ignored. The last three are for a welcome.
 const (
 	flagReady   byte = 1 << iota
@@ -97,7 +97,7 @@ type Hello struct {
 	Term      uint64
 	LastIndex uint64
 	member.Standing
-	About   dfs.NodeID // is this one a member? "" for no such request
+	About   dfs.NodeID // asks the other side whether this node is a member; "" for no such request
 	Address string     // where the dialler can be dialled; "" when it does not say
 }
 
@@ -107,8 +107,8 @@ type Welcome struct {
 	Reason string // a sentence, when refused
 	Info   member.Info
 
-	Answers  bool // it says whether the node that was asked about is a member
-	IsMember bool // it is one
+	Answers  bool // the sender can tell whether Hello.About is a member
+	IsMember bool // Hello.About is a member
 }
 
 // Info is what the dialler has said of itself.

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	maxNesting    = 4       // of what nobody knows, in a message
+	maxNesting    = 4       // depth of an unknown field that is skipped
 	maxFields     = 32      // of a map, in a message; the longest has ten
 	maxFieldName  = 64      // bytes
-	unpackAtLeast = 4 << 10 // bytes that are made room for before they have come
+	unpackAtLeast = 4 << 10 // bytes that may be allocated before they have arrived
 )
 
 // unpacker reads MessagePack, as raft's peers write it, from a connection. It
-// never takes more than left bytes, and makes room for what has come, not for
-// what was announced. It remembers the first fault; after that all is empty.
+// never takes more than left bytes, and allocates memory for the bytes that have arrived, not for
+// the announced length. It remembers the first error; after that, all reads return zero values.
 type unpacker struct {
 	r    *bufio.Reader
 	left int // bytes that may still be taken for this message
@@ -29,7 +29,7 @@ type unpacker struct {
 	digits [8]byte            // of the number
 }
 
-// Fault marks a fault of what was said, rather than of the connection.
+// Fault marks an error in the content of a message, as opposed to a failure of the connection.
 type Fault struct{ Err error }
 
 // Error is part of error.
@@ -118,8 +118,9 @@ func (u *unpacker) bool() bool {
 	return false
 }
 
-// length reads how much a text, a list or a map holds, given its first byte.
-// ok is false when it is none of the kind.
+// length reads the length of a string, a list or a map, given its first byte. In the short form, first is fixed
+// plus the length in the bits of mask. sizes are the first bytes of the forms with a length of 1, 2 and 4 bytes;
+// 0 stands for a form that the type lacks. ok is false if first is of another type.
 func (u *unpacker) length(first, fixed byte, mask byte, sizes ...byte) (n uint64, ok bool) {
 	if first&^mask == fixed {
 		return uint64(first & mask), true
@@ -189,7 +190,7 @@ func (u *unpacker) fill(n int) []byte {
 	}
 }
 
-// entries begins a list of at most limit.
+// entries reads the header of a list of at most limit elements, and returns their number.
 func (u *unpacker) entries(limit int) int {
 	first := u.byte()
 	if u.err != nil || first == 0xc0 {

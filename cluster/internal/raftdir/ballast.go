@@ -50,7 +50,8 @@ func (b *ballast) path(number int) string {
 	return filepath.Join(b.dir, fmt.Sprint("reserve-", number))
 }
 
-// fill makes the missing files, if that leaves spaceLeft of so many free bytes. Otherwise it returns ENOSPC.
+// fill creates the missing files. free is the free space in bytes. If less than spaceLeft would remain, fill
+// returns ENOSPC instead.
 func (b *ballast) fill(free int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -103,7 +104,8 @@ func (b *ballast) release() bool {
 // isLow tells whether what is left must be kept for elections.
 func (b *ballast) isLow() bool { return b.held.Load() <= ballastFiles/2 }
 
-// spendOn runs a write that may be repeated. While that finds the disk full, it gives up ballast.
+// spendOn runs write, which must be safe to repeat. If the disk is full, it releases one file and retries for
+// releaseWait. It releases at most releasesPerWrite files for one write.
 func (b *ballast) spendOn(write func() error) error {
 	err := write()
 	for range releasesPerWrite {

@@ -18,15 +18,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/runclock"
 )
 
-// watchInterval is how often the directory is looked at: what is acknowledged
-// from files that no name leads to any more is lost with the next start.
+// watchInterval is how often Watch checks that the directory is still in place. Entries that are written to
+// files which were deleted or moved would be acknowledged, and then lost at the next start.
 const watchInterval = time.Second
 
 // Config is what Open needs. BeforeSync, Free, Leads, Moved, Replicates and Synced may be left out.
 type Config struct {
 	Path    string
 	Timeout time.Duration // a write that takes longer is reported
-	Report  func(error)   // told why nothing may be written any more
+	Report  func(error)   // called with the failure after which nothing may be written
 	Leads   func() bool   // whether this member leads
 
 	Check   func() error                          // whether Path is still the directory that was opened
@@ -170,7 +170,7 @@ func (d *Dir) Watch(ctx context.Context) error {
 // checkInTime is Check, but does not wait for a disk that hangs.
 func (d *Dir) checkInTime() error {
 	response := make(chan error, 1)
-	go func() { response <- d.Check() }() // the last one, when it hangs: it ends with the disk's response or the process
+	go func() { response <- d.Check() }() // if it hangs, Watch returns, so such goroutines do not pile up
 	late := make(chan struct{})
 	timeout := runclock.AfterFunc(d.Store.timeout, func() { close(late) })
 	defer timeout.Stop()
@@ -182,23 +182,23 @@ func (d *Dir) checkInTime() error {
 	}
 }
 
-// Full tells whether the disk had no room for more log at the last look.
+// Full tells whether the disk had no space for more log at the last LookForSpace.
 func (d *Dir) Full() bool { return d.Store.space.full.Load() }
 
 // AdmitCommands returns NoSpace when a leader must append no more commands, so that it can stay in office.
 func (d *Dir) AdmitCommands() error { return d.Store.space.admitCommands() }
 
-// Free is how many bytes were free at the last look for room.
+// Free is how many bytes were free at the last LookForSpace.
 func (d *Dir) Free() int64 { return d.Store.space.left.Load() }
 
-// SetFull has the disk count as full, or not, with nothing taken in advance, until
-// the next look. It is for tests.
+// SetFull makes the disk count as full, or not, with no blocks reserved, until the next LookForSpace. It is for
+// tests.
 func (d *Dir) SetFull(full bool) {
 	d.Store.space.taken.Store(0)
 	d.Store.space.full.Store(full)
 }
 
-// LookForSpace takes what the log will need, and tells whether the disk is full.
+// LookForSpace reserves the disk space that the log will need, and tells whether the disk is full.
 func (d *Dir) LookForSpace() bool { return d.Store.space.look() }
 
 // Term returns the term that was written down last, 0 for none.
@@ -224,7 +224,7 @@ func (d *Dir) Close() error {
 	return d.Store.Close()
 }
 
-// remember takes note of files in the directory.
+// remember records the identity of files in the directory, so that Check notices if they are replaced.
 func (d *Dir) remember(names ...string) error {
 	for _, name := range names {
 		if err := d.files.Add(filepath.Join(d.path, name)); err != nil {
@@ -234,7 +234,7 @@ func (d *Dir) remember(names ...string) error {
 	return nil
 }
 
-// foresee reads the entries behind the newest snapshot.
+// foresee calls tell for each command in the log after the newest snapshot, in order.
 func (d *Dir) foresee(tell func(index uint64, data []byte)) error {
 	metas, err := d.Snapshots.List()
 	if err != nil {
@@ -285,9 +285,9 @@ func hasState(log raft.LogStore, stable raft.StableStore, snapshots raft.Snapsho
 	return false, stable.SetUint64(keyCurrentTerm, 0)
 }
 
-// checkMemory refuses snapshots without the log that they were made of. Raft
-// would go on from there, as a member that has forgotten its votes and what it
-// acknowledged since.
+// checkMemory refuses a snapshot whose term is later than the stored term, which means that raft.db was lost or
+// rolled back. Raft would continue from the snapshot, as a member that has forgotten its votes and the entries
+// that it has acknowledged since.
 func checkMemory(stable raft.StableStore, snapshots raft.SnapshotStore) error {
 	metas, err := snapshots.List()
 	if err != nil || len(metas) == 0 {

@@ -17,19 +17,18 @@ import (
 const incomingPattern = "incoming-*.tmp"
 
 const (
-	spaceEvery   = 16 << 20 // bytes of a snapshot, after which the room is looked at again
+	spaceEvery   = 16 << 20 // bytes of a snapshot, after which the free space is checked again
 	verifyBuffer = 64 << 10 // bytes
 )
 
-// Incoming receives snapshots from leaders, each into a file of its own, outside
-// Raft's main loop: a follower goes on to follow and to vote while one comes, and
-// while one does not come. Only what was read as a state is handed to raft, which
-// copies it from the file; so two snapshots of other leaders, or of none, cannot
-// take the place of the good ones.
+// Incoming receives snapshots from leaders, each into a file of its own, outside Raft's main loop. So a follower
+// keeps replicating and voting during a transfer, even one that stalls. A snapshot is handed to raft, which
+// copies it from the file, only after it was verified to hold a readable state. Raft retains two snapshots, and
+// two unusable ones must not displace the good ones.
 type Incoming struct {
 	dir    string
 	free   func(dir string) (int64, error) // bytes
-	full   func() bool                     // no room for more log
+	full   func() bool                     // whether the disk has no space for more log
 	verify func(io.Reader) error           // whether a state can be read from it
 	moved  func()                          // told of each piece that is received or verified
 
@@ -74,9 +73,9 @@ func (in *Incoming) clear() error {
 	return nil
 }
 
-// Begin gives a member the place for a snapshot of size bytes, which comes from a
-// leader of term over conn. One that the member has begun before ends, and its
-// connection: the leader has given it up, or another leads.
+// Begin starts to receive a snapshot of size bytes, which the member from sends over conn as the leader of term.
+// Each member may send one at a time. An earlier transfer of that member is obsolete, so Begin closes its
+// connection; but if that transfer has a later term, Begin refuses the new one.
 func (in *Incoming) Begin(from dfs.NodeID, term uint64, size int64, conn io.Closer) (*Arrival, error) {
 	a := &Arrival{in: in, from: from, term: term, conn: conn, size: size, left: size}
 	if err := in.take(a); err != nil {
@@ -115,7 +114,7 @@ func (in *Incoming) leave(a *Arrival) {
 	}
 }
 
-// checkSpace tells whether there is room for what is still to come, and for the
+// checkSpace tells whether there is space for what is still to come, and for the
 // copy that raft makes of it.
 func (a *Arrival) checkSpace() error {
 	free, err := a.in.free(a.in.dir)
@@ -166,15 +165,14 @@ func (a *Arrival) Verify() error {
 // Read is part of io.Reader. After Verify it reads the snapshot.
 func (a *Arrival) Read(p []byte) (int, error) { return a.file.Read(p) }
 
-// End removes the file, and gives the place back. What cannot be removed goes at
-// the next start.
+// End removes the file, and unregisters the transfer. A file that cannot be removed goes at the next start.
 func (a *Arrival) End() {
 	a.file.Close() // was only read, or is given up
 	os.Remove(a.file.Name())
 	a.in.leave(a)
 }
 
-// movingReader tells of each piece that is read.
+// movingReader calls moved after each read that returns bytes, to report progress.
 type movingReader struct {
 	io.Reader
 	moved func()

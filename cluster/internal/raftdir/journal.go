@@ -83,6 +83,7 @@ func (s monitoredStore) DeleteRange(first, last uint64) error {
 	return s.disk.store.watch("log entries", func() error { return s.LogStore.DeleteRange(first, last) })
 }
 
+// journalID returns the ID of the journal that belongs to raft.db. If there is none yet, it creates the journal.
 func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	var id wal.ID
 	known, err := bolt.Get(journalKey)
@@ -95,7 +96,8 @@ func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	if !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return id, err
 	}
-	// What a crash has left here in the middle of this was never appended to.
+	// raft.db names no journal yet. A crash between the Create and the Set below may have left one, which is
+	// empty, and so safe to replace.
 	switch empty, err := wal.Empty(path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

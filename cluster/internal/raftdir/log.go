@@ -19,9 +19,9 @@ const logCacheSize = 512
 // Declaring the store monotonic does not help: raft then empties it, but goes
 // on to believe in the last entry it had, until the next restart.
 type Log struct {
-	raft.LogStore // a raft.LogCache
-	base          atomic.Pointer[snapshotEnd]
-	keepFor       raft.SnapshotStore // see DeleteRange; may be nil
+	raft.LogStore                             // a raft.LogCache
+	base          atomic.Pointer[snapshotEnd] // the snapshot that has replaced the start of the log; see rebase
+	keepFor       raft.SnapshotStore          // see DeleteRange; may be nil
 }
 
 // DeleteRange is part of raft.LogStore. After a snapshot raft keeps a fixed number of
@@ -87,9 +87,8 @@ func (l *Log) rebase(end snapshotEnd) error {
 	return nil
 }
 
-// errEndsAgainst asks for a new start. Raft keeps the term of its last entry in
-// mind, and believes in that rather than in a snapshot of the same index: it
-// would refuse all that follows, and get the snapshot again, for ever.
+// errEndsAgainst asks for a restart of the NameNode. Raft caches the term of its last entry, and trusts that
+// over a snapshot with the same index. It would refuse all later entries, and get the snapshot again, for ever.
 var errEndsAgainst = errors.New("the Raft log ended just where the snapshot does, with an entry that was never committed: start this NameNode again")
 
 // endsAgainst tells whether the last entry of the log has the index at which a
@@ -106,8 +105,8 @@ func (l *Log) endsAgainst(end snapshotEnd) (bool, error) {
 	return entry.Term != end.term, nil
 }
 
-// rebaseAtStart does what a rebase could not when the process ended before it,
-// as long as raft has not read the end of the log.
+// rebaseAtStart drops a log whose last entry contradicts the newest snapshot (see endsAgainst), in case the last
+// process ended before its rebase. Raft has not read the end of the log yet, so no restart is needed.
 func (l *Log) rebaseAtStart(snapshots raft.SnapshotStore) error {
 	metas, err := snapshots.List()
 	if err != nil || len(metas) == 0 {
@@ -133,9 +132,9 @@ func (l *Log) Term(index uint64) (term uint64, ok bool) {
 	return entry.Term, true
 }
 
-// GetLog returns the entry at index. That of the base has a term only: it is
-// asked for to see whether what follows it fits, never to be sent or applied,
-// because raft sends a snapshot to a follower that needs the entries before it.
+// GetLog returns the entry at index. For the last entry of the snapshot in l.base, it returns a placeholder with
+// only the index and the term. Raft reads that entry only to check that the next one fits. It never sends or
+// applies it, because a follower that needs earlier entries gets a snapshot.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	base := l.base.Load()
 	switch {

@@ -26,7 +26,7 @@ type Remains struct {
 	Members []member.Peer // as the last configuration has them; without URLs
 }
 
-// NewerThan tells whether r holds more than other, as an election would judge.
+// NewerThan tells whether the log of r is more up to date than that of other, as an election compares logs.
 func (r Remains) NewerThan(other Remains) bool {
 	if r.Term != other.Term {
 		return r.Term > other.Term
@@ -144,8 +144,8 @@ func (l *remainingLog) newest() *raft.SnapshotMeta {
 	return l.metas[0]
 }
 
-// follow goes through the entries behind a snapshot, nil for none, and has
-// machine, which may be nil, apply them.
+// follow reads the entries after the snapshot meta, or all entries if meta is nil, and returns where the log
+// ends. It applies the commands to machine, unless that is nil.
 func (l *remainingLog) follow(meta *raft.SnapshotMeta, machine raft.FSM) (Remains, error) {
 	remains := Remains{Current: l.current}
 	if meta != nil {
@@ -162,8 +162,8 @@ func (l *remainingLog) follow(meta *raft.SnapshotMeta, machine raft.FSM) (Remain
 			return remains, err
 		}
 		if entry.Term < remains.Term {
-			// Terms only rise. It is left of what was never committed, from before
-			// the snapshot came from a leader.
+			// Terms only rise, so this entry was never committed. It is left over from before
+			// a leader sent the snapshot.
 			break
 		}
 		remains.Index, remains.Term = entry.Index, entry.Term

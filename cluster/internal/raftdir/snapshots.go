@@ -21,7 +21,7 @@ import (
 // What raft's FileSnapshotStore has in a directory.
 const (
 	retainedSnapshots = 2
-	snapshotsName     = "snapshots" // its own, with one for each snapshot
+	snapshotsName     = "snapshots" // a subdirectory, with a directory for each snapshot
 
 	snapshotMeta  = "meta.json"
 	snapshotState = "state.bin"
@@ -31,7 +31,8 @@ const (
 	maxSnapshotState = 1 << 41 // bytes
 )
 
-// Snapshots hands out snapshots that know where they end.
+// Snapshots wraps raft's snapshot store. It syncs a snapshot while it is written, verifies it when it is opened
+// (verify.go), and returns readers from which MetaOf gets the last index and term.
 type Snapshots struct {
 	raft.SnapshotStore
 	dir   string       // what the store was made with
@@ -42,8 +43,8 @@ type Snapshots struct {
 	verified *atomic.Value // the ID of the snapshot that Open last found intact; may be nil
 }
 
-// Create is part of raft.SnapshotStore. A directory that has taken the place of
-// the one that was opened gets none, or it would look like one of a NameNode.
+// Create is part of raft.SnapshotStore. It fails if another directory has replaced the one that was opened,
+// because a snapshot would make that look like the directory of a NameNode.
 func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if s.check != nil {
 		if err := s.check(); err != nil {
@@ -94,7 +95,7 @@ func (s *watchedSink) Close() error { return s.end(s.SnapshotSink.Close()) }
 // Cancel is part of raft.SnapshotSink.
 func (s *watchedSink) Cancel() error { return s.end(s.SnapshotSink.Cancel()) }
 
-// end gives back the room of a snapshot that has failed. On a full disk raft's sink neither
+// end frees the disk space of a snapshot that has failed. On a full disk raft's sink neither
 // removes nor closes its file, and what stayed would keep every later snapshot from fitting.
 func (s *watchedSink) end(failure error) error {
 	state := s.state
@@ -147,7 +148,7 @@ type snapshotReader struct {
 	meta *raft.SnapshotMeta
 }
 
-// MetaOf unwraps what raft passes to Restore.
+// MetaOf returns the metadata of the snapshot whose reader raft passes to FSM.Restore.
 func MetaOf(r io.ReadCloser) (*raft.SnapshotMeta, error) {
 	for {
 		switch v := r.(type) {

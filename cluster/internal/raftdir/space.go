@@ -20,26 +20,28 @@ const (
 
 // spaceReserver keeps blocks of the disk for the log file, beyond what it uses, so that
 // a disk which others fill up is noticed while terms and votes can still be
-// written. A member without room hands the leadership to another.
+// written. A member without space hands the leadership to another.
 type spaceReserver struct {
-	path    string // of the log file
-	reserve int64  // bytes
-	take    func(path string, length int64) error
-	free    func(dir string) (int64, error) // bytes
-	ballast *ballast                        // takes the place of take on a copy-on-write file system; nil on others
+	path    string                                // of the log file
+	reserve int64                                 // bytes
+	take    func(path string, length int64) error // preallocates blocks
+	free    func(dir string) (int64, error)       // bytes
+	ballast *ballast                              // replaces take on a copy-on-write file system; nil on others
 
 	taken atomic.Int64 // how far, in bytes from its beginning, the file has its blocks
 	full  atomic.Bool
-	left  atomic.Int64 // bytes that were free at the last look
+	left  atomic.Int64 // bytes that were free at the last call of look
 }
 
-// look takes what is missing, and tells whether the disk is full.
+// look tops up the reserve, and records and returns whether the disk is full.
 func (r *spaceReserver) look() bool {
 	full := r.short()
 	r.full.Store(full)
 	return full
 }
 
+// short preallocates r.reserve bytes beyond the end of the log file. It tells whether the disk is full: the
+// reserve does not fit, or less than spaceLeft remains.
 func (r *spaceReserver) short() bool {
 	if r.ballast != nil {
 		return r.shortOfBallast()
@@ -54,7 +56,7 @@ func (r *spaceReserver) short() bool {
 			r.left.Store(0)
 			return true
 		case err != nil && !errors.Is(err, errors.ErrUnsupported):
-			return r.full.Load() // says nothing of the room
+			return r.full.Load() // the error says nothing about free space
 		}
 		r.taken.Store(wanted)
 	}
@@ -66,7 +68,7 @@ func (r *spaceReserver) short() bool {
 func (r *spaceReserver) shortOfBallast() bool {
 	free, err := r.free(filepath.Dir(r.path))
 	if err != nil {
-		return r.full.Load() // says nothing of the room
+		return r.full.Load() // the error says nothing about free space
 	}
 	r.left.Store(free)
 	return free < spaceLeft || isFull(r.ballast.fill(free))
@@ -75,7 +77,7 @@ func (r *spaceReserver) shortOfBallast() bool {
 // spendOn runs a write that Raft cannot do without, and that may be repeated.
 func (r *spaceReserver) spendOn(write func() error) error {
 	if r.ballast == nil {
-		return write() // it has its blocks
+		return write() // the blocks are preallocated
 	}
 	return r.ballast.spendOn(write)
 }
@@ -95,9 +97,9 @@ func (r *spaceReserver) admitCommands() error {
 	return nil
 }
 
-// admit refuses new entries when the log file has grown beyond what was taken for
-// it, or will when it gets the pending bytes that are still in the journal: what
-// is left is for terms and votes, without which raft ends with a panic.
+// admit refuses new entries if the disk is full and the log file has outgrown its preallocated blocks, or will
+// when it gets the pending bytes from the journal. The space that is left is for terms and votes: raft panics if
+// it cannot store those.
 func (r *spaceReserver) admit(pending int64) error {
 	if !r.full.Load() || r.ballast != nil {
 		return nil

@@ -41,7 +41,7 @@ const (
 //   - reports a write that fails, or that takes longer than timeout, and writes
 //     nothing more after that: a leader with a broken disk would otherwise go
 //     on sending heartbeats and keep the whole group from working. A disk that
-//     is merely full is no such failure: see room.
+//     is merely full is no such failure: see space.go.
 type Store struct {
 	bolt    *raftboltdb.BoltStore
 	log     *wal.Log // in front of bolt
@@ -64,7 +64,7 @@ func OpenStore(dir string, timeout time.Duration, report func(error)) (*Store, e
 	return openStore(dir, timeout, report, monitor{})
 }
 
-// openStore is OpenStore with the callbacks of disk.
+// openStore is OpenStore with the callbacks in disk, which observe the fsyncs of the journal.
 func openStore(dir string, timeout time.Duration, report func(error), disk monitor) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, dfs.Errorf(dfs.Internal, "cannot make the directory of the Raft log: %w", err)
@@ -176,7 +176,7 @@ func syncFile(path string) error {
 	return f.Sync()
 }
 
-// readThrough visits every page that holds data. bbolt answers damage with
+// readThrough visits every page that holds data. bbolt reacts to damage with
 // panics, some of them in goroutines of its own where nobody can catch them;
 // here they become an error, before it is opened for writing.
 func readThrough(path string) (err error) {
@@ -242,7 +242,7 @@ func openFailure(path string, err error) error {
 }
 
 // Close leaves all entries in bolt, unless writing has failed before or there is no
-// room: then the journal keeps them for the next start.
+// space: then the journal keeps them for the next start.
 func (s *Store) Close() error {
 	defer s.space.close()
 	s.votes.background.Wait()
@@ -263,9 +263,8 @@ func (s *Store) Close() error {
 	return errors.Join(unsettled, err, s.bolt.Close())
 }
 
-// fail stops all writing and reports err, unless it is not the first. Either way it
-// returns only after the report, which cuts this member off: raft goes on after some
-// failures as if there were none.
+// fail stops all writing, and reports err if it is the first failure. Every caller waits until that report is
+// done, because the report disconnects this member: after some failures raft would go on as if there were none.
 func (s *Store) fail(err error) error {
 	s.broken.Store(true)
 	s.reporting.Do(func() { s.report(err) })
@@ -277,7 +276,8 @@ func (s *Store) write(what string, f func() error) error {
 	return s.attempt(what, func() error { return s.watchNeeded(what, f) })
 }
 
-// watchNeeded is watch for a write that the reserve of the disk is kept for.
+// watchNeeded is watch for a write that Raft cannot do without. On a full disk it may use up the reserve
+// (space.go).
 func (s *Store) watchNeeded(what string, f func() error) error {
 	return s.space.spendOn(func() error { return s.watch(what, f) })
 }
@@ -329,11 +329,12 @@ func (s *Store) GetLog(index uint64, entry *raft.Log) error {
 // StoreLog is part of raft.LogStore.
 func (s *Store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs is part of raft.LogStore. Raft goes on after an error, and in two
-// cases as if there were none: when it has deleted entries to make place for
-// these, it still believes in the end that the log had, and would acknowledge
-// entries behind a hole; and a leader takes a configuration for the latest that
-// it could not store. Only a new start cures these.
+// StoreLogs is part of raft.LogStore. Raft goes on after an error, and in two cases as if there were none, so
+// those are fatal and need a restart.
+//
+// First, raft has just deleted conflicting entries to store these (s.cut). It still believes in the old end of
+// the log, and would acknowledge entries after a hole. Second, a leader could not store a configuration, and
+// still takes it for the latest.
 func (s *Store) StoreLogs(entries []*raft.Log) error {
 	err := s.storeLogs(entries)
 	if err == nil {
@@ -358,7 +359,8 @@ func (s *Store) storeLogs(entries []*raft.Log) error {
 	if err := s.space.admit(s.log.Pending()); err != nil {
 		return err
 	}
-	// A leader asks before it appends, because raft would step down for a rejection here.
+	// Only a follower is refused here, since raft would make a leader step down. A leader calls
+	// Dir.AdmitCommands before it appends.
 	if leads := s.leads != nil && s.leads(); !leads && slices.ContainsFunc(entries, isCommand) {
 		if err := s.space.admitCommands(); err != nil {
 			return err

@@ -45,13 +45,13 @@ type votes struct {
 	guard  wal.Guard
 
 	writing sync.Mutex // one commit at a time; taken before mu
-	stored  vote       // guarded by writing
+	stored  vote       // the vote that is on disk; guarded by writing
 
 	mu       sync.Mutex
 	term     uint64 // as raft has set it
 	vote     vote   // likewise
 	voteTerm uint64 // raft sets this first; it takes effect with the candidate
-	floor    uint64 // a restart begins in this term or a later one
+	floor    uint64 // a restart begins in this term or a later one; above term while that is reserved
 	settling bool
 
 	background sync.WaitGroup
@@ -157,6 +157,9 @@ func (v *votes) settle() error {
 	}
 }
 
+// settleStep makes the next commit of settle: the candidate first, then the term of the vote, and last the
+// current term, which ends the reservation. done means that nothing was left to store, or that the commit
+// failed.
 func (v *votes) settleStep() (done bool, err error) {
 	v.writing.Lock()
 	defer v.writing.Unlock()

@@ -10,7 +10,7 @@ const (
 	rejectionLogEvery = time.Minute
 )
 
-// addresses is what a port remembers of those that it has dialled.
+// addresses remembers the last logged rejection of each dialled address, so that repetitions are not logged.
 type addresses struct {
 	mu      sync.Mutex
 	refused map[string]rejection

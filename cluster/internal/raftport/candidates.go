@@ -14,8 +14,8 @@ import (
 // configuration (Ongaro's dissertation, section 4.1). hashicorp/raft refuses such a candidate, so
 // that a removed member cannot disturb the group (hashicorp/raft#477 and #526).
 //
-// Three places therefore believe a node whose log is more up to date than what they know, which that
-// of a removed member is not: passAsVoter, isVouchedFor, and the seats.
+// Three places therefore trust an unknown node if its log is more up to date than the one they compare it
+// with: passAsVoter, isVouchedFor, and seat.Config.Ahead. The log of a removed member is not.
 
 // isAhead tells whether one log is more up to date than another, as an election compares them.
 func isAhead(one, other member.Info) bool {
@@ -25,9 +25,10 @@ func isAhead(one, other member.Info) bool {
 	return one.LastIndex > other.LastIndex
 }
 
-// passAsVoter lets a request for a vote pass raft's look at the configuration, if the candidate's
-// log is ahead of this one. Raft uses the ID of a request for that look alone. It tells candidates
-// apart by their addresses, so it still gives one vote in a term, and none while it has a leader.
+// passAsVoter gets the vote request of an unknown candidate past raft's check of the configuration, if the
+// candidate's log is ahead of this one. It does so by replacing the ID in the request with that of a known
+// voter. Raft uses the ID for that check alone. It tells candidates apart by their addresses, so it still gives
+// one vote in a term, and none while it has a leader.
 func (rc *receiver) passAsVoter(header *raft.RPCHeader, lastTerm, lastIndex uint64) {
 	voters := slices.DeleteFunc(slices.Clone(rc.view.Members()), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return string(s.ID) == string(header.ID) })

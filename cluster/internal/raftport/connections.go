@@ -15,8 +15,8 @@ const (
 	maxPerMember = 8   // connections that one member may talk raft on; it needs about five
 )
 
-// connections are all that a port has open. Those of which it is not known whose
-// they are have places of their own.
+// connections tracks all open connections of a port. Strangers, the connections that have not said who they are
+// yet, have a limit of their own, so that they cannot displace those of members.
 type connections struct {
 	uses atomic.Uint64 // counts messages, to tell which connection was used last
 
@@ -29,8 +29,7 @@ func newConnections() *connections {
 	return &connections{open: make(map[*trackedConn]struct{})}
 }
 
-// addStranger gives conn a place among those of strangers. When there are too many,
-// the oldest has to go.
+// addStranger adds conn to the strangers. If there are too many, it closes the oldest.
 func (c *connections) addStranger(conn *trackedConn) {
 	c.mu.Lock()
 	var oldest *trackedConn
@@ -44,8 +43,8 @@ func (c *connections) addStranger(conn *trackedConn) {
 	}
 }
 
-// isNoStranger gives up the place of a connection among those of strangers.
-func (c *connections) isNoStranger(conn *trackedConn) {
+// removeStranger removes conn from the strangers.
+func (c *connections) removeStranger(conn *trackedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if i := slices.Index(c.strangers, conn); i >= 0 {
@@ -53,8 +52,8 @@ func (c *connections) isNoStranger(conn *trackedConn) {
 	}
 }
 
-// makeSlot notes that conn carries messages of a member. It closes the connection
-// that one with too many has not used for the longest time.
+// makeSlot records that conn carries raft messages of the member id. If that member now has more than
+// maxPerMember such connections, it closes the least recently used one.
 func (c *connections) makeSlot(conn *trackedConn, id dfs.NodeID) {
 	var unused *trackedConn
 	c.mu.Lock()
@@ -76,9 +75,9 @@ func (c *connections) makeSlot(conn *trackedConn, id dfs.NodeID) {
 	}
 }
 
-// track makes close close conn, too. It closes conn at once, and returns nil,
-// after close. Those that are dialled are as many as this node wants; those that
-// are accepted are bounded by who they are.
+// track registers conn, so that the method close closes it. After close, it closes conn at once and returns nil.
+// track sets no limit: accepted connections are limited by addStranger and makeSlot, and dialled ones not at
+// all.
 func (c *connections) track(conn net.Conn) *trackedConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +92,7 @@ func (c *connections) track(conn net.Conn) *trackedConn {
 
 type trackedConn struct {
 	net.Conn                      // socket, or TLS on it
-	socket   net.Conn             // is closed, because TLS would wait until its farewell is taken
+	socket   net.Conn             // closed directly, because closing TLS would wait to send its close_notify
 	tls      *tls.ConnectionState // nil without TLS; set before peer
 	owner    *connections
 	closed   atomic.Bool
@@ -101,16 +100,16 @@ type trackedConn struct {
 	vouched bool          // other members know the one that dials; set before it is carried
 	used    atomic.Uint64 // the number of its last message
 
-	// Which process raft talks to, or asks to; guarded by the mu of owner.
+	// The process at the other end, and the state of the connection; guarded by owner.mu.
 	peer     dfs.NodeID
 	nonce    uint64
 	carried  bool // it talks raft to this node
-	greeting bool // it is to get a response in any case
-	ended    bool // and to be closed after it
+	greeting bool // its greeting awaits a response, so hangUp must not close it yet
+	ended    bool // hangUp came during the greeting: close it after the response
 }
 
-// greets notes who dials before it is decided about, so that a later decision
-// closes the connection as well.
+// greets records which process has dialled, before that is admitted, so that a hangUp in the meantime reaches
+// this connection as well.
 func (c *connections) greets(conn *trackedConn, id dfs.NodeID, nonce uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +130,7 @@ func (c *connections) responded(conn *trackedConn) bool {
 	return !conn.ended
 }
 
-// hangUp closes raft's connections with all processes that act as id but one.
+// hangUp closes raft's connections with all processes that act as id, except the process whose nonce is but.
 func (c *connections) hangUp(id dfs.NodeID, but uint64) {
 	var others []*trackedConn
 	c.mu.Lock()

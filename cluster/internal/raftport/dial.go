@@ -21,7 +21,7 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	knew := p.view.Self().ClusterID != ""
 	q := dialRequest{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
 	conn, w, err := p.dial(ctx, addr, q)
-	if err != nil && !knew && p.view.Self().ClusterID != "" { // it was refused for that, and has learnt it
+	if err != nil && !knew && p.view.Self().ClusterID != "" { // the rejection has supplied the cluster ID
 		conn, w, err = p.dial(ctx, addr, q)
 	}
 	if err == nil {
@@ -53,11 +53,11 @@ func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Inf
 	return dfs.Errorf(verdict.Code(), "%s: this node refuses it: %s", addr, reason)
 }
 
-// dialRequest says what for a node is dialled, and who.
+// dialRequest says why a node is dialled, and which node is expected.
 type dialRequest struct {
 	kind     wire.Kind
 	expected dfs.NodeID // "" when it is not known who is there
-	about    dfs.NodeID // whether this one is a member; "" for nobody
+	about    dfs.NodeID // asks the other side whether this node is a member; "" for no such request
 }
 
 // dial connects and greets.

@@ -1,15 +1,19 @@
 // Package raftport is the port at which the members of a group talk raft to each
-// other. It lets nobody through to raft who is not the member that it says to be,
-// and nothing that raft could not go on from; and raft's main loop never waits for
+// other. It passes to raft only connections from the member that they claim to be from,
+// and only messages that raft can safely process. Raft's main loop never waits for
 // another node.
+//
+// The greeting is the handshake before raft's protocol (cluster/wire). A stranger is a connection
+// that has not greeted yet or, in vouch.go, a node that is no member. A seat is the right of one
+// process to act as a member (cluster/internal/seat).
 //
 // The way of a connection that another node opens:
 //
 //	socket.go       it is accepted, with TLS if the cluster has a secret
-//	connections.go  it gets one of the places for strangers
+//	connections.go  it counts toward the limit on strangers
 //	greet.go        it says who it is; welcome.go, vouch.go and cluster/internal/seat decide
 //	receive.go      its messages are read, within pace.go's time
-//	validate.go        and judged, together with terms.go
+//	validate.go        and validated, together with terms.go
 //	candidates.go   a candidate counts although this node has missed its joining
 //	heartbeat.go    a heartbeat does not wait for a main loop that is busy
 //	install.go      a snapshot is received into a file first
@@ -20,10 +24,10 @@
 //	transport.go    raft wants to send something; pipeline.go for entries, votes.go for votes
 //	followers.go    replication waits while a follower is unreachable
 //	dial.go         the other side is dialled, by socket.go, and greeted
-//	outgoing.go     each piece has to be taken, and answered, in time
+//	outgoing.go     each write and each response has a deadline
 //
-// A Port asks who is where by itself, too (probe.go). What it has to know of its own
-// member it is told by a View (view.go). contact.go records when it last heard from whom.
+// A Port also probes which node is at an address (probe.go). It reads the state of its own
+// member through a View (view.go). contact.go records when it last heard from whom.
 //
 // Deadlines and bounds are constants at the top of the file that uses them. How
 // fast a group elects is cluster.Timing.

@@ -22,7 +22,7 @@ var errOutdated = errors.New("the request has waited while the follower was unre
 type followers struct {
 	mu          sync.Mutex
 	replicated  map[raft.ServerID]seat.Memory // the furthest acknowledgement of the latest term
-	unreachable map[raft.ServerID]bool        // the last call failed
+	unreachable map[raft.ServerID]bool        // the last request failed
 }
 
 func newFollowers() *followers {
@@ -61,7 +61,7 @@ func (t *Transport) Replicated(id raft.ServerID, term uint64) uint64 {
 	return 0
 }
 
-// awaitReachable holds replication to a follower back, after a call has failed, until it
+// awaitReachable holds replication to a follower back, after a request has failed, until it
 // responds to a heartbeat. Raft doubles its pause after each failed attempt to replicate,
 // up to ten seconds, and does not cut it short when the follower returns. Its heartbeats
 // pause for half a heartbeat timeout at most.

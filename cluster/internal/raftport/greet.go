@@ -11,10 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// admitConnection greets whoever has connected. Connections of which it is not
-// known whose they are have places of their own, and take none of a member's: when
-// there are too many, the oldest has to go. A member says who it is with its first
-// packet, so that it needs its place for as long as that takes.
+// admitConnection performs the handshake of an accepted connection in the background, and then hands it to raft.
+// Until it has said who it is, the connection counts as a stranger (see connections), and may be closed to make
+// way for newer ones. A member says who it is in its first packet, so it is a stranger only briefly.
 func (p *Port) admitConnection(raw net.Conn) {
 	conn := p.connections.track(raw)
 	if conn == nil {
@@ -32,7 +31,7 @@ func (p *Port) admitConnection(raw net.Conn) {
 
 // listen reads the preamble of the dialling side.
 func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
-	defer p.connections.isNoStranger(conn)
+	defer p.connections.removeStranger(conn)
 	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
 		return nil, err
 	}
@@ -82,9 +81,8 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 	return h, p.connections.responded(conn) && response.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
 }
 
-// slotFor decides whether the dialler is a member, and the process that may act
-// as that one. It gives up the connection that a member with too many has not
-// used for the longest time.
+// slotFor decides whether the dialler is a member, and whether it is the process that may act as that member. If
+// so, it counts the connection toward the member's limit; see makeSlot.
 func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	if err := p.view.checkFloor(h.Info()); err != nil && h.Kind == wire.KindRaft {
 		return wire.StatusLevel, err.Error()
@@ -105,7 +103,7 @@ func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 }
 
 // seatFor decides whether the dialler is the process that may act as the member
-// it says it is. Whoever only asks a request needs no seat.
+// it says it is. A probe needs no seat.
 func (p *Port) seatFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	info := h.Info()
 	if h.Kind != wire.KindRaft {

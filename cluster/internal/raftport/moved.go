@@ -18,8 +18,9 @@ type listing struct {
 	addr string
 }
 
-// moved says where members were found that do not respond where they are listed. Only a leader
-// can change the configuration, and when most addresses have changed there is none without this.
+// moved maps members that do not respond at their configured addresses to where they were found. Only a leader
+// can change the configuration, and when most addresses have changed, no leader could be elected without this
+// map.
 type moved struct {
 	mu sync.Mutex
 	to map[listing]string
@@ -49,9 +50,9 @@ func (m *moved) replace(to map[listing]string) (before map[listing]string) {
 	return before
 }
 
-// FindMoved looks on some hosts, each time at the member's own port, for the members that do not
-// respond at their addresses. Until the next call they are dialled where they were found. The seats
-// judge such a process like one at the member's address.
+// FindMoved searches hosts for the members that do not respond at their configured addresses. It tries each host
+// at the member's own port. Until the next call, those members are dialled where they were found, and package
+// seat treats such a process like one at the configured address.
 func (p *Port) FindMoved(hosts []string) {
 	if p.view.Leader() != "" && !p.moved.any() {
 		return // members tell a leader where they are

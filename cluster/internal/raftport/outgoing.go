@@ -22,20 +22,21 @@ const (
 // It bounds what a peer can make this node read as a response.
 type outgoing struct {
 	*trackedConn
-	limit atomic.Int64 // for all, as a Unix time in nanoseconds, when it is a snapshot's; else 0
+	limit atomic.Int64 // raft's deadline for a whole snapshot, in Unix nanoseconds; 0 for other requests
 	sent  atomic.Int64 // bytes, of a snapshot
-	left  atomic.Int64 // bytes of a response
+	left  atomic.Int64 // bytes that the response may still have
 }
 
 func newOutgoing(conn *trackedConn) *outgoing { return &outgoing{trackedConn: conn} }
 
-// SetDeadline is part of net.Conn. Raft says with it how long a call may take.
+// SetDeadline is part of net.Conn. Raft calls it with the deadline of each request. An ordinary request gets
+// rpcTimeout, and a large snapshot a multiple of that, which is how the snapshot is recognized here.
 func (o *outgoing) SetDeadline(t time.Time) error {
 	o.limit.Store(0)
 	if time.Until(t) > 2*rpcTimeout-time.Second {
 		o.limit.Store(t.UnixNano())
 		o.sent.Store(0)
-		return nil // reading and writing have their own
+		return nil // Read and Write set their own deadlines
 	}
 	return o.trackedConn.SetDeadline(t)
 }

@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-// pacedReader reads from a connection. For a message to begin it waits as long as
-// the connection lives; one that has begun has to go on, and to come to its end.
+// pacedReader reads from a connection, and times out a sender that is too slow. It waits without limit for a
+// message to begin. Within a message, no pause may exceed messageIdle, and the whole must arrive within
+// messageGrace plus the time that its bytes take at slowestPace.
 type pacedReader struct {
 	conn  net.Conn
-	begun bool
+	begun bool      // a message is being read
 	since time.Time // of the first read within the message; zero when all of it has come at once
-	moved int64     // bytes since
-	armed bool
+	moved int64     // bytes read of this message
+	armed bool      // conn has a read deadline
 }
 
 // pause waits for the next message from now on.
@@ -36,6 +37,7 @@ func (p *pacedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// arm sets the deadline for the next read, or clears it between messages.
 func (p *pacedReader) arm() error {
 	if !p.begun {
 		if !p.armed {

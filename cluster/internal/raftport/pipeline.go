@@ -25,15 +25,16 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	return p.begin(), nil
 }
 
-// pipeline closes itself after a response that makes raft stop reading answers: a
-// newer term, a rejection or a failure. Raft may be sending at that moment, and
-// waits for its place to become free, which only the reading of responses does: it
-// would wait for ever, go on with heartbeats of an old term and never shut down.
+// pipeline wraps raft's pipeline, to validate each response before raft sees it.
+//
+// It also closes itself after a response that makes raft stop reading responses: a newer term, a rejection or a
+// failure. Raft may be sending at that moment, and waits for a free slot in the pipeline, which only reading a
+// response makes. It would wait for ever, go on with heartbeats of an old term and never shut down.
 type pipeline struct {
 	raft.AppendPipeline
 	record    func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
-	believes  func(term uint64) error                // nil for all terms
-	cancel    func()                                 // makes note return, if it waits
+	believes  func(term uint64) error                // refuses an implausible term; nil accepts all
+	cancel    func()                                 // makes record return, if it waits
 	responses chan raft.AppendFuture
 	ended     chan struct{} // closed by Close
 	closed    func()        // told of Close; nil for nobody
@@ -46,7 +47,7 @@ func newPipeline(inner raft.AppendPipeline, note func(*raft.AppendEntriesRequest
 	return p
 }
 
-// begin passes answers on from now on.
+// begin starts the goroutine that passes responses on to raft.
 func (p *pipeline) begin() *pipeline {
 	p.relay.Go(p.passOn)
 	return p
@@ -64,7 +65,7 @@ func (p *pipeline) passOn() {
 		select {
 		case resp := <-p.AppendPipeline.Consumer():
 			request, response := resp.Request(), resp.Response()
-			// Raft does not look at answer.Error: it believes a response that broke off, too.
+			// Raft does not look at resp.Error: it also believes a response that was cut off.
 			good := response.Success && response.Term <= request.Term
 			if p.believes != nil && p.believes(response.Term) != nil || good && p.record(request) != nil {
 				_ = p.AppendPipeline.Close() // raft notices when it sends the next one

@@ -31,9 +31,9 @@ type Port struct {
 	tlsIdentity func() *credential.TLSIdentity
 	address     advertisedAddr
 	view        *View
-	contact     func(dfs.ClusterID)            // told when a cluster wants to talk raft to a node that is not ready
-	outcast     func(error)                    // told when this process may not act as the member it is
-	learn       func(dfs.ClusterID)            // told when the member at its address says to which cluster it belongs, and this node does not know
+	contact     func(dfs.ClusterID)            // Config.Contact
+	outcast     func(error)                    // Config.Outcast
+	learn       func(dfs.ClusterID)            // Config.Learn
 	carry       func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
 	Seats       *seat.Table
 	vouching    vouching
@@ -65,9 +65,9 @@ type Config struct {
 
 	Contact func(dfs.ClusterID) // told when a cluster wants to talk raft to a node that is not ready
 	Outcast func(error)         // told when this process may not act as the member it is
-	Learn   func(dfs.ClusterID) // told when the member at its address says to which cluster it belongs, and this node does not know
+	Learn   func(dfs.ClusterID) // told the cluster's ID, if this node has none and a dialled member names it
 
-	// TLSIdentity returns what this node shows and whom it believes. Without it the port talks
+	// TLSIdentity returns this node's certificate and whom it trusts. Without it the port talks
 	// to everybody, without TLS.
 	TLSIdentity func() *credential.TLSIdentity
 }
@@ -158,8 +158,8 @@ func (p *Port) offer(conn *trackedConn, _ wire.Hello) {
 	}
 }
 
-// Accept returns the next welcomed connection that nothing else carries. There is
-// none where a receiver does: then it returns when the port is closed.
+// Accept returns the next connection that has passed the handshake. Once NewTransport was called, its receiver
+// takes all those connections, and Accept only blocks until the port is closed.
 func (p *Port) Accept() (net.Conn, error) {
 	select {
 	case conn := <-p.accepted:

@@ -66,8 +66,8 @@ func (p *Port) whoIsAt(addr string) (member.Info, error) {
 	return w.Info, nil
 }
 
-// Ask asks who answers at the Raft port addr, on behalf of id, which does not
-// run. Unavailable means that nobody does; a rejection, too, is a response.
+// Ask asks which node is at the Raft port addr, on behalf of the member id, which is not running. The code
+// Unavailable means that nothing responds there; any other error is a rejection by something that does.
 func Ask(ctx context.Context, id dfs.NodeID, addr string) (member.Info, error) {
 	v := noView()
 	v.Self = func() member.Info { return member.Info{ID: id, Standing: nobody()} }
@@ -77,7 +77,7 @@ func Ask(ctx context.Context, id dfs.NodeID, addr string) (member.Info, error) {
 	return w.Info, err
 }
 
-// nobody is the standing of a node that takes part in nothing, and can be told anything.
+// nobody returns a placeholder member.Standing for a node that is in no group. It supports every feature level.
 func nobody() member.Standing {
 	return member.Standing{Incarnation: member.Incarnation{Nonce: 1}, Levels: member.Levels{Min: 1, Max: math.MaxUint64}, Level: 1}
 }

@@ -26,13 +26,11 @@ const (
 	maxIndexJump    = 1 << 40          // entries that another node may be ahead
 )
 
-// receiver is the accepting side of raft's transport. What comes from a connection
-// is read here, bounded in bytes and in time, and judged, before Raft's main loop
-// sees it: that loop never waits for another node, and nothing is made durable
-// that the loop could not go on from.
+// receiver is the accepting side of raft's transport. It reads each message, within limits on size and time, and
+// validates it before Raft's main loop sees it. So that loop never waits for another node, and nothing is made
+// durable that the loop could not continue from.
 //
-// It has no goroutine besides that of the connection, which waits for raft's
-// answer and writes it.
+// It has no goroutine besides that of the connection, which waits for raft's response and writes it.
 type receiver struct {
 	consume    chan raft.RPC
 	ctx        context.Context // ends with the port
@@ -65,7 +63,7 @@ func newReceiver(p *Port, in *raftdir.Incoming, logger hclog.Logger) *receiver {
 type sender struct {
 	id      dfs.NodeID
 	vouched bool   // others say that it is a member, though this node does not know it
-	addr    []byte // the last that was found good
+	addr    []byte // the last address in its messages that passed validation
 }
 
 // serve reads messages from a connection until it ends.
@@ -89,7 +87,7 @@ func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 	}
 }
 
-// carried is one connection while it is served.
+// carried is the state of one accepted connection while the receiver serves it.
 type carried struct {
 	*receiver
 	conn      *trackedConn
@@ -98,7 +96,7 @@ type carried struct {
 	r         *bufio.Reader
 	responses chan raft.RPCResponse
 	packed    []byte
-	until     time.Time // for the responses
+	until     time.Time // the current write deadline
 }
 
 var (
@@ -120,10 +118,10 @@ func (c *carried) next() error {
 		return err
 	}
 	rejection := c.validate(m, c.from)
-	if errors.Is(rejection, errNoMember) { // any more; others may know better, when it dials again
+	if errors.Is(rejection, errNoMember) { // close the connection; on the next one, other members may vouch for it
 		return rejection
 	}
-	if rejection != nil && !c.view.preserved() { // which was logged once
+	if rejection != nil && !c.view.preserved() { // a preserved log refuses everything, and that was logged once
 		c.logger.Warn("refused a message of another NameNode", "node", c.from.id, "from", c.conn.RemoteAddr(), "error", rejection)
 	}
 	switch {

@@ -21,13 +21,12 @@ const (
 	askEvery    = time.Second // at most, what the members' terms are
 )
 
-// terms judges the terms that others speak of. A term only grows, and is kept for
-// ever: one that is near the end of all numbers would let nobody lead again.
+// terms validates the terms that other nodes report. A term only grows and is never forgotten, so one near the
+// largest number would let nobody lead again. A jump of more than maxTermJump is therefore refused.
 //
-// Whoever was away for longer than maxTermJump elections learns from the other
-// members that they have really taken place, when a majority of all says so. One
-// that is just joining, and knows no members, learns it from who answers at the
-// address of the leader that speaks to it.
+// A member that has really missed so many elections asks the other members, and accepts the term that a majority
+// of them has reached. One that is just joining, and knows no members, asks the node at the address of the
+// leader that contacts it.
 type terms struct {
 	current func() uint64 // of this node
 	// ask calls told, later, with the term that a majority has reached; while no
@@ -38,16 +37,16 @@ type terms struct {
 	mu          sync.Mutex
 	base        uint64    // that of this node when the period began
 	begun       time.Time // the period
-	attested    uint64
-	requestedAt time.Time
+	attested    uint64    // the highest term that ask has reported
+	requestedAt time.Time // of the last call of ask
 }
 
 func newTerms() *terms {
 	return &terms{current: func() uint64 { return 0 }, ask: func(string, func(uint64)) {}, now: time.Now}
 }
 
-// check refuses a term that elections cannot explain. addr is where the node says
-// to be that speaks of it, or empty.
+// check refuses a term that elections cannot explain. addr is the address that the sender of the term claims, or
+// empty.
 func (t *terms) check(term uint64, addr []byte) error {
 	own := t.current()
 	if term <= own {
@@ -76,8 +75,9 @@ func (t *terms) learn(term uint64) {
 	t.attested = max(t.attested, term)
 }
 
-// reachedByMost is the highest term that more than half of so many members have
-// reached, of those whose terms are given.
+// reachedByMost returns the highest term that a majority of a group of so many members has reached. terms are
+// those of the members that responded; if they are no majority, it returns 0. For 9, 7 and 4 of three members it
+// is 7.
 func reachedByMost(terms []uint64, members int) uint64 {
 	slices.SortFunc(terms, func(a, b uint64) int { return cmp.Compare(b, a) })
 	if most := members/2 + 1; len(terms) >= most {

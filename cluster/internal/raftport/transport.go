@@ -23,9 +23,9 @@ const (
 
 // Transport is raft's own, with eleven changes. One is in pipeline.go, and one in votes.go.
 //
-// The accepting side is another. See receiver.
+// The accepting side is replaced. See receiver.
 //
-// A response of a term that cannot be is none. See terms.
+// A response with an implausible term is treated as a failure. See terms.
 //
 // A follower hears of no commit beyond the entries that it was asked about. See
 // bound.
@@ -37,11 +37,11 @@ const (
 // It remembers when each peer last acknowledged this leader, by the time the
 // request was sent. Raft's VerifyLeader also counts a response to a request
 // that was under way already when it was called: a leader that was paused for
-// longer than an election would find such answers in its sockets, and take
+// longer than an election would find such responses in its sockets, and take
 // itself for the leader still.
 //
 // It remembers what each peer has acknowledged and voted for, and does not count
-// the response of a process in whose place there is another one by now. See seats.
+// the response of a process that another one has replaced since. See package seat.
 //
 // Raft sees no acknowledgement of an entry before that is durable on this node. See
 // accept.
@@ -64,8 +64,8 @@ type Transport struct {
 	lines map[*pipeline]line    // that raft has open; guarded by mu
 }
 
-// line says to whom a pipeline leads: to the process that had the seat of id
-// after so many changes.
+// line says which process a pipeline leads to: the one that held the seat of id when the pipeline was opened.
+// changes is the seat's count of changes at that time; see seat.Table.State.
 type line struct {
 	id      raft.ServerID
 	changes uint64
@@ -113,7 +113,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		if err := t.awaitReachable(id, args.Term); err != nil {
 			return err
 		}
-		// A pipeline needs none: it goes on from a call that has succeeded here.
+		// A pipeline needs none: it goes on from a request that has succeeded here.
 		wire.SetPrevChecksum(args, t.receiver.view.Checksum(args.PrevLogEntry, args.PrevLogTerm))
 	}
 	sent, changes := t.Now(), t.changes(id)
@@ -170,6 +170,8 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	return t.seats.Remember(dfs.NodeID(id), changes, seat.Memory{Term: args.Term, Index: args.LastLogIndex, LastTerm: args.LastLogTerm})
 }
 
+// changes returns how often the process that acts as id has changed. It is read before a request, so that
+// seat.Table.Remember can refuse the response if the process was replaced meanwhile.
 func (t *Transport) changes(id raft.ServerID) uint64 {
 	_, _, changes := t.seats.State(dfs.NodeID(id))
 	return changes
@@ -243,7 +245,7 @@ func (t *Transport) Heard() <-chan struct{} {
 	return t.next
 }
 
-// Now returns a moment to compare acknowledgements with.
+// Now advances the logical clock, and returns a value to pass to MajoritySince.
 func (t *Transport) Now() uint64 { return t.clock.Add(1) }
 
 // MajoritySince tells whether a majority of the voters, self among them,

@@ -23,7 +23,7 @@ type boycott struct {
 // boycottTime is long enough for the others to elect one of their own.
 const boycottTime = 5 * time.Second
 
-// validate refuses what cannot come from the member that speaks.
+// validate refuses a message that a correct member cannot have sent, or that this node must not accept now.
 func (rc *receiver) validate(m wire.Message, from *sender) error {
 	if err := rc.validateSender(m.Header, from); err != nil {
 		return err
@@ -77,8 +77,11 @@ type reign struct {
 
 var errDoubted = dfs.Errorf(dfs.Unavailable, "this NameNode knows a later term, and compares its log with the leader's first")
 
-// validateLeader keeps a doubted leader from learning of this node's later term. That would depose it before it
-// is asked for its log. If it was rolled back, this node could then be elected, and overwrite what it has committed.
+// validateLeader tells the View of each new leader or term. It refuses the message of a leader with an older
+// term while the View doubts that leader, that is, suspects that its history was rolled back.
+//
+// Raft's own response would reveal this node's later term, and depose the leader before its log was compared. If
+// the leader was rolled back, this node could then be elected, and overwrite what the leader has committed.
 func (rc *receiver) validateLeader(sender reign) error {
 	if last := rc.reign.Load(); rc.view.NewLeader != nil && (last == nil || *last != sender) {
 		rc.view.NewLeader()
@@ -106,7 +109,7 @@ func (rc *receiver) validateSender(h *raft.RPCHeader, from *sender) error {
 	return nil
 }
 
-// validateEnd judges where a log is said to end.
+// validateEnd refuses an impossible end of a log: the entry index of lastTerm, in a message of term.
 func validateEnd(term, index, lastTerm uint64) error {
 	if lastTerm > term || index > wire.MaxIndex || (index == 0) != (lastTerm == 0) {
 		return dfs.Errorf(dfs.Invalid, "a log cannot end with entry %d of term %d in term %d", index, lastTerm, term)
@@ -180,7 +183,7 @@ func (rc *receiver) validateEntry(e *raft.Log, committed uint64) error {
 // validateContent refuses a leader that has another entry under an index and term of this log. Raft would take
 // the two for equal, and append the commands of a rolled-back history to those of the true one.
 func (rc *receiver) validateContent(index, term uint64, checksum uint32) error {
-	if checksum == 0 {
+	if checksum == 0 { // not known; see wire.Checksum
 		return nil
 	}
 	if own := rc.view.Checksum(index, term); own != 0 && own != checksum {
@@ -189,7 +192,7 @@ func (rc *receiver) validateContent(index, term uint64, checksum uint32) error {
 	return nil
 }
 
-// validateSnapshot judges what is said of a snapshot; its content comes later.
+// validateSnapshot validates the metadata of a snapshot. Its content is verified later, in install.
 func (rc *receiver) validateSnapshot(q *raft.InstallSnapshotRequest) error {
 	if q.LastLogIndex == 0 || q.ConfigurationIndex > q.LastLogIndex || q.SnapshotVersion != raft.SnapshotVersionMax || q.Size == 0 {
 		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d, of version %d, with %d bytes, and members of entry %d, is invalid", q.LastLogIndex, q.SnapshotVersion, q.Size, q.ConfigurationIndex)

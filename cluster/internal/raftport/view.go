@@ -21,7 +21,7 @@ type View struct {
 	Term       func() uint64                             // of this node
 	TermLed    func() uint64                             // the term in which this node leads, 0 when it does not
 	Leader     func() dfs.NodeID                         // "" when none is known
-	Committed  func() uint64                             // index of the last entry that is known to be
+	Committed  func() uint64                             // index of the last entry that is known to be committed
 	Last       func() uint64                             // index of the last entry
 	EntryTerm  func(index uint64) (term uint64, ok bool) // of an entry of the log
 	Checksum   func(index, term uint64) uint32           // of such an entry of the log, or 0
@@ -84,8 +84,8 @@ func (v *View) AddressOf(id dfs.NodeID) string {
 	return ""
 }
 
-// has tells whether the latest configuration has id. known is false while there
-// is none: then somebody has to bring one.
+// has tells whether the latest configuration has id. known is false while this node has no configuration yet,
+// and so must accept one from a node that it does not know.
 func (v *View) has(id dfs.NodeID) (is, known bool) {
 	members := v.Members()
 	return isIn(members, id), len(members) > 0
@@ -95,8 +95,9 @@ func isIn(servers []raft.Server, id dfs.NodeID) bool {
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == raft.ServerID(id) })
 }
 
-// checkFloor refuses Raft with a member that does not support the floor. That holds in both directions:
-// members that may be dialled would elect this node, and then halt at its first entry.
+// checkFloor refuses a Raft connection with a member that does not support the feature level v.Floor. That also
+// holds for connections that this node dials: such members would elect this node, and then halt at its first
+// entry.
 func (v *View) checkFloor(other member.Info) error {
 	if other.Levels.Max >= v.Floor {
 		return nil

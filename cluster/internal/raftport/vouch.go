@@ -15,7 +15,7 @@ import (
 const (
 	vouchTimeout  = 2 * time.Second // of the five that a handshake may take
 	maxVouching   = 4               // strangers that are asked about at once
-	strangerFor   = 2 * time.Second // that a stranger is one without being asked about again
+	strangerFor   = 2 * time.Second // how long a refused node is refused without asking the members again
 	maxOfStranger = 64              // strangers that are remembered
 )
 
@@ -26,7 +26,7 @@ const (
 //
 // So the members that this node knows are asked. Only when none of them can be
 // reached is the dialler taken at its word, provided that the same process, of the
-// same cluster, answers where it says to be: all of them may have been replaced.
+// same cluster, responds at the address it gave: all of them may have been replaced.
 // A member that has no configuration yet cannot say; while only such members are
 // reached, everybody of the cluster is taken for a member.
 type vouching struct {
@@ -75,8 +75,10 @@ func (p *Port) vouchFor(ctx context.Context, h wire.Hello) (wire.Status, string)
 	return wire.StatusOK, ""
 }
 
+// isVouchedFor asks the other members about the dialler. One yes admits it, and otherwise one no refuses it. If
+// members were reached but none could say, it is admitted. If none was reached, isWhereItSays decides.
 func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Server) bool {
-	reached, responded := 0, 0
+	reached, responded := 0, 0 // members that were reached, and those of them that said no
 	responses := make(chan wire.Welcome, len(others))
 	for _, m := range others {
 		p.spawn(func() {
@@ -112,7 +114,7 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 	return p.isWhereItSays(h)
 }
 
-// isWhereItSays asks back.
+// isWhereItSays dials the address in the greeting, and tells whether the same process responds there.
 func (p *Port) isWhereItSays(h wire.Hello) bool {
 	if _, err := dfs.ParseHostPort(h.Address); err != nil {
 		return false

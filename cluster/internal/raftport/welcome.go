@@ -25,8 +25,8 @@ func validate(h wire.Hello, me member.Info) (wire.Status, string) {
 	return validateStanding(h.Info(), me)
 }
 
-// validateStanding decides whether two nodes may talk raft to each other. One
-// without a log is still to be told of which level and generation the group is.
+// validateStanding refuses Raft between two nodes if one cannot read the other's feature level, or if they are
+// of different generations of the cluster. A node without a log has no level and no generation yet.
 func validateStanding(they, me member.Info) (wire.Status, string) {
 	switch {
 	case me.LastIndex > 0 && !they.Levels.Contain(me.Level):

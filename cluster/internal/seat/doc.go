@@ -1,4 +1,5 @@
-// Package seat decides which process may act as a member. Two that do, a member
+// Package seat decides which process may act as a member of the Raft group. That right is the
+// member's "seat", and one process holds it at a time. Two that act as one member, such as a member
 // and its copy, or an old process and its successor, would each forget what the
 // other has acknowledged and voted for (docs/decisions/0005-identity-and-formation.md).
 //

@@ -17,18 +17,16 @@ const (
 	maxSeats        = 2 * member.MaxPeers // before those of former members are forgotten
 )
 
-// Table says which process may act as each of the other members. A seat belongs
-// to whoever answers at the address that the configuration has for the ID, one
-// incarnation at a time; with two of them, one would forget what the other has
-// acknowledged and voted for.
+// Table says which process may act as each of the other members, that is, holds its seat. A seat belongs to the
+// process that responds at the address that the configuration has for the ID, one incarnation at a time. With
+// two of them, one would forget what the other has acknowledged and voted for.
 //
-// A process that is not known yet has to hold all that its ID has acknowledged.
-// When it was not found at that address, the address is dialled back: it is
-// refused while another process of the same directory answers there. When nobody
-// does, the member has moved, or can be reached one way only.
+// A process that is not known yet must have everything that its ID has acknowledged. If it was not found at the
+// configured address, the Table dials that address (a dial-back), and refuses the process while another one with
+// the same meta-dir responds there. If nobody responds, the member has moved, or can be reached one way only.
 //
-// A restarted process is a new one. So members also look by themselves who
-// answers where, and an election has nobody to ask back about.
+// A restarted process is a new one. So members also probe each other's addresses on their own (see Meet), which
+// saves an election the wait for a dial-back.
 type Table struct {
 	Config
 
@@ -36,8 +34,7 @@ type Table struct {
 	held map[dfs.NodeID]*seat
 }
 
-// Config is what seats ask, and whom they tell. Address, TermLed, HangUp and Spawn
-// are called while the seats are locked.
+// Config has the callbacks of a Table. Address, TermLed, HangUp and Spawn are called while the Table is locked.
 type Config struct {
 	Address func(dfs.NodeID) string // in the configuration; "" when it is no other member
 	Known   func(dfs.NodeID) (member.Known, bool)
@@ -50,22 +47,22 @@ type Config struct {
 	Ahead func(member.Info) bool
 }
 
-// seat is one process's claim to the ID of a Raft member. It is guarded by the mu of its seats.
+// seat records which process acts as one Raft member. It is guarded by Table.mu.
 type seat struct {
 	taken    bool
-	instance string
+	instance string // the ID of the holder's meta-dir
 	holder   member.Incarnation
-	said     member.Incarnation // by the state, when the seat was taken
-	lost     uint64             // nonce of the one before, which never gets it back
+	said     member.Incarnation // the member's incarnation in the replicated state, when the seat was taken
+	lost     uint64             // nonce of the previous holder, which never gets the seat back
 	doubt    bool               // another process has been heard of
-	changes  uint64             // how often one has taken the place of another
+	changes  uint64             // how often a holder was replaced or removed
 	acked    Memory
 	check    *dialBack // under way
-	waiting  int       // claims for its end
+	waiting  int       // claims that wait for the dial-back
 }
 
-// Memory is what a member has acknowledged. It never has a lower term; index and
-// lastTerm bind it as long as the leader of that term leads.
+// Memory is what a member has acknowledged, and so must not forget. Its term must never be lower than Term. It
+// must have the entries up to Index and LastTerm only as long as the leader of that term leads.
 type Memory struct {
 	Term     uint64 // of the leader, or of the vote
 	Index    uint64
@@ -95,7 +92,7 @@ func (t *Table) Admit(ctx context.Context, c Claim) (wire.Status, string) {
 	return t.Decide(ctx, c, true)
 }
 
-// Decide is admit, which takes the seat, or only says whether that would do.
+// Decide is Admit if take is set. Otherwise it only tells whether the claim would be admitted.
 func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, string) {
 	addr := t.Address(c.ID)
 	if addr == "" {
@@ -146,8 +143,8 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	return verdict, reason
 }
 
-// respondsFor tells whether a dial-back has found another process that holds the
-// seat which c claims.
+// respondsFor tells whether a dial-back has found another process that is entitled to the seat which c claims.
+// If so, it gives the seat to that process.
 func (t *Table) respondsFor(s *seat, c Claim, check *dialBack, said member.Known) bool {
 	a := check.response
 	if check.err != nil || a.ID != c.ID || a.Instance == c.Instance && a.Incarnation.Nonce == c.Incarnation.Nonce {
@@ -164,10 +161,13 @@ func (t *Table) respondsFor(s *seat, c Claim, check *dialBack, said member.Known
 	return true
 }
 
-// look judges a claim by what is known already; sure means that there is no need
-// to dial back. The caller holds mu.
+// look evaluates a claim by what is known already, without a dial-back. said is what the replicated state says
+// of the member, and leads is the term in which this node leads, or 0. sure means that no dial-back is needed.
+// The caller holds mu.
 func (s *seat) look(c Claim, said member.Known, leads uint64) (verdict wire.Status, reason string, sure bool) {
-	news := said.Incarnation != s.said // whoever has the seat has to show again that it does
+	// news means that the replicated state has recorded another incarnation since the seat was taken. Then even
+	// the holder is checked again.
+	news := said.Incarnation != s.said
 	if s.holds(c) && !news {
 		return wire.StatusOK, "", true
 	}
@@ -187,8 +187,8 @@ func (s *seat) holds(c Claim) bool {
 	return s.taken && s.instance == c.Instance && s.holder.Nonce == c.Incarnation.Nonce
 }
 
-// comesAgain says why a process must be one whose place was taken by another, or
-// a copy of it; it returns "" when it need not be.
+// comesAgain returns the reason to refuse a process that was already replaced by another, or is a copy of one
+// that was. It returns "" if nothing shows that.
 func (s *seat) comesAgain(c Claim, said member.Known, news bool) string {
 	const advice = ": stop one of the two permanently"
 	id := string(c.ID)
@@ -205,10 +205,13 @@ func (s *seat) comesAgain(c Claim, said member.Known, news bool) string {
 	return ""
 }
 
-// lacks says what a process would have to remember and does not. Entries that
-// were never committed may go when another leads, and then bind nobody.
+// lacks returns the reason to refuse a process that has forgotten a term or entries that its member
+// acknowledged, or "". It compares the claim first with the replicated state, and then with the acknowledgements
+// that this node has seen. Of those, entries count only while this node still leads in their term: another
+// leader may remove entries that were never committed.
 //
-// Whoever has the seat may have acknowledged more since it said what it has.
+// The holder of the seat is exempt from the second comparison, since it may have acknowledged more after its
+// claim.
 func (s *seat) lacks(c Claim, said member.Known, news bool, leads uint64) string {
 	if c.Blind {
 		return ""
@@ -263,10 +266,10 @@ func (t *Table) give(s *seat, c Claim, said member.Known) {
 func (t *Table) vacate(s *seat, id dfs.NodeID) {
 	s.taken, s.lost = false, s.holder.Nonce
 	s.changes++
-	t.HangUp(id, ^s.lost) // all of it
+	t.HangUp(id, ^s.lost) // a nonce that differs from the holder's, so all connections close
 }
 
-// dialBack asks who answers at addr; claims that come meanwhile share the response.
+// dialBack asks who responds at addr; claims that come meanwhile share the response.
 // The caller holds mu.
 func (t *Table) dialBack(s *seat, addr string) *dialBack {
 	if s.check != nil {
@@ -323,9 +326,9 @@ func (t *Table) State(id dfs.NodeID) (holder member.Incarnation, acked Memory, c
 	return s.holder, s.acked, s.changes
 }
 
-// Remember notes what a member has acknowledged. It returns an error when the
-// process that was asked, at a time when there had been so many changes, may not
-// be the one that has the seat now: what it promised, nobody keeps.
+// Remember records what a member has acknowledged. changes is the count that State returned before the request
+// was sent. If the count differs now, the process that responded may have been replaced by one that knows
+// nothing of its promise, and Remember returns an error.
 func (t *Table) Remember(id dfs.NodeID, changes uint64, m Memory) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -343,8 +346,8 @@ func (t *Table) Remember(id dfs.NodeID, changes uint64, m Memory) error {
 	return nil
 }
 
-// said is what the state says of a member; that it was removed says nothing of
-// one that the configuration has.
+// said returns what the replicated state says of a member, or the zero value. A record of its removal is
+// ignored, because it says nothing about a member that the configuration has.
 func (t *Table) said(id dfs.NodeID) member.Known {
 	k, ok := t.Known(id)
 	if !ok || k.Removed {
@@ -353,8 +356,9 @@ func (t *Table) said(id dfs.NodeID) member.Known {
 	return k
 }
 
-// saidOf is said, without a meta-dir that is outdated. Only a leader gives a new meta-dir a log, and
-// only after the old one was removed. So one that is ahead of this node has joined while this was away.
+// saidOf is said for a claim, but drops the recorded meta-dir (Instance) if that must be outdated. Only a leader
+// gives a new meta-dir a log, and only after the old one was removed. So a claimant with another meta-dir and a
+// log ahead of this node's has joined while this node was away.
 func (t *Table) saidOf(c Claim) member.Known {
 	k := t.said(c.ID)
 	if k.Instance != "" && k.Instance != c.Instance && t.Ahead != nil && t.Ahead(c.Info) {

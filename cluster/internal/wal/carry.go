@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// run is the mover: it brings what has gathered to the store behind.
+// run is the mover: the goroutine that copies ("carries") pending entries from the journal to l.base, the store
+// behind. After an append it waits for settings.interval, or until enough bytes have accumulated. See doc.go.
 func (l *Log) run() {
 	defer close(l.ended)
 	for {
@@ -26,14 +27,14 @@ func (l *Log) run() {
 		}
 		timer.Stop()
 		if err := l.turn(); err != nil {
-			// Who guards has told of it. A full disk may have room in a while.
+			// The guard has reported the failure. Try again, since a full disk may have space later.
 			signal(l.wake)
 		}
 	}
 }
 
-// turn carries what is pending and empties the journal. Each is watched on its own,
-// as it may have to wait for an append.
+// turn is one round of the mover: it carries the pending entries, and then tidies the journal. Each step has a
+// call of the guard to itself, since each may have to wait for an append.
 func (l *Log) turn() error {
 	if err := l.guard("checkpointing log entries", l.carry); err != nil {
 		return err
@@ -72,9 +73,9 @@ func (l *Log) carry() error {
 
 var errBehind = errors.New("the log behind the journal is not written to after a failure")
 
-// behind changes base, unless that has failed before: what it takes after a failed
-// fsync is no reason to empty the journal. A full disk is no failure. The caller
-// holds carrying.
+// behind runs a change of base, unless an earlier one has failed. After a failed fsync, a successful write does
+// not prove that entries are durable, so the journal must not be emptied. A full disk does not count as a
+// failure. The caller holds carrying.
 func (l *Log) behind(change func() error) error {
 	if l.failed != nil {
 		return l.failed
@@ -86,7 +87,8 @@ func (l *Log) behind(change func() error) error {
 	return err
 }
 
-// settle carries everything and empties the journal. The caller holds changes.
+// settle carries everything and empties the journal. limit is the last index that the store behind may hold from
+// now on without the journal. The caller holds changes.
 func (l *Log) settle(limit uint64) error {
 	if err := l.carry(); err != nil {
 		return err

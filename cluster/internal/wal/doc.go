@@ -1,6 +1,8 @@
 // Package wal puts a journal in front of a raft.LogStore whose transactions are
-// dear: an append is one write and one fdatasync, and a mover brings what has
-// gathered to the store behind with one transaction, in the background.
+// expensive. An append is one write and one fdatasync of the journal. A background
+// goroutine, the mover, copies the accumulated entries in one transaction to that
+// LogStore, "the store behind" (Log.base). To carry entries means to copy them there:
+// a checkpoint. Entries that are not carried yet are pending.
 //
 // # What holds at any time
 //

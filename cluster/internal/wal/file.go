@@ -12,9 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// chunkSize is how many bytes are filled with zeros ahead, together with a
-// record: the first write to a block, though it belongs to the file, would cost its
-// fdatasync a commit of the file system besides.
+// chunkSize is the step, in bytes, in which the file is filled with zeros ahead of the records. The first write
+// to a block, even a preallocated one, makes fdatasync commit file system metadata too; this way few records pay
+// for it.
 const chunkSize = 256 << 10
 
 // storage is what a journal needs of a file.
@@ -32,9 +32,9 @@ func (f diskFile) SyncData() error { return syncData(f.File) }
 type file struct {
 	storage storage
 	head    head
-	end     int64 // of the last record; there lies its mark
-	written int64 // so far the file has been written to
-	touched bool  // since it was emptied; what found no room may have left a record, too
+	end     int64 // offset of the end of the last record, where its mark lies
+	written int64 // offset up to which the file has been written at least once
+	touched bool  // a write was tried since it was emptied; even one to a full disk may have left a record
 	buffer  []byte
 	failed  error // of the first write that failed, after which there is none
 }
@@ -84,18 +84,19 @@ func (f *file) syncRecord() error {
 	return f.mark()
 }
 
-// mark writes, without waiting for the disk, that the last record is durable.
+// mark writes a header without entries after the last record, to show that the record is durable (see doc.go).
+// It does not sync.
 func (f *file) mark() error {
 	if err := f.write(f.head.appendRecord(f.buffer[:0], f.end, nil), f.end); err != nil {
-		return f.giveUp(err) // the record is there, but will not be told of
+		return f.giveUp(err) // the record is durable, but will not be acknowledged
 	}
 	return nil
 }
 
-// reset is empty, and a failure of it is final.
+// reset calls empty, and makes any failure of it final.
 func (f *file) reset(limit uint64) error {
 	if err := f.empty(limit); err != nil {
-		return f.giveUp(err) // who knows which head is there
+		return f.giveUp(err) // the disk may hold the old head or the new one
 	}
 	return nil
 }
@@ -149,8 +150,8 @@ func isFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// giveUp fails for good, and keeps only the text of err: a full disk is no way out
-// here.
+// giveUp makes all later writes fail. It keeps only the text of err, so that callers do not take it for a full
+// disk, after which they would retry.
 func (f *file) giveUp(err error) error {
 	if errors.Is(err, errFailed) {
 		return err
@@ -168,11 +169,11 @@ func (f *file) sync() error {
 }
 
 // Create makes an empty journal, in the place of one that may be there. An error
-// that wraps syscall.ENOSPC says that there is no room for it.
+// that wraps syscall.ENOSPC says that there is no space for it.
 func Create(path string, id ID) error { return create(path, id, fileSize) }
 
-// newHead is of a journal that was never in front of a store: that may hold
-// anything.
+// newHead returns the head of a new journal. It sets no limit, because the store behind may hold any entries
+// already.
 func newHead(id ID, size int64) head {
 	return head{id: id, size: size, limit: math.MaxUint64, written: recordsFrom}
 }
@@ -212,8 +213,7 @@ func syncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// read returns all bytes of a journal, and refuses what is none for its kind or
-// length.
+// read returns all bytes of a journal. It refuses what is no regular file, or longer than maxFileSize.
 func read(path string) ([]byte, error) {
 	return owner.ReadFile(path, maxFileSize)
 }

@@ -22,10 +22,10 @@ type Log struct {
 	mu       sync.RWMutex
 	pending  []*raft.Log  // in the journal, one after the other, and not yet in base
 	bytes    int64        // of pending
-	last     uint64       // entry; 0 in an empty log
+	last     uint64       // index of the last entry; 0 in an empty log
 	unsynced *pendingSync // of the last entries of pending; nil when all are durable
 
-	wake, hurry chan struct{} // one token each: something is pending; much is
+	wake, hurry chan struct{} // signals to the mover: entries are pending; settings.gathered bytes are pending
 	stop, ended chan struct{} // of the mover
 	closing     sync.Once
 	closed      error
@@ -145,7 +145,8 @@ func (l *Log) follow(entries []*raft.Log) bool {
 	return true
 }
 
-// storeBehind stores what the journal cannot take.
+// storeBehind writes entries directly to base, after emptying the journal. It is for those that the journal
+// cannot take: they are too large, or do not follow the last entry.
 func (l *Log) storeBehind(entries []*raft.Log) error {
 	limit := l.last
 	for _, e := range entries {

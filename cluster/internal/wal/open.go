@@ -23,8 +23,8 @@ type Guard func(what string, write func() error) error
 
 // settings are different in tests.
 type settings struct {
-	interval time.Duration // until what has come is carried
-	gathered int64         // bytes that are carried at once
+	interval time.Duration // how long the mover waits before it carries pending entries
+	gathered int64         // pending bytes at which it stops waiting
 	read     func(path string) ([]byte, error)
 	open     func(path string) (storage, error)
 }
@@ -124,9 +124,10 @@ func Empty(path string) (bool, error) {
 	return err == nil && len(entries) == 0, err
 }
 
-// restore brings to base what it lacks, empties the journal, and returns with which
-// entry the log ends. The last record may be seen although it will never be on the
-// disk: after a power failure in here, base may hold more than the journal.
+// restore stores the missing entries in base, empties the journal, and returns the last index of the log.
+//
+// It raises the journal's limit first. The last record may have been read from the page cache and never reach
+// the disk, so after a power failure in here, base may hold more than the journal.
 func restore(base raft.LogStore, f *file, missing []*raft.Log) (uint64, error) {
 	if n := len(missing); n > 0 {
 		if err := f.announce(missing[n-1].Index); err != nil {
@@ -173,8 +174,7 @@ func compare(base raft.LogStore, h head, entries []*raft.Log) ([]*raft.Log, erro
 	return entries, nil
 }
 
-// checkSame refuses an entry that base holds otherwise. What base has deleted
-// behind the back of the journal counts as that.
+// checkSame refuses an entry of the journal that base holds with other content, or has deleted.
 func checkSame(base raft.LogStore, e *raft.Log) error {
 	var held raft.Log
 	switch err := base.GetLog(e.Index, &held); {

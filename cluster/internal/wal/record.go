@@ -36,10 +36,10 @@ type ID [16]byte
 //	52  CRC-32C of all before, 4 bytes
 type head struct {
 	id         ID
-	generation uint64 // one more each time the journal is emptied: older records are none any more
+	generation uint64 // one more each time the journal is emptied: that invalidates all older records
 	size       int64
 	limit      uint64 // the store behind holds no entry beyond this one but those that went through the journal
-	written    int64
+	written    int64  // see file.written
 }
 
 func (h head) encode() []byte {
