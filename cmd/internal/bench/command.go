@@ -26,7 +26,7 @@ type benchFlags struct {
 	replication int
 	replicated  bool // the replication was given
 
-	operations   []string // meta
+	operations   []string // this and the next two are for 'bench meta'
 	names        int64
 	perDirectory int64
 
@@ -52,6 +52,7 @@ a directory of its own, which is removed afterwards.`,
 	return command
 }
 
+// add adds the common flags with these defaults. A size of 0 leaves out --size and --replication.
 func (f *benchFlags) add(command *cobra.Command, size int64, count int64, concurrency int, duration time.Duration) {
 	f.size = arguments.Size(size)
 	flags := command.Flags()
@@ -107,7 +108,8 @@ func (m *measurement) put() Work {
 	return m.field.Put(int64(m.flags.size), &m.flags.replication)
 }
 
-// measure prepares a place, lets steps measure there, cleans up, and prints.
+// measure returns the RunE of a benchmark. That creates a working directory (a Field), calls steps to measure in
+// it, prints the results, and removes the directory.
 func (v *subcommands) measure(flags *benchFlags, steps func(context.Context, *measurement) error) func(*cobra.Command, []string) error {
 	run := v.With(func(ctx context.Context, c *client.Client, _ []string) (err error) {
 		plan, err := flags.plan()
@@ -228,7 +230,7 @@ func (m *measurement) meta(ctx context.Context) error {
 		return arguments.Errorf("--names and --per-directory must be above 0")
 	}
 	m.field.SetPerDirectory(m.flags.perDirectory)
-	made := int64(0)
+	made := int64(0) // files that exist for stat, list, rename and delete to work on
 	for _, kind := range m.flags.operations {
 		plan := m.plan
 		work, err := m.field.Meta(kind, made)
@@ -272,7 +274,7 @@ func (m *measurement) makeNames(ctx context.Context) (int64, error) {
 	return result.Operations, prepared(result)
 }
 
-// prepared is why what a measurement needs is not there.
+// prepared returns an error if any operation failed in r, the run that prepares a measurement.
 func prepared(r Result) error {
 	if r.Errors == 0 {
 		return nil

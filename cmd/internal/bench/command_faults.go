@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// commandTimeout is how long a command may take, and what it leaves running
-// may keep its output open.
+// commandTimeout bounds a command of --kill, --start or --wipe. outputTimeout is how long the processes that
+// it leaves running may keep its output open.
 const (
 	commandTimeout = time.Minute
 	outputTimeout  = time.Second
@@ -124,7 +124,8 @@ func (f *benchFlags) addFaults(command *cobra.Command) {
 	flags.StringVar(&f.start, "start", "", "`command` that starts {id} again")
 }
 
-// faulted measures around what restarts daemons.
+// faulted runs a measurement that kills and restarts daemons, and adds the servers' CPU and memory to its
+// results.
 func (m *measurement) faulted(ctx context.Context, measure func() ([]Result, error)) error {
 	names, data := Servers(ctx, m.c)
 	results, err := measure()
@@ -143,7 +144,7 @@ func (v *subcommands) faults(flags *benchFlags) Faults {
 	return Faults{Kill: v.shell(flags.kill), Wipe: v.shell(flags.wipe), Start: v.shell(flags.start)}
 }
 
-// shell returns nil for no command.
+// shell returns a function that runs a command of the user for a node, or nil if the command is empty.
 func (v *subcommands) shell(command string) func(context.Context, string) error {
 	if command == "" {
 		return nil

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// poll is the least time between two questions of how the cluster is doing.
+	// poll is the least time between two requests for the state of the cluster.
 	poll = 100 * time.Millisecond
 	// recovery bounds what a cluster takes to be whole again after a fault.
 	recovery = 10 * time.Minute
@@ -94,7 +94,7 @@ func failovers(ctx context.Context, c *client.Client, plan FailoverPlan, faults 
 		if err != nil {
 			return silences, err
 		}
-		// At no moment that has to do with heartbeats or with the last round.
+		// Wait for a random time, so that the loss is not in step with heartbeats or with the last round.
 		if err := dfs.Sleep(ctx, time.Second/4+rand.N(time.Second)); err != nil {
 			return silences, err
 		}
@@ -107,7 +107,7 @@ func failovers(ctx context.Context, c *client.Client, plan FailoverPlan, faults 
 		}
 	}
 	if faults.Kill != nil {
-		_, err = wholeGroup(ctx, c) // is left as it was found
+		_, err = wholeGroup(ctx, c) // leave the group as complete as it was found
 	}
 	return silences, err
 }
@@ -140,8 +140,8 @@ func loseLeader(ctx context.Context, c *client.Client, victim string, faults Fau
 	return silence, err
 }
 
-// wholeGroup waits until all members follow one leader and have applied what it
-// had when they were asked first, so that a failover costs no more than that.
+// wholeGroup waits until all NameNodes follow one leader, and have applied the entries that were applied at the
+// first poll. A failover that is measured afterwards then includes no catching up. It returns the leader.
 func wholeGroup(ctx context.Context, c *client.Client) (leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recovery)
 	defer cancel()

@@ -12,16 +12,17 @@ import (
 // at once is not repeated as fast as the processor can.
 const afterError = 10 * time.Millisecond
 
-// pulse repeats an operation while something is done to the cluster, and knows
-// for how long none was acknowledged. Its workers have one in flight each.
+// pulse is a background load: it repeats an operation during a fault, and measures for how long none succeeded.
+// Each worker has one operation in flight. To measure one fault, call watch, cause the fault, call happened, and
+// then call outage.
 type pulse struct {
 	work  Work
 	every time.Duration // of each worker; 0: as fast as it can
 
 	mu      sync.Mutex
 	tally   tally
-	latest  time.Time     // acknowledgement
-	longest time.Duration // between two of them, since watch
+	latest  time.Time     // of the last success
+	longest time.Duration // gap between two successes, since watch
 	since   time.Time     // an operation begun after that ends the outage; zero while nothing happened
 	over    chan struct{} // closed at that end
 	next    int64
@@ -103,9 +104,8 @@ func (p *pulse) happened() {
 	p.since = time.Now()
 }
 
-// outage waits for its end, and returns the longest time since watch without
-// an acknowledgement. The time in which the fault was brought about counts only
-// as far as nothing was acknowledged.
+// outage waits until the outage is over, and returns the longest time since watch without a success. The time
+// that it took to cause the fault counts only as far as no operation succeeded in it.
 func (p *pulse) outage(ctx context.Context) (time.Duration, error) {
 	p.mu.Lock()
 	over := p.over

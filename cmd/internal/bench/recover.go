@@ -104,8 +104,8 @@ func choose(nodes []admin.Node, id string) (admin.Node, error) {
 	return chosen, nil
 }
 
-// weigh counts what of the stored files lies on the DataNode. What it says that
-// it holds is more: chunks of deleted files, which nobody copies.
+// weigh counts the chunks and bytes of the stored files that are on the DataNode. The DataNode's own count is
+// higher: it includes chunks of deleted files, which are not copied.
 func (r *Repair) weigh(ctx context.Context, c *client.Client, field *Field, files int64) error {
 	for i := range files {
 		file, err := c.Layout(ctx, field.path("files", i))
@@ -122,8 +122,8 @@ func (r *Repair) weigh(ctx context.Context, c *client.Client, field *Field, file
 	return nil
 }
 
-// lose kills the DataNode and waits until every file is healthy without it. Then
-// it is started again, if that is known how, whatever has become of the rest.
+// lose kills the DataNode and waits until every file is healthy without it. If faults.Start is set, it then
+// restarts the DataNode, even if the measurement has failed.
 func (r *Repair) lose(ctx context.Context, c *client.Client, faults Faults) error {
 	killing := time.Now()
 	if err := faults.Kill(ctx, r.Node); err != nil {
@@ -165,7 +165,7 @@ func letIn(ctx context.Context, operator *admin.Client, id string) error {
 	}
 }
 
-// wait measures the time since the DataNode was killed.
+// wait waits until the killed DataNode is declared down and all files are healthy, and records the times in r.
 func (r *Repair) wait(ctx context.Context, c *client.Client, killed time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, recovery)
 	defer cancel()
@@ -226,8 +226,8 @@ func waitState(ctx context.Context, c *client.Client, id string, state string) e
 	}
 }
 
-// waitHealthy asks more rarely when the response, a walk through all files, takes
-// its time: the leader shall repair, not answer.
+// waitHealthy polls fsck until it is healthy. Each fsck visits all files, so the pause is ten times its
+// duration: the leader should spend its time on the repair.
 func waitHealthy(ctx context.Context, c *client.Client) error {
 	for {
 		requestedAt := time.Now()

@@ -12,8 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// DefaultPerDirectory is how many names a directory gets, so that neither one
-// nor many directories are measured.
+// DefaultPerDirectory is how many names a directory gets. It avoids both extremes: one huge directory, and very
+// many small ones.
 const DefaultPerDirectory = 1000
 
 // Field is the directory that a measurement works in.
@@ -21,7 +21,7 @@ type Field struct {
 	c            *client.Client
 	root         string
 	data         []byte // random, for files to be cut from
-	crop         int    // of names, since rename and delete use them up
+	nameSet      int    // numbers the current set of names; rename and delete use a set up (see Renew)
 	perDirectory int64
 }
 
@@ -44,8 +44,8 @@ func (f *Field) Root() string { return f.root }
 // DefaultPerDirectory. It is to be called before any Work is made.
 func (f *Field) SetPerDirectory(count int64) { f.perDirectory = max(count, 1) }
 
-// Part is a field of the same data, whose names are not those of others. Its
-// directory comes with the first file.
+// Part returns a Field in the subdirectory name, so that its files do not collide with others. The subdirectory
+// is created with its first file.
 func (f *Field) Part(name string) *Field {
 	return &Field{c: f.c, root: f.root + "/" + name, data: f.data, perDirectory: f.perDirectory}
 }
@@ -104,7 +104,7 @@ func MetaKinds() []string { return []string{"mkdir", "create", "stat", "list", "
 
 // Renew lets create begin with new names: rename and delete have used up the
 // old ones.
-func (f *Field) Renew() { f.crop++ }
+func (f *Field) Renew() { f.nameSet++ }
 
 // Meta is an operation on the namespace: mkdir makes directories, create empty
 // files; stat, list, rename and delete work on files that create has made,
@@ -114,7 +114,7 @@ func (f *Field) Meta(kind string, made int64) (Work, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "there is no operation %.40q: choose among %v", kind, MetaKinds())
 	}
 	return func(ctx context.Context, i int64) (int64, error) {
-		names := fmt.Sprintf("names%d", f.crop)
+		names := fmt.Sprintf("names%d", f.nameSet)
 		name := f.path(names, i%max(made, 1))
 		switch kind {
 		case "mkdir":

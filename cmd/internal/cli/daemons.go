@@ -57,6 +57,7 @@ func (a *app) gateway() *cobra.Command {
 		}
 		return a.console.Gateway(command.Context(), g)
 	}
+	// single makes the subcommand that serves one protocol, like 'dfs gateway s3'.
 	single := func(name, protocol, usual string, address *string, flags func(*pflag.FlagSet, string)) *cobra.Command {
 		command := &cobra.Command{
 			Use:     name,

@@ -68,7 +68,8 @@ there is no daemon, directory or cluster to check.`,
 	return command
 }
 
-// daemonsOf returns those of a server or a config file. What cannot be read is a daemon that would not start.
+// daemonsOf returns the daemons to check: those of the server in the directory server, or of a config file. If
+// the configuration cannot be read, it returns one daemon whose check fails with that error.
 func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
 	described, err := a.describe(server, file)
 	if err != nil {
@@ -87,7 +88,8 @@ func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
 	return daemons
 }
 
-// examineCluster returns the subcommand.AdminNote for the advice of the cluster.
+// examineCluster stores the status of the cluster in exam, or the reason why there is none. It returns the lines
+// of subcommand.AdminNote for the advice in that status.
 func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []string) {
 	c, err := a.Client(subcommand.Unannounced)
 	if err != nil {
@@ -95,7 +97,7 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 		return nil
 	}
 	defer c.Close()
-	// A status is shared for a moment, so it may be a little older than the question.
+	// A status is shared for a moment, so it may be a little older than the request.
 	exam.Asked = time.Now().Add(-time.Second)
 	status, err := subcommand.SettledStatus(ctx, admin.New(c))
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {

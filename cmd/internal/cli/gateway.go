@@ -12,7 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles"
 )
 
-// gatewayClientFlags is daemon.Console.ClientFlags. The flags are not those of this run.
+// gatewayClientFlags implements daemon.Console.ClientFlags: it adds the client flags to a gateway's flag set.
+// Their values go into a new app, not into that of the running command.
 func gatewayClientFlags(set *pflag.FlagSet) roles.Connect {
 	a := &app{Run: &subcommand.Run{Name: "dfs", Stdout: io.Discard, Stderr: io.Discard}}
 	a.AddFlags(set)

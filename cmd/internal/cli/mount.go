@@ -23,14 +23,16 @@ import (
 	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
-// mountThreads may run Go code at once, at least. A thread that waits for the kernel's next request
-// keeps its turn for a while, which on two processors makes long reads a sixth slower.
+// mountThreads is the lowest GOMAXPROCS of a mount. A thread that waits for the kernel's next request keeps its
+// slot in Go's scheduler for a while, which on two processors makes long reads a sixth slower.
 const mountThreads = 8
 
-// hardTimeout is that of --hard. A NameNode refuses a request that has been repeated for over 24 days.
+// hardTimeout is the client's timeout with --hard. It cannot be endless, because a NameNode refuses a request
+// that has been repeated for over 24 days.
 const hardTimeout = 21 * 24 * time.Hour
 
-// addMountSubcommands returns the arguments, in the words of dfs mount if they are those of mount(8).
+// addMountSubcommands adds mount and umount to root. It returns args, translated by fromFstab if mount(8) passed
+// them.
 func (a *app) addMountSubcommands(root *cobra.Command, args []string) []string {
 	args = fromFstab(args)
 	subcommand.AddGroup(root, "Mount", endingAtHangup(a.mount(args), a.umount())...)
@@ -53,7 +55,7 @@ func fromFstab(args []string) []string {
 		case mounts.IgnoresOption(name):
 		case option == "ro":
 			translated = append(translated, "--read-only")
-		case name == "namenodes": // commas part options, so it comes once for each
+		case name == "namenodes": // commas separate options, so each NameNode has an option of its own
 			nameNodes = append(nameNodes, value)
 		default:
 			translated = append(translated, "--"+strings.ReplaceAll(name, "_", "-")+option[len(name):])
@@ -125,7 +127,8 @@ See docs/connect/mount.md.`,
 		if m.CommitInterval < 0 {
 			return arguments.Errorf("--commit-interval cannot be negative; 0s turns the timer off")
 		}
-		m.CommitInterval = cmp.Or(m.CommitInterval, -1)
+		m.CommitInterval = cmp.Or(m.CommitInterval, -1) // in mount.Config, a negative value turns the timer off
+		// --delegations has three states: off, on by default (neither field is set), and explicitly on.
 		m.NoDelegations = !m.Delegations
 		m.Delegations = m.Delegations && f.Changed("delegations")
 		if m.foreground && m.logFile != "" {
@@ -156,7 +159,8 @@ See docs/connect/mount.md.`,
 	return command
 }
 
-// remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
+// remount applies --read-only and --noexec to an existing mount. It only warns of the settings that it cannot
+// change, and does not refuse them, because mount(8) repeats all options of /etc/fstab.
 func (a *app) remount(command *cobra.Command, m mountFlags) error {
 	for name := range strings.FieldsSeq("exclusive hard attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid inherit-owner") {
 		if command.Flags().Changed(name) {
@@ -183,7 +187,8 @@ func covers(dir, file string) bool {
 	return false
 }
 
-// checkMountRoot waits for the cluster as any command does. It returns when the credential expires; the zero time for never.
+// checkMountRoot checks that --root exists, and waits for the cluster as any command does. Its result is the
+// time at which the credential expires, or the zero time for never.
 func (a *app) checkMountRoot(ctx context.Context, m mountFlags) (expires time.Time, _ error) {
 	var proof string
 	c, err := a.Client(func(config *client.Config) { proof = config.Credential })
@@ -197,7 +202,7 @@ func (a *app) checkMountRoot(ctx context.Context, m mountFlags) (expires time.Ti
 	return expiryOf(ctx, c, proof)
 }
 
-// serveMount calls announce when the mount works.
+// serveMount mounts, and serves until the mount ends. It calls announce as soon as the mount works.
 func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() error) error {
 	if err := a.console.OpenLogs(); err != nil {
 		return err
@@ -210,7 +215,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		level = hclog.Debug
 	}
 	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
-	if m.hard { // the mount itself fails after --timeout
+	if m.hard { // even with --hard, mounting fails after --timeout
 		if _, err := a.checkMountRoot(ctx, m); err != nil {
 			return err
 		}

@@ -21,9 +21,10 @@ import (
 // output is empty when the mount works, and otherwise says why not.
 const backgroundVariable = "DFS_MOUNT_BACKGROUND"
 
-// startInBackground runs this program again, and waits for its word.
+// startInBackground runs this program again as the mount process, and waits for the line in which that reports
+// success or failure. See backgroundVariable.
 func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string) error {
-	expires, err := a.checkMountRoot(ctx, m) // here the user is told what is waited for
+	expires, err := a.checkMountRoot(ctx, m) // in the foreground, where the user sees why it waits
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func expiryOf(ctx context.Context, c *client.Client, proof string) (time.Time, e
 	return currentExpiry(ctx, c)
 }
 
-// currentExpiry asks when the login expires that a client shows now.
+// currentExpiry asks the cluster when the login expires that the client uses now; the zero time for never.
 func currentExpiry(ctx context.Context, c *client.Client) (time.Time, error) {
 	who, err := admin.New(c).Whoami(ctx, admin.Current)
 	if err != nil || who.Temporary == nil {

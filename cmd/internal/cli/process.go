@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endingAtHangup has client subcommands end in good order when their terminal does. That
-// is often told twice, so it stays caught until they are over. Where it is ignored
-// it stays ignored, as nohup wants it.
+// endingAtHangup makes SIGHUP cancel the context of client subcommands, so that they stop cleanly when their
+// terminal closes. SIGHUP often arrives twice, so it stays caught until the subcommand returns. If it was
+// ignored at the start, as under nohup, it stays ignored.
 func endingAtHangup(subcommands ...*cobra.Command) []*cobra.Command {
 	for _, subcommand := range subcommands {
 		endingAtHangup(subcommand.Commands()...)
@@ -31,7 +31,8 @@ func endingAtHangup(subcommands ...*cobra.Command) []*cobra.Command {
 	return subcommands
 }
 
-// ownsProcess marks the context of Execute. A run inside another program leaves the signals to that.
+// ownsProcess is a context key that Execute sets. Without it, the program runs inside another one, and leaves
+// the signals to that.
 type ownsProcess struct{}
 
 func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -46,7 +46,8 @@ func isRelaxed() bool {
 	return err == nil && time.Duration(slack) == timerSlack
 }
 
-// namesDaemon may also be true of a file name. That costs a short command a second start.
+// namesDaemon tells whether an argument is the name of a long-running subcommand. A file with such a name
+// matches too, which only costs a short command a second start.
 func namesDaemon(word string) bool {
 	return slices.Contains([]string{"server", "namenode", "datanode", "gateway", "dev", "mount"}, filepath.Base(word))
 }

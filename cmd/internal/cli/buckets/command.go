@@ -43,7 +43,7 @@ func Command(parent *subcommand.Run) *cobra.Command {
 	return command
 }
 
-// With is that of subcommand.Run, and first reads the settings of the cluster.
+// With is subcommand.Run.With, but reads the S3 settings of the cluster before it calls f.
 func (r *run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return r.Run.With(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if r.settings, err = s3bucket.ReadSettings(ctx, admin.New(c)); err != nil {
@@ -184,7 +184,8 @@ func (r *run) create() *cobra.Command {
 	return command
 }
 
-// checkExisting names the difference between a bucket and those flags of create that are given.
+// checkExisting is for create --if-not-exists. It returns an error if the existing bucket differs from the flags
+// that are given.
 func (r *run) checkExisting(ctx context.Context, c *client.Client, name string, given func(flag string) bool, versioning, lock bool) error {
 	bucket, err := r.find(ctx, c, name)
 	if err != nil {

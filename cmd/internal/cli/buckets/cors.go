@@ -114,7 +114,7 @@ func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFla
 	return rules, nil
 }
 
-// withoutOrigin also drops the rules that have no other.
+// withoutOrigin removes an origin from all rules, and drops the rules that are left without any origin.
 func withoutOrigin(rules []s3meta.CORSRule, origin string) (kept []s3meta.CORSRule) {
 	for _, rule := range rules {
 		rule.Origins = slices.DeleteFunc(rule.Origins, func(other string) bool { return other == origin })

@@ -127,7 +127,7 @@ func count(conditions ...bool) (n int) {
 	return n
 }
 
-// doubtPrefix warns of a prefix that is valid, and that few keys have.
+// doubtPrefix warns of a prefix that is valid but probably a mistake, like "/logs" or "logs/*".
 func (r *run) doubtPrefix(prefix string) {
 	if strings.HasPrefix(prefix, "/") || strings.HasPrefix(prefix, "s3://") || strings.Contains(prefix, "*") {
 		r.Notice(fmt.Sprintf("the prefix %q is taken literally; for the keys below logs, write logs/", prefix))
@@ -162,6 +162,8 @@ func (f *lifecycleFlags) setRule(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule
 	return rules, s3doc.CheckRule(*rule)
 }
 
+// means tells whether the flags refer to a rule: the one with --id, or else an enabled one whose only filter is
+// exactly --prefix.
 func (f *lifecycleFlags) means(rule dfs.LifecycleRule) bool {
 	if f.id != "" {
 		return rule.ID == f.id

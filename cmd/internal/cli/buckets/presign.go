@@ -88,9 +88,9 @@ func (p *presigner) print(ctx context.Context, c *client.Client, arg string) err
 	return p.Show(map[string]any{"url": signed, "expires": expires.UTC()}, "%s", signed)
 }
 
-// findGateway completes the endpoint and the region. Only a key with the grant metrics may ask the
-// cluster. The others have the variables of 'dfs admin key show --env', which come second because
-// they may be those of another store.
+// findGateway fills in the endpoint and the region that the flags leave open. It asks the cluster, which needs
+// the grant metrics. Failing that, it uses the AWS variables that 'dfs admin key show --env' prints. Those come
+// second because they may belong to another store.
 func (p *presigner) findGateway(ctx context.Context, cluster *admin.Client) error {
 	if p.link.Endpoint != "" && p.link.Region != "" {
 		return nil

@@ -160,7 +160,8 @@ func (r *run) show() *cobra.Command {
 	}
 }
 
-// isPublic returns false if the caller may not know.
+// isPublic tells whether a bucket is public, and whether its objects can be public by their ACLs. Both are false
+// if the caller may not know.
 func (r *run) isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (public, objects bool, _ error) {
 	access, err := admin.New(c).BucketAccess(ctx, bucket.Path, "")
 	if dfs.Hidden(err) {

@@ -1,6 +1,6 @@
 // Package display turns values into text for a terminal: times, tables and JSON. Names
-// and messages may come from other machines, so nothing that it returns plays with the
-// terminal or the eye.
+// and messages may come from other machines, so it escapes the characters that could
+// control the terminal or mislead the reader.
 //
 // Start reading at text.go.
 //

@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// JSON writes a value on lines that begin with prefix, but for the first one.
-// What must not reach a terminal as it is, is escaped.
+// JSON encodes a value as indented JSON. Each line but the first begins with prefix. Characters that must not
+// reach a terminal are escaped.
 func JSON(v any, prefix string) ([]byte, error) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)

@@ -18,7 +18,8 @@ const (
 	recentEvents = 8
 )
 
-// Screen is text that is being written. All that other machines have said is made printable.
+// Screen builds the text of 'dfs status' and 'dfs top'. It escapes what is not printable, since the status comes
+// from other machines.
 type Screen struct {
 	Colour bool
 	text   strings.Builder
@@ -86,8 +87,8 @@ func (s *Screen) headline(status *health.Status) {
 	s.line(": %s", status.Reason)
 }
 
-// findings writes each with its advice. The reason of the first may be the headline already.
-// The findings about the roles of one server share their advice, which is written once.
+// findings writes each finding with its advice. headed means that the headline has given the reason of the first
+// finding already. The findings about the roles of one server share their advice, which is written once.
 func (s *Screen) findings(findings []health.Finding, headed bool) {
 	written := make(map[string]bool)
 	for i, f := range findings {
@@ -330,8 +331,8 @@ func spark(values []float64) string {
 	return string(line)
 }
 
-// Frame returns what replaces the content of a terminal with so many rows by the text. The
-// terminal cuts long lines off itself.
+// Frame returns the output that redraws a terminal with text. rows is the height of the terminal, or 0 for no
+// limit. The terminal cuts long lines off itself.
 func Frame(text string, rows int) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	if rows > 0 && len(lines) > rows {

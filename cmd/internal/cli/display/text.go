@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Line keeps a message or a name, which may be from other machines, from playing
-// with the terminal and the eye.
+// Line escapes the characters that could control the terminal or mislead the reader. It is for messages and
+// names, which may come from other machines.
 func Line(text string) string { return dfs.Printable(text) }
 
 // Sentence is Line for several errors, one on each line.
@@ -42,8 +42,8 @@ func Age(t, now time.Time) string {
 	return max(0, now.Sub(t)).Truncate(100*time.Millisecond).String() + " ago"
 }
 
-// SystemReason is what the operating system says, without the call and the name
-// that it says it of.
+// SystemReason returns the operating system's message in err, like "permission denied", without the system call
+// and the path.
 func SystemReason(err error) string {
 	if number, ok := errors.AsType[syscall.Errno](err); ok {
 		return number.Error()

@@ -82,7 +82,7 @@ func setfattrCommand(r *subcommand.Run) *cobra.Command {
 	name := singleFlag(f, "name", "n", "`KEY` to set")
 	value := f.StringP("value", "v", "", "its `VALUE`")
 	remove := singleFlag(f, "remove", "x", "`KEY` to remove")
-	f.BoolVar(&r.Verbose, "verbose", false, "print the trace ID, error codes and retries") // hides the one that has -v
+	f.BoolVar(&r.Verbose, "verbose", false, "print the trace ID, error codes and retries") // hides the global one with -v
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if (*name == "") == (*remove == "") || *remove != "" && f.Changed("value") {
 			return arguments.Errorf("give either -n KEY with -v VALUE, or -x KEY")
@@ -116,7 +116,8 @@ func getfattrCommand(r *subcommand.Run) *cobra.Command {
 	return command
 }
 
-// attributesBy returns the state that a change of attributes is compared by.
+// attributesBy returns a function that reads the attributes of a path with stat. eachSetting calls it before and
+// after a change, to report whether anything has changed.
 func attributesBy(ctx context.Context, stat func(context.Context, string) (client.Entry, error)) func(string) (any, error) {
 	return func(path string) (any, error) {
 		entry, err := stat(ctx, path)
@@ -132,7 +133,7 @@ func setAttribute(ctx context.Context, c *client.Client, path, name, value strin
 	return c.SetAttributes(ctx, path, client.AttributeChange{Set: set})
 }
 
-// printAttributes prints all when the name is "".
+// printAttributes prints the value of the attribute name, or all attributes if name is "".
 func printAttributes(ctx context.Context, r *subcommand.Run, stat func(context.Context, string) (client.Entry, error), path dfs.Path, name string) error {
 	entry, err := stat(ctx, path.String())
 	switch value, there := entry.Attributes.Get(name); {

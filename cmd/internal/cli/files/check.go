@@ -75,7 +75,8 @@ or "extra" (only DST has it). --verbose and --json say what differs. The exit co
 	return command
 }
 
-// showDifferences prints the steps of a comparison by path, so that two runs can be compared.
+// showDifferences prints the results of a comparison sorted by path, so that the output of two runs is
+// comparable.
 func showDifferences(r *subcommand.Run, steps []transfer.Step) error {
 	slices.SortStableFunc(steps, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range steps {

@@ -45,7 +45,8 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	return command
 }
 
-// eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
+// eachPair calls f for each source of the arguments SRC... DST, with the path that the source goes to. All paths
+// are in the cluster.
 func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.Run, from, to dfs.Path, o operands) error) error {
 	c := b.c
 	sources, err := expandAll(ctx, b.r, c, args[:len(args)-1])
@@ -85,6 +86,9 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 	})
 }
 
+// copyPath copies one source. If no flag selects among files, it first tries one atomic copy of the whole
+// source. It copies file by file, with transfer.CopyTree, if flags select, if the target is /, if a directory
+// must be merged into an existing target, and to list the steps of a dry run.
 func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
 	if flags.SourceAsIs { // as cp(1) does
@@ -111,8 +115,8 @@ func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *clien
 	return moveTree(ctx, r, c, transfer.CopyTree, source.Path, to.String(), flags)
 }
 
-// refuseSelfLink keeps a link that leads to a file from taking its place, which would lose it.
-// What cannot be looked at is left for the change itself to refuse.
+// refuseSelfLink refuses to put a symbolic link in the place of the very file that it leads to, which would lose
+// the file. If a path cannot be looked up, it returns nil: the change itself then reports the error.
 func refuseSelfLink(ctx context.Context, c *client.Client, leadsTo string, place dfs.Path) error {
 	meant, errMeant := c.Stat(ctx, leadsTo)
 	if old, err := c.Lstat(ctx, place.String()); cmp.Or(errMeant, err) == nil && old.Path == meant.Path {

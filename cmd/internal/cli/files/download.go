@@ -67,7 +67,7 @@ that Ctrl-C has stopped.
 	return command
 }
 
-// downloadAll has one DST in rest, or none.
+// downloadAll downloads the sources in args. rest holds DST, or is empty for the working directory.
 func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args, rest []string, flags *downloadFlags) error {
 	dst := append(rest, ".")[0]
 	if dst == "" {
@@ -88,7 +88,7 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		file, err := b.source(ctx, source)
 		if old, missing := os.Lstat(localTarget(posix.Unescape(file.Name), rest)); missing == nil && !old.Mode().IsRegular() {
-			return client.Entry{}, err
+			return client.Entry{}, err // the local target is no regular file: run alone
 		}
 		return file, err
 	}
@@ -106,6 +106,7 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 				return moveTree(ctx, r, c, transfer.DownloadTree, path.String(), to, flags)
 			})
 		}
+		// A file that a pattern has matched must not be written through a symbolic link in the directory DST.
 		if info, err := os.Lstat(local); local != dst && !slices.Contains(args, source) && err == nil && info.Mode().Type() == fs.ModeSymlink {
 			return dfs.Errorf(dfs.Exists, "%s is a symbolic link, and a pattern writes through none; remove it, or name the file", local)
 		}
@@ -117,7 +118,8 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 	})
 }
 
-// checkTarget refuses what the download of a single file would, before that of a tree begins.
+// checkTarget runs before a tree download. It refuses the arguments that the download of a single file would
+// refuse.
 func checkTarget(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
 	if local == "-" {
 		return arguments.Errorf("standard output takes one file as it is; name a directory or a file as DST")
@@ -142,13 +144,13 @@ func checkTarget(ctx context.Context, c *client.Client, path dfs.Path, local str
 	return nil
 }
 
-// localTarget returns where a file goes: "-", or a local file. A file that is
-// called "-" in the end does not become standard output by that.
+// localTarget returns where the file called name goes: a local path, or "-" for standard output. rest holds DST,
+// or is empty. A file that is itself called "-" becomes "./-", so that it is not taken for standard output.
 func localTarget(name string, rest []string) string {
 	directory := "."
 	if len(rest) > 0 {
 		if number, open := client.Descriptor(rest[0]); open && number == syscall.Stdout {
-			return "-" // under its other names
+			return "-" // another name of standard output, like /dev/stdout
 		}
 		if info, err := os.Stat(rest[0]); rest[0] == "-" || err != nil || !info.IsDir() {
 			return rest[0]

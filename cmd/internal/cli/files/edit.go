@@ -74,7 +74,7 @@ func symbolicLink(ctx context.Context, r *subcommand.Run, c *client.Client, targ
 	return printSetUp(r, link, changed)
 }
 
-// checkSymlink names the difference if a path is not a symbolic link to target.
+// checkSymlink returns an error that says what is different, unless link is a symbolic link to target.
 func checkSymlink(ctx context.Context, c *client.Client, link dfs.Path, target string) error {
 	entry, err := c.Lstat(ctx, link.String())
 	if err != nil {
@@ -105,7 +105,7 @@ func hardLink(ctx context.Context, r *subcommand.Run, c *client.Client, target s
 	return printSetUp(r, link, changed)
 }
 
-// checkHardLink names the difference if two paths are not names of one file.
+// checkHardLink returns an error unless link and target are names of the same file.
 func checkHardLink(ctx context.Context, c *client.Client, link, target dfs.Path) error {
 	wanted, err := c.Lstat(ctx, target.String())
 	if err != nil {
@@ -177,7 +177,8 @@ cut off does not go to the trash.`,
 	return command
 }
 
-// extend cuts off nothing that another client has appended since the Stat.
+// extend makes a file longer by so many zero bytes. It uses Grow instead of Truncate, so that it cuts off
+// nothing that another client has appended since the Stat.
 func extend(ctx context.Context, c *client.Client, path string, by int64) error {
 	entry, err := c.Stat(ctx, path)
 	if err == nil {

@@ -20,11 +20,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// extent is how much head and tail print. Of -n and -c, the last one counts.
+// extent is how much of a file the subcommands head and tail print. If both -n and -c are given, the last one
+// counts.
 type extent struct {
 	count   int64
 	inBytes bool
-	sign    byte // '+', '-' or 0
+	sign    byte // before the count, or 0: head -n -5 omits the last 5 lines, and tail -n +5 starts at line 5
 }
 
 // extentFlag is -n or -c.
@@ -82,8 +83,9 @@ type openFile struct {
 
 func (f openFile) isWhole() bool { return f.readable.Length >= f.Size() }
 
-// eachFile is eachPath for files that are read. It opens the range that likely returns for the size of
-// a file, so that this costs no more in a larger file. After errBeyondRange it opens all of it.
+// eachFile is eachPath for files that are read. It first opens only the range that likely returns for the size
+// of a file, so that a large file costs no more than a small one. If read returns errBeyondRange, eachFile opens
+// the whole file and calls read again.
 func eachFile(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, likely func(size int64) client.Range, read func(openFile) error) error {
 	readRange := func(path dfs.Path, choose func(size int64) client.Range) (err error) {
 		f := openFile{readable: client.Range{Length: math.MaxInt64}}
@@ -149,7 +151,8 @@ func (e *extent) printHead(w io.Writer, f openFile) (err error) {
 	return f.WriteRange(w, 0, length, readAhead)
 }
 
-// printFirstLines prints them only if they end within the bytes that can be read.
+// printFirstLines prints the first count lines if they end within the opened range. Otherwise it prints nothing,
+// and returns errBeyondRange.
 func printFirstLines(w io.Writer, f openFile, count int64) error {
 	var lines bytes.Buffer
 	start := io.NewSectionReader(f, 0, f.readable.Length)
@@ -244,7 +247,7 @@ func (n *byteCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastBegin returns where the last lines or bytes of a file begin.
+// lastBegin returns the offset at which the last e.count lines or bytes of a file begin.
 func (e *extent) lastBegin(f openFile) (int64, error) {
 	if e.inBytes || e.count == 0 {
 		return max(0, f.Size()-e.count), nil
@@ -278,8 +281,8 @@ func printFrom(r *subcommand.Run, f *client.File, offset int64) error {
 	return err
 }
 
-// followFile prints what a file gains beyond what is printed of it. Events only say when to look, so
-// it does not matter when some are missed.
+// followFile is tail -f: it prints what is appended to a file. printed is the file as far as it has been
+// printed. Events only say when to read the file again, so it does not matter if some are missed.
 func followFile(ctx context.Context, r *subcommand.Run, c *client.Client, printed client.Entry) error {
 	for path := printed.Path; ; {
 		since, err := c.LastEvent(ctx, path)
@@ -304,7 +307,7 @@ func followFile(ctx context.Context, r *subcommand.Run, c *client.Client, printe
 		if err := unlessMissing(err); err != nil {
 			return err
 		}
-		for _, err = range c.Watch(ctx, path, since) {
+		for _, err = range c.Watch(ctx, path, since) { // wait for one event
 			break
 		}
 		if err != nil && !errors.Is(err, client.ErrTooLate) {

@@ -36,7 +36,8 @@ type parser struct {
 	print func(e *client.Entry, nul bool)
 }
 
-// parseExpression returns a predicate that calls print for the entries that are to be printed.
+// parseExpression returns a predicate that calls print for the entries that are to be printed. As in find(1), an
+// expression without an action gets an implicit -print.
 func parseExpression(ctx context.Context, c *client.Client, conditions []term, print func(e *client.Entry, nul bool)) (predicate, error) {
 	if i := slices.IndexFunc(conditions, term.isAction); i < 0 && len(conditions) > 0 {
 		p := parser{conditions, c, print}
@@ -148,7 +149,7 @@ func typeTest(t term) (predicate, error) {
 	return func(e *client.Entry) bool { return slices.Contains(types, e.Type) }, nil
 }
 
-// ownerTest finds something private both by its key and by its user ID.
+// ownerTest is -user or -group. An entry may be owned by a key and have a user ID as well; -user matches either.
 func ownerTest(t term) (predicate, error) {
 	has := func(e *client.Entry, attribute string) bool {
 		value, _ := e.Attributes.Get(attribute)

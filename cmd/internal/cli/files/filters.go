@@ -99,7 +99,8 @@ func (f *filterFlags) load(command *cobra.Command, filter *transfer.Filter) erro
 	return nil
 }
 
-// appendRule reads a line of a pattern file as rsync does.
+// appendRule adds one line of a pattern file to the rules, as rsync does: "!" clears all earlier rules, and a
+// leading "+ " or "- " makes the line an include or an exclude, whichever flag named the file.
 func appendRule(rules []transfer.Rule, line string, include bool) []transfer.Rule {
 	if line == "!" {
 		return nil

@@ -32,7 +32,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
   dfs find /docs -iname '*.tmp' -print0 | xargs -0 dfs rm -f --no-glob`,
 	}
 	var conditions []term
-	pathsBefore := 0 // the first term
+	pathsBefore := 0 // how many PATH arguments came before the first term of the expression
 	f := command.Flags()
 	f.SortFlags = false
 	add := func(name string) func(string) error {

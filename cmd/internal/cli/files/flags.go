@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Respell adapts the command lines of the two subcommands whose conventions pflag does not have.
+// Respell rewrites the arguments of 'dfs find' and 'dfs lock run', whose syntax pflag cannot parse as it is
+// typed. It returns those of other subcommands unchanged.
 func Respell(root *cobra.Command, args []string) []string {
 	command, _, err := root.Find(args)
 	if err != nil {
@@ -86,8 +87,8 @@ func (n *count) String() string { return strconv.FormatInt(int64(*n), 10) }
 
 func (n *count) Type() string { return "number" }
 
-// singleFlag adds a string flag that may be given once, where a second value would be meant to
-// add to the first.
+// singleFlag adds a string flag that must not be empty or repeated. A user who repeats such a flag means both
+// values, and pflag would silently keep only the last.
 func singleFlag(f *pflag.FlagSet, name, shorthand, usage string) *string {
 	var value string
 	f.FuncP(name, shorthand, usage, func(text string) error {

@@ -16,8 +16,8 @@ import (
 // globRule tells whether one component of a path may be a pattern.
 type globRule func(component string) bool
 
-// starred is the default rule. Names such as "r[1].txt" and "why?.mp3" are common, and must not
-// come to mean other files once they are deleted; so it takes a *, or an escaped wildcard.
+// starred is the default rule: a component may be a pattern only if it has a *, or an escaped [ or ?. Names such
+// as "r[1].txt" and "why?.mp3" are common, and must not start to match other files once they are deleted.
 func starred(component string) bool {
 	return strings.Contains(component, "*") || strings.Contains(component, `\[`) || strings.Contains(component, `\?`)
 }
@@ -45,8 +45,8 @@ func compileComponent(component string) (func(name string) bool, error) {
 	return func(name string) bool { return (dotted || name[0] != '.') && pattern.MatchString(name) }, nil
 }
 
-// literalDepth returns how many leading components of a path are names: because the rule says
-// so, or because something has exactly that name.
+// literalDepth returns how many leading components of a path are literal names, not patterns. A component is
+// literal if the rule finds no wildcard in it, or if something with exactly that name exists.
 func literalDepth(ctx context.Context, c *client.Client, named dfs.Path, rule globRule) (int, error) {
 	names := named.Names()
 	for i, name := range names {
@@ -62,7 +62,8 @@ func literalDepth(ctx context.Context, c *client.Client, named dfs.Path, rule gl
 	return len(names), nil
 }
 
-// glob returns the existing paths that match a pattern whose first components are names.
+// glob returns the existing paths that match a pattern. literal is the number of its leading components that are
+// taken as plain names; see literalDepth.
 func glob(ctx context.Context, c *client.Client, pattern dfs.Path, literal int, rule globRule) ([]dfs.Path, error) {
 	found := []dfs.Path{dfs.Root}
 	for i, component := range pattern.Names() {
@@ -81,7 +82,8 @@ func glob(ctx context.Context, c *client.Client, pattern dfs.Path, literal int, 
 			} else if i > literal {
 				_, err = c.Lstat(ctx, path.Join(dir.String(), component))
 			}
-			if missing(err) || i > literal && (dfs.Hidden(err) || errors.Is(err, client.ErrInvalid)) { // the last: a loop of links
+			// Skip what does not exist. Below the first wildcard, also skip what the caller may not read.
+			if missing(err) || i > literal && (dfs.Hidden(err) || errors.Is(err, client.ErrInvalid)) { // ErrInvalid: a loop of links
 				continue
 			} else if err != nil {
 				return nil, err
@@ -176,10 +178,11 @@ func requireDirectory(ctx context.Context, c *client.Client, p dfs.Path) error {
 	return err
 }
 
-// expandAll expands the sources of a subcommand before anything is done. A name stays as it was
-// typed, and a trailing "/." stays on every match.
+// expandAll expands the patterns among the sources of a subcommand, before any source is processed. An argument
+// that is no pattern stays as it was typed, and a trailing "/." stays on every match. expandAll refuses two
+// sources with the same base name.
 func expandAll(ctx context.Context, r *subcommand.Run, c *client.Client, args []string) (sources []string, err error) {
-	if err := apart(slices.DeleteFunc(slices.Clone(args), anyWildcard), path.Base); err != nil { // needs no request
+	if err := checkDistinctNames(slices.DeleteFunc(slices.Clone(args), anyWildcard), path.Base); err != nil { // needs no request
 		return nil, err
 	}
 	for _, arg := range args {
@@ -191,7 +194,7 @@ func expandAll(ctx context.Context, r *subcommand.Run, c *client.Client, args []
 		if err != nil && (isPattern || dfs.CodeOf(err) == dfs.NotDirectory) {
 			return nil, err
 		}
-		if !isPattern { // any other error recurs when it is this source's turn, and the others go on
+		if !isPattern { // any other error recurs when this source is processed, and does not stop the others
 			sources = append(sources, arg)
 			continue
 		}
@@ -199,5 +202,5 @@ func expandAll(ctx context.Context, r *subcommand.Run, c *client.Client, args []
 			sources = append(sources, p.String()+suffix)
 		}
 	}
-	return sources, apart(sources, path.Base)
+	return sources, checkDistinctNames(sources, path.Base)
 }

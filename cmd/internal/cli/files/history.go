@@ -85,7 +85,7 @@ func printHistory(r *subcommand.Run, history client.History, sources []restoreSo
 	return t.Flush()
 }
 
-// restoreSource is a place that has a path.
+// restoreSource is a place that a path can be restored from, with the command that does it.
 type restoreSource struct {
 	Kind    string    `json:"kind"` // trash, versions or snapshot
 	Time    time.Time `json:"time"`
@@ -99,7 +99,8 @@ type finder struct {
 	records []client.Departure
 }
 
-// sources returns what it has found, also with an error. What the key may not see is none.
+// sources returns the places that it has found, even along with an error. A place that the caller's key may not
+// see is left out, and is no error.
 func (f finder) sources(ctx context.Context) (all []restoreSource, failure error) {
 	for _, find := range []func(context.Context) ([]restoreSource, error){f.inTrash, f.inVersions, f.inSnapshots} {
 		found, err := find(ctx)
@@ -110,7 +111,8 @@ func (f finder) sources(ctx context.Context) (all []restoreSource, failure error
 	return all, failure
 }
 
-// inTrash finds the newest item at or below the path, or of a directory that was deleted with it.
+// inTrash finds the newest trash item that restores the path: one at or below the path, or a directory above it
+// that the path was deleted with.
 func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
 	who, err := admin.New(f.Client).Whoami(ctx, admin.Current)
 	if err != nil {
@@ -169,8 +171,9 @@ func (f finder) inVersions(ctx context.Context) ([]restoreSource, error) {
 	return nil, nil
 }
 
-// inSnapshots finds the two newest snapshots that have the path, and the newest from before the last
-// record. What exists is restored beside itself, so that no later work is undone.
+// inSnapshots finds the two newest snapshots that have the path, and the newest one from before the last
+// recorded deletion or move. If the path exists, the command restores to PATH@SNAPSHOT, so that no later work is
+// undone.
 func (f finder) inSnapshots(ctx context.Context) (found []restoreSource, _ error) {
 	snapshots, err := f.SnapshotsAbove(ctx, f.name)
 	if err != nil {

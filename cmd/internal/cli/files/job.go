@@ -14,12 +14,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// job finds the process groups of a command: its own, and those that programs like timeout have made since.
-// A session would hold them all, but would take the terminal from the command.
+// job finds the process groups of the command that 'dfs lock run' runs: its own group, and those that programs
+// like timeout have created since. A new session would contain them all, but would take the terminal from the
+// command.
 type job struct {
-	mark    string       // in the environment of the command, and so of its orphans
-	session string       // of dfs; "" if /proc is missing, or has the numbers of another namespace
-	groups  map[int]bool // that were found, and have not ended
+	mark    string       // a random environment variable of the command; it identifies even orphaned descendants
+	session string       // the session ID of dfs; "" if /proc is missing, or belongs to another PID namespace
+	groups  map[int]bool // IDs of the process groups that were found, and have not ended
 }
 
 func newJob() job {
@@ -31,8 +32,8 @@ func newJob() job {
 	return j
 }
 
-// find updates the groups, of which first is that of the command. Another belongs to the job if it is in the
-// session, and one of its programs has the mark or a parent in the job.
+// find updates j.groups from /proc. first is the group of the command itself. Another group belongs to the job
+// if it is in the session of dfs, and one of its processes has j.mark in its environment or a parent in the job.
 func (j job) find(first int) {
 	j.groups[first] = true
 	parentOf, groupOf := make(map[string]string), make(map[string]int)
@@ -40,16 +41,18 @@ func (j job) find(first int) {
 	for _, dir := range processes {
 		stat, _ := os.ReadFile(dir + "/stat") // it may have ended
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+		// The fields after the name of the program are state, parent, process group and session.
 		if len(fields) < 4 || fields[3] != j.session {
 			continue
 		}
 		if group, _ := strconv.Atoi(fields[2]); group > 1 && group != syscall.Getpgrp() {
 			parentOf[dir], groupOf[dir] = "/proc/"+fields[1], group
-			if environment, _ := os.ReadFile(dir + "/environ"); bytes.Contains(environment, []byte(j.mark)) { // or it is another user's
+			if environment, _ := os.ReadFile(dir + "/environ"); bytes.Contains(environment, []byte(j.mark)) { // unreadable if it is another user's
 				j.groups[group] = true
 			}
 		}
 	}
+	// Add the groups of children, and of their children, until no new group turns up.
 	for known := 0; known < len(j.groups); {
 		known = len(j.groups)
 		for process, parent := range parentOf {

@@ -27,7 +27,8 @@ func lockCommand(r *subcommand.Run) *cobra.Command {
 		lockTokenCommand(r, "release", "Release a lock", (*client.Client).Release))
 }
 
-// lockFlags adds the flags of a lock, and returns what takes one by them.
+// lockFlags adds the flags that describe a lock. It returns a function that acquires such a lock on a path, and
+// retries until --wait has passed.
 func lockFlags(command *cobra.Command) func(context.Context, *client.Client, string) (client.Lease, error) {
 	var options client.LockOptions
 	f := command.Flags()

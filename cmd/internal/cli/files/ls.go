@@ -20,8 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// longPage is how many rows of `ls -l` are aligned with each other; what is
-// printed already cannot be.
+// longPage is how many rows of `ls -l` are buffered to align their columns. Rows that are printed already cannot
+// be aligned with later ones.
 const longPage = 1000
 
 func lsCommand(r *subcommand.Run) *cobra.Command {
@@ -97,7 +97,7 @@ func listJSON(r *subcommand.Run, entries iter.Seq2[client.Entry, error]) error {
 	between := begin + "\n    "
 	for entry, err := range entries {
 		if err != nil {
-			return closing(w, err)
+			return flushBefore(w, err)
 		}
 		text, err := display.JSON(entry, "    ")
 		if err == nil {
@@ -113,7 +113,7 @@ func listJSON(r *subcommand.Run, entries iter.Seq2[client.Entry, error]) error {
 		end = begin + "]"
 	}
 	_, err := w.WriteString(end + ",\n  \"cursor\": \"\"\n}\n")
-	return closing(w, err)
+	return flushBefore(w, err)
 }
 
 func listLong(r *subcommand.Run, entries func(func(client.Entry, error) bool), owners bool) error {
@@ -121,7 +121,7 @@ func listLong(r *subcommand.Run, entries func(func(client.Entry, error) bool), o
 	t := display.NewTable(r.Stdout)
 	for entry, err := range entries {
 		if err != nil {
-			return closing(t, err)
+			return flushBefore(t, err)
 		}
 		replication, size := "-", "-"
 		if entry.Type == client.TypeFile {
@@ -150,7 +150,7 @@ func ownerOf(e *client.Entry) string {
 	return cmp.Or(key, uid)
 }
 
-// closedDirectories are the rejections of those that a walk has gone past.
+// closedDirectories collects an error for each directory that a walk was not allowed to enter.
 type closedDirectories []error
 
 func (c *closedDirectories) noting(entries iter.Seq2[client.Entry, error]) iter.Seq2[client.Entry, error] {
@@ -168,13 +168,14 @@ func (c *closedDirectories) note(e *client.Entry) {
 	}
 }
 
-// report names each, and fails if there is any.
+// report prints each error, and fails if there is any.
 func (c *closedDirectories) report(ctx context.Context, r *subcommand.Run) error {
 	return subcommand.Each(ctx, r, *c, func(rejection error) error { return rejection })
 }
 
-// closing prints what there is before the error.
-func closing(w interface{ Flush() error }, err error) error {
+// flushBefore flushes w, so that the output so far precedes the error. It returns err, or else the error of the
+// flush.
+func flushBefore(w interface{ Flush() error }, err error) error {
 	if flushErr := w.Flush(); err == nil {
 		return flushErr
 	}
@@ -196,7 +197,7 @@ func arrow(entry client.Entry) string {
 	return " -> " + display.Quoted(entry.Target())
 }
 
-// painter returns what colours directories and links.
+// painter returns a function that colours the names of directories and links, if the output has colours.
 func painter(r *subcommand.Run) func(kind, text string) string {
 	colours := map[string]string{client.TypeDirectory: "1;34", client.TypeSymlink: "36"}
 	plain := !r.Colours()

@@ -45,7 +45,7 @@ func realPath(ctx context.Context, c *client.Client, p dfs.Path) (dfs.Path, erro
 	return dfs.ParsePath(real)
 }
 
-// refuseSlashOnLink is for rm and mv, to which "link/" could mean the link or its target.
+// refuseSlashOnLink refuses the argument "link/" of rm and mv, because it could mean the link or its target.
 func refuseSlashOnLink(ctx context.Context, c *client.Client, arg string, p dfs.Path) error {
 	if !strings.HasSuffix(arg, "/") {
 		return nil
@@ -57,7 +57,8 @@ func refuseSlashOnLink(ctx context.Context, c *client.Client, arg string, p dfs.
 	return err
 }
 
-// eachPath is subcommand.Each for remote paths and patterns.
+// eachPath expands each argument, a path in the cluster or a pattern, and calls f for each resulting path. Like
+// subcommand.Each, it reports a failure and goes on.
 func eachPath(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, f func(dfs.Path) error) error {
 	return subcommand.Each(ctx, r, args, func(arg string) error {
 		paths, _, err := expand(ctx, r, c, arg)
@@ -68,7 +69,7 @@ func eachPath(ctx context.Context, r *subcommand.Run, c *client.Client, args []s
 	})
 }
 
-// eachChange is eachPath for a change that prints only its path, and only with --json.
+// eachChange is eachPath for a change. It prints each changed path with --json, and nothing otherwise.
 func eachChange(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, change func(path string) error) error {
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		if err := change(path.String()); err != nil {
@@ -78,8 +79,8 @@ func eachChange(ctx context.Context, r *subcommand.Run, c *client.Client, args [
 	})
 }
 
-// eachSetting is eachChange for a change that can be repeated. It also reports whether the state of
-// the path has changed.
+// eachSetting is eachChange for an idempotent change. With --json it also calls state before and after the
+// change, and reports in the field "changed" whether the two results differ.
 func eachSetting(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, state func(path string) (any, error), change func(path string) error) error {
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		changed, err := r.Changes(func() (any, error) { return state(path.String()) }, func() error { return change(path.String()) })
@@ -90,7 +91,7 @@ func eachSetting(ctx context.Context, r *subcommand.Run, c *client.Client, args 
 	})
 }
 
-// printSetUp is printPath for a change that can be repeated.
+// printSetUp is printPath for an idempotent change: its JSON has the field "changed" as well.
 func printSetUp(r *subcommand.Run, path dfs.Path, changed bool) error {
 	if !r.JSON {
 		return nil
@@ -123,8 +124,9 @@ func completeRemote(r *subcommand.Run, commands ...*cobra.Command) []*cobra.Comm
 	return commands
 }
 
-// completeMixed is for subcommands with paths on both sides. Remote says of an argument, by its number,
-// whether it may be one in the cluster. When nothing there fits, the shell offers local files.
+// completeMixed is the shell completion of subcommands that take both local paths and paths in the cluster.
+// remote tells whether argument n, counted from 0, may be in the cluster. If nothing there fits, the shell
+// offers local files.
 func completeMixed(r *subcommand.Run, remote func(n int, typed string) bool) cobra.CompletionFunc {
 	return func(command *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if remote(len(args), typed) {

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	policyPoll  = 500 * time.Millisecond
-	policyTell  = 5 * time.Second // between two lines on how much is left
-	policyLooks = 3               // in a row that find only blocked bytes, before wait gives up
-	weakerHelp  = "also lower the replication of files that have a higher one"
+	policyPoll         = 500 * time.Millisecond
+	policyNoticeEvery  = 5 * time.Second // between two progress notices of 'policy wait'
+	policyBlockedPolls = 3               // polls in a row that find only blocked bytes, before 'policy wait' gives up
+	weakerHelp         = "also lower the replication of files that have a higher one"
 )
 
 func policyCommand(r *subcommand.Run) *cobra.Command {
@@ -164,18 +164,18 @@ func waitForPolicy(ctx context.Context, r *subcommand.Run, c *client.Client, pat
 		if blocked++; converting {
 			blocked = 0
 		}
-		if blocked == policyLooks {
+		if blocked == policyBlockedPolls {
 			w := policy.Waiting[slices.IndexFunc(policy.Waiting, func(w client.PolicyWaiting) bool { return w.State == client.PolicyBlocked })]
 			return policy, dfs.Errorf(dfs.Conflict, "%s of %s cannot be converted: %s", health.Size(w.Bytes), policy.Path, w.Reason)
 		}
-		if converting && time.Since(told) >= policyTell {
+		if converting && time.Since(told) >= policyNoticeEvery {
 			told = time.Now()
 			r.Notice(fmt.Sprintf("%s: %s left", policy.Path, health.Size(bytesIn(policy, client.PolicyConverting))))
 		}
 		select {
 		case <-ctx.Done():
 			return policy, dfs.Errorf(dfs.Timeout, "%s is still being converted", policy.Path)
-		case <-time.After(max(policyPoll, 10*time.Since(began))): // each look is one at all files
+		case <-time.After(max(policyPoll, 10*time.Since(began))): // each poll makes the NameNode visit all files
 		}
 	}
 }
@@ -238,7 +238,7 @@ func describeRedundancy(t *display.Table, p client.Policy) {
 
 func dataNodes(count int) string { return numberOf(count, "DataNode") }
 
-// survival says which losses the files survive, and how they stand after the first.
+// survival says how many DataNodes the files can lose, and what risk remains after the first loss.
 func survival(p client.Policy, coded bool) string {
 	losses := min(p.Replication, p.DataNodes) - 1
 	if p.Margin != nil && *p.Margin < losses {
@@ -257,7 +257,8 @@ func survival(p client.Policy, coded bool) string {
 	return text
 }
 
-// weakestFile describes a margin that is lower than the policy's.
+// weakestFile describes a margin that is lower than the policy's. The margin is how many DataNodes the least
+// protected file can still lose; below 0, that file is unreadable.
 func weakestFile(margin int) string {
 	const below = ": the least protected file is below this policy"
 	switch {

@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// guardScript leads the group. When its input ends, as it does if dfs is killed, it kills the groups of the
-	// session $1 in which a program has the mark $2, and then its own.
+	// guardScript is run by the guard: a shell that leads the process group, and cleans up if dfs dies. It
+	// prints a line when it is ready, and waits for its input to end, as that does if dfs is killed. Then it
+	// kills each group of the session $1 in which a process has the variable $2 (job.mark), and last its own
+	// group.
 	guardScript = `trap '' HUP INT QUIT TERM; echo; read line; session=$1 mark=$2
 for p in /proc/[0-9]*; do
 	read -r stat <$p/stat && set -- ${stat##*) } && [ "$4" = "$session" ] && [ "$3" -gt 1 ] && [ "$3" != $$ ] &&
@@ -39,7 +41,7 @@ type processGroup struct {
 // runInGroup runs a command that was made by exec.CommandContext, and returns when none of its programs is left.
 // They get SIGTERM when the command or its context ends, and SIGKILL after the grace period.
 func runInGroup(child *exec.Cmd, grace time.Duration) error {
-	suspensions := make(chan os.Signal, 1) // Ctrl-Z would stop only dfs, and so its renewals
+	suspensions := make(chan os.Signal, 1) // ignore Ctrl-Z: it would stop only dfs, which renews the lock
 	signal.Notify(suspensions, syscall.SIGTSTP)
 	defer signal.Stop(suspensions)
 
@@ -142,7 +144,8 @@ func (g *processGroup) watchGuard() {
 	}
 }
 
-// giveTerminal stops dfs while that is in the background itself.
+// giveTerminal makes the group the foreground of the terminal. If dfs itself runs in the background, the kernel
+// stops dfs here until it is in the foreground.
 func (g *processGroup) giveTerminal() (err error) {
 	if g.terminal == nil {
 		if g.terminal, err = os.Open("/dev/tty"); err != nil {

@@ -56,7 +56,8 @@ and snapshots do not count. This needs the own grant on a directory above DIR.`,
 	return command
 }
 
-// quotaOf returns the state that a change of a quota is compared by.
+// quotaOf returns a function that reads the quota of a path. eachSetting calls it before and after a change, to
+// report whether anything has changed.
 func quotaOf(ctx context.Context, c *client.Client) func(string) (any, error) {
 	return func(path string) (any, error) {
 		usage, err := usageBehind(ctx, c, path)
@@ -64,7 +65,7 @@ func quotaOf(ctx context.Context, c *client.Client) func(string) (any, error) {
 	}
 }
 
-// usageBehind follows a link.
+// usageBehind returns the usage of a path, or of its target if it is a symbolic link.
 func usageBehind(ctx context.Context, c *client.Client, path string) (client.Usage, error) {
 	entry, err := c.Stat(ctx, path)
 	if err != nil {

@@ -57,8 +57,8 @@ func parseSide(text string) (side, error) {
 	return s, err
 }
 
-// parseSides reads SRC and DST. If SRC is a file and DST a directory, the result is the file of
-// that name in DST.
+// parseSides reads SRC and DST. If SRC is a file and DST a directory, to is the file of that name in DST. isDir
+// tells whether SRC is a directory.
 func parseSides(ctx context.Context, c *client.Client, args []string) (from, to side, isDir bool, err error) {
 	if from, err = parseSide(args[0]); err != nil {
 		return from, to, false, err
@@ -101,7 +101,7 @@ func (s side) stat(ctx context.Context, c *client.Client) (exists, isDir bool, e
 	return true, info.IsDir(), nil
 }
 
-// name returns the last name of the path, also of ".".
+// name returns the last component of the path. For "." that is the name of the working directory.
 func (s side) name() string {
 	if absolute, err := filepath.Abs(s.Path); err == nil {
 		return filepath.Base(absolute)

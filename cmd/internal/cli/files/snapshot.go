@@ -155,7 +155,8 @@ func listAllSnapshots(ctx context.Context, r *subcommand.Run, c *client.Client, 
 	return t.Flush()
 }
 
-// noteSnapshotsAbove names the newest few snapshots of each directory.
+// noteSnapshotsAbove prints a notice for each directory above held whose snapshots contain held. It names the
+// newest few of those snapshots.
 func noteSnapshotsAbove(r *subcommand.Run, held dfs.Path, above []client.Snapshot) {
 	const mostNamed = 5
 	var names []string
@@ -272,7 +273,7 @@ func noteKeptRedundancies(ctx context.Context, r *subcommand.Run, c *client.Clie
 	return nil
 }
 
-// ownRedundancies describes the redundancy of each directory in a tree, by its key.
+// ownRedundancies describes the redundancy setting of each directory in a tree, by its path relative to dir.
 func ownRedundancies(ctx context.Context, c *client.Client, dir string) (map[string]string, error) {
 	top, err := c.Stat(ctx, dir)
 	if err != nil {

@@ -79,8 +79,9 @@ func completeSides(r *subcommand.Run) cobra.CompletionFunc {
 	return completeMixed(r, func(_ int, typed string) bool { return strings.HasPrefix(typed, remotePrefix) })
 }
 
-// refuseAmbiguous stops "sync --delete dfs:/photos ~/". To rsync it means ~/photos, and here it
-// would delete all else in the home directory.
+// refuseAmbiguous stops "sync --delete dfs:/photos ~/". To rsync that means ~/photos, but here it would delete
+// everything else in the home directory. It refuses only if DST alone ends in a slash, the two directories have
+// different names, and both have visible entries but none in common.
 func refuseAmbiguous(ctx context.Context, c *client.Client, from, to side) error {
 	if from.slash || !to.slash || from.name() == to.name() {
 		return nil

@@ -16,10 +16,12 @@ import (
 )
 
 const (
+	// filesAtOnce and bytesAtOnce bound the work that runs concurrently. See weightOf.
 	filesAtOnce = 32
 	bytesAtOnce = 8 << 20
-	alone       = bytesAtOnce // the size of an argument beside which nothing else runs
+	alone       = bytesAtOnce // as the size of an argument: it takes the whole budget, so nothing runs beside it
 
+	// probeTimeout bounds the request by which noteOutage checks that the NameNodes respond.
 	probeTimeout = 5 * time.Second
 )
 
@@ -28,27 +30,32 @@ type bulk struct {
 	r *subcommand.Run
 	c *client.Client
 
-	dry        bool // its checks build on each other, so it takes one file at a time
-	transfers  bool // it moves the bytes of its files
-	downloads  bool // a file whose DataNodes are down is no outage
+	dry        bool // --dry-run: each check builds on the earlier ones, so files go one at a time
+	transfers  bool // the subcommand uploads or downloads, so the sizes of files count
+	downloads  bool // the subcommand downloads: a file whose DataNodes are down is no outage
 	noProgress bool
 
-	outage atomic.Bool
+	outage atomic.Bool // the cluster has stopped responding, so no further argument is started
 }
 
-// A lookup returns the file that an argument stands for. Anything else, like a directory or a link, may
-// lie on the way to what another argument means, and so runs alone.
+// A lookup returns the file that an argument stands for, so that together can schedule it. Only regular files
+// run concurrently. Anything else, like a directory or a link, may be part of the path of another argument, and
+// so runs alone. A lookup returns an empty Entry to make an argument run alone; an error has that effect, too.
 type lookup[T any] func(context.Context, T) (client.Entry, error)
 
-// task is the work on one argument.
+// task is the work on one argument, in a goroutine. Its output is buffered until the earlier arguments are
+// printed.
 type task struct {
 	output *subcommand.Buffered
 	done   chan error
 }
 
-// together is subcommand.Each that works on several files at once. Output and errors keep the order of the
-// arguments. The first runs alone, since it may make the directory of the others. After an interrupt or an
-// outage, no further one begins.
+// together calls work for each argument, like subcommand.Each, but works on several files at once. Output and
+// errors keep the order of the arguments. The first argument runs alone, since it may create the directory that
+// the others go into. After an interrupt or an outage, no further argument is started.
+//
+// The arguments pass through a sliding window. Each step starts as many further arguments as fit into
+// bytesAtOnce, then waits for the oldest running one and prints its result.
 func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], work func(*subcommand.Run, T) error) error {
 	if len(args) == 1 {
 		return work(b.r, args[0])
@@ -59,28 +66,30 @@ func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], wor
 	}
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	var running []task
-	var load int64
-	var stopped error
+	var running []task // started and not yet reported, oldest first
+	var load int64     // the sum of their weights
+	var stopped error  // why the remaining arguments are skipped
 	bar := stretchBar{bulk: b}
-	next, begun := 0, 0 // the arguments that are told of and begun
+	toReport, toStart := 0, 0 // indexes in args: the next argument to report, and the next to start
 	err = subcommand.Each(context.WithoutCancel(ctx), b.r, args, func(arg T) error {
-		i := next
-		next++
-		if i >= begun {
+		i := toReport
+		toReport++
+		if i >= toStart { // argument i is not started yet, so nothing is running
 			if stopped = cmp.Or(stopped, b.stopBefore(ctx, arg)); stopped != nil {
 				return nil
 			}
 			if sizes[i] == alone {
-				begun++
+				toStart++
 				return b.noteOutage(ctx, work(b.r, arg))
 			}
 		}
-		for begun == i || i > 0 && begun < len(args) && load+weightOf(sizes[begun]) <= bytesAtOnce && b.stopBefore(ctx, arg) == nil {
-			t, arg := task{b.r.Buffered(), make(chan error, 1)}, args[begun]
+		// Start argument i if it is not running yet. Then, unless i is the first argument, start the following
+		// ones for as long as they fit into the budget and there is no reason to stop.
+		for toStart == i || i > 0 && toStart < len(args) && load+weightOf(sizes[toStart]) <= bytesAtOnce && b.stopBefore(ctx, arg) == nil {
+			t, arg := task{b.r.Buffered(), make(chan error, 1)}, args[toStart]
 			workers.Go(func() { t.done <- b.noteOutage(ctx, work(t.output.Run, arg)) })
-			running, load = append(running, t), load+weightOf(sizes[begun])
-			begun++
+			running, load = append(running, t), load+weightOf(sizes[toStart])
+			toStart++
 		}
 		bar.show(ctx, sizes[i:])
 		t := running[0]
@@ -93,9 +102,13 @@ func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], wor
 	return cmp.Or(stopped, err)
 }
 
+// weightOf returns how much of bytesAtOnce a file takes. Its minimum limits small files to filesAtOnce at a
+// time.
 func weightOf(size int64) int64 { return max(size, bytesAtOnce/filesAtOnce) }
 
-// sizesOf returns the bytes that each argument moves, or alone. It fails only in an outage.
+// sizesOf returns for each argument the bytes that it transfers (0 if the subcommand transfers nothing), or the
+// constant alone if it must run alone. That is so in a dry run, for anything but a regular file, for a file of
+// bytesAtOnce or more, and for a further name of a file that came earlier. sizesOf fails only in an outage.
 func sizesOf[T any](ctx context.Context, b *bulk, args []T, look lookup[T]) ([]int64, error) {
 	sizes, inodes := make([]int64, len(args)), make([]uint64, len(args))
 	group, looking := errgroup.WithContext(ctx)
@@ -129,9 +142,12 @@ func sizesOf[T any](ctx context.Context, b *bulk, args []T, look lookup[T]) ([]i
 	return sizes, err
 }
 
+// unanswered tells whether a request got no response, so that the cluster may be down.
 func unanswered(err error) bool { return dfs.Unanswered(err) || dfs.CodeOf(err) == dfs.UnknownOutcome }
 
-// noteOutage returns err.
+// noteOutage records an outage if err, the result of one argument, shows that the cluster does not respond. It
+// returns err unchanged. A download also gets no response if only the DataNodes of its file are down, so there
+// it is an outage only if the NameNodes do not respond to a Stat either.
 func (b *bulk) noteOutage(ctx context.Context, err error) error {
 	cause := err
 	if b.downloads && unanswered(err) {
@@ -156,11 +172,13 @@ func (b *bulk) stopBefore(ctx context.Context, arg any) error {
 	return nil
 }
 
-// eachPath is the function of that name for a change. A pattern is expanded when all before it is done.
+// eachPath calls work for each path that the arguments stand for, like the function eachPath in paths.go, but on
+// several files at once. It is for subcommands that change files. A pattern runs alone, so it is expanded only
+// when all earlier arguments are done; its matches then run concurrently.
 func (b *bulk) eachPath(ctx context.Context, args []string, expand func(*subcommand.Run, string) ([]dfs.Path, error), work func(*subcommand.Run, dfs.Path) error) error {
 	named := func(ctx context.Context, arg string) (client.Entry, error) {
 		if anyWildcard(arg) && !b.r.NoGlob {
-			return client.Entry{}, nil
+			return client.Entry{}, nil // it may be a pattern: run it alone
 		}
 		return b.source(ctx, arg)
 	}
@@ -186,7 +204,8 @@ func (b *bulk) source(ctx context.Context, arg string) (client.Entry, error) {
 	return b.c.Lstat(ctx, path.String())
 }
 
-// replacing is the lookup of a file that may replace what has its name in a directory.
+// replacing completes the lookup of a file that goes to location under name, and may replace what is there. It
+// returns file, or an empty Entry (run alone) if something other than a regular file has that name.
 func (b *bulk) replacing(ctx context.Context, file client.Entry, location remoteLocation, name string) (client.Entry, error) {
 	to, err := location.of(name)
 	if err != nil {
@@ -199,14 +218,15 @@ func (b *bulk) replacing(ctx context.Context, file client.Entry, location remote
 	return file, unlessMissing(err)
 }
 
-// stretchBar is the one progress bar of files that follow each other. What runs alone draws its own.
+// stretchBar is the shared progress bar of a stretch: consecutive arguments that run concurrently. An argument
+// that runs alone draws its own bar.
 type stretchBar struct {
 	*bulk
 	bar  *progress
-	left int // files
+	left int // files of the stretch that are not finished
 }
 
-// show begins a bar for the first of these files and those that follow it, unless there is one.
+// show starts a bar, unless one is shown already. It covers sizes up to the first argument that runs alone.
 func (s *stretchBar) show(ctx context.Context, sizes []int64) {
 	if s.bar != nil || !s.transfers || s.noProgress || s.r.JSON || s.r.Verbose || !showsProgress(s.r) {
 		return
@@ -218,7 +238,7 @@ func (s *stretchBar) show(ctx context.Context, sizes []int64) {
 	s.bar = newProgress(ctx, s.r, fmt.Sprintf("%d files", s.left), bytes)
 }
 
-// advance counts a file. The bar makes way if something is printed of it.
+// advance counts a finished file. If the file has output or an error to print, the bar is removed to make way.
 func (s *stretchBar) advance(size int64, prints bool) {
 	s.bar.add(size)
 	if s.left--; prints {

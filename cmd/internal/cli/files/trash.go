@@ -47,7 +47,7 @@ func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (i
 // trashed is an item that an argument selects.
 type trashed struct {
 	client.Trashed
-	top string // what the argument means: its path, or a directory above it
+	top string // the path that the argument matched: that of the item, or of a directory above it
 }
 
 // selectTrash returns the items at and below the paths that an argument stands for, oldest first.
@@ -77,6 +77,8 @@ func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg s
 		return nil, err
 	}
 	depth, expanded := len(start.Names()), false
+	// Filter the items by one component at a time. A component with a wildcard is still a plain name if an item
+	// has exactly that name, unless an earlier component was already expanded as a pattern.
 	for _, component := range components[literal:] {
 		nameOf := func(item client.Trashed) string {
 			if names := strings.Split(item.Path, "/")[1:]; depth < len(names) {

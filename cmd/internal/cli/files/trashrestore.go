@@ -125,8 +125,8 @@ func (t *trashRestore) itemAt(top string, items []client.Trashed) string {
 	return ""
 }
 
-// paths returns what is restored, a directory before what was deleted from it earlier. With -r, a
-// directory covers the paths below it.
+// paths returns the paths to restore, sorted so that a directory comes before what was deleted from it earlier.
+// With -r it leaves out the paths below a selected directory, because restoring the directory includes them.
 func (t *trashRestore) paths() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.selected)), func(top string) bool {
 		covering := append(slices.Collect(undelete.Above(top)), "/")
@@ -184,7 +184,8 @@ func (t *trashRestore) restoreBelow(ctx context.Context, from string, target dfs
 	return out.failure
 }
 
-// noteEmptyDirectories is for a folder of a versioned bucket, of which only the directories are in the trash.
+// noteEmptyDirectories points to 'dfs versions undelete' if all items at from are empty directories. That is how
+// a deleted folder of a versioned bucket looks: only its directories go to the trash.
 func (t *trashRestore) noteEmptyDirectories(ctx context.Context, from string) {
 	if !slices.ContainsFunc(t.selected[from], func(item client.Trashed) bool { return !undelete.IsEmptyDirectory(item) }) {
 		t.noteVersions(ctx, from)

@@ -41,7 +41,7 @@ func treeCommand(r *subcommand.Run) *cobra.Command {
 
 func drawTree(ctx context.Context, r *subcommand.Run, c *client.Client, dir, indent string, depth count) error {
 	paint := painter(r)
-	var held *client.Entry // until it is known whether it is the last
+	var held *client.Entry // the previous entry; drawn only once it is known whether it is the last
 	draw := func(branch, below string) error {
 		if held == nil {
 			return nil

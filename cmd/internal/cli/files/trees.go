@@ -60,7 +60,8 @@ func (t *treeFlags) add(command *cobra.Command) {
 	command.PreRunE = func(*cobra.Command, []string) error { return t.settle(command) }
 }
 
-// addKept is for the subcommands that compare, or copy from or to this machine.
+// addKept adds the flags that say which metadata is kept or compared: owners, extended attributes and hard
+// links. It is for the subcommands that compare, or copy from or to this machine.
 func addKept(command *cobra.Command, noOwner, noXattrs, hardLinks *bool) {
 	f := command.Flags()
 	f.BoolVar(noOwner, "no-owner", false, "leave out owners and groups, whose IDs mean nothing on the other side")
@@ -77,6 +78,7 @@ func dryRunFlag(command *cobra.Command, dry *bool) {
 	command.Flags().BoolVar(dry, "dry-run", false, "only print what would be done")
 }
 
+// settle validates the parsed flags, and derives the transfer.Options from them.
 func (t *treeFlags) settle(command *cobra.Command) error {
 	switch {
 	case t.overwrite && (t.skip || t.ifNewer), t.skip && t.ifNewer:
@@ -92,14 +94,15 @@ func (t *treeFlags) settle(command *cobra.Command) error {
 	return t.filters.load(command, &t.Filter)
 }
 
-// compares tells whether even a single file has to be looked at as a tree is.
+// compares tells whether even a single file must go through the transfer of trees, which implements dry runs and
+// the flags that select files.
 func (t *treeFlags) compares() bool { return t.DryRun || t.conditional() }
 
 // conditional tells whether a flag may keep a single file from being copied.
 func (t *treeFlags) conditional() bool { return t.skip || t.ifNewer || len(t.Rules) > 0 }
 
-// predictExists gives the dry run of a single file the rejection that the real run would meet. That
-// does not compare content, as the transfer of a tree does.
+// predictExists makes the dry run of a single file fail if the target exists, as the real run would. The dry run
+// goes through the transfer of trees, which would skip a file with equal content; the real run does not compare.
 func (t *treeFlags) predictExists(ctx context.Context, c *client.Client, to dfs.Path) error {
 	if !t.DryRun || t.conditional() || t.overwrite {
 		return nil
@@ -142,10 +145,10 @@ func showStep(r *subcommand.Run, s step) error {
 	return r.Show(s, "%s %s", s.Action, display.Quoted(s.Path))
 }
 
-// moveTree runs a transfer and tells of it.
+// moveTree runs the upload, download or copy of a tree, and prints its progress, steps, failures and summary.
 func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mover, from, to string, flags *treeFlags) error {
 	var bar *progress
-	var troubles []transfer.Step // told at the end, where they are seen
+	var troubles []transfer.Step // printed at the end, where the user sees them
 	o := flags.Options
 	listed := r.JSON || o.DryRun || r.Verbose
 	if !flags.noProgress && !listed {
@@ -160,7 +163,7 @@ func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mov
 			troubles = append(troubles, s)
 		}
 		if r.JSON || listed && s.Err == nil {
-			_ = showStep(r, stepOf(s)) // the output keeps its failure for the end
+			_ = showStep(r, stepOf(s)) // r.Stdout remembers a failed write, which is reported at the end
 		}
 	}
 	summary, err := move(ctx, c, from, to, o)
@@ -199,8 +202,11 @@ type operands struct {
 	inside      string // where the source goes: below DST when that is a directory, else DST itself
 }
 
-// placeTree calls move with where a source goes, and the flags for it. A first try that has made DST a
-// directory leaves a note until it is done, so that the same command still means DST itself.
+// placeTree calls move with the path that a source goes to, and the flags for it.
+//
+// It makes an interrupted command safe to repeat. 'put -r photos /new' creates /new, so a second run would find
+// a directory there and copy into /new/photos. A run that creates DST therefore leaves a local note file until
+// it has succeeded. While the note exists, the same command still means DST itself.
 func placeTree(r *subcommand.Run, o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
 	note := transfer.NotePath(r.NameNodes, r.Cluster, o.source, o.dst)
 	if _, err := os.Stat(note); err == nil {
@@ -222,8 +228,8 @@ func placeTree(r *subcommand.Run, o operands, flags treeFlags, move func(to stri
 	return err
 }
 
-// remoteSource reads a source in the cluster, and returns the name that it has in a directory:
-// "." when what is in it is meant.
+// remoteSource parses a source in the cluster. name is what it is called in a target directory, or "." if its
+// contents are meant, as in "DIR/." and "/".
 func remoteSource(text string) (from dfs.Path, name string, err error) {
 	if dir, contents := strings.CutSuffix(text, "/."); contents {
 		from, err = arguments.RemotePath(dir + "/")

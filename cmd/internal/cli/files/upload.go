@@ -57,7 +57,7 @@ run it again within an hour.
 	})
 }
 
-// uploading gives a subcommand the flags of an upload, and a client that goes by them.
+// uploading adds the flags of an upload to a subcommand, and has it call run with a client that follows them.
 func uploading(r *subcommand.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	flags.add(command)
 	flags.addKept(command)
@@ -78,7 +78,8 @@ func uploading(r *subcommand.Run, command *cobra.Command, flags *uploadFlags, ru
 	return command
 }
 
-// check refuses values that the zero value of the options would hide.
+// check validates --replication and --chunk-size if they are given. Later, an explicit 0 would pass for the
+// default.
 func (f uploadFlags) check(command *cobra.Command) error {
 	if command.Flags().Changed("replication") {
 		if err := dfs.CheckReplication(f.replication); err != nil {
@@ -93,7 +94,8 @@ func (f uploadFlags) check(command *cobra.Command) error {
 	return nil
 }
 
-// parallel takes over --parallel. Zero is no number of chunks, and not the default.
+// parallel validates --parallel, and returns the change of the client's config for it. n is 0 if the flag is not
+// given, which selects the default; an explicit 0 is refused.
 func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 	if command.Flags().Changed("parallel") && (n < 1 || n > client.MaxParallelism) {
 		return nil, arguments.Errorf("--parallel: %d chunks at once are not possible: choose 1 to %d", n, client.MaxParallelism)
@@ -102,7 +104,7 @@ func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 }
 
 func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
-	if err := apart(sources, filepath.Base); err != nil {
+	if err := checkDistinctNames(sources, filepath.Base); err != nil {
 		return err
 	}
 	location, err := destination(ctx, c, target, len(sources) > 1)
@@ -113,7 +115,7 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		info, err := os.Stat(source)
 		if err != nil || !info.Mode().IsRegular() {
-			return client.Entry{}, nil
+			return client.Entry{}, nil // no regular file: run alone
 		}
 		file := client.Entry{Type: client.TypeFile, Size: info.Size()}
 		if !flags.overwrite && !flags.ifNewer {
@@ -160,7 +162,8 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 	})
 }
 
-// shortfall says what is missing of a file that is stored all the same. A file is as safe as its weakest chunk.
+// shortfall describes a file that was stored with too few replicas. It gives the count of the weakest chunk,
+// because a file is only as safe as that.
 func shortfall(r client.UploadResult) string {
 	stored := fmt.Sprintf("stored with %d of %d replicas", r.LeastReplicas, r.Replication)
 	if r.UnderReplicated < r.Chunks {
@@ -169,9 +172,9 @@ func shortfall(r client.UploadResult) string {
 	return stored
 }
 
-// apart refuses sources of which one would take the place of another in a
-// directory, before any of them goes there, and a source without a name.
-func apart(sources []string, nameOf func(string) string) error {
+// checkDistinctNames refuses two sources with the same name, of which one would replace the other in the target
+// directory. It is called before any source is copied. It also refuses an empty source.
+func checkDistinctNames(sources []string, nameOf func(string) string) error {
 	seen := make(map[string]string, len(sources))
 	for _, source := range sources {
 		if source == "" {
@@ -247,7 +250,7 @@ func uploadOne(ctx context.Context, r *subcommand.Run, c *client.Client, source 
 	return result, hintForce(path, err)
 }
 
-// source is what a file is made of.
+// source is the content to upload: a local file or standard input.
 type source interface {
 	io.ReadCloser
 	Size() int64 // -1 when nobody knows
@@ -262,7 +265,7 @@ func openSource(ctx context.Context, r *subcommand.Run, c *client.Client, name s
 	return c.OpenSource(ctx, name)
 }
 
-// stream is a source that nobody can look at but by reading it.
+// stream is standard input as a source. Its size is unknown, and it cannot be checked for changes.
 type stream struct{ io.Reader }
 
 func (s stream) Read(p []byte) (int, error) {

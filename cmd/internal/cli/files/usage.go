@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// sizeFlag adds -h, and returns what writes a size by it.
+// sizeFlag adds -h, and returns a function that formats a size as that flag says.
 func sizeFlag(command *cobra.Command) func(int64) string {
 	command.Flags().Bool("help", false, "help for "+command.Name()) // without its -h
 	human := command.Flags().BoolP("human-readable", "h", false, "print sizes like 4.0 MiB")
@@ -81,7 +81,7 @@ redundancy. A deleted directory counts for the nearest one above it.`,
 	return command
 }
 
-// noteUndo tells an admin what undo holds, which counts for no directory.
+// noteUndo tells an admin how many bytes the cluster's undo snapshots hold, since those count for no directory.
 func noteUndo(ctx context.Context, r *subcommand.Run, c *client.Client) error {
 	_, snapshots, err := c.SnapshotBytes(ctx, "/")
 	if dfs.Hidden(err) {
@@ -99,7 +99,8 @@ func noteUndo(ctx context.Context, r *subcommand.Run, c *client.Client) error {
 	return err
 }
 
-// showSnapshotBytes leaves out files, and directories that only lead to the caller's grants.
+// showSnapshotBytes prints how many bytes of a directory only snapshots hold. It leaves out files, and
+// directories that the caller sees only because they are above its grants.
 func showSnapshotBytes(ctx context.Context, r *subcommand.Run, c *client.Client, e client.Entry, u client.Usage, size func(int64) string) error {
 	if !e.IsDir() {
 		return nil
@@ -137,7 +138,8 @@ func usageOf(ctx context.Context, c *client.Client, e client.Entry) (client.Usag
 	return client.Usage{Path: e.Path, Amount: client.Amount(sum)}, err
 }
 
-// usageOfParts calls visit for each entry of a directory that still exists when its turn comes.
+// usageOfParts calls visit with the usage of each entry of a directory. It skips an entry that is deleted
+// meanwhile.
 func usageOfParts(ctx context.Context, c *client.Client, dir client.Entry, visit func(client.Entry, client.Usage) error) error {
 	for part, err := range c.List(ctx, dir.Path) {
 		if err != nil {

@@ -49,7 +49,8 @@ type versioned struct {
 	dir, key string
 }
 
-// findVersioned does not clean the path: what follows the bucket is a key.
+// findVersioned splits a path into the directory of its versioned bucket and an object key. It does not clean
+// the path, because what follows the bucket is a key.
 func findVersioned(ctx context.Context, c *client.Client, arg string) (versioned, error) {
 	text := strings.TrimPrefix(arg, "/")
 	if err := dfs.CheckKey(text); err != nil {
@@ -290,10 +291,11 @@ func (v versioned) remove(ctx context.Context, r *subcommand.Run, o client.Objec
 	return r.Show(o, "deleted version %s of %s", o.VersionID, display.Quoted(o.Path))
 }
 
-// removeAll reports locked versions and goes on. The newest version of a key goes last, and stays if
-// an older one does: that one must not become current.
+// removeAll deletes the noncurrent versions at and below the path, and if newest is set, the current ones too.
+// It reports a locked version and goes on. The current version of a key is deleted last, and stays if an older
+// one is locked: the older one must not become current.
 func (v versioned) removeAll(ctx context.Context, r *subcommand.Run, newest bool, options client.DeleteObjectOptions) (failed error) {
-	var last *client.Object
+	var last *client.Object // the current version of the key at hand, which waits until the older ones are gone
 	try := func(o *client.Object) error {
 		if o == nil {
 			return nil

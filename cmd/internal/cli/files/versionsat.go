@@ -28,7 +28,7 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 	}
 	var removals, restores []client.VersionStep
 	for _, s := range steps {
-		if s.VersionID == "" {
+		if s.VersionID == "" { // the key did not exist at that time
 			removals = append(removals, s)
 		} else {
 			restores = append(restores, s)
@@ -75,7 +75,8 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 	return nil
 }
 
-// takeStep leaves the needed directories alone: other steps restore files into them.
+// takeStep restores or deletes one key, and returns the line to print. Empty directories that have the name of
+// the key are removed first, unless they are in needed: other steps restore files into those.
 func (v versioned) takeStep(ctx context.Context, s client.VersionStep, needed map[string]bool, dry bool) (line step, err error) {
 	line = step{Action: "restore", Path: v.dir + "/" + s.Key}
 	if s.VersionID == "" {
@@ -98,6 +99,7 @@ func (v versioned) takeStep(ctx context.Context, s client.VersionStep, needed ma
 	return line, err
 }
 
+// concernsOneKey tells whether an error is about a single key, so that the restore can go on with the others.
 func concernsOneKey(err error) bool {
 	return slices.Contains([]dfs.Code{dfs.Forbidden, dfs.OverQuota, dfs.Locked, dfs.Conflict, dfs.Corrupt, dfs.NotFound, dfs.NoSuchVersion, dfs.IsSymlink}, dfs.CodeOf(err))
 }

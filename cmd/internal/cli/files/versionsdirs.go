@@ -41,8 +41,9 @@ func (v versioned) removeEmptied(ctx context.Context, removals []client.VersionS
 	return nil
 }
 
-// checkNoSymlink refuses a key if a symbolic link has its name, or that of a directory above it.
-// The file would get an alias, and no version would keep a link that is replaced.
+// checkNoSymlink refuses a key if a symbolic link has its name, or that of a directory above it. The restored
+// file would appear under a substitute name (an alias), and a link that is replaced would be lost, since links
+// have no versions.
 func (v versioned) checkNoSymlink(ctx context.Context, key string) error {
 	names := strings.Split(key, "/")
 	for i := range names {
@@ -113,7 +114,8 @@ func (v versioned) typeOf(ctx context.Context, key string) (string, error) {
 	return e.Type, nil
 }
 
-// removeIfEmpty leaves a directory that is an object itself, or that the cluster refuses to remove.
+// removeIfEmpty removes the directory of a key if it is empty. It keeps a directory that is an S3 object itself
+// ("key/"), or that the cluster refuses to remove.
 func (v versioned) removeIfEmpty(ctx context.Context, key string) error {
 	if found, err := v.isDirectory(ctx, key); err != nil || !found {
 		return err
