@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Bounds of a Table.
+// Bounds of Buckets.
 const (
 	maxBuckets     = 1 << 16
 	maxBucketBytes = 64 << 20 // of all settings
@@ -26,20 +26,20 @@ type Buckets struct {
 	bytes      int
 }
 
-// BucketCount says how many buckets have something.
+// BucketCount counts the buckets that have a policy, that are open, and that allow ACLs on objects.
 type BucketCount struct {
 	Policies   int
 	Open       int // see iam.Bucket.Open
 	ObjectACLs int
 }
 
-// NewBuckets returns a Table without buckets.
+// NewBuckets returns an empty table.
 func NewBuckets() Buckets {
 	empty := ordered.NewMap[uint64, *iam.Bucket]
 	return Buckets{all: empty(), denying: empty(), restricted: empty(), notifying: empty()}
 }
 
-// Copy returns a Table that later changes of t do not reach.
+// Copy returns a table that later changes of t do not reach.
 func (t *Buckets) Copy() Buckets {
 	return Buckets{t.BucketCount, t.all.Copy(), t.denying.Copy(), t.restricted.Copy(), t.notifying.Copy(), t.bytes}
 }
@@ -53,13 +53,13 @@ func (t *Buckets) Get(dir uint64) *iam.Bucket {
 	return b
 }
 
-// All yields the buckets by ID. The Table must not change meanwhile.
+// All yields the buckets by ID. The table must not change meanwhile.
 func (t *Buckets) All(yield func(uint64, *iam.Bucket) bool) { t.all.Scan(yield) }
 
 // Denying is All for those whose policy has a deny.
 func (t *Buckets) Denying(yield func(uint64, *iam.Bucket) bool) { t.denying.Scan(yield) }
 
-// Denies tells whether there is any such.
+// Denies tells whether any bucket's policy has a deny.
 func (t *Buckets) Denies() bool { return t.denying.Len() > 0 }
 
 // Restricted is All for those whose public access block has RestrictPublicBuckets.
@@ -68,7 +68,7 @@ func (t *Buckets) Restricted(yield func(uint64, *iam.Bucket) bool) { t.restricte
 // Notifying is All for those with notification rules.
 func (t *Buckets) Notifying(yield func(uint64, *iam.Bucket) bool) { t.notifying.Scan(yield) }
 
-// Notifies tells whether there is any such.
+// Notifies tells whether any bucket has notification rules.
 func (t *Buckets) Notifies() bool { return t.notifying.Len() > 0 }
 
 // Favoured returns the names of the keys to which a policy or an ACL gives something, each with the ID
@@ -86,7 +86,7 @@ func (t *Buckets) Favoured() map[dfs.KeyID]uint64 {
 	return names
 }
 
-// Admit tells whether there is room for a bucket in the place of old, which may be nil. Errors:
+// Admit tells whether the table can take b in the place of old, which may be nil. Errors:
 // dfs.OverLimit.
 func (t *Buckets) Admit(old, b *iam.Bucket) error {
 	growth := b.Bytes()
@@ -142,7 +142,7 @@ type bucketRecord struct {
 	settings    [len(iam.Settings)]string
 }
 
-// Code writes the section of a snapshot, or reads it into a Table that is new.
+// Code writes the section of a snapshot, or reads it into a table that is new.
 func (t *Buckets) Code(x *document.Coder) {
 	document.Records(x, "bucket_access", func(yield func(*bucketRecord) bool) {
 		t.all.Scan(func(dir uint64, b *iam.Bucket) bool {

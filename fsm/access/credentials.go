@@ -23,10 +23,11 @@ type Credential struct {
 	Generation uint64 // log index of the entry that brought its secret
 	Secret     Sealed
 	Session    KeyPolicy // if there is one, it must allow a request too
-	Expires    int64     // Unix milliseconds; 0 for never. The NameNode that admits a request looks.
+	Expires    int64     // Unix milliseconds; 0 for never. The NameNode that admits a request checks it.
 }
 
-// ParseKeyPolicy takes "" for none. Errors: dfs.Invalid.
+// ParseKeyPolicy parses a policy whose buckets lie in root. The text "" gives the zero KeyPolicy. Errors:
+// dfs.Invalid.
 func ParseKeyPolicy(text string, root dfs.Path) (KeyPolicy, error) {
 	if text == "" {
 		return KeyPolicy{}, nil
@@ -40,13 +41,13 @@ func ParseKeyPolicy(text string, root dfs.Path) (KeyPolicy, error) {
 
 func (p KeyPolicy) bytes() int { return len(p.Policy.String()) }
 
-// Credential returns one, which must not be changed; nil when there is none.
+// Credential returns the credential with an access key ID, which must not be changed; nil when there is none.
 func (k *Keys) Credential(id string) *Credential {
 	c, _ := k.credentials.Get(id)
 	return c
 }
 
-// Credentials returns all by ID. They must not be changed.
+// Credentials returns all credentials, sorted by ID. They must not be changed.
 func (k *Keys) Credentials() []*Credential { return k.credentials.Values() }
 
 // HasPolicies tells whether any key or credential has a policy.

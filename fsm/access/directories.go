@@ -7,9 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A login makes the directories in which its user may write, but only once: one that has existed and is
-// missing now was deleted or moved. So from level 10 on, a provider remembers the shared directories of
-// its rules that have existed, and a user's key its personal ones, whose paths have userVariable.
+// A login makes the directories in which its user may write, but each only once: a directory that has existed
+// and is missing now was deleted or moved. So from level 10 on, the state remembers which have existed, in the
+// fields called prepared. For a rule with the path /home/{user}, the provider remembers the shared part, /home,
+// and each user's key remembers its personal directory below that.
 
 // sharedPart returns the directory above the first userVariable in a rule's path, or else that path.
 func sharedPart(path dfs.Path) dfs.Path {

@@ -13,6 +13,10 @@
 //     directory has another ID, and so no settings
 //   - snapshot.go: all of it in nodes.json
 //
-// It holds no secret that can be read, and computes no cryptography: a NameNode finds out
-// who calls, and the state judges what they ask for.
+// A key is a named identity with a secret, not an S3 object key. A grant gives a key a right, mostly at a path. A key
+// with the right own can make other keys, and is then their maker. A sealed secret is one that is encrypted with a
+// secret of the cluster. A level is a feature level of the state (package fsm).
+//
+// The package holds no secret that can be read, and computes no cryptography: a NameNode finds out
+// who calls, and the state decides whether their request is allowed.
 package access

@@ -8,6 +8,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
+// This file decides whether a caller may do something, from its grants and from the S3 policies and ACLs. Start
+// at Rights.Allows. It checks the denies first, then the grants, and last what ownership, policies and ACLs
+// allow (allowedWithoutGrant). A Request names its resource by path, so each policy gets it translated into
+// bucket and key.
+
 // Request is one action on one resource, with what the namespace says about that.
 type Request struct {
 	Action string // of S3
@@ -31,7 +36,7 @@ type Request struct {
 	Brings    string          // see iam.Request.Brings
 
 	Above  []Scope       // the buckets that Name is or lies in
-	Inside []*iam.Bucket // those with a deny that a request for Below reaches besides
+	Inside []*iam.Bucket // with Below, the buckets under Name whose policy has a deny
 
 	Closed error // set by package fsm if the request is refused only because something is private
 }
@@ -64,24 +69,26 @@ func (r Rights) Allows(q *Request) bool {
 		return true
 	}
 	if r.own == nil { // whoever changes something needs a key
-		return q.Right == dfs.RightRead && r.shares(q, nil)
+		return q.Right == dfs.RightRead && r.allowedWithoutGrant(q, nil)
 	}
-	return r.shares(q, r.own) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, q.Path) || r.shares(q, r.maker))
+	return r.allowedWithoutGrant(q, r.own) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, q.Path) || r.allowedWithoutGrant(q, r.maker))
 }
 
 // Denies tells whether a policy denies a request. What is denied to a key is denied to the keys
 // that it has made.
 func (r Rights) Denies(q *Request) bool {
-	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.ask(q, r.own)) || r.forfeitsPut(q) || r.reachesBlock(q))
+	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.policyRequest(q, r.own)) || r.forfeitsPut(q) || r.reachesBlock(q))
 }
 
-// reachesBlock tells whether a request would read all of a published directory, and so a blocked bucket.
+// reachesBlock tells whether a request would read a whole directory only by a grant to dfs.Anonymous, although
+// a bucket below that directory blocks public access.
 func (r Rights) reachesBlock(q *Request) bool {
 	return q.Below && q.Right == dfs.RightRead && r.BlockedBelow(q.Path) && !r.unpublished().Allows(q)
 }
 
-// forfeitsPut tells whether a request sets an ACL or tags where the caller may only put objects without.
-// Outside S3 no header announces them, so the put itself was judged as having none.
+// forfeitsPut tells whether a request from outside S3 sets an ACL or tags on an object, although the caller may
+// put only objects without them. Outside S3 no header announces an ACL or tags, so the put itself was evaluated
+// as having none. Setting them afterwards would get around the policy.
 func (r Rights) forfeitsPut(q *Request) bool {
 	if q.Action != iam.PutObjectACL && q.Action != iam.PutObjectTagging || !r.context.OutsideS3() {
 		return false
@@ -94,8 +101,9 @@ func (r Rights) forfeitsPut(q *Request) bool {
 	return r.Allows(&without) && !r.Allows(&with)
 }
 
-// ask returns what all policies are asked about a request, without the resource. The key may be nil.
-func (r Rights) ask(q *Request, key *Key) iam.Request {
+// policyRequest builds the iam.Request that policies evaluate, without its resource. The key is nil for an
+// anonymous caller.
+func (r Rights) policyRequest(q *Request, key *Key) iam.Request {
 	request := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags, Version: q.Version, Lock: r.lock, Brings: q.Brings}
 	if key != nil {
 		request.Principal = string(key.ID)
@@ -108,8 +116,9 @@ func (r Rights) ask(q *Request, key *Key) iam.Request {
 	return request
 }
 
-// claimsOf returns what policies may know of the token of the caller's key, or of its maker. A deny by
-// a claim must also hold for the keys that a user makes, so there they are unknown, and not absent.
+// claimsOf returns the token claims that policies may test for key, which is the caller's key or its maker. If
+// key is a federated user whose token was not shown, the claims are unknown rather than absent. That way a deny
+// by a claim also holds for the keys that the user has made.
 func (r Rights) claimsOf(key *Key) (claims iam.Claims, unknown bool) {
 	if key == r.own && r.temporary != nil && r.temporary.Token != nil {
 		return r.temporary.Token.Claims, false
@@ -117,9 +126,10 @@ func (r Rights) claimsOf(key *Key) (claims iam.Claims, unknown bool) {
 	return "", key.User != nil
 }
 
-// in fills in the resource for a bucket that has a name and lies at dir. Exact says that the action
+// setResource sets the resource of request as S3 names it, for the bucket with this name at the path dir. For
+// example, "/s3/photos/a/b" in the bucket at "/s3/photos" becomes "photos/a/b". exact says that the action
 // means just that resource, and not something of the namespace that S3 has no word for.
-func (q *Request) in(request *iam.Request, name, dir string) (exact bool) {
+func (q *Request) setResource(request *iam.Request, name, dir string) (exact bool) {
 	rest, inside := strings.CutPrefix(q.Name, strings.TrimSuffix(dir, "/")+"/")
 	switch request.Resource = name; {
 	case iam.Lists(q.Action):
@@ -133,49 +143,54 @@ func (q *Request) in(request *iam.Request, name, dir string) (exact bool) {
 	return inside
 }
 
-// whole is in for all of a bucket.
-func (q *Request) whole(request *iam.Request, name string) {
+// setWholeBucket is setResource for a request that covers all of a bucket.
+func (q *Request) setWholeBucket(request *iam.Request, name string) {
 	if request.Resource = name; !iam.OnBucket(q.Action) {
 		request.Resource, request.Below = name+"/", true
 	}
 }
 
-// concerns leaves out the directories inside a bucket when the action makes or deletes a bucket.
+// concerns tells whether the policy of the bucket at dir applies to the request. It always does, except that
+// CreateBucket and DeleteBucket concern only the bucket itself, and not the directories inside it.
 func (q *Request) concerns(dir string) bool {
 	return q.Action != iam.CreateBucket && q.Action != iam.DeleteBucket || strings.TrimSuffix(q.Name, "/") == dir
 }
 
+// denies tells whether a bucket policy, or the key's own policy, denies the request to a key, which may be nil.
+// Bucket policies cannot keep a key with dfs.RightBackupAll from reading.
 func (r Rights) denies(q *Request, key *Key) bool {
-	base := r.ask(q, key)
+	base := r.policyRequest(q, key)
 	if q.Right == dfs.RightRead && key.has(dfs.RightBackupAll, q.Path) {
-		return key.Policy.denies(q, base) // only admins set this one
+		return key.Policy.denies(q, base) // only admins set the policy of a key
 	}
 	for _, s := range q.Above {
 		request := base
-		if q.in(&request, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&request) {
+		if q.setResource(&request, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&request) {
 			return true
 		}
 	}
 	for _, b := range q.Inside {
 		request := base
-		if q.whole(&request, b.Name); b.Policy.Denies(&request) {
+		if q.setWholeBucket(&request, b.Name); b.Policy.Denies(&request) {
 			return true
 		}
 	}
 	return key != nil && key.Policy.denies(q, base)
 }
 
-// shares tells whether a key, or nil for a caller without one, is allowed a request other than by
-// a grant on its path.
-func (r Rights) shares(q *Request, key *Key) bool {
+// allowedWithoutGrant tells whether a key, or nil for an anonymous caller, is allowed a request other than by a
+// grant on its path. It is if the key owns a bucket around the resource, if the policy or an ACL of such a
+// bucket allows the request, if the key creates a bucket where it may, or if its own policy allows the request.
+// In a snapshot, only owning the bucket counts.
+func (r Rights) allowedWithoutGrant(q *Request, key *Key) bool {
 	if q.inSnapshot() {
 		return slices.ContainsFunc(q.Above, func(s Scope) bool { return q.Path.Within(s.Dir) && key.owns(s) })
 	}
-	base, block := r.ask(q, key), BlockOf(q.Above)
+	base, block := r.policyRequest(q, key), BlockOf(q.Above)
 	base.NoPublic = block.RestrictPublicBuckets
 	for _, s := range q.Above {
 		request := base
-		exact := q.in(&request, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
+		exact := q.setResource(&request, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
 		if key.owns(s) && (q.Name == s.Dir.String() && !iam.Lists(q.Action) || strings.HasPrefix(q.Name, s.Dir.String()+"/")) ||
 			exact && (s.Bucket.Policy.Allows(&request) || !q.Below && s.Bucket.ACLAllows(request.Principal, r.actionInACLs(q, request.Principal), q.attributes(), !block.IgnorePublicAcls)) {
 			return true
@@ -201,8 +216,8 @@ func (r Rights) actionInACLs(q *Request, principal string) string {
 	return q.Action
 }
 
-// inSnapshot tells whether policies and ACLs allow nothing: what is deleted from a bucket is
-// shared no longer.
+// inSnapshot tells whether the path leads into a snapshot. Policies and ACLs allow nothing there, because what
+// was deleted from a bucket must no longer be shared.
 func (q *Request) inSnapshot() bool { return entersSnapshot(dfs.Root, q.Path) }
 
 func (q *Request) attributes() dfs.Attributes {
@@ -224,9 +239,10 @@ func BlockOf(scopes []Scope) (all iam.Block) {
 	return all
 }
 
-// owns tells whether the key has made a bucket, and still has the grant with which it may. A key
-// that may only add gains nothing by making one. Write counts only directly in dfs.BucketsDir, or
-// every writer could publish and lock a part of any directory.
+// owns tells whether the key has made a bucket, and still has a grant that lets it make one there. That is
+// dfs.RightBuckets on the parent, or dfs.RightWrite for a bucket directly in dfs.BucketsDir. Write counts
+// nowhere else, or every writer could publish and lock a part of any directory. A key that may only add gains
+// nothing by making a bucket.
 func (k *Key) owns(s Scope) bool {
 	if k == nil || s.Bucket.Owner != string(k.ID) {
 		return false
@@ -253,15 +269,17 @@ func (p KeyPolicy) allows(q *Request, request iam.Request) bool {
 		return false
 	}
 	name, dir := p.bucketOf(q.Name)
-	return name != "" && q.in(&request, name, dir) && p.Policy.Allows(&request)
+	return name != "" && q.setResource(&request, name, dir) && p.Policy.Allows(&request)
 }
 
+// denies tells whether the policy denies a request. Outside any bucket, two requests can still be denied:
+// listing p.Root, which counts as ListAllMyBuckets, and a request for all below p.Root or a directory above it.
 func (p KeyPolicy) denies(q *Request, request iam.Request) bool {
 	if p.Policy == nil {
 		return false
 	}
 	if name, dir := p.bucketOf(q.Name); name != "" {
-		q.in(&request, name, dir)
+		q.setResource(&request, name, dir)
 		return q.concerns(dir) && p.Policy.Denies(&request)
 	}
 	if q.Action == iam.ListBucket && q.Name == strings.TrimSuffix(p.Root.String(), "/")+"/" {
@@ -307,7 +325,7 @@ func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
 	if r.strict && !dir.IsRoot() && dir.Parent() == r.session.Root && (r.May(dfs.RightRead, dir) || r.May(dfs.RightAdd, dir)) {
 		return true // a grant above the bucket shows no less than one on it
 	}
-	request := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
+	request := r.policyRequest(&Request{Action: iam.ListAllMyBuckets}, r.own)
 	if r.own != nil && r.own.Policy.knows(dir, request) {
 		return r.session.Policy == nil || r.session.knows(dir, request)
 	}
@@ -325,6 +343,8 @@ func (r Rights) HasBucket(dir dfs.Path, scopes []Scope) bool {
 	return last >= 0 && scopes[last].Dir == dir && r.own.owns(scopes[last]) || r.KnowsBucket(dir, nil)
 }
 
+// knows tells whether the policy lets the caller know of the bucket at dir: it allows request, which is for
+// ListAllMyBuckets, or it mentions the bucket.
 func (p KeyPolicy) knows(dir dfs.Path, request iam.Request) bool {
 	if p.Policy == nil || dir.IsRoot() || dir.Parent() != p.Root {
 		return false

@@ -16,12 +16,12 @@ const (
 	maxGrantBytes = 8 << 10 // of the paths of one key together
 )
 
-// Key is what a user proves who they are with, and what they may do.
+// Key is an identity: the secret with which a user authenticates, and what that user may do.
 type Key struct {
 	ID         dfs.KeyID
 	Generation uint64 // log index of the entry that brought the secret; 0 for dfs.Anonymous
 	Secret     Sealed
-	Maker      dfs.KeyID     // the owner who made it: it can do no more than that one, and ends with it
+	Maker      dfs.KeyID     // the key that made it, or ""; it can do no more than its maker, and ends with it
 	Root       dfs.Path      // the directory that its holder sees as /
 	Grants     []dfs.Grant   // never changed, only replaced
 	Policy     KeyPolicy     // from level 6 on
@@ -51,7 +51,7 @@ type Sealed struct {
 type Keys struct {
 	byID        ordered.Map[dfs.KeyID, *Key]
 	credentials ordered.Map[string, *Credential]
-	policyBytes int // of both
+	policyBytes int // of the policies of keys and of credentials
 	providers   ordered.Map[string, *Provider]
 	temporary   temporaries
 	removed     ordered.Map[dfs.KeyID, removedKey]
@@ -79,7 +79,7 @@ func (k *Keys) Get(id dfs.KeyID) *Key {
 	return key
 }
 
-// All returns the keys by ID. They must not be changed.
+// All returns the keys, sorted by ID. They must not be changed.
 func (k *Keys) All() []*Key { return k.byID.Values() }
 
 func (k *Keys) madeBy(maker dfs.KeyID) []*Key {
@@ -99,7 +99,9 @@ func (k *Keys) Add(key Key) error {
 	return k.give(key, given)
 }
 
-// Reseal replaces the secret of a key. Another generation makes the earlier one worthless.
+// Reseal replaces the sealed secret of a key. With the same generation, it is the same secret under another
+// seal. Another generation is a new secret, which also ends the key's earlier forms and its temporary
+// credentials.
 func (k *Keys) Reseal(id dfs.KeyID, generation uint64, secret Sealed) error {
 	old := k.Get(id)
 	if old == nil || id == dfs.Anonymous {
@@ -166,7 +168,7 @@ func (k *Keys) Change(id dfs.KeyID, revoked, given []dfs.Grant) error {
 	return k.give(key, given)
 }
 
-// give keeps a key with more grants, if it can have them.
+// give adds grants to a key and stores the key, unless it may not have them or they exceed its limits.
 func (k *Keys) give(key Key, given []dfs.Grant) error {
 	for _, g := range given {
 		switch {

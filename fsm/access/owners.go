@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// SameOwners tells whether every grant to own, of a key or of a provider's rule, covers both paths
-// or has nothing to do with either.
+// SameOwners tells whether two paths have the same owners: every grant of dfs.RightOwn, to a key or by a
+// provider's rule, either covers both paths or overlaps neither.
 func (k *Keys) SameOwners(one, other dfs.Path) bool {
 	var grants []dfs.Grant
 	for _, key := range k.All() {

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	maxSecrets    = 128 // that are remembered
+	maxSecrets    = 128 // secrets of the cluster that are remembered
 	maxEnrolments = 4096
-	maxWaiting    = 4 // keys for one ID
+	maxWaiting    = 4 // keys that wait to be allowed for one DataNode ID
 )
 
 // Policy is how a cluster is secured. A Policy never changes: its methods return a new one,
@@ -21,7 +21,7 @@ type Policy struct {
 	Epoch     uint64   // of access tokens
 	Secrets   []Secret // all that the cluster has had; the last is in use
 	Nodes     []Enrolment
-	Tokens    []Token // they yield the secret, so each step of a rotation ends them
+	Tokens    []Token // for joining servers; they yield the secret, so each step of a rotation ends them
 
 	EncryptedAtRest bool // nodes with plain directories are refused
 }
@@ -55,9 +55,9 @@ func (p *Policy) secret(f dfs.Fingerprint) int {
 // NeverUsed tells whether Use would take a secret.
 func (p *Policy) NeverUsed(f dfs.Fingerprint) bool { return p.secret(f) < 0 }
 
-// Use has another secret sign in the place of previous. When that is lost, all before are
-// dropped. No secret is used twice: its successor would have to vouch for it, and a thief
-// could show that after it was dropped.
+// Use makes secret the one that signs, in the place of previous. If lost says that previous was lost, all
+// earlier secrets are dropped. No secret is used twice: its successor would have to vouch for it, and a thief
+// could show that certificate after the successor was dropped.
 func (p *Policy) Use(secret Secret, previous dfs.Fingerprint, lost bool) (*Policy, error) {
 	switch {
 	case p.InUse() == secret.Fingerprint:
@@ -123,9 +123,9 @@ func (p *Policy) Enroll(id dfs.NodeID, key dfs.Fingerprint) (*Policy, error) {
 	return p.with(e), nil
 }
 
-// Allow lets a key that waits speak for a DataNode, in the place of the one before. Digits
-// are the first of its fingerprint. They may be none while only one waits: a stolen
-// machine asks for its ID, too.
+// Allow makes a waiting key the key of a DataNode, in the place of the one before. digits is a prefix of the
+// key's fingerprint. It may be empty only while a single key waits, because a stolen machine may ask for the
+// same ID.
 func (p *Policy) Allow(id dfs.NodeID, digits dfs.Fingerprint) (*Policy, error) {
 	e, _ := p.Node(id)
 	meant := slices.DeleteFunc(slices.Clone(e.Waiting), func(key dfs.Fingerprint) bool { return !strings.HasPrefix(string(key), string(digits)) })

@@ -64,10 +64,10 @@ func (p *Provider) NamedGroups(groups []string) (named []string) {
 	return named
 }
 
-// Providers returns all by name. They must not be changed.
+// Providers returns all providers, sorted by name. They must not be changed.
 func (k *Keys) Providers() []*Provider { return k.providers.Values() }
 
-// Provider returns one, which must not be changed. Errors: dfs.NotFound.
+// Provider returns the provider with a name, which must not be changed. Errors: dfs.NotFound.
 func (k *Keys) Provider(name string) (*Provider, error) {
 	if p, found := k.providers.Get(name); found {
 		return p, nil
@@ -117,6 +117,8 @@ func (k *Keys) RemoveProvider(name string) error {
 	return nil
 }
 
+// endLoginsOfFormerUsers ends the temporary credentials of those users of p who came from another issuer than
+// it has now.
 func (k *Keys) endLoginsOfFormerUsers(p *Provider) {
 	k.temporary.removeIf(func(t *Temporary) bool {
 		user := k.Get(t.Key).User
@@ -162,7 +164,7 @@ func (k *Keys) ChangeRule(provider string, change Rule, revoke bool) error {
 		}
 	}
 	p.Rules[at].Grants = grants
-	if len(grants) == 0 || revoke && slices.Equal(grants, []dfs.Grant{dfs.AllUsers}) { // that alone must let nobody sign in
+	if len(grants) == 0 || revoke && slices.Equal(grants, []dfs.Grant{dfs.AllUsers}) { // a rule with only AllUsers must not let anybody sign in
 		p.Rules = slices.Delete(p.Rules, at, at+1)
 	}
 	if !grantsFit(grants) || k.countRules()-len(old.Rules)+len(p.Rules) > MaxRules {

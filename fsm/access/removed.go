@@ -17,8 +17,8 @@ type removedKey struct {
 	person          bool
 }
 
-// RecordRemoved remembers the names of those earlier keys that are gone, and forgets the names that
-// need no protection any more. Favoured has the names to which a bucket gives something.
+// RecordRemoved remembers the name of each key in earlier that no longer exists, and forgets the names that
+// need no protection any more. favoured is the result of Buckets.Favoured.
 func (k *Keys) RecordRemoved(earlier []*Key, favoured map[dfs.KeyID]uint64) {
 	for _, key := range earlier {
 		if old, _ := k.removed.Get(key.ID); k.Get(key.ID) != nil || old.person {

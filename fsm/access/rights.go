@@ -41,8 +41,8 @@ func (c Caller) Covers(key dfs.KeyID, credential string) bool {
 type Rights struct {
 	id                 dfs.KeyID
 	admin              bool
-	own, maker, public *Key       // each may be nil
-	temporary          *Temporary // that was shown, or nil
+	own, maker, public *Key       // the caller's key, its maker, and dfs.Anonymous; each may be nil
+	temporary          *Temporary // the temporary credential that was shown, or nil
 	privateSnapshots   bool       // see WithPrivateSnapshots
 	blocks             Blocks     // see WithBlocks
 	guardsACLs         bool       // see WithGuardedACLs
@@ -176,7 +176,8 @@ func (r Rights) OnlyPublished(path dfs.Path) bool {
 	return r.blocks != nil && r.published(dfs.RightRead, path) && !r.unpublished().May(dfs.RightRead, path)
 }
 
-// BlockedBelow tells whether one does.
+// BlockedBelow tells whether the caller can read dir only by a grant to dfs.Anonymous, and a bucket below dir
+// blocks public access.
 func (r Rights) BlockedBelow(dir dfs.Path) bool {
 	return r.OnlyPublished(dir) && r.blocks.RestrictsBelow(dir)
 }
@@ -187,7 +188,8 @@ func (r Rights) unpublished() Rights {
 	return r
 }
 
-// WithLock returns the rights for a command that asks for a lock, which conditions may bound.
+// WithLock returns the rights for a command that sets an object lock, which the conditions of policies may
+// restrict.
 func (r Rights) WithLock(lock *dfs.ObjectLock) Rights {
 	r.lock = lock
 	return r
@@ -229,8 +231,8 @@ func (r Rights) Authorize(right dfs.Right, path dfs.Path) error {
 	return dfs.NotVisible("there is no %s that key %s may see", path, r.id)
 }
 
-// Ways returns the names in dir that lead to a grant of the caller, in order, and whether
-// dir itself lies on the way to one.
+// Ways returns, sorted, the names in dir that lead toward a path on which the caller has a grant, and whether
+// dir is such a path or lies above one. With a grant on /a/b/c, the directory /a gives "b".
 func (r Rights) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 	depth := len(dir.Names())
 	for _, g := range slices.Concat(r.own.grants(), r.public.grants()) {

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Bounds of temporary credentials. From level 9 on, those of workloads have the same room once more.
+// Bounds of temporary credentials. From level 9 on, those of workloads have the same bounds once more.
 const (
 	MaxTemporary       = 65536
 	maxTemporaryPerKey = MaxTemporary / 4
@@ -32,7 +32,7 @@ type Temporary struct {
 	Key        dfs.KeyID
 	Generation uint64 // log index of the entry that issued it
 	Created    int64  // Unix milliseconds
-	Expires    int64  // likewise. The NameNode that admits a request looks.
+	Expires    int64  // likewise. The NameNode that admits a request checks it.
 	Login      bool   // it is accepted wherever a key is; else by S3 only
 	Name       string // of the session, for the audit log
 	Session    KeyPolicy
@@ -75,7 +75,7 @@ type temporaries struct {
 	ofKeys, ofWorkloads tally
 }
 
-// tally is the room that some credentials take.
+// tally is the number and the size of some credentials.
 type tally struct{ count, policyBytes, tokenBytes int }
 
 func (sum *tally) bytes() int { return sum.policyBytes + sum.tokenBytes }

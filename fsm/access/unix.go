@@ -6,12 +6,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// What keys have for the sake of private files. Package fsm has the check.
+// This file has the Unix identities of keys, and the grant dfs.AllUsers, which gives access to private files.
+// Package fsm checks the permissions.
 
 func (k *Key) passesAll() bool { return dfs.PassesAll(k.grants()) }
 
-// AllUsers tells whether nothing is closed to the caller. A maker can read the secrets of its keys, so those pass
-// everything only while it does. What dfs.Anonymous has counts only for callers without a key.
+// AllUsers tells whether the caller may bypass the permissions of private files. A maker can read the secrets
+// of the keys that it has made, so those keys bypass permissions only while the maker does. The grants of
+// dfs.Anonymous count only for callers without a key.
 func (r Rights) AllUsers() bool {
 	if r.id == dfs.Anonymous {
 		return r.public.passesAll()
@@ -19,7 +21,7 @@ func (r Rights) AllUsers() bool {
 	return r.admin || r.own.passesAll() && (r.own.Maker == "" || r.maker.passesAll())
 }
 
-// UnixUser returns that of the caller's key, which must not be changed; nil for none.
+// UnixUser returns the Unix identity of the caller's key, which must not be changed; nil for none.
 func (r Rights) UnixUser() *dfs.UnixUser {
 	if r.own == nil {
 		return nil
@@ -27,8 +29,8 @@ func (r Rights) UnixUser() *dfs.UnixUser {
 	return r.own.Unix
 }
 
-// OwnerName returns the dfs.AttrOwnerKey of the caller. It has the maker, because any maker can choose a name
-// that has become free.
+// OwnerName returns the dfs.AttrOwnerKey of the caller. It includes the maker's name, because any maker can
+// reuse the name of a removed key.
 func (r Rights) OwnerName() string {
 	if r.own != nil && r.own.Maker != "" {
 		return string(r.own.Maker + "/" + r.id)
@@ -48,8 +50,9 @@ func (k *Keys) SetUnixUser(id dfs.KeyID, user *dfs.UnixUser) error {
 	return nil
 }
 
-// GrantAllUsers is the upgrade to private files. Those that exist name no key, so all keys and rules go on passing
-// them. So do callers without a key if something is published: by a grant, or as shared says.
+// GrantAllUsers is the upgrade to the level with private files. Existing files name no owning key, so keys and
+// rules get dfs.AllUsers in order to keep their access. Callers without a key get it too if something is
+// published: by a read grant to dfs.Anonymous, or otherwise, which shared says.
 func (k *Keys) GrantAllUsers(shared bool) {
 	with := func(grants []dfs.Grant) []dfs.Grant { return append(slices.Clip(grants), dfs.AllUsers) }
 	for _, old := range k.All() {

@@ -11,9 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// A federated user is a key with a User. Its grants are always what the rules of its provider give
-// its groups: whatever changes rules or groups computes them anew. Only a credential that has other
-// groups than its key looks at the rules, in keyOf.
+// A federated user signs in through an identity provider, and is stored as a Key whose User is set. Its grants
+// are always what the rules of its provider give its groups: whatever changes rules or groups computes them
+// anew. So a request normally needs no rule. The exception is a credential with other groups than its key; see
+// keyOf.
 
 // userVariable, in the path of a rule's grant, stands for the name of the user's key.
 const userVariable = "{user}"
@@ -224,18 +225,18 @@ func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 	}
 	user.Workload = k.perToken && p.Audience != ""
 	switch {
-	case user.Workload:
+	case user.Workload: // each token has its own groups; see workloads.go
 	case claims.GroupsUnknown && key.User != nil && len(key.User.Groups) > 0:
 		return key, dfs.Errorf(dfs.Forbidden, "the token has no claim %q, so it does not show that %s is still in the groups of the last login; "+
 			"sign in with 'dfs login --oidc', or have the provider put that claim into its ID tokens", p.GroupsClaim, key.ID)
 	case claims.GroupsUnknown:
 		user.Groups = nil
-	case claims.Live:
+	case claims.Live: // fresh from the provider, so these groups replace the stored ones
 		key.GroupsAt = max(claims.Issued, key.GroupsAt+1)
 		if claims.Profile == nil || !claims.Profile.GroupsOmitted {
 			key.EarlierGroups, key.EarlierUntil = nil, 0
 		}
-	case claims.Issued < key.GroupsAt && key.User != nil:
+	case claims.Issued < key.GroupsAt && key.User != nil: // an old token must not bring old groups back
 		user.Groups = key.User.Groups
 	default:
 		key.GroupsAt = claims.Issued
@@ -249,7 +250,8 @@ func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 	return key, err
 }
 
-// describe keeps what an earlier login has told, where this one is silent.
+// describe copies the name and the email address into user. Where the profile lacks one, the earlier value
+// stays.
 func (p *Profile) describe(user *dfs.FederatedUser) {
 	if p.Name != "" {
 		user.Name = p.Name

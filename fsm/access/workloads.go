@@ -9,7 +9,7 @@ import (
 
 // From level 9 on, the users of a provider with an audience are workloads. Many jobs share a subject, and
 // so a key, while their tokens differ. The key therefore has no groups, and each credential has those of
-// its own token. Workloads have their own room in the tables, and their keys are removed when they are idle.
+// its own token. Workloads have their own limits in the tables, and their keys are removed when they are idle.
 
 // UseTokenRights turns on the rules of level 9. It makes workloads of the users that earlier levels have stored.
 func (k *Keys) UseTokenRights() {
@@ -82,11 +82,11 @@ func (k *Keys) hasCapacityFor(key *Key) bool {
 	return all-k.countWorkloads() < maxKeys
 }
 
-// restoreGrace is how long a workload from an archive is kept while there is room, in milliseconds: the
+// restoreGrace is how long a workload from an archive is kept unless the table is full, in milliseconds: the
 // buckets and files that it owns are restored after it.
 const restoreGrace = 7 * 24 * 60 * 60 * 1000
 
-// IdleWorkloads returns, by ID, those that have no credential, have made no key, and have nothing that an
+// IdleWorkloads returns, by ID, the workloads that have no credential, have made no key, and have nothing that an
 // admin has set. They must not be changed.
 func (k *Keys) IdleWorkloads(clock int64) (idle []*Key) {
 	workloads := k.countWorkloads()

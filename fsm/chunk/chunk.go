@@ -21,12 +21,11 @@ const FewReplicas = 6
 // StuckRefs is the reference count that neither rises nor falls: rather than wrap, it keeps its chunk for ever.
 const StuckRefs = math.MaxUint32
 
-// Chunk is a chunk that was allocated. It is unused when it has no reference
-// and its upload is over, and stays so: then it is garbage while a node holds
-// it, and forgotten after that.
+// Chunk is a chunk that was allocated. Once it has no reference and its upload is over, it is unused for good.
+// An unused chunk is garbage while a DataNode holds it, and is forgotten after that.
 //
-// There are as many of them as of anything, so they are kept small (40 bytes),
-// and by value: what one is given is a copy, to be put back when it was changed.
+// A cluster has very many chunks, so they are kept small (40 bytes), and by value. Table.Get returns a copy,
+// and the caller must Set it again after a change.
 type Chunk struct {
 	Upload   dfs.UploadID // that allocated it, or pool; 0 once it has left a pool for a file
 	Size     int32        // bytes, at most dfs.MaxChunkSize
@@ -225,8 +224,8 @@ func replaced(damaged []NodeNum, num NodeNum) []NodeNum {
 	return slices.Concat(damaged[:at], damaged[at+1:])
 }
 
-// Slab is memory for many short lists. Whoever keeps one of them keeps the
-// slab, so it is small.
+// Slab allocates many short replica lists from one array. Any list that is kept alive keeps the whole array
+// alive, so the array is small.
 type Slab []NodeNum
 
 const slabSize = 64

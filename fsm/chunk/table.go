@@ -149,9 +149,9 @@ func (t *Table) own(number uint64, p *chunkPage) *chunkPage {
 	return mine
 }
 
-// resize moves the chunks to a place of their own with room for so many.
-func (p *chunkPage) resize(room int) {
-	moved := make([]Chunk, len(p.chunks), room)
+// resize moves the chunks to a place of their own with the given capacity.
+func (p *chunkPage) resize(capacity int) {
+	moved := make([]Chunk, len(p.chunks), capacity)
 	copy(moved, p.chunks)
 	p.chunks = moved
 }

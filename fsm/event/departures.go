@@ -11,7 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Bounds of a Table, in slots. Beyond either, the oldest records of the key with the most are forgotten.
+// Bounds of Departures, in slots. A record takes one slot, and more if its texts are long. Beyond either bound,
+// the oldest records of the access key that uses the most slots are forgotten.
 const (
 	MaxDepartures       = 1 << 16
 	MaxDeparturesPerKey = MaxDepartures / 4
@@ -22,7 +23,7 @@ const (
 	slotBytes      = 512 // a record takes one more slot for each so many bytes of text
 )
 
-// Departure is a deletion or a move. It never changes once it is in a Table.
+// Departure is a deletion or a move. It never changes once it is in Departures.
 type Departure struct {
 	Parent uint64
 	Name   string
@@ -45,7 +46,8 @@ type share struct {
 	key   dfs.KeyID
 }
 
-// Departures has at most one record for a name in a directory.
+// Departures records who last deleted or moved each name of each directory. It has at most one record for a
+// name.
 type Departures struct {
 	Since int64 // no record from after this time is forgotten; Unix milliseconds
 
@@ -84,7 +86,8 @@ func (t *Departures) Copy() Departures {
 // Bytes estimates the memory that the records take.
 func (t *Departures) Bytes() int64 { return t.bytes }
 
-// Add gives a record its Serial, and replaces that of its name.
+// Add gives a record its Serial, replaces any earlier record of the same name, and evicts records beyond the
+// bounds.
 func (t *Departures) Add(r *Departure) {
 	r.Serial = t.last + 1
 	t.insert(r)

@@ -26,7 +26,8 @@ func (t *Table) SetService(num chunk.NodeNum, service Service) error {
 	return nil
 }
 
-// SetMaintenance notes until when a DataNode is expected back; 0 for not at all.
+// SetMaintenance notes until when a DataNode is expected back, from a restart or else from maintenance. An
+// until of 0 ends both.
 func (t *Table) SetMaintenance(num chunk.NodeNum, until int64, restart bool) error {
 	old, ok := t.Present(num)
 	if !ok {
@@ -45,7 +46,8 @@ func (t *Table) SetMaintenance(num chunk.NodeNum, until int64, restart bool) err
 	return nil
 }
 
-// Settle takes note that what a DataNode held that is down has its replicas elsewhere.
+// Settle marks a DataNode that is down as Healed: all chunks that it held have their replicas on other
+// DataNodes.
 func (t *Table) Settle(num chunk.NodeNum) {
 	if old, ok := t.Present(num); ok && old.Liveness == Down {
 		n := *old
@@ -89,8 +91,8 @@ func (t *Table) Renew(clock int64) {
 	}
 }
 
-// CapHeartbeats dates no last heartbeat later than clock. It ends all maintenance, which a step
-// back would prolong.
+// CapHeartbeats is for a clock that was set back: it lowers every later LastHeartbeat to clock. It also ends
+// all maintenance, which would otherwise last longer than was asked.
 func (t *Table) CapHeartbeats(clock int64) {
 	for _, old := range t.Rows.Values() {
 		n := *old

@@ -7,9 +7,9 @@ import (
 
 // Bounds of the table. They hold from level 2 on. Decision 0024 says why these numbers.
 const (
-	// Max bounds the DataNodes, which most of what a leader does looks at
-	// one by one; before, their numbers were the bound. MaxUnaddressed bounds those of
-	// them that say no address: nobody has made sure that there is one.
+	// Max bounds the DataNodes, because most of a leader's work goes through all of them. At level 1, only the
+	// range of their numbers bounds them. MaxUnaddressed bounds the DataNodes that register without an address,
+	// because nobody has verified that those exist.
 	Max            = 1 << 12
 	MaxUnaddressed = 1 << 8
 )
@@ -55,7 +55,7 @@ func (t *Table) add(r *Registration, clock int64, bounded bool) (chunk.NodeNum, 
 	t.Rows.Set(num, &Row{
 		Num: num, ID: r.ID, URL: r.URL, Rack: r.Rack, Instance: r.Instance,
 		Incarnation: r.Incarnation, LastHeartbeat: clock,
-		Liveness: Suspect, // until its first report says how much room it has
+		Liveness: Suspect, // until its first report says how much free space it has
 	})
 	t.ByID.Set(r.ID, num)
 	return num, nil
@@ -86,7 +86,7 @@ func (t *Table) freeNumber(bounded bool) chunk.NodeNum {
 	return free
 }
 
-// mayRegister judges a DataNode that is not known yet.
+// mayRegister refuses a new DataNode that would exceed Max or MaxUnaddressed.
 func (t *Table) mayRegister(url string, bounded bool) error {
 	if !bounded {
 		return nil

@@ -14,14 +14,14 @@ const MaxMembers = 1 << 10
 // Member is a NameNode.
 type Member struct {
 	ID       dfs.NodeID
-	Instance string
+	Instance string // identifies its meta-dir; "" while unknown
 	URL      string
 	RaftAddr string
 	Removed  bool
 	Replaced bool // it was removed by the leader, so its server may get a vote again
 
-	Incarnation Incarnation // that acts as the member; zero while it is not known
-	Term        uint64      // that it is known to have been in
+	Incarnation Incarnation // the process that acts as the member; zero while unknown
+	Term        uint64      // the highest Raft term that it is known to have reached
 	Durable     uint64      // log index up to which it is known to hold what is committed
 }
 
@@ -65,8 +65,9 @@ func (r *Roster) Get(id dfs.NodeID) (Member, bool) { return r.members.Get(id) }
 // All returns the NameNodes in order of IDs, removed ones included.
 func (r *Roster) All() []Member { return r.members.Values() }
 
-// Set takes note of the instance and the addresses of m; an empty instance leaves the known
-// one. Another meta-dir than a member's is a Conflict, one that was removed is Forbidden.
+// Set records the instance and the addresses of m. An empty instance leaves the known one unchanged. It fails
+// with dfs.Conflict if the member is known with another meta-dir, and with dfs.Forbidden if this meta-dir was
+// removed.
 func (r *Roster) Set(m Member) error {
 	old, known := r.Get(m.ID)
 	present := known && !old.Removed
@@ -84,8 +85,8 @@ func (r *Roster) Set(m Member) error {
 	return nil
 }
 
-// Seat is Set, and takes note of the incarnation that acts as the member. One that does
-// not supersede the known one is a Conflict, unless an operator has ordered it.
+// Seat is Set that also records which process, m.Incarnation, acts as the member. An incarnation that does not
+// supersede the known one is a dfs.Conflict, unless ordered says that an operator has asked for it.
 func (r *Roster) Seat(m Member, ordered bool) error {
 	if old, known := r.Get(m.ID); known && !old.Removed && old.Instance == m.Instance && !ordered {
 		if err := m.Incarnation.Supersedes(old.Incarnation); err != nil {

@@ -45,12 +45,12 @@ type Row struct {
 	LastHeartbeat int64       // clock
 	Count         int64       // chunks the node said it holds
 	Held          int64       // chunks the state knows from the node's own reports
-	Digest        dfs.Digest  // of those
-	Inventoried   bool        // the two agreed at the last report of this incarnation
+	Digest        dfs.Digest  // of the Held chunks
+	Inventoried   bool        // Held and Digest matched the last report of this incarnation
 	Healed        bool        // it is down, and what it held has its replicas elsewhere
 	Forgotten     bool        // the row only stands for what still refers to it
 	Swept         dfs.ChunkID // of a forgotten one: no chunk up to here refers to it
-	Orphans       int         // of the node
+	Orphans       int         // chunks that the node has reported and the state does not know
 
 	MaintenanceUntil int64 // clock; 0 for none
 	RestartUntil     int64 // likewise, from a graceful stop to the first report of the next start

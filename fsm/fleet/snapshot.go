@@ -63,7 +63,7 @@ func (n *Row) code(x *document.Coder) {
 	}
 }
 
-// Validate judges the rows of a snapshot. bounded says that it is of level 2 or above.
+// Validate checks the rows of a snapshot. bounded says that it is of level 2 or above.
 func (t *Table) Validate(bounded bool) error {
 	var fault error
 	t.Rows.Scan(func(num chunk.NodeNum, n *Row) bool {

@@ -20,7 +20,9 @@ const (
 	MaxOwner     = 1024 // bytes
 )
 
-// Lease is a lock when it has a Path. A Lease in a Table is replaced, never changed.
+// Lease lasts while its client renews it. Its fields tell its kind: a lock has a Path, the copy of a tree has a
+// Source, a delegation has a Delegation, and a session has none of them. An exclusive session has a Root, and
+// is also a lock. A Lease in a Table is replaced, never changed.
 type Lease struct {
 	Token    uint64    // higher than all before it, so it can fence
 	Key      dfs.KeyID // that holds it; "" for the operator
@@ -65,7 +67,7 @@ type Lock struct {
 // Pin is a file that a session has open.
 type Pin struct {
 	Inode uint64
-	Path  dfs.Path // where it was opened; grants are judged by that once it is deleted. Zero when it may not be read then
+	Path  dfs.Path // where it was opened; once the file is deleted, grants are checked against this path. Zero if it may not be read then
 }
 
 // Overlaps tells whether the lock covers a path or, when deep, anything below it.
@@ -137,8 +139,9 @@ func (t Table) AdmitPin(session *Lease, tenant func(dfs.KeyID) dfs.KeyID) error 
 	return nil
 }
 
-// Check judges what a condition says of locks, for a change of a path or, when deep, of all
-// below it. Of shared locks on one path, one is enough (RFC 4918, section 6.2).
+// Check validates the lock conditions of a change of path or, when deep, of all below it. Every token in c must
+// be a lease of key. With c.Unlocked, the change must also touch no lock but those. Of shared locks on one
+// path, holding one is enough (RFC 4918, section 6.2).
 func (t Table) Check(c *dfs.Condition, key dfs.KeyID, path dfs.Path, deep bool) error {
 	var held []dfs.Path
 	for _, token := range c.Tokens {

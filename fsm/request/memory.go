@@ -5,7 +5,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Max is how many answers are remembered. A client that retries later
+// Max is how many responses are remembered. A client that retries later
 // than this many mutations after its first try may repeat the effect: see
 // docs/consistency.md.
 const Max = 1 << 17
@@ -16,13 +16,13 @@ type Memory struct {
 	order ordered.Map[uint64, *Response] // later ones have higher keys; where the keys begin does not matter
 }
 
-// NewMemory returns a Memory without answers.
+// NewMemory returns a Memory without responses.
 func NewMemory() Memory { return Memory{newTable(), ordered.NewMap[uint64, *Response]()} }
 
 // Copy returns a Memory that later changes of m do not reach, in O(1).
 func (m Memory) Copy() Memory { return Memory{m.byID.Copy(), m.order.Copy()} }
 
-// Len returns how many answers are remembered.
+// Len returns how many responses are remembered.
 func (m Memory) Len() int { return m.byID.Len() }
 
 // Get returns the response to a request. It must not be changed.
@@ -43,7 +43,7 @@ func (m Memory) push(a *Response) (twice bool) {
 	return m.byID.Set(a)
 }
 
-// Span returns the log indexes of the oldest and the newest answer, 0 for none.
+// Span returns the log indexes of the oldest and the newest response, 0 for none.
 func (m Memory) Span() (oldest, newest uint64) {
 	_, first, ok := m.order.Min()
 	if !ok {

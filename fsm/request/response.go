@@ -10,10 +10,10 @@ import (
 
 // MaxSentence is how many bytes of the sentence of a rejection are remembered from
 // level 2 on. It also bounds the directory of a quota. With that, a name of dfs.MaxNameLength
-// bytes at most, and an ID of dfs.MaxRequestIDLength, all answers take 100 MiB at most.
+// bytes at most, and an ID of dfs.MaxRequestIDLength, all responses take 100 MiB at most.
 const MaxSentence = 160
 
-// Result is the typed answer of a command that was carried out. Only the
+// Result is the typed result of a command that was carried out. Only the
 // fields that the command speaks of are set.
 type Result struct {
 	Index         uint64          // log index of the entry that took effect
@@ -21,7 +21,7 @@ type Result struct {
 	First         dfs.ChunkID     // first of the allocated chunks; DropLost: the last that was looked at
 	Count         int             // how many were allocated, from First on
 	Path          string          // Commit, PutFile: where the file appeared; only its name when Parent says the rest
-	Parent        uint64          // Commit, PutFile, of a remembered answer: the inode of the directory
+	Parent        uint64          // Commit, PutFile, of a remembered response: the inode of the directory
 	Size          int64           // Commit, PutFile: bytes
 	NeedInventory []chunk.NodeNum // Heartbeats: nodes whose reports do not add up
 	Node          chunk.NodeNum   // RegisterNode
@@ -31,7 +31,7 @@ type Result struct {
 	Marker        bool            // DeleteObject: that version is a delete marker
 }
 
-// Response is the remembered answer to a mutation.
+// Response is the remembered response to a mutation.
 type Response struct {
 	ID      dfs.RequestID
 	Index   uint64 // log index

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// record is a remembered answer. leveled tells whether it is of level 2 or above.
+// record is a remembered response. leveled tells whether it is of level 2 or above.
 type record struct {
 	*Response
 	rejection dfs.Error
@@ -69,7 +69,7 @@ func (r *record) take(m Memory) error {
 // Code writes the responses into a snapshot, or reads them into a new Memory. leveled says
 // whether that snapshot is of level 2 or above.
 func (m Memory) Code(x *document.Coder, leveled bool) {
-	r := new(record) // for one after the other
+	r := new(record) // reused for every record
 	x.Section("requests", func() {
 		m.Scan(func(a *Response) bool {
 			*r = record{Response: a, leveled: leveled}

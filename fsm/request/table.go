@@ -11,13 +11,12 @@ import (
 // when it is full.
 const pageCount = 1 << 10
 
-// table finds remembered requests by their ID. Each change of the namespace
-// looks for one that is not there, adds it and forgets the oldest: a page and what
-// it points to is all that this touches, where a tree of strings is walked down
-// three times. Like the other tables it is copied in O(1): see chunk.Table.
+// table is a hash table of the remembered requests, by ID. Each change of the namespace looks up a new ID, adds
+// it, and deletes the oldest. Each of these steps touches one page, whereas a B-tree of strings would be
+// descended three times. Like the other tables it is copied in O(1): see chunk.Table.
 //
-// Nobody sees the order within the table, so each process may have a seed of its
-// own; callers cannot choose IDs that crowd one page.
+// Nobody sees the order within the table, so each process may have a hash seed of its own. Callers therefore
+// cannot choose IDs that crowd one page.
 type table struct {
 	seed  maphash.Seed
 	pages []*page // by the low bits of the hash; nil when empty

@@ -28,8 +28,8 @@ func FormatOf(level uint64) uint64 {
 // ErrNewer marks a snapshot that a later version has written.
 var ErrNewer = errors.New("upgrade this NameNode")
 
-// Header is what both documents begin with. What a version needs that cannot read them
-// comes first and in the same place in every format from 2 on.
+// Header is what both documents begin with. From format 2 on, Format and Needs always come first, so that a
+// release which cannot read the snapshot can still name the version that it needs.
 type Header struct {
 	Format     uint64
 	Needs      string

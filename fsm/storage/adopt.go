@@ -7,8 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// AdoptStripe makes a sealed stripe of parity chunks that are kept aside. Data chunks that the state
-// does not know become unused shards. They stay in Lost, and are kept aside again when the stripe ends.
+// AdoptStripe rebuilds a sealed stripe that a restore has made the state forget. Its parity chunks are still on
+// DataNodes, where they are kept aside (see doc.go). Data chunks that the state does not know become unused
+// shards. Their IDs stay in Lost, so they are kept aside again when the stripe ends.
 func (l *ChunkMap) AdoptStripe(now Moment, data, parity []Stored) error {
 	if err := l.Reader().CheckAdoption(data, parity); err != nil {
 		return err
@@ -33,7 +34,8 @@ func (l *ChunkMap) AdoptStripe(now Moment, data, parity []Stored) error {
 	return nil
 }
 
-// adoptChunk makes a chunk known, with the DataNodes that hold it as an orphan, and no garbage.
+// adoptChunk makes sure that a shard is a known chunk, and is not listed as garbage. If the chunk was unknown,
+// its orphans become its replicas.
 func (l *ChunkMap) adoptChunk(shard Stored) chunk.Chunk {
 	l.Garbage.Delete(shard.ID)
 	c, known := l.Chunks.Get(shard.ID)
@@ -71,8 +73,10 @@ func (r Reader) Holders(id dfs.ChunkID) (nums []chunk.NodeNum) {
 	return nums
 }
 
-// CheckAdoption refuses what AdoptStripe would. Errors: dfs.Invalid for what will never be adopted,
-// and dfs.Conflict.
+// CheckAdoption returns the error with which AdoptStripe would fail. Each data chunk must either be known with
+// the size and checksum that the parity describes, or be an issued ID that the state no longer knows. The
+// parity chunks must have consecutive lost IDs, and a file must use at least one data chunk. Errors:
+// dfs.Invalid for a stripe that will never be adopted, and dfs.Conflict.
 func (r Reader) CheckAdoption(data, parity []Stored) error {
 	l := r.chunkMap
 	if code := (dfs.Redundancy{Data: uint8(len(data)), Parity: uint8(len(parity))}); !code.Coded() {

@@ -11,22 +11,25 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A namespace backup can refer only to chunks that existed at its log index: their IDs were issued
-// before it, and they became garbage after it. From level 10 on, the chunk map keeps a mark of each
-// backup. Time removes no mark, so a wrong clock does not either: readers say which are recent.
+// This file tells which garbage a namespace backup may still need. A backup can refer only to chunks that
+// existed at its log index: their IDs were issued before that index, and they became garbage after it. From
+// level 10 on, the chunk map keeps a mark for each backup: its log index, the next chunk ID, and the time. No
+// mark is removed just because time passes, so a wrong clock removes none. Instead, the caller of a query says
+// which backups count as recent.
 
 // maxBackupMarks is enough for the hourly backups of seven NameNodes. Beyond it marks are merged.
 const maxBackupMarks = 256
 
 // backupMark stands for the backups from one log index to another. Mostly that is a single one.
-// Marks are in the order of their indexes, and neither next nor noted falls from one to the next.
+// Marks are in the order of their indexes, and neither next nor recorded falls from one to the next.
 type backupMark struct {
 	first, last uint64
 	next        dfs.ChunkID // none of the backups has a chunk from this ID on
 	recorded    int64       // the clock when the last of them was noted
 }
 
-// markFrom returns the position of the mark that has a log index, or else of the first after it.
+// markFrom returns the position of the mark that covers a log index and true, or else the position of the first
+// later mark and false.
 func (t *backupTable) markFrom(index uint64) (at int, has bool) {
 	at = sort.Search(len(t.marks), func(i int) bool { return t.marks[i].last >= index })
 	return at, at < len(t.marks) && t.marks[at].first <= index
@@ -47,6 +50,7 @@ func (t *backupTable) lacksMark(index uint64) bool {
 	return t.marked && !has && index > t.incomplete
 }
 
+// markBackup adds a mark for the backup at a log index, if it lacks one.
 func (l *ChunkMap) markBackup(now Moment, index uint64) {
 	t := &l.backups
 	if !t.lacksMark(index) {
@@ -64,8 +68,9 @@ func (l *ChunkMap) markBackup(now Moment, index uint64) {
 	}
 }
 
-// shortenMarks drops the oldest mark if nothing is held back for it. Otherwise it merges the two
-// that span the least time, which holds back more than they need.
+// shortenMarks makes the list one mark shorter. It drops the oldest mark if no garbage is held back for it any
+// more. Otherwise it merges the two neighbors that span the least time. That is safe: a merged mark holds back
+// more garbage than its backups need, never less.
 func (t *backupTable) shortenMarks(now Moment) {
 	if oldest := t.marks[0]; oldest.last < t.Complete && now.Clock-oldest.recorded > GarbageHold.Milliseconds() {
 		t.incomplete = max(t.incomplete, oldest.last)
@@ -83,7 +88,8 @@ func (t *backupTable) shortenMarks(now Moment) {
 	t.marks = slices.Delete(t.marks, best, best+1)
 }
 
-// recordDeleted is told of garbage that no DataNode holds any more.
+// recordDeleted notes which backups may have become incomplete, now that no DataNode holds a chunk any more.
+// The chunk had been garbage from the log index since on.
 func (t *backupTable) recordDeleted(id dfs.ChunkID, since uint64) {
 	mark, named := t.markNaming(id, since)
 	if !named {
@@ -117,7 +123,8 @@ func (l *ChunkMap) MarkBackups(now Moment) {
 	t.marks = []backupMark{{first: first, last: t.Begun, next: t.NextChunk, recorded: now.Clock}}
 }
 
-// restartMarks has the backups that are whole count as new, because their dates are wrong.
+// restartMarks dates all marks now, because their times are wrong. It first drops the marks of backups that are
+// incomplete and older than the newest finished one.
 func (t *backupTable) restartMarks(now Moment) {
 	t.marks = slices.DeleteFunc(slices.Clone(t.marks), func(m backupMark) bool { return m.last <= t.incomplete && m.last < t.Complete })
 	for i := range t.marks {
@@ -136,9 +143,9 @@ func (r Reader) NewestBackupMayHave(g *Garbage) bool {
 	return r.chunkMap.backups.newestMayHave(g.ID, g.Since)
 }
 
-// RecentBackupMayHave tells whether a namespace backup that was begun after a time may refer to some
-// garbage. Below level 10 it knows only that the garbage is younger, and older than the newest backup.
-// An orphan has no date there, so it counts as younger.
+// RecentBackupMayHave tells whether a namespace backup that was begun after a time may refer to some garbage.
+// Below level 10 there are no marks. It then returns true if the chunk became garbage after that time, and its
+// ID was issued before the newest backup. An orphan has no date there, so it counts as recent garbage.
 func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
 	t := &r.chunkMap.backups
 	if !t.marked {

@@ -10,8 +10,8 @@ import (
 
 // Backups is what the state knows of the namespace backups of all NameNodes.
 type Backups struct {
-	Begun, Complete uint64      // log indexes of the newest of each kind; 0 for none
-	Noted           int64       // the clock when either last rose
+	Begun, Complete uint64      // log indexes of the newest begun and the newest finished backup; 0 for none
+	Noted           int64       // the clock when Begun or Complete last rose
 	NextChunk       dfs.ChunkID // no backup has a chunk from this on
 	Lost            int64       // chunks that the newest may refer to, and that are gone; level 9 does not count them
 }
@@ -41,6 +41,8 @@ func (t backupTable) copy() backupTable {
 	return t
 }
 
+// needs tells whether the newest backup may refer to a chunk that compaction has replaced since. Only level 8
+// records those.
 func (t *backupTable) needs(id dfs.ChunkID) bool {
 	index, _ := t.replaced.Get(id)
 	return index > t.Complete && id < t.NextChunk
@@ -68,7 +70,8 @@ func (l *ChunkMap) ForgetReplaced() {
 	l.backups.Lost = 0
 }
 
-// RecordBackups takes in the log indexes of backups. Neither ever falls.
+// RecordBackups records the log indexes of a backup that was begun and of one that is complete. Backups.Begun
+// and Backups.Complete never decrease.
 func (l *ChunkMap) RecordBackups(now Moment, begun, complete uint64) {
 	l.markBackup(now, complete)
 	l.markBackup(now, begun)
@@ -98,5 +101,5 @@ func (l *ChunkMap) CodeBackups(x *document.Coder) {
 	document.SomeNumber(x, "backups_incomplete", &l.backups.incomplete, math.MaxUint64) // 0 below level 10
 }
 
-// NamespaceBackups returns what is known of them.
+// NamespaceBackups returns what the state knows of the namespace backups.
 func (r Reader) NamespaceBackups() Backups { return r.chunkMap.backups.Backups }

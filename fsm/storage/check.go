@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// CheckTargets judges the DataNodes of new chunks, for an upload that has so many already.
+// CheckTargets validates the DataNodes chosen for new chunks, one list for each chunk. already is the number of
+// chunks that were allocated to the upload before.
 func (l *ChunkMap) CheckTargets(targets [][]chunk.NodeNum, already int) error {
 	if len(targets) > dfs.MaxChunksPerAllocation {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks were asked for at once; at most %d are allowed", len(targets), dfs.MaxChunksPerAllocation)
@@ -79,7 +80,8 @@ func (l *ChunkMap) checkChunk(id dfs.UploadID, u *upload.Upload, position int, s
 	return l.CheckStored(stored, u.Replication, u.ChunkSize)
 }
 
-// CheckStored makes sure that the chunk is stored as one of a file must be.
+// CheckStored validates the size and the DataNodes of a stored chunk, for a file with this replication and
+// chunk size.
 func (l *ChunkMap) CheckStored(stored *Stored, replication int, chunkSize int64) error {
 	needed := dfs.MinReplicas(replication)
 	if l.Nodes.Servers {

@@ -22,14 +22,15 @@ type ChunkMap struct {
 	Orphans     ordered.Set[OrphanReplica]
 	Unissued    ordered.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
 	Garbage     ordered.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
-	Lost        []chunk.Range                    // of histories that were given up, in order; replaced, never changed
+	Lost        []chunk.Range                    // chunk IDs of histories that were given up, in order; replaced, never changed
 
 	stripes stripeTable
 	backups backupTable
 	ages    []ageMark // oldest first; replaced, never changed
 }
 
-// Moment is where the state stands when the chunk map is changed.
+// Moment describes the log entry that is being applied: its index, its time, and the rules of the feature
+// level.
 type Moment struct {
 	Index   uint64 // of the log entry
 	Clock   int64  // Unix milliseconds
@@ -120,8 +121,8 @@ func (l *ChunkMap) Release(now Moment, ids []dfs.ChunkID) {
 // on, and forgotten when no node holds it any more.
 func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	switch since, garbage := l.Garbage.Get(id); {
-	case !l.Open.Unused(c):
-	case l.stripes.of(id) != nil: // it protects the other shards
+	case !l.Open.Unused(c): // still in use
+	case l.stripes.of(id) != nil: // an unused shard stays, because it protects the other shards
 	case l.IsLost(id): // it came with an adopted stripe, and only the operator gives it up
 		l.makeOrphan(now, id)
 	case c.ReplicaCount() == 0:
@@ -137,11 +138,12 @@ func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	}
 }
 
-// Miscounted returns of how many chunks the chunk map says another number of references than they
-// have in held, which it reorders, and in the open uploads.
+// Miscounted returns how many chunks have a wrong reference count. held lists each chunk once for every
+// reference that files have to it, and may be reordered. Miscounted adds the references of open uploads itself.
 func (l *ChunkMap) Miscounted(held []dfs.ChunkID) (wrong int64) { return l.MiscountedWith(held, nil) }
 
-// MiscountedWith is Miscounted with further references, by chunk. It empties them.
+// MiscountedWith is Miscounted with further references, which counted gives as a number for each chunk. It
+// deletes entries from counted.
 func (l *ChunkMap) MiscountedWith(held []dfs.ChunkID, counted map[dfs.ChunkID]uint32) (wrong int64) {
 	for _, u := range l.Open.Uploads.Scan {
 		held = append(append(held, u.Sealed...), u.Claimed...)

@@ -8,6 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file supports compressed and deduplicated chunks. Their dfs.Content has the length, checksum and digest
+// of the bytes that readers get, which may differ from the stored bytes.
+
 // Examined is a chunk of an upload or a pool, as it is stored and as DataNodes have read it.
 type Examined struct {
 	Upload   dfs.UploadID
@@ -58,7 +61,8 @@ func (l *ChunkMap) Length(stored *Stored) int64 {
 	return stored.Size
 }
 
-// Claim has an open upload hold a chunk that a file uses, until the upload ends.
+// Claim gives an open upload a reference to a chunk that a file already uses, so that the upload can share the
+// chunk instead of storing the same bytes again. The reference lasts until the upload ends.
 func (l *ChunkMap) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed dfs.ChunkID) {
 	changed := touched(now, u)
 	changed.Claimed, changed.Dedup = append(changed.Claimed, claimed), true
@@ -73,8 +77,8 @@ func (l *ChunkMap) releaseClaims(now Moment, u *upload.Upload) {
 	l.Open.Sealed -= len(u.Claimed)
 }
 
-// sharing judges the chunks of a commit that name no DataNode. Such a chunk was claimed, or it is
-// the upload's own, has a digest, and comes once more.
+// sharing validates the deduplicated chunks of a commit, which are those that name no DataNode. Such a chunk
+// must have been claimed, or be a repetition of a chunk of the same upload that has a digest.
 type sharing struct {
 	id       dfs.UploadID
 	position int
@@ -85,7 +89,8 @@ func newSharing(id dfs.UploadID, u *upload.Upload, position int) sharing {
 	return sharing{id, position, slices.Sorted(slices.Values(u.Claimed))}
 }
 
-// allows is told whether the same command has named the chunk before.
+// allows tells whether stored is a valid deduplicated chunk. again says that the same command has named it
+// before.
 func (s sharing) allows(l *ChunkMap, stored *Stored, again bool) bool {
 	if len(stored.Nodes) > 0 {
 		return false

@@ -15,7 +15,7 @@ import (
 const (
 	// GarbageHold is for how long garbage is held back for a namespace backup that is not the newest.
 	GarbageHold = 24 * time.Hour
-	// ageStep is how much longer it may be.
+	// ageStep is the precision of the ages, so garbage may be held back this much longer than GarbageHold.
 	ageStep = 15 * time.Minute
 )
 
@@ -29,7 +29,8 @@ func (m ageMark) young(clock int64) bool {
 	return clock-m.clock < (GarbageHold + ageStep).Milliseconds()
 }
 
-// recordGarbage is told that something has just become garbage.
+// recordGarbage is called when a chunk becomes garbage. It adds an ageMark unless the last one is less than
+// ageStep old, and then drops the marks that have expired.
 func (l *ChunkMap) recordGarbage(now Moment) {
 	last := len(l.ages) - 1
 	if !now.DatesGarbage || last >= 0 && now.Clock-l.ages[last].clock < ageStep.Milliseconds() {

@@ -7,8 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Renew begins a new history. jump says where a counter goes on; the chunk IDs that are passed
-// over are lost from then on, and so are those of the uploads and pools that were open.
+// Renew begins a new history of the cluster, after a restore or a recovery. The history that is given up may
+// have issued further IDs, so the counters skip ahead: jump returns the new value of a counter. The skipped
+// chunk IDs are lost from then on (see doc.go), and so are those of the uploads and pools that were open.
 func (l *ChunkMap) Renew(now Moment, jump func(counter uint64) uint64) {
 	lost := l.closeUploads(now)
 	next := dfs.ChunkID(jump(uint64(l.NextChunk)))
@@ -70,17 +71,17 @@ func (l *ChunkMap) makeOrphan(now Moment, id dfs.ChunkID) {
 	}
 }
 
-// IsLost tells whether the chunk may have been given out, to another file than
-// this state can know, by a history that was given up.
+// IsLost tells whether a history that was given up may have used the chunk ID, for a file that this state does
+// not know.
 func (l *ChunkMap) IsLost(id dfs.ChunkID) bool {
 	return chunk.InRanges(l.Lost, id)
 }
 
-// DropLost makes chunks that were kept aside orphans like others, which are
-// deleted. Only they are not of a lost history any more: other chunks of it,
-// which a DataNode that was away brings later, are kept, because nobody has
-// agreed to lose those. It takes at most limit of those above after and up to through,
-// and returns the last of them.
+// DropLost turns chunks that are kept aside into ordinary orphans, which get deleted. It takes at most limit
+// chunks with after < ID <= through, and returns the last ID taken and whether more remain.
+//
+// Only these IDs leave Lost. If a DataNode that was away later reports other lost chunks, those are kept aside,
+// because nobody has agreed to delete them.
 func (l *ChunkMap) DropLost(after, through dfs.ChunkID, limit int) (last dfs.ChunkID, more bool, err error) {
 	if limit < 1 || limit > MaxSweep {
 		return 0, false, dfs.Errorf(dfs.Invalid, "%d chunks cannot be let go in one step: choose 1 to %d", limit, MaxSweep)

@@ -10,7 +10,7 @@ import (
 func (l *ChunkMap) Reserve(now Moment, count int) (dfs.UploadID, dfs.ChunkID) {
 	id := l.Open.Next
 	l.Open.Next++
-	first := l.unclaimed(count)
+	first := l.firstFreeID(count)
 	for i := range count {
 		l.Chunks.Set(first+dfs.ChunkID(i), chunk.Chunk{Upload: id})
 	}
@@ -20,7 +20,8 @@ func (l *ChunkMap) Reserve(now Moment, count int) (dfs.UploadID, dfs.ChunkID) {
 	return id, first
 }
 
-// Put seals a chunk of a pool, which was checked, as all the content of a small file.
+// Put takes a chunk out of its pool and seals it as the whole content of a small file. The caller has validated
+// it.
 func (l *ChunkMap) Put(now Moment, id dfs.UploadID, stored *Stored) (sealed []dfs.ChunkID) {
 	var u upload.Upload
 	l.takeOut(id, stored.ID)
@@ -45,7 +46,8 @@ func (l *ChunkMap) takeOut(id dfs.UploadID, chunkID dfs.ChunkID) {
 	l.Open.Pools.Set(id, &rest)
 }
 
-// giveUpPool ends a pool. What is left of it is garbage where it was stored.
+// giveUpPool ends a pool. Its remaining chunks become garbage if a DataNode holds them, and are forgotten
+// otherwise.
 func (l *ChunkMap) giveUpPool(now Moment, id dfs.UploadID, p *upload.Pool) {
 	l.Open.Pools.Delete(id)
 	l.Open.Pooled -= p.Left

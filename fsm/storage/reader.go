@@ -157,17 +157,18 @@ func (r Reader) InPool(id dfs.ChunkID) (held func(chunk.NodeNum) bool, ok bool) 
 	return c.HeldBy, true
 }
 
-// Untouched tells whether the chunk is one of an open pool that no file has got
-// and no node is said to hold. One that was not handed out and is not so, a node
-// holds from a future that this namespace has lost, or its caller made its ID up.
+// Untouched tells whether the chunk is still in an open pool, and no DataNode is said to hold it. If that is
+// false for a chunk that was never handed to a client, then either a DataNode holds it from a history that was
+// given up, or a caller has made the ID up.
 func (r Reader) Untouched(id dfs.ChunkID) bool {
 	c, known := r.chunkMap.Chunks.Get(id)
 	return known && r.PoolOpen(c.Upload) && c.ReplicaCount() == 0
 }
 
-// InFlight calls fn with chunks that were allocated but not yet reported by a target,
-// and that target: what may be on its way. Of each upload, window says how many chunks
-// may be before the last one that a DataNode holds, and how many behind it.
+// InFlight calls fn for each replica that is probably being written now: its chunk is allocated to an open
+// upload, and its target has not reported it. In each upload, InFlight looks only near the last chunk that a
+// DataNode holds. window returns how many chunks to look at on either side of that position; 0 skips the
+// upload.
 func (r Reader) InFlight(window func(upload.Summary) int, fn func(target chunk.NodeNum, chunkSize int64)) {
 	r.chunkMap.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
 		few := window(upload.Summary{ID: id, Touched: u.Touched, Chunks: len(u.Allocated), Stored: len(u.Allocated) - u.Promised})
@@ -190,8 +191,8 @@ func (r Reader) InFlight(window func(upload.Summary) int, fn func(target chunk.N
 	})
 }
 
-// afterStored returns the number of the first allocated chunk behind all that some
-// node holds.
+// afterStored returns the index in u.Allocated that follows the last chunk which a DataNode holds; 0 if none is
+// held.
 func (r Reader) afterStored(u *upload.Upload) int {
 	if u.Promised == len(u.Allocated) {
 		return 0

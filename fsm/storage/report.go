@@ -9,11 +9,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file applies the reports that DataNodes send with their heartbeats. A report lists the chunks added and
+// removed, with the count and digest of all that the DataNode holds. The state keeps the same two sums, and
+// asks for a full inventory when they differ. doc.go explains orphans and unconfirmed replicas.
+
 // Bounds of what DataNodes can make the chunk map keep. They hold from level 2 on.
 // Decision 0024 says why these numbers.
 const (
 	// MaxReplicas bounds the DataNodes that are said to hold one chunk: twice as many
-	// as any file may have. The word of further ones is not taken.
+	// as any file may have. Reports of further replicas are ignored.
 	MaxReplicas = 2 * dfs.MaxReplication
 	// maxOrphans bounds the chunks on DataNodes that the namespace does not know, and
 	// MaxOrphansEach those of one of them. A DataNode that reports more is told of none
@@ -24,7 +28,7 @@ const (
 
 // UnconfirmedGrace is how long, in clock milliseconds, a replica that is
 // known from a commit may be missing from its node's inventories: the
-// TakeReport of the new chunk may still be on its way.
+// node's report of the new chunk may still be on its way.
 const UnconfirmedGrace = 30_000
 
 // Report is what one DataNode reported in a heartbeat.
@@ -113,7 +117,7 @@ func (l *ChunkMap) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
 		l.addOrphan(now, n, id)
 		return
 	}
-	l.dropOrphan(n, id) // of a snapshot from before allocation kept clear of orphans
+	l.dropOrphan(n, id) // in old snapshots, a known chunk can also be an orphan
 	count := c.ReplicaCount()
 	if now.Bounded && count >= MaxReplicas && !c.HeldBy(n.Num) {
 		return
@@ -144,8 +148,8 @@ func (l *ChunkMap) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	n.Hold(id)
 }
 
-// countUnissued takes note of another node with the chunk when its ID was not
-// handed out: it comes from a future that this namespace has lost.
+// countUnissued counts one more DataNode that holds an orphan, if this history did not issue the orphan's ID.
+// Such a chunk comes from a history that was given up, and is kept aside.
 func (l *ChunkMap) countUnissued(id dfs.ChunkID) {
 	if nodes, unissued := l.Unissued.Get(id); unissued || id >= l.NextChunk || l.IsLost(id) {
 		l.Unissued.Set(id, nodes+1)

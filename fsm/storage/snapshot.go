@@ -12,7 +12,7 @@ import (
 
 // CodeChunks writes the chunks into a snapshot, or reads them into an empty ChunkMap.
 func (l *ChunkMap) CodeChunks(x *document.Coder) {
-	r := new(chunkRecord) // for one after the other
+	r := new(chunkRecord) // reused for every record
 	document.Pipelined(x, "chunks", func() {
 		l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 			r.of(l, id, c).code(x)
@@ -35,7 +35,7 @@ func (l *ChunkMap) CodeLost(x *document.Coder) {
 
 // CodeReplicas is CodeChunks for the replicas that are unconfirmed or orphans.
 func (l *ChunkMap) CodeReplicas(x *document.Coder, now Moment) {
-	waiting, o := new(Replica), new(orphanRecord) // for one after the other: there may be millions
+	waiting, o := new(Replica), new(orphanRecord) // reused for every record: there may be millions
 	x.Section("unconfirmed", func() {
 		l.Unconfirmed.Scan(func(r Replica) bool {
 			r.code(x)
@@ -85,7 +85,7 @@ type chunkRecord struct {
 	chunk    chunk.Chunk
 	replicas []chunk.NodeNum
 	damaged  []chunk.NodeNum
-	since    uint64 // that it is garbage; 0 when it is none
+	since    uint64 // log index at which it became garbage; 0 if it is not garbage
 	content  dfs.Content
 	replaced uint64
 }
@@ -125,7 +125,7 @@ func (r *chunkRecord) take(l *ChunkMap) error {
 	}
 	replicas := r.replicas
 	if len(replicas) > chunk.FewReplicas {
-		replicas = slices.Clone(replicas) // to stay
+		replicas = slices.Clone(replicas) // the chunk keeps this slice, and the record is reused
 	}
 	r.chunk.SetReplicas(replicas)
 	r.chunk.SetDamaged(r.damaged)

@@ -9,28 +9,33 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file keeps the stripes of erasure coding. BeginStripe allocates the parity chunks, and DataNodes compute
+// them. In an audit, a DataNode then reads all shards and verifies the parity by decoding. SealStripeAt records
+// that success, after which the leader may delete all replicas of each shard but one. To return to plain
+// replication, DissolveStripe has the replicas made again, and DropStripe then frees the parity.
+
 // Phase is how far a stripe has come. It only advances.
 type Phase uint8
 
 // The phases, in snapshots as these numbers.
 const (
-	Encoding   Phase = 1 // its parity is being made, and counts for nothing
-	Sealed     Phase = 2 // its parity was proved, and one replica of each shard is enough
-	Dissolving Phase = 3 // its chunks get their replicas back; the parity still counts
+	Encoding   Phase = 1 // its parity is being computed, and protects nothing yet
+	Sealed     Phase = 2 // an audit has verified its parity, and one replica of each shard is enough
+	Dissolving Phase = 3 // its chunks get their replicas back; the parity still protects them
 )
 
-// Stripe is data chunks and the parity chunks over them, together its shards. None of them is
-// garbage while the stripe exists, because an unused chunk still protects the others; Refs does
-// not count that. Which replica of a shard stays is not recorded: any choice on distinct disks
-// is as good. A Stripe in a chunk map is replaced, never changed.
+// Stripe is a group of data chunks and the parity chunks computed from them. Both kinds are its shards. No
+// shard becomes garbage while the stripe exists, even if no file uses it, because it is needed to reconstruct
+// the others. Chunk.Refs does not include that use. The state does not record which replica of a shard is kept:
+// any choice on distinct disks is as good. A Stripe in a chunk map is replaced, never changed.
 type Stripe struct {
 	ID     dfs.ChunkID // that of its first parity chunk; the others follow it
 	Data   []dfs.ChunkID
 	Unused int64 // the clock when the first data chunk lost its last reference; 0 before
 	Parity uint8
 	Phase  Phase
-	// Replaces is the stripe that protects the data chunks until this one is sealed, and is dropped
-	// then; 0 for none. Until then the data chunks lead to that one.
+	// Replaces is the ID of the old stripe that protects the data chunks until this stripe is sealed; 0 for
+	// none. Until then, looking up a data chunk finds the old stripe. Sealing this stripe drops the old one.
 	Replaces dfs.ChunkID
 }
 
@@ -51,9 +56,9 @@ func (s *Stripe) Shards() []dfs.ChunkID {
 // stripeTable holds the stripes, and finds them by their shards.
 type stripeTable struct {
 	byID        ordered.Map[dfs.ChunkID, *Stripe]
-	byData      ordered.Map[dfs.ChunkID, dfs.ChunkID]
+	byData      ordered.Map[dfs.ChunkID, dfs.ChunkID] // from a data chunk to the ID of its stripe
 	encoding    ordered.Map[dfs.ChunkID, struct{}]    // the few that are not sealed yet
-	replacement ordered.Map[dfs.ChunkID, dfs.ChunkID] // by Stripe.Replaces
+	replacement ordered.Map[dfs.ChunkID, dfs.ChunkID] // from Stripe.Replaces to the ID of the new stripe
 }
 
 func newStripeTable() stripeTable {
@@ -83,6 +88,8 @@ func (t *stripeTable) of(id dfs.ChunkID) *Stripe {
 	if first, ok := t.byData.Get(id); ok {
 		id = first
 	}
+	// Parity chunks have no index. Their IDs follow that of their stripe, so the stripe is a few IDs back at
+	// most.
 	for back := range dfs.ChunkID(dfs.MaxParityShards) {
 		if s, ok := t.byID.Get(id - back); ok && back < dfs.ChunkID(s.Parity) {
 			return s
@@ -91,8 +98,10 @@ func (t *stripeTable) of(id dfs.ChunkID) *Stripe {
 	return nil
 }
 
+// set adds a stripe, or stores a changed copy of one. The data chunks of a replacement are not entered in
+// byData, because they belong to the old stripe until the replacement is sealed.
 func (t *stripeTable) set(s *Stripe) {
-	_, known := t.byID.Load(s.ID, s)
+	_, known := t.byID.Load(s.ID, s) // Load is a Set that is faster for ascending keys
 	if s.Replaces != 0 {
 		t.replacement.Set(s.Replaces, s.ID)
 	} else if !known {
@@ -150,7 +159,7 @@ func (l *ChunkMap) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, e
 
 // addStripe allocates the parity of a new stripe whose data chunks have these sizes.
 func (l *ChunkMap) addStripe(s *Stripe, sizes []int64) dfs.ChunkID {
-	s.ID = l.unclaimed(int(s.Parity))
+	s.ID = l.firstFreeID(int(s.Parity))
 	l.NextChunk = s.ID + dfs.ChunkID(s.Parity)
 	for id := s.ID; id < l.NextChunk; id++ {
 		l.Chunks.Set(id, chunk.Chunk{Size: int32(dfs.ParitySize(sizes))})
@@ -159,6 +168,8 @@ func (l *ChunkMap) addStripe(s *Stripe, sizes []int64) dfs.ChunkID {
 	return s.ID
 }
 
+// stripeIn returns a copy of the stripe with an ID. It fails with dfs.Conflict unless the stripe is in that
+// phase.
 func (l *ChunkMap) stripeIn(id dfs.ChunkID, phase Phase) (Stripe, error) {
 	s, ok := l.stripes.byID.Get(id)
 	if !ok || s.Phase != phase {
@@ -173,8 +184,12 @@ func (l *ChunkMap) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
 	return ok && n.Liveness != fleet.Down && l.Reader().Reported(num, id)
 }
 
-// SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. The retained nodes hold
-// its shards, and the checksums are those that the audit found for the parity.
+// SealStripeAt moves a stripe from Encoding to Sealed, and drops the stripe that it replaces, if any.
+//
+// retained[i] is the DataNode that will keep the one remaining replica of shard i, in the order of
+// Stripe.Shards. It must have reported that shard, and not be down. Each shard needs a DataNode of its own,
+// unless now.AllowsPairs lets one DataNode keep up to dfs.ShardsPerNode shards. checksums has the checksum of
+// each parity chunk, as the audit has found it.
 func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, retained []chunk.NodeNum, checksums []dfs.Checksum) error {
 	s, err := l.stripeIn(id, Encoding)
 	if err != nil {
@@ -217,7 +232,8 @@ func mostOnOneNode(retained []chunk.NodeNum) (most int) {
 	return most
 }
 
-// DissolveStripe ends the trimming of a stripe's replicas, for good.
+// DissolveStripe moves a sealed stripe to Dissolving. From then on, no surplus replica of its chunks is deleted
+// for the sake of the stripe. There is no way back to Sealed.
 func (l *ChunkMap) DissolveStripe(id dfs.ChunkID) error {
 	s, err := l.stripeIn(id, Sealed)
 	if err == nil {
@@ -227,8 +243,11 @@ func (l *ChunkMap) DissolveStripe(id dfs.ChunkID) error {
 	return err
 }
 
-// DropStripe frees the parity of a stripe. Without wanted it must not be sealed yet. Otherwise it
-// must be dissolving, and each data chunk that is in use must have the replicas that wanted says.
+// DropStripe removes a stripe and frees its parity. The length of wanted selects one of two cases:
+//
+//   - An empty wanted abandons a stripe that is still Encoding.
+//   - Otherwise the stripe must be Dissolving, and wanted[i] is the number of replicas that data chunk i needs
+//     before it can do without parity. Chunks that no file uses need none.
 func (l *ChunkMap) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error {
 	phase := Dissolving
 	if len(wanted) == 0 {
@@ -252,6 +271,7 @@ func (l *ChunkMap) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error 
 	return nil
 }
 
+// dropStripe removes a stripe and its pending replacement. Shards that no file uses become garbage.
 func (l *ChunkMap) dropStripe(now Moment, s *Stripe) {
 	l.dropReplacement(now, s)
 	l.stripes.delete(s)
@@ -262,8 +282,8 @@ func (l *ChunkMap) dropStripe(now Moment, s *Stripe) {
 	}
 }
 
-// AbandonWeaker gives up the stripes that are not sealed and would not keep the promise of a
-// replication. The state does not lead from a chunk to its files, so it is all of them.
+// AbandonWeaker drops every unsealed stripe whose code is less durable than so many replicas. It cannot limit
+// that to the stripes of one file, because the state has no index from a chunk to its files.
 func (l *ChunkMap) AbandonWeaker(now Moment, replication int) {
 	for _, s := range l.stripes.unsealed() {
 		if s.Code().Replication() < replication {
@@ -272,7 +292,9 @@ func (l *ChunkMap) AbandonWeaker(now Moment, replication int) {
 	}
 }
 
-// recordUnused is told of a chunk that has lost its last reference.
+// recordUnused updates the stripe of a chunk that has lost its last reference. A pending replacement is
+// dropped, because it includes that chunk. So is the stripe itself, if it is unsealed or has no used data chunk
+// left. Otherwise the stripe notes when it first had an unused chunk.
 func (l *ChunkMap) recordUnused(now Moment, id dfs.ChunkID) {
 	s := l.stripes.of(id)
 	if s != nil {

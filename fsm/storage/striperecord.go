@@ -36,8 +36,8 @@ func (s *Stripe) code(x *document.Coder) {
 	}
 }
 
-// hasShard tells whether a chunk with so many references is in a stripe that was read before.
-// takeStripe admits no parity chunk that has one.
+// hasShard tells whether a chunk is a shard of a stripe that was read before. A chunk with references can only
+// be a data shard, because takeStripe rejects referenced parity chunks. So one lookup is enough for it.
 func (t *stripeTable) hasShard(id dfs.ChunkID, refs uint32) bool {
 	if refs == 0 {
 		return t.of(id) != nil
@@ -46,6 +46,7 @@ func (t *stripeTable) hasShard(id dfs.ChunkID, refs uint32) bool {
 	return isData
 }
 
+// takeStripe validates a stripe that was read from a snapshot, and adds it.
 func (l *ChunkMap) takeStripe(s *Stripe) error {
 	if len(s.Data) > dfs.MaxDataShards || !s.Code().Coded() || s.Phase == 0 {
 		return fmt.Errorf("stripe %s has no phase, or the impossible code %d+%d", s.ID, len(s.Data), s.Parity)
@@ -62,7 +63,7 @@ func (l *ChunkMap) takeStripe(s *Stripe) error {
 		switch {
 		case !known || garbage || c.Size == 0 || i >= len(s.Data) && c.Refs > 0:
 			return fmt.Errorf("chunk %s cannot be a shard of stripe %s", id, s.ID)
-		case s.Replaces != 0 && i < len(s.Data):
+		case s.Replaces != 0 && i < len(s.Data): // a replacement shares its data chunks with the old stripe
 		case l.stripes.hasShard(id, c.Refs) || slices.Contains(shards[:i], id):
 			return fmt.Errorf("chunk %s is a shard twice", id)
 		}

@@ -22,10 +22,10 @@ func (l *ChunkMap) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, e
 		return false, nil // swept already
 	}
 	n := *old
-	held, more := l.sweptNext(&n, limit)
+	held, more := l.advanceSweep(&n, limit)
 	for _, id := range held {
 		l.dropReplica(now, &n, id)
-		l.dropTrace(n.Num, id)
+		l.forgetDamaged(n.Num, id)
 	}
 	orphans := l.orphansOf(n.Num, limit)
 	for _, id := range orphans {
@@ -39,9 +39,9 @@ func (l *ChunkMap) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, e
 	return false, nil
 }
 
-// sweptNext moves the sweep of n on by limit chunks, and returns those of them
+// advanceSweep moves the sweep of n on by limit chunks, and returns those of them
 // that the node holds or held a damaged replica of.
-func (l *ChunkMap) sweptNext(n *fleet.Row, limit int) (held []dfs.ChunkID, more bool) {
+func (l *ChunkMap) advanceSweep(n *fleet.Row, limit int) (held []dfs.ChunkID, more bool) {
 	count := 0
 	l.Chunks.Ascend(n.Swept+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if count == limit {
@@ -58,8 +58,8 @@ func (l *ChunkMap) sweptNext(n *fleet.Row, limit int) (held []dfs.ChunkID, more 
 	return held, more
 }
 
-// dropTrace takes the node off those with a damaged replica of the chunk.
-func (l *ChunkMap) dropTrace(num chunk.NodeNum, id dfs.ChunkID) {
+// forgetDamaged takes the node off those with a damaged replica of the chunk.
+func (l *ChunkMap) forgetDamaged(num chunk.NodeNum, id dfs.ChunkID) {
 	c, known := l.Chunks.Get(id)
 	if !known || !slices.Contains(c.Damaged(), num) {
 		return

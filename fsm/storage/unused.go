@@ -13,8 +13,8 @@ import (
 type Orphan struct {
 	ID    dfs.ChunkID
 	Since uint64 // log index of the report that it was first heard of in
-	// Issued is false when the node held it before the counter had come to its
-	// ID: then it comes from a future that this namespace has lost.
+	// Issued is false if this history has not issued the chunk's ID. The chunk then comes from a history that
+	// was given up, and is kept aside (see doc.go).
 	Issued bool
 }
 
@@ -77,7 +77,7 @@ func (r Reader) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbag
 		if since > cutoff {
 			return fn(Garbage{ID: id, Since: since})
 		}
-		// What is deleted for it had better be looked at twice.
+		// The caller deletes these replicas, so check once more that the chunk is unused.
 		if c, ok := r.chunkMap.Chunks.Get(id); ok && r.chunkMap.Open.Unused(&c) {
 			return fn(Garbage{id, since, c.Replicas()})
 		}
@@ -110,10 +110,9 @@ func (r Reader) KeptAfter(after dfs.ChunkID, fn func(KeptChunk) bool) {
 	})
 }
 
-// KeptAside returns how many chunks DataNodes hold that are kept because this
-// history did not give out their IDs, and how many of those can be let go. An
-// ID that the counter has not come to stays kept: the upload that gets it would
-// find a chunk there.
+// KeptAside returns how many chunks are kept aside because this history did not issue their IDs, and how many
+// of them DropLost can release. An ID at or above NextChunk must stay on the list. Otherwise an upload could
+// get that ID, and find another chunk stored under it.
 func (r Reader) KeptAside() (all, droppable int64) {
 	all = int64(r.chunkMap.Unissued.Len())
 	droppable = all

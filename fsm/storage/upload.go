@@ -44,14 +44,14 @@ func (l *ChunkMap) Extend(now Moment, id dfs.UploadID, u *upload.Upload, targets
 // touched returns a copy of u that has given a sign of life.
 func touched(now Moment, u *upload.Upload) *upload.Upload {
 	changed := *u
-	changed.Touched = max(now.Clock, u.Touched+1) // it counts while the clock stands still
+	changed.Touched = max(now.Clock, u.Touched+1) // it must rise even if the clock has not, for Expire to see it
 	return &changed
 }
 
 // Allocate gives u a new chunk for each list of targets and returns the first.
 // Their IDs follow each other.
 func (l *ChunkMap) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk.NodeNum) dfs.ChunkID {
-	first := l.unclaimed(len(targets))
+	first := l.firstFreeID(len(targets))
 	for i, nodes := range targets {
 		chunkID := first + dfs.ChunkID(i)
 		l.Chunks.Set(chunkID, chunk.Chunk{Upload: id})
@@ -63,23 +63,23 @@ func (l *ChunkMap) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk
 	return first
 }
 
-// unclaimed returns the first of count new IDs in a row. Those under which a
+// firstFreeID returns the first of count new IDs in a row. Those under which a
 // node holds something already are passed over: two contents under one ID could
 // not be told apart.
-func (l *ChunkMap) unclaimed(count int) dfs.ChunkID {
+func (l *ChunkMap) firstFreeID(count int) dfs.ChunkID {
 	first := l.NextChunk
-	l.Unissued.Ascend(first, func(claimed dfs.ChunkID, _ int) bool {
-		if claimed-first >= dfs.ChunkID(count) {
+	l.Unissued.Ascend(first, func(taken dfs.ChunkID, _ int) bool {
+		if taken-first >= dfs.ChunkID(count) {
 			return false
 		}
-		first = claimed + 1
+		first = taken + 1
 		return true
 	})
 	return first
 }
 
-// Commit seals chunks that CheckCommit has passed, and returns the upload as it is then. After the
-// final one the caller makes the file, and calls Finish.
+// Commit seals chunks that CheckCommit has accepted, and returns the changed upload. Position 0 starts the
+// file's list anew. After the final commit, the caller makes the file and calls Finish.
 func (l *ChunkMap) Commit(now Moment, id dfs.UploadID, u *upload.Upload, position int, chunks []Stored, final bool) *upload.Upload {
 	changed := touched(now, u)
 	if position == 0 {
@@ -94,7 +94,8 @@ func (l *ChunkMap) Commit(now Moment, id dfs.UploadID, u *upload.Upload, positio
 	return changed
 }
 
-// Adopt seals chunks of a file as those of an open upload, from a position on.
+// Adopt appends chunks of an existing file to an open upload, which takes a reference to each. Position 0
+// starts the upload's list anew.
 func (l *ChunkMap) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position int, ids []dfs.ChunkID) {
 	changed := touched(now, u)
 	if position == 0 {
@@ -142,7 +143,8 @@ func (l *ChunkMap) unseal(now Moment, u *upload.Upload) {
 // HandOver takes note that a file has taken over the references of sealed chunks.
 func (l *ChunkMap) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed) }
 
-// Finish ends an upload that has become a file.
+// Finish ends an upload that has become a file. If some allocated chunks may have stayed out of the file, it
+// settles them, so that they become garbage.
 func (l *ChunkMap) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 	l.Open.End(id, u)
 	if l.releaseClaims(now, u); len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() || u.Dedup {
@@ -150,7 +152,7 @@ func (l *ChunkMap) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 	}
 }
 
-// Expire gives up an upload or a pool, unless it has given a sign of life after the clock touched.
+// Expire gives up an upload or a pool, unless it has been active since: its Touched is later than touched.
 func (l *ChunkMap) Expire(now Moment, id dfs.UploadID, touched int64) {
 	if u, ok := l.Open.Uploads.Get(id); ok && u.Touched <= touched {
 		l.GiveUp(now, id, u)

@@ -21,7 +21,7 @@ func (l *ChunkMap) FindGarbage(now Moment) {
 	})
 }
 
-// Recount adds to a chunk map from a snapshot what follows from the rest of it.
+// Recount computes the counters that a snapshot does not store, after the chunk map was read from one.
 func (l *ChunkMap) Recount() {
 	l.Open.Promised, l.Open.Pooled, l.Open.Sealed = 0, 0, 0
 	l.Open.Uploads.Scan(func(_ dfs.UploadID, u *upload.Upload) bool {
@@ -161,7 +161,7 @@ func (l *ChunkMap) validatePools() error {
 	return fault
 }
 
-// validateReplicas judges the lists beside the chunks' own.
+// validateReplicas makes sure that each unconfirmed replica is also a replica of its chunk.
 func (l *ChunkMap) validateReplicas() error {
 	var fault error
 	l.Unconfirmed.Scan(func(r Replica) bool {

@@ -12,22 +12,26 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// dfs.SplitKey divides a key into a directory and a rest. When the rest is no name, or its name is
-// taken, the object is an ordinary file under an alias, and its record keeps the rest. That counts
-// only while the name is an alias of it, so a rename makes the file one like any other.
+// This file maps S3 keys to files. dfs.SplitKey divides a key into a directory and a rest, which is the
+// remainder of the key. Usually the rest is the file's name: the key "a/b" is the file b in directory a.
+//
+// If the rest is not a valid name, or the name is taken, the file gets a generated name: an alias. For example,
+// the key "a/../b" has the rest "../b", and is stored as "a/~s3~..%2Fb". The record keeps the true rest in
+// object.rest. That field counts only while the file's name is an alias of it, so a rename makes the file an
+// ordinary one.
 
 const (
-	// aliasMark begins every alias. It is not reserved: a listing finds all names with it in the
-	// keyIndex, and so steps over any number of them at once.
-	aliasMark = dfs.AliasPrefix
+	// aliasPrefix begins every alias. Ordinary names may begin with it too. The keyIndex has all such names, so
+	// a listing takes them from there, and skips their whole range in the directory at once.
+	aliasPrefix = dfs.AliasPrefix
 	// maxEscaped is how many bytes of a rest an alias shows. A hash and a number may follow.
 	maxEscaped = 200
 )
 
-// aliasOf returns the first choice for the name of a rest. Others add a hyphen and a number.
+// aliasOf returns the preferred alias for a rest. If that name is taken, freeAlias adds a hyphen and a number.
 func aliasOf(rest string) string {
 	var name strings.Builder
-	name.WriteString(aliasMark)
+	name.WriteString(aliasPrefix)
 	for _, r := range rest {
 		switch {
 		case name.Len() >= maxEscaped:
@@ -46,7 +50,7 @@ func aliasOf(rest string) string {
 
 // restUnder returns the object.rest of n if name is an alias of it, else "".
 func (n *Inode) restUnder(name string) string {
-	if !strings.HasPrefix(name, aliasMark) {
+	if !strings.HasPrefix(name, aliasPrefix) {
 		return ""
 	}
 	if rest := n.getObject().rest; rest != "" {
@@ -65,34 +69,36 @@ func (n *Inode) rest() string {
 	return n.KeyUnder(n.Name)
 }
 
-// IsFolder tells whether n is the empty file for the key of its own directory, which ends in a slash.
-func (n *Inode) IsFolder() bool { return n.Name == aliasMark && n.Size == 0 && n.rest() == "" }
+// IsFolder tells whether n is an S3 folder object: the empty file that stores a key like "a/" inside directory
+// a.
+func (n *Inode) IsFolder() bool { return n.Name == aliasPrefix && n.Size == 0 && n.rest() == "" }
 
-// Aliases calls fn with the files of a directory, also in a snapshot, whose names begin like an alias
-// and come after a name, until it returns false. The rest of one that is no alias is its name.
+// Aliases calls fn, until it returns false, with each file whose name begins with aliasPrefix and sorts behind
+// after. The directory may be in a snapshot. If such a name is not really an alias, fn gets the name itself as
+// the rest.
 func (t *Tree) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {
 	dir, err := t.ResolveDirectory(path)
 	if err == nil {
-		const before = "~s3}\xff" // all aliases
+		const before = "~s3}\xff" // sorts just before every name with aliasPrefix
 		t.List(dir, max(after, before), func(n Ref) bool {
-			return strings.HasPrefix(n.Name, aliasMark) && (n.Directory || fn(n.Name, n.rest()))
+			return strings.HasPrefix(n.Name, aliasPrefix) && (n.Directory || fn(n.Name, n.rest()))
 		})
 	}
 	return err
 }
 
-// fileOf returns the file that has a rest in a directory, or nil.
+// fileOf returns the file that stores a rest in a directory, under that name or under an alias; nil for none.
 func (t *Tree) fileOf(dir uint64, rest string) *Inode {
 	if n := t.Child(dir, rest); n.isObject() && n.restUnder(rest) == "" {
 		return n
 	}
-	if n := t.byKey.marked.first(dir, rest, math.MaxUint64); n.isObject() {
+	if n := t.byKey.prefixed.first(dir, rest, math.MaxUint64); n.isObject() {
 		return n
 	}
 	return nil
 }
 
-// freeAlias returns an alias for a rest that nothing in a directory has, and that is not avoided.
+// freeAlias returns an alias for a rest that is free in the directory, and differs from the name avoided.
 func (t *Tree) freeAlias(dir uint64, rest, avoided string) string {
 	first := aliasOf(rest)
 	name := first
@@ -129,7 +135,7 @@ type Slot struct {
 	Current *Inode // a file; Dir itself when that stands for a key that ends in a slash; or nil
 	Blocker *Inode // a file or a link that has the name of the first missing directory
 
-	deepest uint64
+	deepest uint64 // the deepest directory on the way to Dir that exists
 	missing []string
 	plain   bool    // Rest can be a name
 	bucket  *bucket // nil unless versioned
@@ -202,8 +208,9 @@ func (s *Slot) BlockerPath() dfs.Path {
 	return path
 }
 
-// Claim returns the place and the path for a new file in a slot. Clear must come before Supersede.
-// Errors: dfs.IsSymlink, and dfs.Invalid for a path that would be too long.
+// Claim returns the place and the path for a new file in a slot, and chooses an alias if the file needs one. It
+// changes nothing. If the slot has a Blocker, the caller must call Clear before Supersede. Errors:
+// dfs.IsSymlink, and dfs.Invalid for a path that would be too long.
 func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 	at = Location{deepest: s.deepest, Missing: s.missing, name: s.Rest, byKey: true}
 	dir := uint64(0) // in which no name is taken
@@ -213,6 +220,8 @@ func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 	if s.Current.isObject() {
 		at.Old = s.Current
 	}
+	// The file needs an alias if the rest is not a valid name, or if something other than the old object has
+	// that name.
 	if holder := t.Child(dir, s.Rest); !s.plain || holder != nil && holder != at.Old {
 		if at.rest = "/" + s.Rest; at.Old != nil {
 			at.name = at.Old.Name
@@ -231,7 +240,8 @@ func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 	return at, path, err
 }
 
-// Clear moves the Blocker of a slot that was claimed to an alias, and returns that.
+// Clear renames the Blocker of a claimed slot to an alias, and returns the alias. For example, putting the key
+// "a/b" moves the file "a" aside, so that the directory "a" can be made. The file keeps its key.
 func (t *Tree) Clear(s *Slot) string {
 	n, rest := s.Blocker, s.Blocker.rest()
 	name := t.freeAlias(n.Parent, rest, n.Name)
@@ -239,8 +249,8 @@ func (t *Tree) Clear(s *Slot) string {
 	return name
 }
 
-// Unalias gives a name that has become free back to the file that left it for a directory. It
-// returns the alias that the file had; "" if there is none.
+// Unalias undoes Clear once the name is free again: the file with that key gets its plain name back. It returns
+// the alias that the file had, or "" if nothing was renamed.
 func (t *Tree) Unalias(dir uint64, name string) string {
 	n := t.fileOf(dir, name)
 	if n == nil || t.Child(dir, name) != nil {

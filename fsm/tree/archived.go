@@ -4,6 +4,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has what off-site copies need to export the versions of a bucket, and to restore them.
+
 // ArchivedVersion describes a file or a delete marker of a versioned bucket.
 func (n *Inode) ArchivedVersion() dfs.ArchivedVersion {
 	o := n.getObject()
@@ -26,8 +28,9 @@ func (t *Tree) ConfigOf(dir uint64) dfs.BucketConfig {
 	return dfs.BucketConfig{}
 }
 
-// Misses tells whether a present version existed when the snapshot was taken, and may not have been
-// current then. A version gets a new record whenever it becomes current or noncurrent.
+// Misses tells whether the snapshot may lack a version that existed when it was taken, because the version was
+// not current then. IDs tell that: they rise with time, and a version gets a new record, with a new ID,
+// whenever it becomes current or noncurrent.
 func (s *Snapshot) Misses(n *Inode) bool {
 	existed := n.isObject() && n.getObject().serial < s.id && n.Version() < s.id
 	return existed && (n.IsNoncurrent() || n.ID > s.id)
@@ -80,7 +83,7 @@ func (t *Tree) Way(path dfs.Path) (way []Ref) {
 	for _, name := range path.Names() {
 		next := t.stepByPath(current, name)
 		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
-			next = Ref{Inode: current.Inode, epoch: present, shelf: true}
+			next = Ref{Inode: current.Inode, epoch: present, snapshotDir: true}
 		}
 		if next.Inode == nil || !next.Directory {
 			break

@@ -15,10 +15,11 @@ import (
 //
 // Whatever the table lacks about a file makes it look younger, never older.
 
-// arrivalSlack is for how many milliseconds after a write a change is not worth an entry. Most files
-// get their mode and time just then.
+// arrivalSlack is how many milliseconds after a write a change of the file gets no entry in the table. Most
+// files have their mode and time set right after they are written, and would otherwise all need an entry.
 const arrivalSlack = 10 * 60 * 1000
 
+// ownArrival returns the arrival of n itself, without regard to moves of the directories above it.
 func (t *Tree) ownArrival(n *Inode) int64 {
 	if lag, ok := t.arrivals.Get(n.ID); ok {
 		return n.MTime + lag
@@ -35,7 +36,8 @@ func (t *Tree) Arrival(top uint64, n *Inode) int64 {
 	return arrival
 }
 
-// keepArrival is told of a file whose ctime has advanced, as changed is about to replace old.
+// keepArrival preserves the arrival of a file whose ctime advances, as changed is about to replace old. A new
+// MTime means new content, and so a new arrival.
 func (t *Tree) keepArrival(old, changed *Inode) {
 	goesBack := t.GoesBack(old, changed)
 	slack := int64(arrivalSlack)

@@ -55,8 +55,8 @@ func (b *bucket) code(x *document.Coder) {
 	}
 }
 
-// bucketOver returns the bucket that a directory is or lies in, and the name in that bucket
-// through which the way to the directory leads.
+// bucketOver returns the versioned bucket that dir is or lies in, or nil. through is the first name on the way
+// from the bucket down to dir; "" if dir is the bucket.
 func (t *Tree) bucketOver(dir uint64) (_ *bucket, through string) {
 	if t.buckets.Len() == 0 {
 		return nil, ""
@@ -108,8 +108,9 @@ func (t *Tree) BucketAround(path dfs.Path) (dfs.BucketConfig, dfs.Path) {
 	return dfs.BucketConfig{}, dfs.Path{}
 }
 
-// Holds tells whether match accepts top or a directory below it. It accepts only those of a table
-// with count entries, so Holds goes through the names below top or through the table, whichever are fewer.
+// Holds tells whether match accepts top or a directory below it. match must accept only directories that are
+// keys of table, which has count entries. Holds then searches either the names below top or the table,
+// whichever is smaller.
 func Holds[V any](t *Tree, top *Inode, table iter.Seq2[uint64, V], count int, match func(dir uint64) bool) bool {
 	if match(top.ID) {
 		return true
@@ -224,7 +225,8 @@ func (t *Tree) HoldsObjectLock(dir *Inode) bool {
 	return t.holdsBucket(dir, func(b *bucket) bool { return b.ObjectLock })
 }
 
-// hasVersions took the parts of multipart uploads for versions before KeepsOrigins.
+// hasVersions tells whether a bucket holds any file, noncurrent version or delete marker. With KeepsOrigins,
+// the parts of multipart uploads do not count. Without it they do, as they did in earlier releases.
 func (t *Tree) hasVersions(b *bucket) bool {
 	files := t.accounts.below.of(b.dir).Files
 	if uploads := t.Child(b.dir, dfs.MultipartDir); uploads != nil && t.KeepsOrigins {

@@ -7,16 +7,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Location is where something may appear. It is good until the tree changes.
+// Location is a place where a file or directory may be put: a name in a directory, whose parents may be
+// missing. It is valid until the tree changes.
 type Location struct {
-	deepest uint64 // directory of those above it that exists
+	deepest uint64 // the deepest directory above the place that exists
 	name    string
-	Missing []string // directories below that, which do not
-	Old     *Inode   // that stands there now, or nil
+	Missing []string // names of the missing directories between deepest and the place
+	Old     *Inode   // what is at the place now, or nil
 	byKey   bool     // Claim has made it
-	rest    string   // then the object.rest of the file
+	rest    string   // with byKey, the object.rest that the file gets
 
-	parents []dfs.Attributes // of those that are Missing, or nil
+	parents []dfs.Attributes // attributes for the Missing directories, or nil
 }
 
 // Location returns the place at which n stands.
@@ -86,8 +87,9 @@ func (t *Tree) LocationKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Loca
 	return at, cmp.Or(t.CheckDeparture(at.Old, to), t.checkArrival(n, at, to))
 }
 
-// LocationBelow finds the place of what would lie in a new directory at path, so MakeParents makes
-// that. With parents, those above may be missing, and a directory that exists is no error.
+// LocationBelow prepares a mkdir. It returns a place inside the new directory at path, so that MakeParents
+// makes that directory. With parents, as in mkdir -p, directories above it may be missing, and an existing
+// directory is no error.
 func (t *Tree) LocationBelow(path dfs.Path, parents bool) (Location, error) {
 	deepest, names, err := t.missing(path)
 	switch {
@@ -104,9 +106,9 @@ func (t *Tree) LocationBelow(path dfs.Path, parents bool) (Location, error) {
 	return Location{deepest: deepest.ID, Missing: names}, nil
 }
 
-// MakeParents makes the directories that are missing above a place, at the time now in
-// Unix milliseconds, and returns the ID of the one that the place is in. It keeps account
-// of all at once: one by one would take the square of the depth.
+// MakeParents makes the directories that are missing above a place, at the time now in Unix milliseconds, and
+// returns the ID of the directory that the place is in. It updates the totals and extents for all of them at
+// once, because doing so one by one would be quadratic in the depth.
 func (t *Tree) MakeParents(at Location, now int64, implicit bool) uint64 {
 	parent := at.deepest
 	if len(at.Missing) == 0 {

@@ -11,7 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The content of a file is a plain list of whole chunks or, once it was edited, an extent map.
+// The content of a file has one of two forms. A plain list is whole chunks in order. Once a file was edited, it
+// has an extent map, in which each dfs.Extent maps a range of the file to a range of a chunk, and gaps are
+// holes. A long list of either form may be packed into shared pages (pages.go).
 
 // ChunkSizes returns how many bytes a chunk has, 0 for one that is not known.
 type ChunkSizes func(dfs.ChunkID) int32
@@ -130,7 +132,8 @@ func (n *Inode) ChunkAt(position int64) (id dfs.ChunkID) {
 	return id
 }
 
-// PlainList returns the content as whole chunks, each once, if it is that.
+// PlainList returns the content as a list of whole chunks, and whether that is possible: the file must have no
+// hole, use no chunk in part, and use none twice.
 func (n *Inode) PlainList(sizes ChunkSizes) ([]dfs.ChunkID, bool) {
 	if !n.Mapped() {
 		return n.Chunks(), true
@@ -248,7 +251,8 @@ func codeExtent(e *dfs.Extent, x *document.Coder) {
 	}
 }
 
-// complete gives n, which has all else, what the record says.
+// complete stores the fields that were read in n, and validates them. All other fields of n must be set
+// already.
 func (r *contentRecord) complete(n *Inode) error {
 	if r.layout != 0 || r.grownFrom != 0 || r.linked {
 		m := n.getMore()

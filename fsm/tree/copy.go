@@ -104,7 +104,7 @@ func (t *Tree) CloneTo(n *Inode, at Location, now int64) *Inode {
 
 // BeginCopy begins to copy a directory, and returns the ID of the job.
 func (t *Tree) BeginCopy(source Ref) (uint64, error) {
-	if source.shelf {
+	if source.snapshotDir {
 		return 0, dfs.Errorf(dfs.Invalid, "%s itself cannot be copied; name a snapshot in it", dfs.SnapshotDir)
 	}
 	s := new(Snapshot)
@@ -127,14 +127,18 @@ func (t *Tree) AdvanceCopy(job uint64, limit int) {
 	t.AdvanceAdaptedCopy(job, limit, func(n *Inode) *Inode { return n })
 }
 
-// AdvanceAdaptedCopy is AdvanceCopy that copies what adapt returns for each original.
+// AdvanceAdaptedCopy is AdvanceCopy that copies what adapt returns for each original. The walk is depth first.
+// Each round takes entries of the deepest directory on the stack, until it meets a subdirectory, uses up the
+// limit, or reaches the end of the directory.
 func (t *Tree) AdvanceAdaptedCopy(job uint64, limit int, adapt func(original *Inode) *Inode) {
 	c := t.copies.resume(job)
 	for limit > 0 && len(c.stack) > 0 {
 		level := &c.stack[len(c.stack)-1]
-		var found []*Inode // a directory is the last
+		var found []*Inode // only the last of them can be a directory
 		done := true
 		t.history.everIn(&t.index, level.from, level.after, func(f former) bool {
+			// A name can have several records, of different epochs. The job resumes behind a name, so it stops
+			// only between names.
 			if limit <= 0 && f.Name != level.after {
 				done = false
 				return false

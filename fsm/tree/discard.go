@@ -21,8 +21,8 @@ func (t *Tree) Deletable(path dfs.Path, recursive bool) (*Inode, error) {
 	return n, t.CheckDeparture(n, path)
 }
 
-// CheckDiscard refuses to lose snapshots along with their directory: they are there for
-// just that mistake. It includes CheckDeparture.
+// CheckDiscard refuses to delete a directory for good while it holds snapshots, because snapshots exist to undo
+// just such a mistake. It includes CheckDeparture.
 func (t *Tree) CheckDiscard(n *Inode, path dfs.Path) error {
 	if count := t.accounts.weigh(n).Snapshots; count > 0 {
 		return dfs.Errorf(dfs.Conflict, "%s holds snapshots (%d); remove them first with 'dfs snapshot rm', or move it into the trash", path, count)
@@ -82,7 +82,7 @@ func (t *Tree) Purge(limit int) {
 		switch {
 		case below == nil:
 			work += t.purgeLeaf(n, limit-work)
-		case below.Directory: // up it comes, so that no depth makes a step long
+		case below.Directory: // move it directly below Discarded, so that no step has to descend far
 			t.hide(below, Discarded)
 			work++
 		default:

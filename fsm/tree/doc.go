@@ -2,6 +2,16 @@
 // by their IDs, and nothing of uploads, nodes and levels. An inode in a tree is replaced and
 // never changed, so a tree is copied in O(1). A change that is refused changes nothing.
 //
+// Terms:
+//
+//   - A record is one Inode value. A file with hard links has one record for each name.
+//   - The present is the live tree. The past is the old records that only snapshots still show (history.go).
+//   - A hidden root is a parent ID that no path leads to, such as Trash or Discarded (tree.go).
+//   - A place is a Location: a name in a directory, whose parents may be missing (change.go).
+//   - An alias is the name of a file whose S3 key cannot be its path. Its rest is the end of that key (alias.go).
+//   - A clock is a time of the replicated state, in Unix milliseconds.
+//   - "A snapshot of the state" is Raft's snapshot. Any other snapshot is that of a directory.
+//
 // A Tree has these parts. Each changes only its own fields, and is handed the parts that it reads.
 //
 //   - index (index.go, extent.go): the present inodes, and how deep each directory reaches

@@ -116,8 +116,10 @@ func (e *Editor) Resize(size int64) {
 	e.size = size
 }
 
-// Relocate says that the bytes of old, or zeros if it has no chunk, are also in another chunk from
-// skip on. Those parts of the file that still are what old says are read from there.
+// Relocate is for compaction, which has copied the bytes of the extent old into another chunk, from the offset
+// skip on. An old without a chunk stands for a hole, copied as zeros. Relocate points the file at the copy
+// wherever the file still has the content that old describes. Ranges that were overwritten meanwhile stay as
+// they are.
 func (e *Editor) Relocate(old dfs.Extent, chunk dfs.ChunkID, skip int32) {
 	moved := dfs.Extent{Offset: old.Offset, Chunk: chunk, Skip: skip, Length: old.Length}
 	gap, end := old.Offset, min(old.End(), e.size)
@@ -138,8 +140,9 @@ func (e *Editor) Relocate(old dfs.Extent, chunk dfs.ChunkID, skip int32) {
 // fewExtents is how many extents a file may have for every edit to look whether it is plain again.
 const fewExtents = 64
 
-// Into gives file, a copy of the edited one, the content. That is a plain list if it can be, and
-// finding out takes no longer than the edits did; or else if thorough.
+// Into stores the edited content in file, which is a copy of the original inode. It turns the content back into
+// a plain list if that is possible. Finding out takes a scan of all extents, so it tries only if thorough is
+// set, or if the scan costs about as much as the edits did.
 func (e *Editor) Into(file *Inode, thorough bool) {
 	file.Size = e.size
 	file.setExtents(&extentMap{extentList: e.extents.list(), holes: e.size - e.stored})
@@ -159,14 +162,16 @@ func (t *Tree) Rewrite(e *Editor, file *Inode) {
 		file.setMore(m)
 	}
 	long := file.Mapped() && file.ChunkCount() > longestUnpacked
+	// A long extent map whose edit leaves a version behind changes to owning pages; see pageowners.go.
 	if t.pages.owning && long && !file.hasOwningPages() && t.keeps(e.old) && !amends(e.old, file) {
 		file.setRootPage(t.pages.pack(file, true))
 	}
 	t.swapContent(e, file, func() { t.Modify(e.old, file) })
 }
 
-// swapContent calls replace, which gives the edited inode the content of file. It retains the chunks
-// that come before that, and releases those that go afterwards.
+// swapContent calls replace, which gives the edited inode the content of file. It retains the gained chunks
+// before that call and releases the lost chunks after it, so that a chunk which stays never has zero
+// references.
 func (t *Tree) swapContent(e *Editor, file *Inode, replace func()) {
 	gained, lost := e.gained, e.lost
 	if e.old.hasOwningPages() || file.hasOwningPages() {

@@ -70,11 +70,12 @@ func (t *Tree) Names(path dfs.Path, after string, fn func(string, dfs.Attributes
 	return err
 }
 
-// ListKeys calls fn with what lies below a directory in the byte order of whole keys, until it
-// returns false. The Name of each entry is its key: the path from the directory on, with a slash
-// behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
-// what lies in a directory that is listed is left out, as with the delimiter "/" of S3. So is what
-// lies in a directory that enters, unless nil, refuses.
+// ListKeys calls fn with what lies below a directory, in the byte order of whole keys, until it returns false.
+// The Name of each entry is its key: its path relative to the directory, with a trailing slash for a
+// subdirectory. Only keys that begin with prefix and sort behind after are listed.
+//
+// With shallow, the content of a listed subdirectory is left out, as with the delimiter "/" of S3. The content
+// of a subdirectory is also left out if enters, which may be nil, returns false for it.
 func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, enters func(dir *Inode) bool, fn func(Entry) bool) error {
 	dir, err := t.ResolveDirectory(path)
 	if err != nil {

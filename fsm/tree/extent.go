@@ -12,13 +12,13 @@ import (
 // a tree really is: everybody waits meanwhile, for about a millisecond.
 const MaxMeasure = 4096
 
-// Extent is how far a tree reaches below its directory: names of the deepest path
-// and bytes of the longest one, each from 0 to math.MaxUint16, which stands for
-// anything above.
+// Extent is how far a tree reaches below its directory: the number of names in its deepest path, and the bytes
+// of its longest path. It lets a rename refuse to make paths too deep or too long without walking the tree. (It
+// is unrelated to dfs.Extent, a range of a file.) Both numbers saturate at math.MaxUint16.
 //
-// That of a directory is never too small. It does not shrink when what lay deepest
-// is deleted, so it may be too large; then rename looks, as far as it may. It is part
-// of the state from level 2 on, because what is refused follows from it.
+// The Extent of a directory is an upper bound: it does not shrink when the deepest entry is deleted. If the
+// bound would refuse a rename, the rename measures the tree, up to MaxMeasure names. Extents are part of the
+// state from level 2 on, because they decide which commands are refused.
 type Extent struct{ Names, Bytes uint16 }
 
 // Under returns the extent as seen from above a directory that is called name.
@@ -47,8 +47,8 @@ func Reachable(dir, name string) bool {
 // depthOf returns how many names a path has that is not the root.
 func depthOf(path string) int { return strings.Count(path, "/") }
 
-// widen takes note of something below a directory. It ends where that is nothing
-// new, which mostly is at once.
+// widen grows the extents of dir and the directories above it to cover by. It stops at the first directory
+// whose extent is large enough already, which mostly is dir itself.
 func (ix *index) widen(dir uint64, by Extent) {
 	if !ix.measured {
 		return
@@ -100,12 +100,12 @@ func (ix *index) Measure() {
 // reach is a directory and how far it really reaches.
 type reach struct {
 	dir   *Inode
-	above int // where the directory that it is in stands among those that were measured
+	above int // index of its parent in the result of measure
 	below Extent
 }
 
-// measure returns how far a directory reaches, which comes first, and every one in
-// it, if there are at most limit names in all of that.
+// measure returns the true extent of top, followed by that of every directory below it. It gives up, with ok
+// false, if there are more than limit names below top.
 func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 	all = []reach{{dir: top}}
 	for i := 0; i < len(all); i++ {
@@ -144,9 +144,8 @@ func (ix *index) recordMeasured(all []reach) {
 	}
 }
 
-// checkExtent makes sure that paths lead to all that is moved. What lies beyond their
-// reach already, in a state from before that was looked at, may be moved as long as it
-// does not get farther.
+// checkExtent refuses a move after which a path below n would be too deep or too long. A state from before this
+// check may have such paths already, so a move that makes no path deeper or longer is always allowed.
 func (ix *index) checkExtent(n *Inode, from, to dfs.Path) error {
 	below := n.Depth()
 	if !ix.measured || below.fits(to) || bringsNearer(from.String(), to.String()) {
@@ -166,7 +165,7 @@ func bringsNearer(from, to string) bool {
 	return depthOf(to) <= depthOf(from) && len(to) <= len(from)
 }
 
-// extentOf returns how far a directory reaches with names below each other in it.
+// extentOf returns the extent of a directory that holds only the nested path names[0]/names[1]/...
 func (ix *index) extentOf(names []string) (below Extent) {
 	if ix.measured {
 		for _, name := range slices.Backward(names) {

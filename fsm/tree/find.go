@@ -6,8 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Find returns what is at a path, or, unless inode is 0, that very one, and where it is now; the
-// zero Path when it is deleted and pinned.
+// Find returns an inode and its present path. For inode 0, that is whatever is at the path named. Otherwise it
+// is the inode with that ID, which may have moved: it is found elsewhere if it is a directory, has hard links,
+// or is pinned. The path is zero for a file that is deleted and still pinned.
 func (t *Tree) Find(named dfs.Path, inode uint64) (Ref, dfs.Path, error) {
 	found, err := t.Resolve(named)
 	if inode == 0 || err == nil && found.ID == inode {

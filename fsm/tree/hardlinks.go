@@ -100,7 +100,7 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 // AddLink gives a file another name, at a place that is free and has its parents. A file that is
 // deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
 func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
-	if file.Parent == Unlinked || file.Parent == Discarded { // there, from the trash, until Purge sees its pin
+	if file.Parent == Unlinked || file.Parent == Discarded { // purged from the trash, it is in Discarded until Purge sees its pin
 		err := t.CheckSpace(at, file, file)
 		if err == nil {
 			t.Supersede(at, file, Supersession{Now: now})
@@ -137,7 +137,8 @@ func checkLinkedChunks(names int, file *Inode) error {
 	return nil
 }
 
-// countLinks tells the records of a linked inode how many they are by now.
+// countLinks stores the present number of names in every record of a linked inode. If only one record is left,
+// it is no longer Linked.
 func (t *Tree) countLinks(id uint64) {
 	all, links := t.links.of(id), 0
 	for _, n := range all {

@@ -35,7 +35,8 @@ type Snapshot struct {
 
 func (s *Snapshot) bytes() int64 { return recordBytes + int64(len(s.Name)+len(s.attributes)) }
 
-// former is an inode that was in the tree from its birth until before the epoch died.
+// former is a record with its lifetime: it was in the tree during the epochs born <= e < died. Functions that
+// also visit live records give them the epoch present as died.
 type former struct {
 	*Inode
 	died Epoch
@@ -52,9 +53,9 @@ type history struct {
 	pastDirs  ordered.Set[former]   // the directories of those, by ID and death
 	searched  int                   // directories that shown has looked at during this Purge
 	bytes     int64                 // of memory that the snapshots and the past take
-	lastDeath Epoch
-	sweeps    uint8    // passes over the past that are due, the one under way included
-	swept     struct { // where that pass goes on
+	lastDeath Epoch                 // in which a record last went into the past
+	sweeps    uint8                 // passes over the past that are due, the one under way included
+	swept     struct {              // where that pass goes on
 		parent uint64
 		name   string
 		died   Epoch
@@ -102,7 +103,8 @@ func (h *history) named(dir uint64, name string) (found *Snapshot) {
 	return found
 }
 
-// endEpoch begins a new epoch, and says in s what the reader of top has seen until then.
+// endEpoch begins a new epoch. It sets the directory and the epoch of s, so that s shows what a reader sees at
+// top.
 func (h *history) endEpoch(top Ref, s *Snapshot) error {
 	if h.epoch == present-1 {
 		return dfs.Errorf(dfs.TooLarge, "this cluster has used up its %d snapshots and copies of trees", h.epoch)
@@ -118,6 +120,8 @@ func (h *history) add(s *Snapshot) (twice bool) {
 	return twice
 }
 
+// drop removes a snapshot, and schedules a sweep of the past. Two sweeps are always enough: the one under way,
+// which may have passed the snapshot's records already, and one more.
 func (h *history) drop(s *Snapshot) {
 	h.snapshots.Delete(*s)
 	h.bytes -= s.bytes()
@@ -126,8 +130,10 @@ func (h *history) drop(s *Snapshot) {
 	}
 }
 
-// shown tells whether a snapshot shows what was in a directory from one epoch until before
-// another. It follows each place that the directory had in that time, and counts them.
+// shown tells whether any snapshot shows a record that was in dir during the epochs from <= e < until. That is
+// so if dir, or a directory that was above it at the time, has a snapshot of such an epoch. Directories move,
+// so shown climbs through every parent that dir had in that time. It adds the directories that it looks at to
+// searched.
 func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *int) (found bool) {
 	if from >= until || h.snapshots.Len() == 0 {
 		return false
@@ -144,7 +150,7 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 	if there && now.born <= from {
 		return false
 	}
-	key := live.keys.Get().(*Inode) // garbage for each name would have Purge wait for the collector
+	key := live.keys.Get().(*Inode) // pooled: allocating for each name would make Purge wait for the GC
 	defer live.keys.Put(key)
 	key.ID = dir
 	h.pastDirs.Ascend(former{key, from + 1}, func(f former) bool {
@@ -157,7 +163,8 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 	return found
 }
 
-// showing is shown for those who want every snapshot. That includes the ones of copies.
+// showing is like shown, but calls visit with every such snapshot, including the unnamed ones that copies read
+// from.
 func (h *history) showing(live *index, dir uint64, from, until Epoch, visit func(Snapshot)) {
 	if from >= until || h.snapshots.Len() == 0 {
 		return
@@ -233,7 +240,8 @@ func (h *history) sweep(live *index, limit int) (unseen []former) {
 
 func (f former) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
 
-// everIn is index.Children for the present and the past together, so a name may come several times.
+// everIn is index.Children for the present and the past together, merged by name. A name may come several
+// times, once for each record that has had it.
 func (h *history) everIn(live *index, dir uint64, after string, fn func(former) bool) {
 	next, going := h.past.Cursor(former{&Inode{Parent: dir, Name: after}, present}), true
 	past, more := next()

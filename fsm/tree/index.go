@@ -135,8 +135,8 @@ func (ix *index) climb(dir uint64, visit func(dir uint64)) {
 	}
 }
 
-// Put puts n in the place of the inode with its parent and name, and keeps no account. It is
-// for what no reader sees, like the extent.
+// Put stores n under its parent and name, without updating the history, the usage or the chunk references. It
+// is for changes that no reader sees, like that of the extent.
 func (ix *index) Put(n *Inode) {
 	if _, there := ix.inodes.Set(n); !there {
 		ix.nameBytes += int64(len(n.Name))

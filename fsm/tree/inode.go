@@ -6,8 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Inode is a file, a directory or a symbolic link. It has 80 bytes and no room for another:
-// a million files are no large cluster.
+// Inode is a file, a directory or a symbolic link. It takes exactly 80 bytes, and must not grow, because even a
+// modest cluster keeps millions in memory. Fields that few inodes need go into rare or more.
 type Inode struct {
 	Name        string
 	Parent      uint64
@@ -17,7 +17,7 @@ type Inode struct {
 	only        [1]dfs.ChunkID // the chunk of a file that has just one, else 0
 	rare        *rare          // nil for most; never changed, so copies share it
 	ChunkSize   int32          // bytes
-	born        Epoch          // in which it became what it is, where it is
+	born        Epoch          // in which this record was inserted: its last change or move
 	Below       Extent         // of a directory, once the tree is measured; a file keeps its CTime here
 	Replication uint8
 	Directory   bool

@@ -2,8 +2,8 @@ package tree
 
 import "strconv"
 
-// Every change that a reader can see is an insert, a remove, or both. Those two keep the past,
-// the totals and the pins right.
+// Every change that a reader can see is an insert, a remove, or both. These two functions keep all other parts
+// of the Tree in step: the history, the usage totals, the pins, the links and the pages.
 
 // Link gives a new inode its number and puts it into the tree. The caller has retained its
 // chunks.

@@ -6,12 +6,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Caches and mirrors take S3's Last-Modified for the time at which a key got its content. So it is the
-// arrival, and not the time of the file, which a writer may choose and a copy keeps.
+// Caches and mirrors take S3's Last-Modified for the time at which a key got its content. So Last-Modified is
+// the arrival (see arrivals.go), and not the file's modification time, which a writer may choose and a copy
+// keeps.
 //
-// The exception is an object from another store. Only that has both an ETag and a time among its
-// attributes, and it shows that time for as long as its arrival is the commit that has brought it,
-// and nobody has set its time.
+// The exception is an object imported from another store. Only such an object has both an ETag and a time among
+// its attributes. It shows that imported time as long as its arrival is still the commit that brought it, and
+// nobody has set its time.
 
 // importedTime returns the time that n had at another store, if it comes from one.
 func importedTime(n *Inode) (at time.Time, imported bool) {
@@ -62,14 +63,16 @@ func (t *Tree) GoesBack(old, next *Inode) bool {
 	return imported && at.Before(t.LastModified(old.Parent, old))
 }
 
-// showArrival has a file show its arrival, whatever its attributes say. A millisecond is enough for that.
+// showArrival makes LastModified return the arrival of a file instead of its imported time. The imported time
+// counts only while the arrival equals MTime, so it is enough to move the arrival by one millisecond.
 func (t *Tree) showArrival(n *Inode) {
 	if t.DatesObjects && t.ownArrival(n) == n.MTime {
 		t.arrivals.Set(n.ID, 1)
 	}
 }
 
-// ShowImportedTime makes the commit of a file its arrival. It is for one that a restore has made under another name.
+// ShowImportedTime makes LastModified return the imported time again, by setting the file's arrival back to its
+// commit. It is for a file that a restore has made under another name.
 func (t *Tree) ShowImportedTime(n *Inode) {
 	switch _, imported := importedTime(n); {
 	case !imported || !t.DatesObjects:

@@ -19,11 +19,11 @@ type object struct {
 	suspended  bool   // it was written while versioning was suspended
 	lock       dfs.ObjectLock
 	noncurrent *noncurrent // of a record below Versions
-	writer     uint64      // that has made this version by an edit in place; see SetWriter
+	writer     uint64      // the open file that made this version by an edit in place; see SetWriter
 	nextWriter uint64      // only in a record on its way to Modify
 }
 
-// noncurrent says whose version a record is.
+// noncurrent says to which bucket and key a noncurrent version or a delete marker belongs.
 type noncurrent struct {
 	bucket uint64
 	key    string
@@ -110,6 +110,8 @@ type keyed struct {
 	*Inode
 }
 
+// less orders by directory, key, descending serial and name. A search key has no Inode, and sorts before its
+// equals.
 func (a keyed) less(b keyed) bool {
 	if order := cmp.Or(cmp.Compare(a.dir, b.dir), strings.Compare(a.key, b.key), cmp.Compare(b.serial, a.serial)); order != 0 {
 		return order < 0
@@ -134,7 +136,7 @@ func (s keySet) first(dir uint64, key string, upTo uint64) (found *Inode) {
 // keyIndex finds the records whose keys do not follow from their places. It is derived from the
 // records, so no snapshot of the state has it.
 type keyIndex struct {
-	marked   keySet // all whose name begins with aliasMark, by directory and rest
+	prefixed keySet // all whose name begins with aliasPrefix, by directory and rest
 	versions keySet // noncurrent versions and delete markers, by bucket and whole key
 	nulls    keySet // those of them that have dfs.NullVersion
 	counts   versionCounts
@@ -145,10 +147,10 @@ func newKeyIndex() keyIndex {
 }
 
 func (k keyIndex) copy() keyIndex {
-	return keyIndex{keySet{k.marked.Copy()}, keySet{k.versions.Copy()}, keySet{k.nulls.Copy()}, versionCounts{k.counts.Copy()}}
+	return keyIndex{keySet{k.prefixed.Copy()}, keySet{k.versions.Copy()}, keySet{k.nulls.Copy()}, versionCounts{k.counts.Copy()}}
 }
 
-func (k *keyIndex) bytes() int64 { return 64 * int64(k.marked.Len()+k.versions.Len()+k.nulls.Len()) }
+func (k *keyIndex) bytes() int64 { return 64 * int64(k.prefixed.Len()+k.versions.Len()+k.nulls.Len()) }
 
 func (k *keyIndex) add(n *Inode) {
 	k.each(n, ordered.Set[keyed].Set)
@@ -167,8 +169,8 @@ func (k *keyIndex) each(n *Inode, change func(ordered.Set[keyed], keyed) (keyed,
 		if n.VersionID() == dfs.NullVersion {
 			change(k.nulls.Set, entry)
 		}
-	} else if strings.HasPrefix(n.Name, aliasMark) {
-		change(k.marked.Set, keyed{n.Parent, n.rest(), 0, n})
+	} else if strings.HasPrefix(n.Name, aliasPrefix) {
+		change(k.prefixed.Set, keyed{n.Parent, n.rest(), 0, n})
 	}
 }
 
@@ -212,7 +214,7 @@ func (f *objectFields) code(x *document.Coder) {
 	document.SomeNumbers(x, "payers", &f.version.payers, math.MaxUint64)
 }
 
-// complete gives n what was read.
+// complete stores the fields that were read in n, and validates them.
 func (f *objectFields) complete(n *Inode) error {
 	if f.version.bucket != 0 {
 		f.noncurrent = new(f.version)

@@ -17,8 +17,8 @@ type Object struct {
 	Since     int64 // clock when it became noncurrent, else 0
 }
 
-// ObjectCursor is a position in a listing: behind the versions of Key down to Before, or for 0
-// behind all of them.
+// ObjectCursor is a position in a listing. The listing goes on with the versions of Key that are older than
+// Before. If Before is 0, it goes on with the next key.
 type ObjectCursor struct {
 	Key    string
 	Before dfs.VersionID
@@ -96,7 +96,8 @@ func (l *objectListing) resume(after *Slot) {
 	}
 }
 
-// pass lists from l.from on.
+// pass lists from l.from on, merging the current files with the noncurrent versions by key. To skip a range of
+// keys, visit raises l.from, sets l.again and ends the pass; ListObjects then starts another.
 func (l *objectListing) pass(top *Inode) {
 	var version keyed
 	var next func() (keyed, bool)
@@ -112,6 +113,7 @@ func (l *objectListing) pass(top *Inode) {
 		version, more = next()
 	}
 	going := true
+	// versionsBelow visits the remaining noncurrent versions whose keys sort before bound.
 	versionsBelow := func(bound string) bool {
 		for ; going && more && version.dir == l.bucket.dir; version, more = next() {
 			key, within := strings.CutPrefix(version.key, l.above)
@@ -122,6 +124,8 @@ func (l *objectListing) pass(top *Inode) {
 		}
 		return going
 	}
+	// The walk enters neither the directory of multipart uploads, nor a directory just listed as a common
+	// prefix.
 	deep := func(key string, _ *Inode) bool { return key != dfs.MultipartDir+"/" && key+aboveUTF8 != l.from }
 	walk := keyWalk{t: l.t, from: l.from, deep: deep, byKey: true, fn: func(key string, r Ref) bool {
 		going = versionsBelow(key) && (key < l.from || r.Directory && key == dfs.MultipartDir+"/" || l.visit(key, r.Inode))
@@ -131,7 +135,7 @@ func (l *objectListing) pass(top *Inode) {
 	versionsBelow(aboveUTF8)
 }
 
-// visit returns false when the pass is over.
+// visit lists a record as an object or as a common prefix, or skips it. It returns false when the pass is over.
 func (l *objectListing) visit(key string, n *Inode) bool {
 	if !strings.HasPrefix(key, l.q.Prefix) {
 		return false
@@ -145,6 +149,7 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 	}
 	switch {
 	case n.Symlink, n.IsSpecial() && (!l.q.Versions || l.bucket == nil), common == "" && n.Directory && !l.t.standsForKey(n, l.bucket, l.above+key):
+		// The record is no object. After maxSkipped of those the page ends, so that its cost stays bounded.
 		if l.skipped++; l.skipped > maxSkipped && common == "" {
 			l.next = &ObjectCursor{key, math.MaxUint64}
 		}
@@ -174,6 +179,7 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 	return l.take(item, o.serial)
 }
 
+// take passes an item to fn, and advances the cursor. If fn refuses the item, the next page begins with it.
 func (l *objectListing) take(item Object, serial uint64) bool {
 	if !l.fn(item) {
 		l.next = &l.last

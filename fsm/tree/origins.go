@@ -64,7 +64,7 @@ func (t *Tree) directoryIn(e Epoch, id uint64) (found *Inode) {
 
 // WayTo returns the names that lead from top, as its reader sees it, down to a directory.
 func (t *Tree) WayTo(top Ref, dir uint64) (names []string, found bool) {
-	if top.shelf {
+	if top.snapshotDir {
 		for _, s := range t.Snapshots(top.ID) {
 			if names, found := t.WayTo(s.top(), dir); found {
 				return append([]string{s.Name}, names...), true

@@ -57,6 +57,7 @@ func (pn *pageNumbers) find(number uint32) (*page, error) {
 	return pn.read[number-1], nil
 }
 
+// take validates a page that was read, links it to its children, and gives it the next number.
 func (pn *pageNumbers) take(r *pageRecord) error {
 	entries := len(r.chunks) + len(r.extents) + len(r.numbers)
 	oneKind := entries == max(len(r.chunks), len(r.extents), len(r.numbers))

@@ -264,8 +264,8 @@ func paginate[T any](entries []T, identity func(T) uint64, build func([]T) *page
 	return pages
 }
 
-// Visited is what a walk over many records has seen of their packed lists. Records share it only
-// within a group.
+// Visited remembers which pages a walk over many records has seen, so that a shared page is visited only once
+// for each group. The caller chooses the groups.
 type Visited[Group comparable] map[visitedPage[Group]]bool
 
 type visitedPage[Group comparable] struct {
@@ -273,8 +273,8 @@ type visitedPage[Group comparable] struct {
 	group Group
 }
 
-// Rest calls visit with the extents of a file, but skips pages that were visited for its group. An
-// entry of a plain list has only its chunk.
+// Rest calls visit with the extents of a file, but skips the pages that an earlier call has visited for the
+// same group. An entry of a plain list has only its chunk.
 func (v Visited[Group]) Rest(n *Inode, group Group, visit func(dfs.Extent) bool) {
 	switch root := n.rootPage(); {
 	case root != nil:
@@ -295,8 +295,9 @@ func (v Visited[Group]) Rest(n *Inode, group Group, visit func(dfs.Extent) bool)
 	}
 }
 
-// CountHolders returns each chunk of an unpacked list as often as it is held, and for packed lists
-// how often each is. It looks at each page once.
+// CountHolders counts the references that the tree should have to each chunk. unpacked has one entry for each
+// reference from an unpacked list. packed has the number of references from packed lists, by chunk. It looks at
+// each page once, parents before children, and hands the counts down.
 func (t *Tree) CountHolders() (unpacked []dfs.ChunkID, packed map[dfs.ChunkID]uint32) {
 	uses := make(map[string]uint32)
 	for h := range t.Holdings {

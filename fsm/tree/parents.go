@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A file may have been private only by a directory above it. So with KeepsParents, the directories
-// that are made for something that comes back have the permissions that they had last. Where those are
-// unknown, they let in only its owner.
+// A file may be private only because a directory above it is. If the file is restored and that directory is
+// made anew with default permissions, the file would be exposed. So with KeepsParents, such directories get the
+// permissions that they last had. Where those are unknown, they let in only the file's owner.
 
 // ParentsFromTrash returns the place at to, with the permissions of its missing parents, for the
 // inode n of an item. A directory that has gone into the trash, or has moved, still has them.
@@ -113,7 +113,8 @@ func (r *removedDirectories) forgetBucket(bucket uint64) {
 	}
 }
 
-// recordRemoved is told of a record that is about to lose its name.
+// recordRemoved remembers the permissions of a directory that is about to leave a versioned bucket, if
+// noncurrent versions have keys below it. It ignores files, and implicit directories without permissions.
 func (t *Tree) recordRemoved(dir *Inode) {
 	if !t.KeepsParents || !dir.Directory {
 		return
@@ -129,7 +130,8 @@ func (t *Tree) recordRemoved(dir *Inode) {
 	}
 }
 
-// forgetRemoved is told of a noncurrent version that has ended.
+// forgetRemoved forgets the removed directories above the key of a destroyed version, unless other versions lie
+// below them.
 func (t *Tree) forgetRemoved(v *noncurrent) {
 	for end := len(v.key); t.removed.Len() > 0; {
 		if end = strings.LastIndexByte(v.key[:end], '/'); end < 0 || t.hasVersionBelow(v.bucket, v.key[:end+1]) {

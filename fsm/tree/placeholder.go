@@ -2,6 +2,9 @@ package tree
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
+// File systems create a file before they write to it. That empty file is a placeholder. If the bucket's default
+// retention locked it, the first write could not replace it (see amends), and an empty version would stay.
+
 // isPlaceholder tells whether n is an empty file that did not come through S3.
 func (n *Inode) isPlaceholder() bool {
 	_, put := n.Attributes().Get(dfs.AttrETag)

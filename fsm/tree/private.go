@@ -11,8 +11,9 @@ func (n *Inode) Private() bool {
 	return n != nil && n.rare != nil && n.rare.attributes.Private(n.Directory)
 }
 
-// MayHoldPrivate is false only if nothing is private, in the present or the past. It only spares work: a tree
-// that was read from a snapshot of the state may say false where its origin says true.
+// MayHoldPrivate is false only if nothing is private, in the present or the past. Use it only to skip work,
+// because NameNodes may disagree on it: a tree read from a snapshot of the state may say false where the
+// original says true.
 func (t *Tree) MayHoldPrivate() bool { return t.hadPrivate }
 
 func (ix *index) recordPrivate(n *Inode) { ix.hadPrivate = ix.hadPrivate || n.Private() }
@@ -97,8 +98,8 @@ type Owners interface {
 // Deepest returns the ID of the lowest directory above the place that exists.
 func (at Location) Deepest() uint64 { return at.deepest }
 
-// Implied returns a copy of a directory that goes with the last thing in it. It has lost its attributes, but
-// stays private.
+// Implied returns an implicit copy of a directory, which is removed with the last thing in it. The copy loses
+// its attributes, but a private directory keeps its permissions.
 func (t *Tree) Implied(dir *Inode) *Inode {
 	changed := *dir
 	changed.Implicit = true

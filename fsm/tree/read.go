@@ -7,19 +7,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has the queries that can also look into snapshots: resolving a path, listing a directory by name or
+// in the order of S3 keys, and visiting every file that holds chunks. doc.go explains the terms.
+
 // Ref is an inode as a reader has reached it: in the present, or through a snapshot.
 type Ref struct {
 	*Inode
-	epoch Epoch
-	shelf bool // it stands for dfs.SnapshotDir of the directory with this ID
+	epoch       Epoch
+	snapshotDir bool // it is the virtual directory dfs.SnapshotDir, which lists the snapshots of the directory with this ID
 }
 
 // Present returns the Ref of an inode as it is now.
 func Present(n *Inode) Ref { return Ref{Inode: n, epoch: present} }
 
 // InSnapshot tells whether the way to it led through dfs.SnapshotDir.
-func (r Ref) InSnapshot() bool { return r.epoch != present || r.shelf }
+func (r Ref) InSnapshot() bool { return r.epoch != present || r.snapshotDir }
 
+// top returns the directory of a snapshot, as it appears in dfs.SnapshotDir.
 func (s *Snapshot) top() Ref {
 	dir := &Inode{ID: s.dir, Name: s.Name, Directory: true, MTime: s.Taken}
 	dir.SetAttributes(s.attributes)
@@ -55,7 +59,7 @@ func (t *Tree) ResolveDirectory(path dfs.Path) (Ref, error) {
 
 // step returns what has a name in a directory; the zero Ref for nothing.
 func (t *Tree) step(dir Ref, name string) (found Ref) {
-	if dir.shelf {
+	if dir.snapshotDir {
 		if s := t.history.named(dir.ID, name); s != nil && !s.Undo {
 			found = s.top()
 		}
@@ -75,7 +79,7 @@ func (t *Tree) step(dir Ref, name string) (found Ref) {
 // List is Children for readers.
 func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 	switch {
-	case dir.shelf:
+	case dir.snapshotDir:
 		all := t.Snapshots(dir.ID)
 		slices.SortFunc(all, func(a, b *Snapshot) int { return strings.Compare(a.Name, b.Name) })
 		for _, s := range all {
@@ -103,15 +107,22 @@ func (t *Tree) Keys(dir Ref, from string, deep func(key string, dir *Inode) bool
 	(&keyWalk{t: t, from: from, deep: deep, fn: fn}).directory(dir, "")
 }
 
+// keyWalk is one run of Keys, or one pass of an S3 listing. Keys explains from, deep and fn.
 type keyWalk struct {
 	t     *Tree
 	from  string
 	deep  func(key string, dir *Inode) bool
 	fn    func(string, Ref) bool
-	byKey bool // aliases come under their keys; only in the present
+	byKey bool // list each alias (alias.go) under its S3 key, not its name; not for snapshots
 }
 
-// directory returns false when the walk is over.
+// directory walks one directory, whose own key is prefix, and returns false when the whole walk is over. It
+// merges three sorted sources:
+//
+//   - The files, in the order of their names.
+//   - The subdirectories, which wait on a stack until their key is due. The names a (a directory), a-b and b
+//     are visited as "a-b", "a/", "b".
+//   - With byKey, the entries whose names begin with aliasPrefix. They come from the keyIndex, sorted by key.
 func (w *keyWalk) directory(dir Ref, prefix string) bool {
 	var waiting []Ref
 	rest, onTheWay := strings.CutPrefix(w.from, prefix)
@@ -119,27 +130,32 @@ func (w *keyWalk) directory(dir Ref, prefix string) bool {
 		rest = ""
 	}
 	first, _, _ := strings.Cut(rest, "/")
-	going, markedBelow := true, w.marked(dir, prefix, rest)
-	visit := func(r Ref, key string) { going = going && markedBelow(key) && w.visit(r, prefix+key) }
-	upTo := func(name string) {
+	going, visitPrefixedBelow := true, w.prefixed(dir, prefix, rest)
+	// visit emits an entry, after all prefixed entries that sort before it.
+	visit := func(r Ref, key string) { going = going && visitPrefixedBelow(key) && w.visit(r, prefix+key) }
+	// visitWaitingBelow emits the waiting directories whose keys sort before name.
+	visitWaitingBelow := func(name string) {
 		for last := len(waiting) - 1; going && last >= 0 && waiting[last].Name+"/" < name; last-- {
 			visit(waiting[last], waiting[last].Name+"/")
 			waiting = waiting[:last]
 		}
 	}
-	atMark := false
+	atPrefix := false
+	// take handles the next entry in name order. With byKey, it stops the listing at the first prefixed name.
 	take := func(r Ref) bool {
-		if atMark = w.byKey && strings.HasPrefix(r.Name, aliasMark); atMark {
+		if atPrefix = w.byKey && strings.HasPrefix(r.Name, aliasPrefix); atPrefix {
 			return false
 		}
-		if upTo(r.Name); r.Directory {
+		if visitWaitingBelow(r.Name); r.Directory {
 			waiting = append(waiting, r)
 		} else {
 			visit(r, r.Name)
 		}
 		return going
 	}
-	for end := 1; end <= min(len(first), dfs.MaxNameLength); end++ { // what would be waiting at first, and first itself
+	// The listing resumes behind the name first. So take first itself, and each beginning of it whose key may
+	// still be due: when first is "a-b", the directory "a" has the later key "a/".
+	for end := 1; end <= min(len(first), dfs.MaxNameLength); end++ {
 		if end < len(first) && first[end] > '/' {
 			continue
 		}
@@ -147,26 +163,28 @@ func (w *keyWalk) directory(dir Ref, prefix string) bool {
 			take(r)
 		}
 	}
-	atMark = false
-	if w.t.List(dir, first, take); atMark {
-		w.t.List(dir, aliasMark+aboveUTF8, take)
+	atPrefix = false
+	if w.t.List(dir, first, take); atPrefix {
+		w.t.List(dir, aliasPrefix+aboveUTF8, take) // go on behind all prefixed names
 	}
-	upTo(aboveUTF8)
-	return going && markedBelow(aboveUTF8)
+	visitWaitingBelow(aboveUTF8)
+	return going && visitPrefixedBelow(aboveUTF8)
 }
 
-// marked returns a function that visits those names of a directory that the keyIndex has, from a
-// key on and up to a bound that rises. It returns false when the walk is over.
-func (w *keyWalk) marked(dir Ref, prefix, from string) (below func(bound string) bool) {
-	if !w.byKey || w.t.byKey.marked.Len() == 0 {
+// prefixed returns a cursor over the entries of dir whose names begin with aliasPrefix, in key order, starting
+// at the key from. Each call of the cursor visits the remaining entries with a key below bound, and returns
+// false when the walk is over. Without byKey the cursor visits nothing.
+func (w *keyWalk) prefixed(dir Ref, prefix, from string) (below func(bound string) bool) {
+	if !w.byKey || w.t.byKey.prefixed.Len() == 0 {
 		return func(string) bool { return true }
 	}
-	if name, _, deeper := strings.Cut(from, "/"); deeper && strings.HasPrefix(name, aliasMark) {
+	// If the walk resumes inside a directory with a prefixed name, the cursor must start at that directory.
+	if name, _, deeper := strings.Cut(from, "/"); deeper && strings.HasPrefix(name, aliasPrefix) {
 		if n := w.t.Child(dir.ID, name); n != nil && n.Directory {
 			from = name + "/"
 		}
 	}
-	next := w.t.byKey.marked.Cursor(keyed{dir: dir.ID, key: from})
+	next := w.t.byKey.prefixed.Cursor(keyed{dir: dir.ID, key: from})
 	entry, more := next()
 	return func(bound string) bool {
 		for ; more && entry.dir == dir.ID && entry.key < bound; entry, more = next() {
@@ -178,6 +196,8 @@ func (w *keyWalk) marked(dir Ref, prefix, from string) (below func(bound string)
 	}
 }
 
+// visit passes an entry to fn unless its key is below w.from. It then descends into a directory if deep accepts
+// it, and if the directory can hold keys from w.from on. It returns false when the walk is over.
 func (w *keyWalk) visit(r Ref, key string) bool {
 	if key >= w.from && !w.fn(key, r) {
 		return false
@@ -185,7 +205,8 @@ func (w *keyWalk) visit(r Ref, key string) bool {
 	return !r.Directory || !w.deep(key, r.Inode) || key < w.from && !strings.HasPrefix(w.from, key) || w.directory(r, key)
 }
 
-// Holding is a file that holds its chunks.
+// Holding is a file that has references to chunks. It may be live, in the trash, a noncurrent version, deleted
+// and not purged yet, or only in snapshots.
 type Holding struct {
 	*Inode
 	Path   string // for people; it begins with a slash only when it leads to the file
@@ -251,7 +272,8 @@ func (t *Tree) AppendNames(names []string, h Holding) []string {
 	return names
 }
 
-// whereabouts describes a directory for people, and returns the root that it is below.
+// whereabouts returns a label for people that says where a directory is, and the root that it lies below: Root,
+// or one of the hidden roots.
 func (t *Tree) whereabouts(dir uint64) (label string, root uint64) {
 	if path, ok := t.PathOf(dir); ok {
 		return path, Root

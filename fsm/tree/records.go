@@ -19,7 +19,7 @@ const (
 	typeSymlink   = "symlink"
 )
 
-// record is an inode with what its record says in another way.
+// record is an inode as files.json stores it. The other fields hold what the Inode keeps in a compact form.
 type record struct {
 	*Inode
 	kind           string
@@ -97,7 +97,7 @@ func (r *record) complete() error {
 	}
 	chunks := r.ids
 	if len(chunks) > 1 {
-		chunks = slices.Clone(chunks) // to stay
+		chunks = slices.Clone(chunks) // the inode keeps this slice, and r.ids is reused
 	}
 	r.SetChunks(chunks)
 	more := r.getRare()
@@ -121,7 +121,7 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 	}
 	pages := t.pages.code(x)
 	rich := t.Reserved
-	r := &record{rich: rich, pages: pages} // for one after the other
+	r := &record{rich: rich, pages: pages} // reused for every record
 	document.Pipelined(x, "inodes", func() {
 		t.Scan(func(n *Inode) bool {
 			r.of(n).code(x)
@@ -185,7 +185,7 @@ func (h *history) codeHeader(x *document.Coder) {
 }
 
 func (h *history) code(x *document.Coder, table *pageTable, pages *pageNumbers) {
-	r := &record{rich: true, pages: pages} // for one after the other
+	r := &record{rich: true, pages: pages} // reused for every record
 	x.Section("past", func() {
 		h.past.Scan(func(f former) bool {
 			r.died = f.died

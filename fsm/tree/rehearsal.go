@@ -47,8 +47,8 @@ func (t *Tree) RehearseDeletion(release func(last *Snapshot, dir uint64, chunks 
 	}
 }
 
-// pastByLastSnapshot has the files that no snapshot shows under the zero Snapshot. It leaves out those
-// that a copy still reads.
+// pastByLastSnapshot groups the files of the past by the last snapshot, in the order of goesBefore, that shows
+// them. Files that no snapshot shows come under the zero Snapshot. Files that a copy still reads are left out.
 func (t *Tree) pastByLastSnapshot() map[Snapshot][]*Inode {
 	type life struct{ born, died Epoch }
 	type fate struct {

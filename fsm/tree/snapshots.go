@@ -44,6 +44,7 @@ func (t *Tree) countSnapshots(dir uint64, undo bool, counts func(name string) bo
 	return count
 }
 
+// takeSnapshot adds s to the directory at path. counts says which existing snapshots count toward MaxSnapshots.
 func (t *Tree) takeSnapshot(path dfs.Path, s *Snapshot, counts func(name string) bool) error {
 	name := s.Name
 	dir, err := t.Directory(path)

@@ -26,6 +26,7 @@ type Moment struct {
 // At sets the Moment of the changes that follow.
 func (t *Tree) At(m Moment) { t.moment = m }
 
+// record adds a Change to the current Moment, unless dir is a hidden root.
 func (t *Tree) record(inode, dir uint64) {
 	if changes := t.moment.Changes; changes != nil && !isHiddenRoot(dir) {
 		*changes = append(*changes, Change{inode, dir})
@@ -122,8 +123,8 @@ func (t *Tree) stampChange(old, changed *Inode) {
 	}
 }
 
-// TimeWasSet is told of a new dfs.AttrMTime, also if its value has stayed. That of a directory counts
-// again, and that of a file is no longer an imported one.
+// TimeWasSet is called when dfs.AttrMTime is set, even to the same value. A directory then shows that attribute
+// again, instead of DirTimes.Modified. A file no longer shows it as an imported time (see modified.go).
 func (t *Tree) TimeWasSet(n *Inode) {
 	if _, hasETag := n.Attributes().Get(dfs.AttrETag); hasETag && !n.Directory {
 		t.showArrival(n)
@@ -134,7 +135,8 @@ func (t *Tree) TimeWasSet(n *Inode) {
 	}
 }
 
-// leaving is told of a record that is about to lose its name.
+// leaving is called before a record loses its name. It stamps the parent, remembers the permissions of a
+// directory (see parents.go), and outdates everything that readers have cached if that directory is not empty.
 func (t *Tree) leaving(n *Inode) {
 	t.recordRemoved(n)
 	if t.namesChanged(n.Parent); t.moment.Changes != nil && n.Directory && t.firstChild(n.ID) != nil {

@@ -14,7 +14,7 @@ import (
 type Trashed struct {
 	ID      string // later ones sort later
 	Path    dfs.Path
-	Key     dfs.KeyID // that has deleted it; "" for the operator
+	Key     dfs.KeyID // the access key that deleted it; "" for the operator
 	Deleted int64     // clock
 	payers  []uint64  // the directories above it that had a quota then, and the root
 	origin  []uint64  // see Origin

@@ -12,7 +12,7 @@ import (
 // That takes two steps, both within the one command:
 //
 //  1. A quota check that would refuse the change looks for the key's oldest items that count toward
-//     that quota. If they make enough room, it notes them and lets the change pass. It purges nothing.
+//     that quota. If they free enough space, it notes them and lets the change pass. It purges nothing.
 //  2. When the change has been made, the noted items are purged, except those that every quota can
 //     now do without.
 //
@@ -36,7 +36,7 @@ type purgePlan struct {
 }
 
 // Purging runs change, and purges what that needs to stay within its quotas. The change must not take
-// anything out of the trash, because the room of that item would count twice.
+// anything out of the trash, because the space of that item would count twice.
 func (t *Tree) Purging(by Purger, change func() error) error {
 	plan := &purgePlan{Purger: by}
 	t.accounts.plan = plan

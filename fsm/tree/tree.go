@@ -30,16 +30,17 @@ type References interface {
 	Release([]dfs.ChunkID)
 }
 
-// Tree is the files and directories of a state. Each part owns its fields and does not know the
-// Tree; the methods of Tree resolve paths, and make the changes that span several parts.
+// Tree is the files and directories of a state. Each part owns its fields and does not know the Tree; the
+// methods of Tree resolve paths, and make the changes that span several parts. Package fsm sets the exported
+// flags from the feature level, so that old log entries keep their meaning.
 type Tree struct {
 	NextID   uint64 // see NewID
-	Reserved bool   // nothing new may be called dfs.SnapshotDir
+	Reserved bool   // the name dfs.SnapshotDir is reserved for snapshots; from level 4 on
 	// StripsCopies leaves dfs.AttrLifecycle out of copies of directories. IDs are counted
 	// up, so a rule could be written beforehand for the ID that a copy will get. It also leaves
 	// dfs.AttrACL out of all copies.
 	StripsCopies bool
-	KeepsCTime   bool // files may have one
+	KeepsCTime   bool // files may have a ctime; see times.go
 	// KeepsOrigins has the tree note when things arrive, and from which directories they go into the trash.
 	KeepsOrigins bool
 	DatesObjects bool // see LastModified

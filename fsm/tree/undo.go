@@ -6,25 +6,25 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Undo snapshots are those of the root that the leader takes by default. No listing, walk or total has
-// them: the only way into one is a path that names it, so InUndo is all that a check of rights needs.
+// Undo snapshots are snapshots of the root that the leader takes by default. They appear in no listing, walk or
+// total. The only way into one is a path that names it, so a check of rights needs only InUndo.
 
-// TakeUndoSnapshot is TakeSnapshot for one of them. They have a limit of their own.
+// TakeUndoSnapshot is TakeSnapshot for an undo snapshot. Undo snapshots have a limit of their own.
 func (t *Tree) TakeUndoSnapshot(name string, now int64) error {
 	return t.takeSnapshot(dfs.Root, &Snapshot{Name: name, Taken: now, Undo: true}, dfs.IsUndoSnapshot)
 }
 
-// UndoSnapshots returns them, the oldest first.
+// UndoSnapshots returns the undo snapshots, the oldest first.
 func (t *Tree) UndoSnapshots() []*Snapshot { return t.history.of(Root, true) }
 
-// DeleteUndoSnapshots is DeleteSnapshot for all.
+// DeleteUndoSnapshots is DeleteSnapshot for all undo snapshots.
 func (t *Tree) DeleteUndoSnapshots() {
 	for _, s := range t.UndoSnapshots() {
 		t.history.drop(s)
 	}
 }
 
-// IsUndoSnapshot tells whether the root has one with a name.
+// IsUndoSnapshot tells whether the root has an undo snapshot with this name.
 func (t *Tree) IsUndoSnapshot(name string) bool {
 	s := t.history.named(Root, name)
 	return s != nil && s.Undo
@@ -32,14 +32,14 @@ func (t *Tree) IsUndoSnapshot(name string) bool {
 
 // InUndo tells whether a path is that of an undo snapshot, or leads into one.
 func (t *Tree) InUndo(path dfs.Path) bool {
-	rest, onShelf := strings.CutPrefix(path.String(), "/"+dfs.SnapshotDir+"/")
+	rest, inSnapshotDir := strings.CutPrefix(path.String(), "/"+dfs.SnapshotDir+"/")
 	name, _, _ := strings.Cut(rest, "/")
-	return onShelf && t.IsUndoSnapshot(name)
+	return inSnapshotDir && t.IsUndoSnapshot(name)
 }
 
 // stepByPath is step that also leads into undo snapshots.
 func (t *Tree) stepByPath(dir Ref, name string) Ref {
-	if dir.shelf && dir.ID == Root && t.IsUndoSnapshot(name) {
+	if dir.snapshotDir && dir.ID == Root && t.IsUndoSnapshot(name) {
 		return t.history.named(Root, name).top()
 	}
 	return t.step(dir, name)

@@ -9,6 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file keeps the usage of every directory up to date, and enforces quotas. A payer of a record is a
+// directory whose totals include that record. The payers of a live file are all directories above it. An item
+// in the trash and a noncurrent version have left their directory, so each stores a list of its payers.
+
 // totals are sums by directory, without those that are zero. They follow from the inodes, so no
 // snapshot of the state has them.
 type totals struct{ ordered.Map[uint64, dfs.Usage] }
@@ -35,6 +39,7 @@ type quota struct {
 	dfs.Quota
 }
 
+// own returns the usage of n alone, without what lies below it.
 func (n *Inode) own() dfs.Usage {
 	if n.Directory {
 		return dfs.Usage{Directories: 1}
@@ -91,6 +96,7 @@ func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
 	a.countHoles(live, n, -1)
 }
 
+// book adds by to the totals of each payer of n. For what is in the trash, it also updates trashedBy.
 func (a *accounts) book(live *index, trash *trashBin, n *Inode, by dfs.Usage) {
 	a.payers(live, trash, n, func(in totals, dir uint64) {
 		in.add(dir, by)
@@ -186,7 +192,7 @@ func (a *accounts) setQuota(dir uint64, path dfs.Path, q dfs.Quota) error {
 	return nil
 }
 
-// weigh returns n and all that is below it.
+// weigh returns the usage of n together with all that is below it.
 func (a *accounts) weigh(n *Inode) dfs.Usage {
 	if n.Directory {
 		return n.own().Plus(a.below.of(n.ID))
@@ -194,6 +200,7 @@ func (a *accounts) weigh(n *Inode) dfs.Usage {
 	return n.own()
 }
 
+// charge adds by to the totals of dir and of every directory above it.
 func (a *accounts) charge(live *index, dir uint64, by dfs.Usage) {
 	live.climb(dir, func(dir uint64) { a.below.add(dir, by) })
 }
@@ -255,8 +262,8 @@ func (a *accounts) checkSpace(live *index, trash *trashBin, at Location, n, free
 	return rejection
 }
 
-// growths calls visit with what each directory above a place gains when so much comes to it, and both
-// what stands there and freed go.
+// growths calls visit with each directory above a place, and with its net growth if size is added there while
+// at.Old and freed are removed. Either may be nil.
 func (a *accounts) growths(live *index, trash *trashBin, at Location, size dfs.Usage, freed *Inode, visit func(uint64, dfs.Usage)) {
 	credit := make(map[uint64]dfs.Usage)
 	for _, gone := range []*Inode{at.Old, freed} {
@@ -297,6 +304,8 @@ func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth d
 	return excess.Errorf(reason, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", excess.Dir, limit, unit, needed, advice)
 }
 
+// recount rebuilds the totals from the inodes. It sums the direct entries of each directory, then adds each
+// directory to its parent from the bottom up, and at last books the trash and the noncurrent versions.
 func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 	a.below, a.versions, a.trashed = newTotals(), newTotals(), newTotals()
 	a.trashedBy = ordered.NewMap[dfs.KeyID, int64]()
@@ -321,7 +330,7 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 			a.below.add(dir.Parent, a.below.of(dir.ID))
 		}
 	}
-	for _, root := range []uint64{Trash, Versions} { // or the versions of a bucket in the trash would count twice
+	for _, root := range []uint64{Trash, Versions} { // in this order, or the versions of a trashed bucket would count twice
 		live.Children(root, "", func(n *Inode) bool {
 			a.add(live, trash, n)
 			return true
@@ -405,8 +414,8 @@ func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
 	return t.accounts.setQuota(dir.ID, path, q)
 }
 
-// CheckSpace tells whether all quotas hold when n takes a place, and both what stands there and
-// freed, which may be nil, go. Errors: dfs.OverQuota.
+// CheckSpace tells whether all quotas hold when n is put at a place, while at.Old and freed are removed. Either
+// may be nil. A file that stays as a noncurrent version frees nothing. Errors: dfs.OverQuota.
 func (t *Tree) CheckSpace(at Location, n, freed *Inode) error {
 	if t.accounts.quotas.Len() > 0 && t.keeps(at.Old) {
 		at.Old = nil
@@ -417,8 +426,10 @@ func (t *Tree) CheckSpace(at Location, n, freed *Inode) error {
 	return t.CheckSpaceExactly(at, n, freed)
 }
 
-// PlanGrowth is CheckSpace for a change that is not made, at a path that need not be possible yet. It adds
-// the growth to pending, which has that of earlier ones. Discards says that a file at the path goes for good.
+// PlanGrowth is CheckSpace for a change that is only planned, at a path that need not be possible yet. pending
+// has the growth of the changes planned before, by directory, and gets this change's growth if it fits.
+// discards says that a file at the path would be deleted for good. moved, unless nil, would leave its present
+// place.
 func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (rejection error) {
 	at := Location{deepest: Root}
 	if dirs := t.directoriesOn(path.Parent()); len(dirs) > 0 {
@@ -480,9 +491,9 @@ func (t *Tree) CheckSpaceExactly(at Location, n, freed *Inode) error {
 func (t *Tree) Recount() {
 	t.accounts.recount(&t.index, &t.trash, &t.history)
 	t.accounts.folders = newTotals()
-	for marked := range t.byKey.marked.Scan {
-		if marked.IsFolder() {
-			t.accounts.countFolders(&t.index, marked.Inode, 1)
+	for entry := range t.byKey.prefixed.Scan {
+		if entry.IsFolder() {
+			t.accounts.countFolders(&t.index, entry.Inode, 1)
 		}
 	}
 }

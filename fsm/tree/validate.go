@@ -121,7 +121,8 @@ func (h *history) validatePast(live *index, check func(*Inode) error) error {
 	if h.pastDirs.Len() == 0 {
 		return nil
 	}
-	// A ring is complete at the birth of its youngest member.
+	// ends tells whether the way up from n ends, in the epoch in which n was born. Checking the births is
+	// enough, because a cycle is complete in the epoch in which its youngest member was born.
 	ends := func(n *Inode) bool {
 		born := n.born
 		for steps := live.dirs.Len() + h.pastDirs.Len(); n != nil && steps >= 0; steps-- {

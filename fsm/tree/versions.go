@@ -12,7 +12,11 @@ import (
 //
 //   - A key has a current file exactly when its newest version is no delete marker.
 //   - A key has at most one null version, and no other version ID ever changes its bytes.
-//   - Only DestroyVersion ends a version; but a new null version ends the old one, and see amends.
+//   - Only DestroyVersion ends a version; but a new null version ends the old null version,
+//     and an edit in place may overwrite a version (see amends).
+//
+// The null version is the one written before versioning was enabled, or while it was suspended, as in S3.
+// alias.go explains aliases, rests and slots.
 
 // keeps tells whether n, which may be nil, becomes a noncurrent version when it is superseded.
 func (t *Tree) keeps(n *Inode) bool {
@@ -35,13 +39,15 @@ func (b *bucket) keeps(n *Inode) bool {
 	return b.Versioning == dfs.VersioningEnabled || n.VersionID() != dfs.NullVersion
 }
 
-// makeVersions is the part of Supersede that is about keys. It leaves all records at their places,
-// and returns the one of next.
+// makeVersions is the part of Supersede that handles S3 keys and versions. In a versioned bucket it archives
+// the file that is replaced, adds a delete marker for each key that is left without a file, and gives next a
+// new version. It also displaces an alias that has the key which next gets. It leaves at.Old and next at their
+// places, and returns the updated record of next.
 func (t *Tree) makeVersions(at Location, next *Inode, how *Supersession) *Inode {
 	b, old := t.bucketAt(at), at.Old
 	if b != nil && old.isObject() {
 		if t.archive(b, old, how.Now) {
-			how.TrashAs = dfs.Path{}
+			how.TrashAs = dfs.Path{} // it is kept as a version, and so needs no place in the trash
 		}
 		if !next.isObject() {
 			t.addMarker(b, t.KeyOf(b.dir, old), how.Now)
@@ -69,8 +75,8 @@ func (t *Tree) makeVersions(at Location, next *Inode, how *Supersession) *Inode 
 	return t.withObject(next, func(changed *object) { *changed = o })
 }
 
-// Displaced returns what a file would replace although its place is free, or nil: an alias with the
-// same key or, while versioning is suspended, the noncurrent null version. Rest is that key, as seen
+// Displaced returns what a file would replace although its place is free, or nil. That is an alias with the
+// same key or, while versioning is suspended, the noncurrent null version. The result rest is the key as seen
 // from the directory.
 func (t *Tree) Displaced(at Location, file *Inode) (n *Inode, rest string) {
 	if at.Old != nil || at.name == "" || !file.isObject() {
@@ -92,7 +98,7 @@ func (t *Tree) Displaced(at Location, file *Inode) (n *Inode, rest string) {
 
 // fileIn is fileOf for the directory of a place.
 func (t *Tree) fileIn(at Location, rest string) *Inode {
-	if len(at.Missing) > 0 || t.byKey.marked.Len() == 0 {
+	if len(at.Missing) > 0 || t.byKey.prefixed.Len() == 0 {
 		return nil
 	}
 	return t.fileOf(at.deepest, rest)
@@ -112,9 +118,9 @@ func (t *Tree) restAt(at Location, file *Inode) string {
 	return ""
 }
 
-// displace takes its key from an alias, because a file is made under the plain name. The alias
-// becomes a noncurrent version. Without a versioned bucket it goes into the admins' trash; before
-// KeepsOrigins it became an ordinary file, which no deny of its key covers.
+// displace removes an alias whose key is taken over by a file with the plain name. In a versioned bucket b, the
+// alias becomes a noncurrent version. If b is nil, it goes into the admins' trash. Without KeepsOrigins it
+// becomes an ordinary file instead, which a policy that denies its former key no longer covers.
 func (t *Tree) displace(b *bucket, alias *Inode, now int64) {
 	switch path := t.PathTo(alias); {
 	case b != nil:
@@ -137,8 +143,12 @@ func (t *Tree) SetWriter(file *Inode, writer uint64) {
 	}
 }
 
-// amends tells whether new content ends the version old. File systems also create a file before they
-// write to it, and that is no version of its own.
+// amends tells whether new content overwrites the version old, instead of leaving it behind as a noncurrent
+// one. That is never so if old has an object lock. Otherwise it is so in two cases:
+//
+//   - The same writer has made old (see SetWriter).
+//   - old is empty and did not come through S3. File systems create a file before they write to it, and that
+//     empty file is no version of its own.
 func amends(old, changed *Inode) bool {
 	_, put := old.Attributes().Get(dfs.AttrETag)
 	o := old.getObject()
@@ -167,7 +177,8 @@ func (t *Tree) versionContent(old, changed *Inode) {
 	changed.setObject(o)
 }
 
-// stamp makes o the newest version of a key.
+// stamp makes o the newest version of a key. It gives o a new serial, and the lock or else the bucket's default
+// retention. While versioning is suspended, it also discards the old null version.
 func (t *Tree) stamp(b *bucket, key string, o *object, lock dfs.ObjectLock, now int64) {
 	o.serial, o.suspended, o.lock = t.NewID(), b.Versioning == dfs.VersioningSuspended, lock
 	if lock.Mode == "" {
@@ -289,8 +300,8 @@ func (t *Tree) Noncurrent(inode uint64) (_ *Inode, bucket dfs.Path, key string) 
 	return nil, bucket, ""
 }
 
-// ReleaseKey has the directory that is the Current of a slot stand for its key no longer. It goes
-// with the last thing in it.
+// ReleaseKey ends the S3 object that a directory stands for, where that directory is the Current of a slot. The
+// directory becomes implicit, so it is removed with the last thing in it.
 func (t *Tree) ReleaseKey(s *Slot, keepVersion bool, now int64) {
 	dir := s.Current
 	if keepVersion && s.bucket != nil {
@@ -320,7 +331,8 @@ func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
 	}
 }
 
-// CheckPromotion tells whether all quotas hold after Promote: one may be newer than the version.
+// CheckPromotion tells whether all quotas hold after Promote. A quota that was set after the version became
+// noncurrent does not count the version yet.
 func (t *Tree) CheckPromotion(at Location, n *Inode) error {
 	current := *n
 	current.Parent = 0
@@ -349,7 +361,8 @@ func (n *Inode) Likeness() Inode {
 	return c
 }
 
-// Revive is Supersede by a new file that shares the content of the Likeness of a version.
+// Revive puts a new file at a place, with the chunks of an old version. The argument is the Likeness of that
+// version.
 func (t *Tree) Revive(at Location, version *Inode, how Supersession) *Inode {
 	file := t.duplicate(version)
 	t.retainPages(file) // the version may be the one that it replaces

@@ -30,7 +30,8 @@ type Copy struct {
 	Problem string // why the last run has failed; from level 8 on
 	Lease   uint64 // of a run whose result is not reported yet; likewise
 
-	// If Surveyed, Whole has the sorted inodes of the directories that Point holds whole. From level 13 on.
+	// Whole has the sorted inodes of the directories that Point holds with all their content. It is valid only
+	// if Surveyed says that the runner has reported it. From level 13 on.
 	Surveyed bool
 	Whole    []uint64
 }
@@ -96,8 +97,8 @@ func (t Table) Copies() []*Copy { return t.copies.Values() }
 // Get returns the row with the directory and the target of c.
 func (t Table) Get(c Copy) (*Copy, bool) { return t.copies.Get(c.key()) }
 
-// Report notes a run. One without an interval or a point leaves the earlier one in place, so a
-// runner that keeps restarting does not reset its lag.
+// Report records a run of an off-site copy. A report without an interval, or without a restore point, keeps the
+// earlier value, so a runner that keeps restarting does not reset its lag.
 func (t Table) Report(c Copy, now int64) error {
 	old, known := t.copies.Get(c.key())
 	switch {

@@ -32,11 +32,11 @@ type Coder struct {
 	inside bool // a section, whose records stand on lines of their own
 }
 
-// record is how far an object is written or read. A reader stands before the name of a
-// field, or behind the last one.
+// record is the Coder's position within one JSON object. Between fields, a reader stands before the name of the
+// next field, or behind the last field.
 type record struct {
 	begun bool
-	taken bool   // reading: a field since the fields were last gone through; writing: any
+	taken bool   // reading: this round of Fields has consumed a field; writing: a field was written
 	done  bool   // reading: there is no further field
 	key   []byte // reading: the name, if that was read already; good until its value is read
 }
@@ -83,7 +83,7 @@ func (x *Coder) flush() {
 // Read reads a document of size bytes as code goes through it, and makes sure that its
 // counts and its checksum match.
 func Read(r io.Reader, size int64, code func(*Coder)) error {
-	return sealed(r, size, func(body io.Reader) error {
+	return withChecksum(r, size, func(body io.Reader) error {
 		x := &Coder{reads: true, reader: newReader(body)}
 		code(x)
 		x.counts()
@@ -95,14 +95,14 @@ func Read(r io.Reader, size int64, code func(*Coder)) error {
 // Verify reads a document of size bytes to its end and makes sure that its checksum
 // matches, in bounded memory. What it says is not looked at.
 func Verify(r io.Reader, size int64) error {
-	return sealed(r, size, func(body io.Reader) error {
+	return withChecksum(r, size, func(body io.Reader) error {
 		_, err := io.Copy(io.Discard, body)
 		return err
 	})
 }
 
-// sealed checks the checksum of a document around read.
-func sealed(r io.Reader, size int64, read func(io.Reader) error) error {
+// withChecksum checks the checksum of a document around read.
+func withChecksum(r io.Reader, size int64, read func(io.Reader) error) error {
 	if size < int64(tailLength) || size > MaxSize {
 		return fmt.Errorf("it has %d bytes", size)
 	}
@@ -123,7 +123,7 @@ func sealed(r io.Reader, size int64, read func(io.Reader) error) error {
 // Reads tells whether the document is read, not written.
 func (x *Coder) Reads() bool { return x.reads }
 
-// Good tells whether there was no fault yet: whoever writes many records ends with it.
+// Good tells whether there was no error so far. A loop that writes many records should stop when it is false.
 func (x *Coder) Good() bool { return x.err == nil }
 
 // Fail ends the reading with a fault, unless there was one before.
@@ -142,11 +142,11 @@ func (x *Coder) Begin(name string, format *uint64) {
 	Number(x, name, format, math.MaxUint64)
 }
 
-// Header goes through the other fields before the first section, as Fields through those
-// of a record. What is left then should be the name of that section.
+// Header is Fields for the fields between Begin and the first section. It ends at the first name that the loop
+// does not know, which should be the name of that section.
 func (x *Coder) Header() bool {
 	if x.begun {
-		if !x.reads || x.left() {
+		if !x.reads || x.atUnknownField() {
 			return false
 		}
 		if x.nextKey(); x.done {
@@ -203,7 +203,8 @@ func (x *Coder) named(name string) {
 	}
 }
 
-// counts says how many records there are in each section, or compares.
+// counts writes the number of records in each section. When reading, it compares those numbers with what was
+// read.
 func (x *Coder) counts() {
 	const missing = math.MaxUint64
 	said := make([]uint64, len(x.sections))
@@ -235,9 +236,10 @@ func (x *Coder) counts() {
 	}
 }
 
-// Fields begins a record, and ends it: its fields are gone through as long as it returns
-// true. A writer does that once. So does a reader that finds them in their order; else it
-// goes on until all are taken, or one is left that nobody knows.
+// Fields is the condition of the loop around the fields of a record (see doc.go), and handles its braces. When
+// writing, the loop runs once. When reading, each round consumes the fields that come in the order of the
+// loop's body, so a record in its written order also takes one round. Otherwise the loop repeats until the
+// record ends. A round that consumes nothing has met an unknown field, which is an error.
 func (x *Coder) Fields() bool {
 	if !x.reads {
 		return x.writeFields()
@@ -246,7 +248,7 @@ func (x *Coder) Fields() bool {
 	case !x.begun:
 		x.expect('{')
 		x.begun, x.done = true, x.skip('}')
-	case x.left():
+	case x.atUnknownField():
 		x.failf("a field that is not known: %.40q", x.key)
 	default:
 		x.nextKey()
@@ -259,8 +261,8 @@ func (x *Coder) Fields() bool {
 	return true
 }
 
-// left tells whether the fields were gone through, and the next is none of them.
-func (x *Coder) left() bool { return x.key != nil && !x.taken }
+// atUnknownField tells whether a whole round of Fields has consumed nothing, although a field comes next.
+func (x *Coder) atUnknownField() bool { return x.key != nil && !x.taken }
 
 func (x *Coder) writeFields() bool {
 	if x.begun {
@@ -300,8 +302,8 @@ func (x *Coder) nextKey() {
 	}
 }
 
-// at tells whether the next field that is read is called name, and if so goes on to its
-// value. In a document as it is written, the names need not be read to know.
+// at tells whether the next field is called name, and if so advances to its value. As a fast path, it compares
+// the raw bytes in the buffer without parsing the name.
 func (x *Coder) at(name string) bool { return !x.done && x.atNext(name) }
 
 func (x *Coder) atNext(name string) bool {

@@ -6,8 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Each function is a field of a record or of a header. Those called Some, and those that
-// say so, leave a value out that is zero.
+// Each function here writes or reads one field of a record or a header, depending on the direction of the
+// Coder. The functions whose names begin with Some, and those that say so, write nothing for a zero value.
 
 type integer interface {
 	~int | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64

@@ -10,8 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// The first byte of an entry: of one command, of a group of such entries, or of one
-// command with the digest of what was asked, or with that and the key that has asked.
+// The format is the first byte of a log entry. PlainFormat has one command, and GroupFormat several entries.
+// The others have one command with a longer Head: RequestDigestFormat adds the digest of the request, and
+// KeyedFormat adds that and the caller's key.
 const (
 	PlainFormat         = 1
 	GroupFormat         = 2

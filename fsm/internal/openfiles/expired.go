@@ -14,8 +14,9 @@ const (
 	maxExpiredOfPin = 256 // bounds the work of reclaiming them
 )
 
-// expiredLock blocks nobody. It proves that no conflicting lock was granted since its session has expired.
-// Of the locks of one session on one file, all are remembered or none.
+// expiredLock is a lock whose session has expired. It blocks nobody. It is forgotten when a conflicting lock is
+// granted, so while it exists, its holder may safely reclaim it. Of the locks of one session on one file, all
+// are remembered or none.
 type expiredLock struct {
 	lock
 	version uint64 // of the file's content then

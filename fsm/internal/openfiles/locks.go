@@ -79,8 +79,9 @@ type Plan struct {
 	Growth, Total int
 }
 
-// PlanLock finds out what makes wanted true. As in fcntl(2), the holder's other locks are split
-// where they overlap it, and merged with it where they are of its kind and touch it.
+// PlanLock computes the changes that set the lock wanted, or that unlock its range for dfs.LockNone. As in
+// fcntl(2), the holder's other locks are split where they overlap it, and merged with it where they are of its
+// kind and touch it.
 func (t *Table) PlanLock(inode uint64, wanted dfs.FileLock) Plan {
 	p, merged, all := Plan{inode: inode}, wanted, t.LocksOf(inode)
 	for _, l := range all {

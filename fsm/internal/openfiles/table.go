@@ -23,7 +23,7 @@ const recordBytes = 160
 // Pin is a file that a session has open.
 type Pin struct {
 	Inode, Session uint64
-	Path           dfs.Path // where it was opened; grants are judged by that once it is deleted. Zero when it may not be read then
+	Path           dfs.Path // where it was opened; once the file is deleted, grants are checked against this path. Zero if it may not be read then
 	// Missed is one more than the renewals that the session had when somebody else last edited the file.
 	// It is 0 if nobody has since the session wrote to the file or locked it.
 	Missed uint64

@@ -8,10 +8,10 @@ const (
 	// Max bounds the open uploads: half a kilobyte of memory each, and a tree
 	// that is walked every few seconds.
 	Max = 1 << 16
-	// MaxPromised bounds the chunks that were allocated to open uploads and that no
-	// DataNode holds yet: some hundred bytes each. Half of it is kept for uploads that
-	// have asked for no more than FewPromised, and the last quarter for those that have
-	// asked for no more than FewestPromised.
+	// MaxPromised bounds the promised chunks: those that were allocated to open uploads and that no DataNode
+	// holds yet. They take some hundred bytes each. So that large uploads cannot starve small ones, an upload
+	// with more than FewPromised promised chunks is refused once half of the bound is used, and one with more
+	// than FewestPromised once three quarters are.
 	MaxPromised    = 1 << 18
 	FewPromised    = 64
 	FewestPromised = 4
@@ -21,8 +21,8 @@ const (
 	MaxPooled = 1 << 16
 )
 
-// MayAllocate judges chunks for an upload to which own were allocated that no
-// DataNode holds yet.
+// MayAllocate checks whether count more chunks may be allocated to an upload that has own promised chunks
+// already. begins says that the upload is new.
 func (t *Table) MayAllocate(begins bool, own, count int) error {
 	if begins && t.Uploads.Len() >= Max {
 		return dfs.Errorf(dfs.OverLimit, "%d uploads are open, which is as many as can be; those that send nothing end within seconds, so try again", t.Uploads.Len())

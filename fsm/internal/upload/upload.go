@@ -18,13 +18,13 @@ type Upload struct {
 	Sealed      []dfs.ChunkID // chunks named by commits so far, in file order
 	Size        int64         // bytes sealed
 	Promised    int           // allocated chunks that no node holds
-	Key         dfs.KeyID     // that has begun it; "" for the operator
-	Late        dfs.Path      // that the commit resolves; then there is no parent and no base
-	Object      string        // its key, if Late is a bucket
+	Key         dfs.KeyID     // the access key that began it; "" for the operator
+	Late        dfs.Path      // unless zero, the target path, resolved only at the commit; then there is no Parent or Base
+	Object      string        // the S3 key, if Late is a bucket
 	Claimed     []dfs.ChunkID // chunks of other files that it holds, and that its commit may name
 	Dedup       bool          // it has claimed a chunk, or has one with a digest
 
-	OwnReplication bool // a user has chosen it
+	OwnReplication bool // a user has chosen the Replication
 }
 
 // Allocation is a chunk that was allocated and where it should go.
@@ -44,14 +44,13 @@ func (u *Upload) CheckPosition(id dfs.UploadID, position, count int) error {
 	return nil
 }
 
-// Pool is chunks that were reserved for files of one chunk each, before it is
-// known what these are. Those that no file has got yet have the pool as their
-// upload.
+// Pool is a run of chunk IDs that are reserved in advance for files of one chunk each. A chunk that no file has
+// got yet has the pool's ID as its Upload.
 type Pool struct {
 	First    dfs.ChunkID
 	Reserved int   // chunks, from first on
 	Left     int   // of those, that no file has got
-	Touched  int64 // clock when they were reserved; a pool that is in use must end, too, or what was handed out in vain would stay
+	Touched  int64 // clock when they were reserved; use does not renew it, or chunks handed out in vain would stay for ever
 }
 
 // Summary is an upload or a pool that may expire.
