@@ -23,9 +23,9 @@ const (
 	minWindow = 128 << 10
 )
 
-// LateClose is the commit of a file whose close has returned. The mount locks the file for it from the start, so
-// whoever uses that next waits for it. It names its delegation: after a revocation, others may have written
-// to the file, and the cluster then refuses it.
+// LateClose is the background commit of a file whose close(2) has already returned (Config.Writeback). The mount
+// holds the file's lock from the start, so the next user of the file waits for the commit. The commit names its
+// delegation: after a revocation other clients may have written to the file, and the cluster then rejects the commit.
 type LateClose struct {
 	d      *Delegator
 	held   *delegation
@@ -67,8 +67,8 @@ func (w *window) release(size int64) {
 	w.stored += size
 }
 
-// closeGroup is late closes that begin together, so that they share batches and log entries. They do when the
-// group is full or old, or when somebody waits for one of them.
+// closeGroup is a set of late closes whose commits begin together, so that they share batches and log entries. The
+// commits begin when the group is full, after Config.QueueDelay, or when somebody waits for one of them.
 type closeGroup struct {
 	size    int // guarded by Delegator.mu
 	once    sync.Once
@@ -82,8 +82,8 @@ func (c *closeGroup) start() {
 	}
 }
 
-// BeginClose keeps the delegation until LateClose.End. It returns nil if the close must wait for its commit.
-// The size is that of the content, and changed the ctime that programs have seen.
+// BeginClose registers a late close, and keeps the delegation until LateClose.End. It returns nil if the close must
+// wait for its commit. The size is that of the file's content, and changed is the ctime that programs have seen.
 func (d *Delegator) BeginClose(at dfs.Ref, size int64, changed time.Time) *LateClose {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -115,7 +115,7 @@ func (d *Delegator) BeginClose(at dfs.Ref, size int64, changed time.Time) *LateC
 	return late
 }
 
-// Token returns that of the delegation, which fences the commit.
+// Token returns the token of the delegation, which fences the commit.
 func (c *LateClose) Token() uint64 { return c.held.Token }
 
 // Started is closed when the commit is to begin.
@@ -127,21 +127,22 @@ func (c *LateClose) Hurry() { c.group.start() }
 // Done is closed by End.
 func (c *LateClose) Done() <-chan struct{} { return c.done }
 
-// Lasting returns a channel that is closed when those who wait for the commit are to fail with Rejection.
+// Lasting returns a channel that is closed when the cluster has been rejecting the delegation's changes for
+// Config.SpaceWait. Callers that wait for the commit then fail with the error from Rejection.
 func (c *LateClose) Lasting() <-chan struct{} {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
 	return c.held.rejections.lasting
 }
 
-// Rejection returns the one that has closed Lasting.
+// Rejection returns the error of the cluster that closed the channel from Lasting.
 func (c *LateClose) Rejection() error {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
 	return c.held.rejections.latest
 }
 
-// Repeats tells whether a commit that was refused is to be sent again, and waits until then.
+// Repeats tells whether a rejected commit should be sent again. If so, it sleeps until the retry is due.
 func (c *LateClose) Repeats(rejection error) bool {
 	if !temporary(rejection) {
 		return false
@@ -152,7 +153,7 @@ func (c *LateClose) Repeats(rejection error) bool {
 	return dfs.Sleep(c.d.life, pause) == nil
 }
 
-// End follows the commit.
+// End must be called after the commit. It wakes the waiters, and ends this close's use of the delegation.
 func (c *LateClose) End(failed bool) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
@@ -171,7 +172,8 @@ func (d *Delegator) Drain(ctx context.Context) error {
 	return d.Flush(ctx)
 }
 
-// BeforeRemove keeps an original until its copy is stored, as for gzip: the close of that copy could not report a failure.
+// BeforeRemove waits for all late closes before a file is removed, and returns EIO if one of them failed. For
+// example, gzip removes the original after it has closed the copy, and that close could not report a failure.
 func (d *Delegator) BeforeRemove(ctx context.Context) error {
 	failed, err := d.storeCloses(ctx)
 	if failed {

@@ -19,7 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// These methods make the Delegator an inodes.Namespace. They queue only what the cluster is certain to accept.
+// These methods make the Delegator an inodes.Namespace. A read is answered from the cached subtree of a delegation if
+// possible. A change is queued (tryQueue) only if the cluster is certain to accept it. All other requests go to the
+// cluster, after the queue is stored. See doc.go for the protocol.
 
 const (
 	maxQueuedAttributes = 1 << 10 // bytes of one operation, so that a batch fits into a request
@@ -66,9 +68,10 @@ func (d *Delegator) knowing(dir uint64) *delegation {
 	})
 }
 
-// indexOf returns the log index of a response from a subtree. That is current, so it gets the highest index that the
-// mount knows. But that may be the index of a change that is under way, whose result must not look older than the
-// answer. Under a write delegation the result is dated for that. The caller holds mu.
+// indexOf returns the log index to report with an inode that is served from a cached subtree. The cache is current,
+// so the inode normally gets latest, the highest index that the mount knows. But latest may belong to a change that
+// is in flight, whose result must not look older than this response. In that case a read delegation reports the
+// inode's own index. A write delegation raises the indexes of the result instead (raiseIndexes). The caller holds mu.
 func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uint64 {
 	if d.underWay > 0 && !g.write {
 		return info.Index
@@ -84,8 +87,8 @@ func (d *Delegator) Knows(dir uint64) bool {
 	return g != nil && g.dirs[dir] != nil
 }
 
-// Open returns the file that the path of a inodes.Location leads to, if that is its inode and the cluster need not be asked.
-// The delegation is not returned before done is called. That is nil if the cluster must be asked.
+// Open returns the entry of the file at a location, if the cached subtree confirms both its path and its inode. The
+// delegation is not returned before done is called. If the cluster must be asked, done is nil.
 func (d *Delegator) Open(ctx context.Context, at inodes.Location) (_ client.Entry, done func()) {
 	if !at.Attached || at.InSnapshot() || at.Name == "" {
 		return client.Entry{}, nil
@@ -166,8 +169,9 @@ func (d *Delegator) listLocally(dir inodes.Location, after string) (page inodes.
 	return page, known
 }
 
-// dated raises the indexes of a result under a write delegation to those of all answers before it.
-func (d *Delegator) dated(result inodes.Touched, index uint64) inodes.Touched {
+// raiseIndexes raises the log indexes of a result under a write delegation, so that the result does not look older
+// than any response that was served from the cache before it.
+func (d *Delegator) raiseIndexes(result inodes.Touched, index uint64) inodes.Touched {
 	index = max(index, d.mount.LatestIndex())
 	for i := range result.Inodes {
 		result.Inodes[i].Index = max(result.Inodes[i].Index, index)
@@ -175,7 +179,8 @@ func (d *Delegator) dated(result inodes.Touched, index uint64) inodes.Touched {
 	return result
 }
 
-// tryQueue has plan make a change in the subtree and queue it, or else return the zero Touched.
+// tryQueue calls plan, with mu held, if a write delegation is usable. The plan function either applies a change to
+// the cached subtree and queues it, or returns the zero Touched. Unless queued, the caller must ask the cluster.
 func (d *Delegator) tryQueue(ctx context.Context, at inodes.Location, plan func(*delegation) inodes.Touched) (_ inodes.Touched, queued bool) {
 	d.record(at, true)
 	d.fillAround(ctx, at)
@@ -194,17 +199,18 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Location, plan func(
 	}
 	index := g.index
 	d.mu.Unlock()
-	return d.dated(result, index), result.Inode != 0
+	return d.raiseIndexes(result, index), result.Inode != 0
 }
 
-// fulfils tells whether the directory of a place is known to have the path that is expected, if any is.
+// fulfils tells whether the directory of a location is known to have the path in at.Expected, if there is one.
 func (g *delegation) fulfils(at inodes.Location) bool {
 	dir := g.dirs[at.Dir]
 	return at.Expected == nil || dir != nil && dir.path == at.Expected.Path
 }
 
-// change makes one in the cluster, after all that is queued. Then follow changes the names of each subtree, in
-// some directories. The kernel lets no other change of names happen in those meanwhile.
+// change stores the queue, and then calls do to make a change in the cluster. After a success it calls follow for
+// each delegation, to update the cached names. The dirs are the directories whose names change; the kernel allows no
+// other change of names in them meanwhile.
 func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes.Touched, error), follow func(*delegation, inodes.Touched)) (inodes.Touched, error) {
 	d.mu.Lock()
 	d.countChanges(dirs, 1)
@@ -219,7 +225,7 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 	result, err := do()
 	d.mu.Lock()
 	d.countChanges(dirs, -1)
-	d.doubt(ctx, err)
+	d.noteUnknownResult(ctx, err)
 	switch {
 	case err != nil:
 	case len(result.Inodes) == 0: // it is not known what has become of them
@@ -237,7 +243,7 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 	}
 	index := writer.index
 	d.mu.Unlock()
-	return d.dated(result, index), err
+	return d.raiseIndexes(result, index), err
 }
 
 // BeginRename has Open leave the files of a directory to the cluster until end is called.
@@ -292,6 +298,8 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Location, what inodes.
 		})
 }
 
+// queueCreate adds a new file to the cached subtree, with a reserved inode number, and queues its creation. It
+// returns the zero Touched if the cluster must create the file. The caller holds mu.
 func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptions) inodes.Touched {
 	dir, exactly := g.dirs[at.Dir], time.Now().Round(0)
 	now := inodes.ChangeTime(exactly)
@@ -424,7 +432,8 @@ func (d *Delegator) Link(ctx context.Context, source, to inodes.Location) (inode
 		func(g *delegation, result inodes.Touched) { g.setName(to.Ref, result.Inode) })
 }
 
-// Move follows a file. The caller moves a directory alone, unless the kernel has taken it for a file.
+// Move renames a file, and updates the cached subtrees. The caller renames a directory inside Alone, so a directory
+// gets here only if the kernel has taken it for a file.
 func (d *Delegator) Move(ctx context.Context, from, to inodes.Location, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{from.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },

@@ -20,7 +20,7 @@ import (
 const (
 	maxHeld      = 8                // delegations of a mount that only reads under them
 	idleFor      = 10 * time.Second // after which a delegation is returned
-	farewell     = 2 * time.Second  // for returning one when the mount ends
+	farewell     = 2 * time.Second  // timeout for returning a delegation when the mount ends
 	renewalWait  = 500 * time.Millisecond
 	renewalPause = 100 * time.Millisecond
 	// doubtFor is how long a change may still happen after its caller has given it up.
@@ -114,7 +114,8 @@ type moment struct {
 
 func (d *Delegator) now() moment { return moment{d.config.Clock(), time.Now().Round(0)} }
 
-// usable tells whether a delegation, which may be nil, can be relied on now. The caller holds mu, as for the next three.
+// usable tells whether a delegation, which may be nil, can be relied on now. The caller holds mu, as do the callers
+// of reliable, writer and retireAll.
 func (d *Delegator) usable(g *delegation) bool {
 	if g == nil || g.retiring {
 		return false
@@ -175,7 +176,8 @@ func (d *Delegator) displaced() *delegation {
 	return slices.MinFunc(inUse, func(a, b *delegation) int { return a.used.Compare(b.used) })
 }
 
-// ask gets a delegation.
+// ask requests a delegation, and puts it to use once the delegations that it replaces are retired. It gives the new
+// delegation back at once if that was recalled, or if the mount may not hold one just now.
 func (d *Delegator) ask(w wish) error {
 	d.mu.Lock()
 	if d.acting != d.session || d.session == 0 {
@@ -216,12 +218,13 @@ func (d *Delegator) ask(w wish) error {
 	return nil
 }
 
-// renew goes on while a delegation is being returned: the leader waits longer for a holder that it hears from.
+// renew keeps renewing a delegation, and retires it when it is recalled, has ended or is idle. Renewals go on while
+// the delegation is being returned, because the leader waits longer for a holder that it hears from.
 func (d *Delegator) renew(g *delegation) {
 	for d.life.Err() == nil && !isClosed(g.returned) {
 		sent := d.now()
 		recalled, err := d.cluster.RenewDelegation(d.life, g.Token, renewalWait)
-		ended := err != nil && !passing(err)
+		ended := err != nil && !transient(err)
 		d.mu.Lock()
 		if err == nil && !recalled {
 			g.renewed = sent
@@ -244,8 +247,8 @@ func Unanswered(err error) bool {
 	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnknownOutcome)
 }
 
-// passing tells whether the same request may succeed later.
-func passing(err error) bool { return Unanswered(err) || errors.Is(err, client.ErrOverLimit) }
+// transient tells whether the same request may succeed later: the cluster is unreachable or overloaded.
+func transient(err error) bool { return Unanswered(err) || errors.Is(err, client.ErrOverLimit) }
 
 // retire stops all use of a delegation, and begins to return it. The caller holds mu.
 func (d *Delegator) retire(g *delegation) {
@@ -303,9 +306,9 @@ func (d *Delegator) SetSession(token uint64) {
 	d.followSession()
 }
 
-// followSession has requests name a new session, once the cluster has all delegations of the old one back. Before
-// that they would recall those: a late close would wait for itself, and the subtree would not be granted for a
-// minute. The caller holds mu.
+// followSession switches requests to the mount's new session, once all delegations of the old session are returned.
+// Requests of the new session would recall those delegations: a late close would wait for itself, and the subtree
+// would not be granted again for a minute. The caller holds mu.
 func (d *Delegator) followSession() {
 	if d.acting == d.session {
 		return
@@ -342,9 +345,10 @@ func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 	return resume, nil
 }
 
-// doubt is told of each error of a change. One that may still happen would count as the holder's own, and no
-// subtree would hear of it. The caller holds mu.
-func (d *Delegator) doubt(ctx context.Context, err error) {
+// noteUnknownResult is called with the error of each change. If the change may still be applied, it retires all
+// delegations, and none is taken for doubtFor. Such a change would count as the holder's own and cause no recall, so
+// the cached subtrees would miss it. The caller holds mu.
+func (d *Delegator) noteUnknownResult(ctx context.Context, err error) {
 	if err != nil && (Unanswered(err) || ctx.Err() != nil || errors.Is(err, client.ErrInternal)) {
 		d.doubted = time.Now()
 		d.retireAll()
@@ -361,7 +365,7 @@ func (d *Delegator) Alone(ctx context.Context, change func() error) error {
 	err = change()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.doubt(ctx, err)
+	d.noteUnknownResult(ctx, err)
 	return err
 }
 
@@ -383,7 +387,7 @@ func (s Status) Covers(name string, write bool) bool {
 	return slices.ContainsFunc(s.reliable, func(w wish) bool { return w.covers(wish{name, write}) })
 }
 
-// Status returns the present one.
+// Status returns the current state.
 func (d *Delegator) Status() Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -29,7 +29,7 @@ type wish struct {
 
 func (w wish) covers(other wish) bool { return within(other.top, w.top) && (w.write || !other.write) }
 
-// demand is the latest operations that no delegation has covered.
+// demand is the latest run of operations that no delegation covered. Its wish is for their common ancestor.
 type demand struct {
 	wish
 	count         int
@@ -44,12 +44,13 @@ func commonAncestor(a, b string) string {
 	return a
 }
 
-// holds tells whether a wish is fulfilled. The caller holds mu.
+// holds tells whether a delegation in use already covers a wish. The caller holds mu.
 func (d *Delegator) holds(w wish) bool {
 	return slices.ContainsFunc(d.held, func(g *delegation) bool { return !g.retiring && g.covers(w) })
 }
 
-// record counts an operation that a delegation would make faster.
+// record counts an operation that a delegation would make faster. After Config.AskAfter such operations in a row, it
+// has Run ask for a delegation.
 func (d *Delegator) record(at inodes.Location, write bool) {
 	write = write && d.config.Writeback
 	dir, now := at.Path, time.Now()
@@ -96,7 +97,10 @@ func (d *Delegator) choices(m demand) []wish {
 	return slices.DeleteFunc(d.candidates(m), func(w wish) bool { return w.top != m.dir && !d.worked.justifies(w) || d.holds(w) })
 }
 
-// candidates widens a delegation when work moves on. The caller holds mu.
+// candidates lists the delegations that would serve a demand, the best first. It begins by widening each recently
+// used delegation: with /a/b held and a demand in /a/c, the first candidate is /a. The demand's own directories
+// follow, unless they would displace a delegation that is in use; only a write demand may displace a read delegation
+// then. The caller holds mu.
 func (d *Delegator) candidates(m demand) (all []wish) {
 	if d.suspended > 0 || time.Since(d.doubted) < doubtFor || d.holds(m.wish) {
 		return nil
@@ -135,7 +139,8 @@ func (d *Delegator) Run() {
 	}
 }
 
-// askForOne returns false if the cluster has granted none of some choices.
+// askForOne requests the choices in order until one is granted. It skips those in refused, and adds new refusals
+// there. It returns false if it made a request and nothing was granted.
 func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
 	requested := false
 	for _, w := range choices {

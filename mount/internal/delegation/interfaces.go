@@ -47,6 +47,7 @@ type Mount interface {
 	PinCount() int
 	// PinReaders pins all open files.
 	PinReaders()
-	// Lost is told of an operation that was dropped, and whether that was to make the inode. It must not call the Delegator.
+	// Lost is told of a queued operation that was dropped; made says that the operation was to create the inode. Lost
+	// must not call the Delegator.
 	Lost(at dfs.Ref, made bool)
 }

@@ -24,8 +24,9 @@ const (
 // ErrLost refuses the commit of a file whose creation was dropped.
 var ErrLost = dfs.Errorf(dfs.Conflict, "the file was made under a delegation, and the cluster has not stored that")
 
-// queue is the operations of a write delegation that the cluster has not confirmed, in order. It always holds a
-// prefix of them, without those that were reported as lost. They travel in batches, or with the commit of a file that they concern. Delegator.mu guards it.
+// queue holds, in order, the operations of a write delegation that the cluster has not confirmed. The cluster always
+// has a prefix of all queued operations, without those that were reported as lost. Operations are sent in batches, or
+// with the commit of a file that they concern. Delegator.mu guards the queue.
 type queue struct {
 	operations          []inodes.Operation
 	applied             uint64 // operations before those, stored or lost
@@ -45,7 +46,7 @@ func newQueue(firstInode uint64, inodes int) queue {
 	}
 }
 
-// kick has a batch sent.
+// kick wakes the goroutine in send, so that it sends a batch now.
 func (q *queue) kick() {
 	select {
 	case q.urgent <- struct{}{}:
@@ -56,7 +57,7 @@ func (q *queue) kick() {
 // end returns the count of operations that were ever queued.
 func (q *queue) end() uint64 { return q.applied + uint64(len(q.operations)) }
 
-// concerning returns how many operations there are up to the last of an inode.
+// concerning returns the length of the shortest prefix of the queue that has all operations on an inode; 0 if none.
 func (q *queue) concerning(inode uint64) int {
 	for i, o := range slices.Backward(q.operations) {
 		if o.At.Inode == inode {
@@ -66,8 +67,9 @@ func (q *queue) concerning(inode uint64) int {
 	return 0
 }
 
-// preceding returns how many operations must be stored before the commit of an inode is sent, and not with it:
-// those that may make room under a quota, and those that depend on the content which the commit replaces.
+// preceding returns the length of the prefix of the queue that must be stored before the commit of an inode, and
+// cannot be sent with it. The prefix includes every unlink that may free space under a quota, and every operation
+// that depends on the version of the content which the commit replaces.
 func (g *delegation) preceding(inode uint64) int {
 	for i, o := range slices.Backward(g.operations) {
 		if g.Quota && o.Kind == inodes.OperationUnlink || o.At.Inode == inode && o.Version != 0 {
@@ -77,7 +79,7 @@ func (g *delegation) preceding(inode uint64) int {
 	return 0
 }
 
-// begin returns the next batch, for a request that is followed by finish.
+// begin returns the next batch. The caller sends it, and must then call finish.
 func (g *delegation) begin() inodes.Operations {
 	g.sending++
 	list := slices.Clone(g.operations[:min(len(g.operations), inodes.MaxOperations)])
@@ -130,7 +132,8 @@ func (d *Delegator) send(g *delegation) {
 	}
 }
 
-// sendBatch returns how long to wait before the next.
+// sendBatch sends one batch, and returns how long to wait before the next. After a permanent rejection it drops only
+// the first operation.
 func (d *Delegator) sendBatch(g *delegation) (pause time.Duration) {
 	d.mu.Lock()
 	batch := g.begin()
@@ -145,7 +148,7 @@ func (d *Delegator) sendBatch(g *delegation) (pause time.Duration) {
 	defer g.finish(applied)
 	switch {
 	case err == nil:
-	case passing(err):
+	case transient(err):
 		return renewalPause
 	case temporary(err) || errors.Is(err, client.ErrInternal):
 		return d.refused(g, err)
@@ -177,7 +180,7 @@ func (d *Delegator) loseFirst(g *delegation, cause error) {
 	g.applied++
 }
 
-// await has batches sent until a condition holds, which it looks at with mu. Errors: those of waitFor.
+// await keeps batches going until done, which it calls with mu held, returns true. Errors: those of waitFor.
 func (d *Delegator) await(ctx context.Context, g *delegation, done func() bool) error {
 	for {
 		d.mu.Lock()
@@ -198,7 +201,7 @@ func (d *Delegator) Flush(ctx context.Context) error {
 	return d.flushSome(ctx, func(g *delegation) int { return len(g.operations) })
 }
 
-// FlushInode is flush up to the last operation of an inode.
+// FlushInode is Flush, but only up to the last queued operation on an inode.
 func (d *Delegator) FlushInode(ctx context.Context, inode uint64) error {
 	return d.flushSome(ctx, func(g *delegation) int { return g.concerning(inode) })
 }
@@ -240,7 +243,8 @@ func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(inodes.O
 	return d.sendCommit(ctx, inode, nil, inodes.Operations{}, send)
 }
 
-// sendCommit has the subtrees follow a commit. The batch is of the delegation carrying, which is nil without one.
+// sendCommit sends a commit together with a batch, and updates the cached subtrees from the response. The batch
+// belongs to the delegation carrying, which is nil if there is no batch.
 func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *delegation, batch inodes.Operations, send func(inodes.Operations) (inodes.Committed, error)) error {
 	d.mu.Lock()
 	d.underWay++
@@ -252,7 +256,7 @@ func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *dele
 	if carrying != nil {
 		carrying.finish(committed.Applied)
 	}
-	d.doubt(ctx, err)
+	d.noteUnknownResult(ctx, err)
 	if err != nil {
 		return err
 	}
@@ -266,8 +270,9 @@ func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *dele
 	return nil
 }
 
-// attach returns the operations that the commit of an inode is to carry, and their delegation; or none, when all of
-// that inode are stored.
+// attach returns the batch to send with the commit of an inode, and the delegation of that batch. It returns neither
+// if all operations on the inode are stored. Otherwise it waits until no other batch is in flight and those
+// operations fit into one batch.
 func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, inodes.Operations, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

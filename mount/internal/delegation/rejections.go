@@ -16,20 +16,22 @@ const (
 	longestPause     = 5 * time.Second // between two tries
 )
 
-// temporary tells whether a rejection ends when somebody makes room, or signs in again.
+// temporary tells whether a rejection ends when somebody frees space, or signs in again.
 func temporary(err error) bool {
 	code := client.CodeOf(err)
 	return code == client.ErrNoSpace || code == client.ErrUnauthenticated
 }
 
-// rejections are the temporary ones that the queue and the late closes of a delegation have met. Delegator.mu guards them.
+// rejections tracks the temporary rejections of a delegation's queue and late closes. The changes are kept and
+// retried, but once the rejections have gone on for Config.SpaceWait, the calls that wait for the changes fail.
+// Delegator.mu guards it.
 type rejections struct {
 	since   time.Time     // zero before the first
-	latest  error         // that has closed lasting
-	lasting chan struct{} // closed and replaced at each that comes Config.SpaceWait after the first
+	latest  error         // the rejection that last closed lasting
+	lasting chan struct{} // closed and replaced at each rejection from Config.SpaceWait after the first
 }
 
-// refused notes one, and returns how long to wait before the next try. The caller holds mu.
+// refused records a temporary rejection, and returns how long to wait before the next try. The caller holds mu.
 func (d *Delegator) refused(g *delegation, err error) time.Duration {
 	d.retire(g) // nothing more is queued
 	r := &g.rejections
@@ -46,8 +48,8 @@ func (d *Delegator) refused(g *delegation, err error) time.Duration {
 	return min(max(renewalPause, lasted/4), longestPause)
 }
 
-// waitFor waits until an event is closed. It gives up with ctx, or with the error of the cluster when lasting is
-// closed. The caller has taken that from the rejections of g, and does not hold mu.
+// waitFor waits until the channel event is closed. It fails when ctx ends, or with the cluster's latest rejection
+// when lasting is closed. The caller has read lasting from g.rejections, and does not hold mu.
 func (d *Delegator) waitFor(ctx context.Context, g *delegation, event, lasting <-chan struct{}) error {
 	select {
 	case <-event:

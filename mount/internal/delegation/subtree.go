@@ -18,7 +18,8 @@ import (
 const (
 	firstListed      = 16_000  // names of one directory; a longer one is left to the cluster until calls earn more
 	maxSubtreeInodes = 1 << 17 // of all subtrees; then the delegation of the largest is returned
-	// A call earns the listing of so many names, which costs less than the request that the call would take.
+	// Listing ahead has a budget, Delegator.listable. Each call earns listablePerCall names, up to maxListable in
+	// all. To list that many names costs less than the request that the call would take.
 	listablePerCall, maxListable = 16, 1 << 15
 )
 
@@ -35,13 +36,13 @@ type subtree struct {
 	long    map[uint64]*longDirectory // of those that are left to the cluster
 }
 
-// longDirectory is one whose listing was given up.
+// longDirectory is a directory that was too long to cache. See fill for when it is listed again.
 type longDirectory struct {
 	listed int // names, before that
 	earned int // names, by the calls since
 }
 
-// directory is all the names in one, as they are stored.
+// directory is the complete list of names in a directory, in their stored form.
 type directory struct {
 	path        string
 	replication int // of new files
@@ -61,8 +62,8 @@ func newSubtree(index uint64) subtree {
 	}
 }
 
-// inode returns nothing for a file with hard links, which others may change under another name, nor for
-// one that is closed: the cluster refuses what is asked of that.
+// inode returns a cached inode. It reports as unknown a file with hard links, which other clients may change under
+// another name, and an inode that is Closed to this key, for which the cluster rejects requests.
 func (s *subtree) inode(id uint64) (inodes.Inode, bool) {
 	info, known := s.inodes[id]
 	return info, known && info.Links == 0 && !info.Closed
@@ -87,8 +88,8 @@ func (s *subtree) find(ref dfs.Ref) (_ inodes.Inode, found bool, _ error) {
 	return info, known && (ref.Inode == 0 || ref.Inode == id), nil
 }
 
-// page returns all of a directory that follows a name, if all is known.
-// The cluster lists a long one, so that no reader holds a copy of all of it.
+// page returns all entries of a directory that follow the name after, if all of them are cached. It leaves a long
+// directory to the cluster, so that no reader holds a copy of the whole listing.
 func (s *subtree) page(id uint64, after string) (page inodes.InodePage, known bool) {
 	dir := s.dirs[id]
 	if page.Dir, known = s.inode(id); dir == nil || !known || len(dir.names) > firstListed {
@@ -136,7 +137,7 @@ func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) i
 }
 
 // absorb takes in what the cluster has said after a change by this mount. None of those inodes has a queued
-// operation: the queue was stored before, and the kernel or the turn of the file has kept others away since.
+// operation: the queue was stored before, and the kernel or the lock of the file has kept others away since.
 func (g *delegation) absorb(inodes ...inodes.Inode) {
 	for _, info := range inodes {
 		g.index = max(g.index, info.Index)
@@ -150,7 +151,7 @@ func (g *delegation) absorb(inodes ...inodes.Inode) {
 	}
 }
 
-// spoil keeps listings that are under way from being believed.
+// spoil marks the listings of dirs that are in flight, so that fill discards their results.
 func (s *subtree) spoil(dirs []uint64) {
 	for _, id := range dirs {
 		if f := s.listing[id]; f != nil {
@@ -175,8 +176,9 @@ func (d *Delegator) fillAround(ctx context.Context, at inodes.Location) {
 	}
 }
 
-// fill has a subtree learn a directory, if that is in one, and returns how many names it has listed for that.
-// After a failure the caller asks the cluster, and is told.
+// fill lists a directory into the cache of the delegation that covers it, if any, and returns how many names it
+// listed. Concurrent callers share one listing. Errors are dropped: the caller then asks the cluster, and gets the
+// error there.
 func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed int) {
 	d.mu.Lock()
 	g := d.reliable(func(g *delegation) bool { return within(dirPath, g.top) })
@@ -187,6 +189,8 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed
 	_, known := g.dirs[id]
 	f, begun := g.listing[id]
 	most := firstListed
+	// A directory that was too long is tried again with up to twice the limit, once calls have earned that many
+	// names. After giving up at 16,000 names, that takes 2,000 calls.
 	if long := g.long[id]; long != nil && !begun {
 		most = min(2*long.listed, maxSubtreeInodes-d.inodeCount())
 		if long.earned += listablePerCall; most > long.listed && long.earned >= most {
@@ -220,7 +224,7 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed
 	return listed
 }
 
-// inodeCount is that of all subtrees. The caller holds mu.
+// inodeCount returns how many inodes all subtrees cache together. The caller holds mu.
 func (d *Delegator) inodeCount() (total int) {
 	for _, g := range d.held {
 		total += len(g.inodes)
@@ -228,14 +232,15 @@ func (d *Delegator) inodeCount() (total int) {
 	return total
 }
 
-// boundMemory follows the growth of a subtree. The caller holds mu.
+// boundMemory retires the delegation with the largest subtree if too many inodes are cached. The caller holds mu.
 func (d *Delegator) boundMemory() {
 	if d.inodeCount() > maxSubtreeInodes {
 		d.retire(slices.MaxFunc(d.held, func(a, b *delegation) int { return len(a.inodes) - len(b.inodes) }))
 	}
 }
 
-// listWhole needs no stored queue: nothing is queued in a directory that the subtree lacks.
+// listWhole lists a directory until its end, or until it has most names. It need not store the queue first, because
+// nothing is queued in a directory that is not cached.
 func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.InodePage, error) {
 	pages := d.cluster.List(inodes.Location{Dir: id}, "")
 	all, err := pages.Next(ctx)
@@ -247,7 +252,8 @@ func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.
 	return all, err
 }
 
-// learn keeps the inodes that it has: they may have queued changes.
+// learn caches the listing of a directory, or marks the directory as left to the cluster. It does not replace inodes
+// that are cached already, because they may have queued changes.
 func (g *delegation) learn(id uint64, all inodes.InodePage) {
 	// A new file can displace the alias of an S3 key.
 	hasAlias := slices.ContainsFunc(all.Inodes, func(info inodes.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })

@@ -9,8 +9,8 @@ import (
 
 const (
 	maxWorkArea = 1 << 14 // directories
-	// minBranches is below how many subdirectories programs must work until that counts as reading in their
-	// parent. One that lists nothing, like rsync, works only in the leaves of a tree.
+	// minBranches is in how many subdirectories programs must work before that counts as reading in the parent. A
+	// program that lists nothing, like rsync, works only in the leaves of a tree.
 	minBranches = 4
 )
 
@@ -42,8 +42,9 @@ func (a *workArea) add(dir string, changed bool) {
 	}
 }
 
-// justifies tells whether programs have worked in the top of a delegation, and not only in a few trees below it.
-// What lies in the root of the cluster counts as unrelated.
+// justifies tells whether a delegation may widen to w.top. Programs must have changed something in that directory
+// itself. For a read delegation it is enough that they have read there, or worked below minBranches of its
+// subdirectories. The root of the cluster never qualifies: the trees in it count as unrelated.
 func (a *workArea) justifies(w wish) bool {
 	done := a.dirs[w.top]
 	return w.top != "/" && (done.changed || !w.write && (done.visited || done.branches >= minBranches))

@@ -8,10 +8,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxRecent is how many changes a stream remembers at least, for responses that they overtake.
+// This file decides how long the cached attributes of a node are valid. They are valid for Table.timeout from the
+// request that fetched them. While the cluster's stream of invalidations reports no change of the inode, each poll of
+// the stream restarts that time.
+
+// maxRecent is how many changes a stream remembers at least, for responses that arrive after a later change.
 const maxRecent = 8192
 
-// stream is how far the cluster's invalidations have been taken in.
+// stream tracks how far the cluster's invalidations have been processed.
 type stream struct {
 	epoch     uint64    // rises when everything is invalidated; 0 before the first response
 	floor     uint64    // what is older than this log index may have changed unnoticed
@@ -40,12 +44,14 @@ func (s *stream) record(change protocol.Invalidation) {
 	s.recent[change.Inode] = max(s.recent[change.Inode], change.Index)
 }
 
-// follows tells whether every change of a node after a stamp has been or will be reported.
+// follows tells whether the stream vouches for attributes with the stamp since: they include the node's last known
+// change, changedAt, and every later change will be reported.
 func (s *stream) follows(changedAt uint64, since stamp) bool {
 	return since.epoch != 0 && since.epoch == s.epoch && since.index >= changedAt
 }
 
-// Invalidate takes in all changes before a time. It returns the nodes to which they are news.
+// Invalidate records changes, which are all those made before the time before. A change of inode 0 invalidates
+// everything. Invalidate returns the IDs of the nodes whose attributes are older than their change.
 func (t *Table[F]) Invalidate(changes []protocol.Invalidation, before time.Time) (ids []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,7 +102,8 @@ func (t *Table[F]) validFor(n *Node[F]) time.Duration {
 	return max(0, t.timeout-time.Since(since))
 }
 
-// Due tells whether the cluster should be asked for a node that must be current for a while yet.
+// Due tells whether the attributes of a node expire within ahead, so that the cluster should be asked for them. It is
+// false for a node that the cluster cannot describe, such as a lost or a missing one.
 func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -109,7 +116,7 @@ type View struct {
 	Ino      uint64    // unless 0, its st_ino
 	Above    Ownership // with InheritOwner, what the directories above it have
 	Valid    time.Duration
-	Outdated uint64 // unless 0, the kernel's pages must be dropped first; for pagesDropped
+	Outdated uint64 // unless 0, the kernel's pages must be dropped first; pass it to PagesDropped
 	Behind   bool   // its write buffer has yet to follow a newer version
 }
 
@@ -138,7 +145,7 @@ func (t *Table[F]) View(n *Node[F]) View {
 	return v
 }
 
-// TakeResized tells, once, whether the kernel may know an outdated size. The caller has the turn.
+// TakeResized tells, once, whether the kernel may know an outdated size. The caller holds the file's lock.
 func (t *Table[F]) TakeResized(n *Node[F]) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -154,14 +161,15 @@ func (t *Table[F]) Caching(n *Node[F]) {
 	n.pages.cached = true
 }
 
-// DroppingPages comes before the kernel is told to, and pagesDropped after.
+// DroppingPages is called before the kernel is told to drop the pages of a node, and PagesDropped afterwards.
 func (t *Table[F]) DroppingPages(n *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n.pages.cached = false
 }
 
-// PagesDropped takes the Outdated of the view for which they were dropped.
+// PagesDropped records that the kernel has dropped the pages of a node. Outdated is the View.Outdated that asked for
+// it.
 func (t *Table[F]) PagesDropped(n *Node[F], outdated uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

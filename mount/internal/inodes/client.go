@@ -144,7 +144,8 @@ func (c Client) List(ctx context.Context, dir dfs.Ref, after string) (InodePage,
 	return InodePage{Dir: all[0], Inodes: all[1:], More: reply.Cursor != "" && len(all) > 1, Replication: reply.Replication}, nil
 }
 
-// change refuses names that JSON would alter.
+// change sends a request that changes the namespace. It validates the names first, because JSON would alter some
+// invalid ones.
 func (c Client) change(ctx context.Context, route protocol.Route, body any, names ...string) (Touched, error) {
 	for _, name := range names {
 		if name != "" {

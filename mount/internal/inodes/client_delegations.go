@@ -50,7 +50,8 @@ func (c Client) Delegate(ctx context.Context, dir string, write bool, inodes int
 	return reply, err
 }
 
-// RenewDelegation renews one, and waits up to a second for its recall. Errors: ErrConflict when it has ended.
+// RenewDelegation renews a delegation, and waits up to a second for its recall. Errors: ErrConflict when it has
+// ended.
 func (c Client) RenewDelegation(ctx context.Context, token uint64, wait time.Duration) (recalled bool, _ error) {
 	query := c.delegationQuery()
 	setNumber(query, protocol.QueryDelegation, token)
@@ -91,12 +92,12 @@ type Operations struct {
 	Delegation uint64
 	After      uint64 // how many come before these
 	List       []Operation
-	// Replay has them applied also after a revocation, unless another client has changed their inodes. An error
-	// is then that of the first in the List, which is given up by counting it in After.
+	// Replay has the operations applied even after a revocation, unless another client has changed their inodes. An
+	// error then concerns the first operation in List. To give that one up, count it in After in the next request.
 	Replay bool
 }
 
-// request returns nil for none.
+// request converts operations to their wire form. It returns nil if there are none.
 func (c Client) request(o Operations) *protocol.Operations {
 	if len(o.List) == 0 {
 		return nil

@@ -12,10 +12,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// These methods keep a node in step with its write buffer. Unless they only read, the caller has the turn
-// of its file.
+// These methods keep a node in step with the write buffer of its open file (package openfile). The caller of a method
+// that changes the node holds the lock of that file.
 
-// FileOf returns the file of a node, which anybody may ask for.
+// FileOf returns the file of a node, and creates it on first use. The caller need not hold the file's lock.
 func (t *Table[F]) FileOf(n *Node[F]) *F {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -25,7 +25,8 @@ func (t *Table[F]) FileOf(n *Node[F]) *F {
 	return n.file
 }
 
-// Opened takes the entry with which a file was opened. It lacks the ctime.
+// Opened updates a node from the entry with which its file was opened, if that is newer. An entry lacks the ctime, so
+// the attributes are also marked as expired.
 func (t *Table[F]) Opened(n *Node[F], entry client.Entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -38,7 +39,7 @@ func (t *Table[F]) Opened(n *Node[F], entry client.Entry) {
 	n.expire()
 }
 
-// BeginEdits returns the entry that the write buffer of a node begins with.
+// BeginEdits marks a node as open, and returns the entry that its write buffer begins with.
 func (t *Table[F]) BeginEdits(n *Node[F]) client.Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -172,8 +173,8 @@ func (t *Table[F]) AttributesSet(n *Node[F], set map[string]string, remove []str
 	n.known = time.Now()
 }
 
-// BeginCommit returns the attributes that go with a commit, or nil when none is due. The time is
-// that of the last write, as programs have seen it, not that of the commit.
+// BeginCommit returns the attributes that go with a commit, or nil when there is nothing to commit. The mtime among
+// them is that of the last write, as programs have seen it, not that of the commit.
 func (t *Table[F]) BeginCommit(n *Node[F]) map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -207,7 +208,8 @@ func (t *Table[F]) Discard(n *Node[F], stored writebuffer.Committed) bool {
 	return true
 }
 
-// Lose leaves a node whose changes were dropped to those who have it open.
+// Lose marks a node whose changes were dropped as lost. Only existing handles still reach it; the next lookup of its
+// name makes a new node.
 func (t *Table[F]) Lose(n *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

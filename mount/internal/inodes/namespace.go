@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Namespace asks the cluster about names and attributes. Its errors are client.ErrConflict or ESTALE
-// when a directory or an inode is not where the place says.
+// Namespace asks the cluster about names and attributes. Its errors are client.ErrConflict or ESTALE when a directory
+// or an inode is not where the Location says.
 type Namespace interface {
 	Stat(ctx context.Context, at Location) (Inode, error)
 	List(dir Location, after string) Pager

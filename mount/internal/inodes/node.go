@@ -36,7 +36,7 @@ type Node[F any] struct {
 	lost  bool // changes were dropped, so it is left to those who have it open
 }
 
-// edits is what others need to know of the write buffer of an open node without waiting for its turn.
+// edits is the state of an open node's write buffer that other goroutines can read without the file's lock.
 type edits struct {
 	opened     time.Time
 	since      time.Time         // of the oldest change that is not committed; zero for none
@@ -61,13 +61,14 @@ func (p *pages) outdate() {
 	}
 }
 
-// Name is one that programs see; a place has its stored form.
+// Name is a name in a directory as programs see it. A Location has the escaped form that the cluster stores.
 type Name[F any] struct {
 	Dir  *Node[F]
 	Name string
 }
 
-// stamp says up to which change something is current. The zero stamp is never current.
+// stamp says up to which log index, in which epoch of the invalidation stream, attributes are current. The zero stamp
+// is never current.
 type stamp struct{ epoch, index uint64 }
 
 func (n *Node[F]) dirty() bool { return n.edits != nil && !n.edits.since.IsZero() }
@@ -100,7 +101,7 @@ func (n *Node[F]) free(at Name[F]) {
 	}
 }
 
-// freeNames lets other nodes have the names, and remembers them.
+// freeNames removes the node from its directories, so that other nodes can take its names. It keeps n.names.
 func (n *Node[F]) freeNames() {
 	for _, at := range n.names {
 		n.free(at)

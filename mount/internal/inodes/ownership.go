@@ -35,7 +35,7 @@ func (t *Table[F]) SetAboveRoot(o Ownership) {
 	t.aboveRoot = o
 }
 
-// ownershipAbove goes by the last name of a node. The caller holds mu.
+// ownershipAbove collects the ownership that a node inherits, walking up from its last name. The caller holds mu.
 func (t *Table[F]) ownershipAbove(n *Node[F]) (o Ownership) {
 	dir := n.last.Dir
 	for depth := 0; dir != nil && !o.Complete() && depth < dfs.MaxPathDepth; depth++ { // renames elsewhere can make a ring of old names

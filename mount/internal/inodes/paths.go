@@ -14,9 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// Cached counts a lookup of the node of a name, and returns it with the time for which the name may be
-// believed. It returns nil unless the node and its directory are current, and their paths agree with the name.
-// Behind says that recent invalidations may be missing; then it returns only directories, whose names the kernel caches anyway.
+// Cached answers a lookup from the table: it counts the lookup, and returns the node and how long the kernel may
+// cache the name. It returns nil unless the node and its directory are current, and their paths agree with the name.
+// If behind is set, recent invalidations may be missing. Cached then returns only directories, whose names the kernel
+// caches anyway.
 func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -25,7 +26,8 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 		n.lookups++
 		return n, t.timeout
 	}
-	// The kernel asks for a name that it still believes only to create, to replace, or after ESTALE.
+	// The kernel looks up a name that it still caches only to create, to replace, or after ESTALE. So such a lookup
+	// goes to the cluster.
 	if n == nil || t.believed(n) {
 		return nil, 0
 	}
@@ -112,7 +114,8 @@ func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
 	}, nil
 }
 
-// FormerName returns the node of an inode that was found under a name, if the table still has it under another.
+// FormerName detects a rename by another client. If the inode that was just found under the name at is still in the
+// table under another name, FormerName returns that name and the node. Otherwise the node is nil.
 func (t *Table[F]) FormerName(at Name[F], info Inode) (former Name[F], _ *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

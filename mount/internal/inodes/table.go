@@ -59,7 +59,8 @@ func NewTable[F any](root Inode, timeout time.Duration, newFile func(*Node[F]) *
 	return t
 }
 
-// identifies tells whether the inode of an entry is all that tells it from others.
+// identifies tells whether the inode number alone identifies an entry. In a snapshot it does not, because the entry
+// shares its number with the live file.
 func identifies(info Inode) bool { return SnapshotOf(info.Path) == "" }
 
 // Root returns the node of the mount point.
@@ -91,11 +92,11 @@ type Location struct {
 	dfs.Ref
 	Path     string
 	Attached bool // Path leads there, as far as is known
-	// Expected is the path by which the kernel has reached the place, if a change must check that. It may be nil.
+	// Expected is the path by which the kernel has reached the location, if a change must check that. It may be nil.
 	Expected *Expected
 }
 
-// InSnapshot tells whether the place lies in one, where nothing changes.
+// InSnapshot tells whether the location lies in a snapshot, where nothing changes.
 func (p *Location) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 
 // LocationOf returns how the cluster is asked for a node.
@@ -112,7 +113,7 @@ func (t *Table[F]) LocationOf(n *Node[F]) Location {
 	return p
 }
 
-// LocationIn is placeOf for whatever has a name.
+// LocationIn returns how the cluster is asked for a name in a directory, whichever inode has that name.
 func (t *Table[F]) LocationIn(at Name[F]) (Location, error) {
 	p := t.LocationOf(at.Dir)
 	p.Name, p.Inode = posix.EscapeName(at.Name), 0
@@ -134,7 +135,7 @@ func (t *Table[F]) standsFor(n *Node[F], info Inode) bool {
 	return identifies(info) || info.IsDir() || info.Version <= n.info.Version
 }
 
-// Matches is standsFor for who does not hold mu.
+// Matches tells whether an entry describes the node, and not something that has replaced it.
 func (t *Table[F]) Matches(n *Node[F], entry client.Entry) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -149,7 +150,8 @@ func (t *Table[F]) stampOf(info Inode) stamp {
 	return t.stream.stamp(info.Index)
 }
 
-// take makes info that of the node, unless the node has something newer.
+// take stores info in the node, unless the node has something newer. An open file keeps its own version, size and
+// uncommitted attributes. The caller holds mu.
 func (t *Table[F]) take(n *Node[F], info Inode, requestedAt time.Time) {
 	older := n.known.After(requestedAt) && info.Index <= n.info.Index
 	if older || !info.IsDir() && info.Version < n.info.Version {
@@ -188,8 +190,8 @@ func laterOf(a, b time.Time) time.Time {
 	return b
 }
 
-// Learn takes what the cluster has said of a name, and counts a lookup of its node. Without a name,
-// the node gets none.
+// Learn records the cluster's response to a lookup, counts that lookup, and returns the node, which may be new. If
+// at.Name is empty, the node is not attached to the directory.
 func (t *Table[F]) Learn(at Name[F], info Inode, requestedAt time.Time) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -290,8 +292,8 @@ func (t *Table[F]) nameChanged(n *Node[F], result Touched) {
 	}
 }
 
-// Unnamed notes that this mount has taken a name from the inode of result. For a node that the
-// cluster does not describe any more, that was the last name unless the file has links.
+// Unnamed notes that this mount has removed the name at from node n, which may be nil. If result no longer describes
+// the inode, Unnamed lowers the link count itself, and marks the node as deleted if that was its last name.
 func (t *Table[F]) Unnamed(at Name[F], n *Node[F], result Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -307,7 +309,9 @@ func (t *Table[F]) Unnamed(at Name[F], n *Node[F], result Touched) {
 	}
 }
 
-// Failed notes what an error of a request for a node, or for a name in it, says of the node.
+// Failed handles the error of a request for a node, or for a name in it. A conflict or ESTALE means that the cached
+// path is wrong: Failed expires the node and the directories above it, and returns ESTALE. It returns other errors
+// unchanged.
 func (t *Table[F]) Failed(n *Node[F], err error) error {
 	if !errors.Is(err, client.ErrConflict) && err != syscall.ESTALE {
 		return err
@@ -380,7 +384,8 @@ func (t *Table[F]) unindex(n *Node[F]) {
 	}
 }
 
-// NotStored undoes what the nodes have learned of a lost operation. It returns the lineage of its directory.
+// NotStored expires the nodes that a lost queued operation had changed; made says that it was to create the inode.
+// NotStored returns the Lineage of the operation's directory.
 func (t *Table[F]) NotStored(at dfs.Ref, made bool) []uint64 {
 	t.mu.Lock()
 	n, dir := t.byInode[at.Inode], t.byInode[at.Dir]
@@ -418,7 +423,8 @@ type Surplus struct {
 	Directory bool
 }
 
-// Surplus picks, at random, nodes that are not in use until a quarter of limit would be free.
+// Surplus returns nothing to forget while the table has at most limit nodes. Beyond that it picks unused nodes at
+// random, until three quarters of limit would remain. Count is the current number of nodes.
 func (t *Table[F]) Surplus(limit int) (picked []Surplus, count int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

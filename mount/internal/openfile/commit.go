@@ -38,7 +38,7 @@ func (f *File[F]) Commit() error {
 			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
 		}
 		return f.record(inodes.NoEdit, nil)
-	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayEnd(err):
+	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayRetry(err):
 		return f.Lose(err)
 	}
 	f.describe(inodes.NoEdit)
@@ -47,8 +47,9 @@ func (f *File[F]) Commit() error {
 	return AboutContent(err)
 }
 
-// mayEnd tells whether a commit that has failed can succeed later. At the end of the mount, Abandon has the last word.
-func (m *Mount[F]) mayEnd(err error) bool {
+// mayRetry tells whether a commit that has failed can succeed later, so that its changes must be kept. Once the mount
+// has ended that is true of every error: Abandon then saves the changes.
+func (m *Mount[F]) mayRetry(err error) bool {
 	switch client.CodeOf(err) {
 	case client.ErrUnknownOutcome: // the login has ended before the response came; the write buffer sends no append twice
 		return true
@@ -83,7 +84,7 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	return nil
 }
 
-// CommitIfOpen passes over a file that is Closed or Lost.
+// CommitIfOpen is Commit, but does nothing for a file that is Closed or Lost.
 func (f *File[F]) CommitIfOpen() error {
 	if state := f.State(); state == Closed || state == Lost {
 		return nil
@@ -99,7 +100,8 @@ func (f *File[F]) CommitMapped() error {
 	return f.CommitIfOpen()
 }
 
-// Sync commits for a handle, and waits for what a delegation has queued: the file may be lost with that.
+// Sync commits for a handle. It also waits for the queue of a write delegation, because the file is lost if its
+// queued creation is rejected.
 func (f *File[F]) Sync(h *Handle) error {
 	if err := f.Check(h); err != nil {
 		return err
@@ -139,15 +141,17 @@ func (f *File[F]) Publish(how Naming) error {
 	return err
 }
 
-// isLog tells rotation from publication. A file that a program still appends to is a log. With only one of those
-// two signs it may be the output of a job, so it must have stored content, and must destroy no other file.
+// isLog tells whether the rename of a held file is a log rotation, which is allowed, or would publish incomplete
+// content. There are two signs of a log: the changes are appends, and the file is open for writing. Both together
+// suffice. With only one, the file may be the output of a job, so it must also have stored content and move to a free
+// name.
 func (f *File[F]) isLog(how Naming) bool {
 	open := f.AnyHandle(func(h *Handle) bool { return h.Writable })
 	return f.appends && open || (f.appends || open) && how == Moved && f.writeBuffer.Entry().Size > 0
 }
 
-// DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them. It tells
-// whether the file is one: nobody else has seen its content yet.
+// DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them before the close. It
+// returns false, and does nothing, unless the file is new: nobody else has seen its content yet.
 func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error) {
 	if !f.made || f.State() == Lost || !f.writeBuffer.Changed() {
 		return false, nil
@@ -172,7 +176,7 @@ func (f *File[F]) finishSave() error {
 	return f.record(inodes.NoEdit, f.writeBuffer.FinishSave())
 }
 
-// finish is the last commit of a mount.
+// finish commits the file for the last time, at the end of the mount.
 func (f *File[F]) finish() error {
 	if f.State() == Closed {
 		return nil
@@ -188,8 +192,9 @@ func (f *File[F]) finish() error {
 	return nil
 }
 
-// CloseLater tells whether Mount.Writeback lets the close of a handle return, and then sees to its commit.
-// That is for a small new file under a write delegation. It needs no turn.
+// CloseLater starts the commit of a close in the background, and returns true, if Mount.Writeback lets the close
+// return first. That applies to a small new file under a write delegation. The caller does not hold the lock:
+// CloseLater takes it, and keeps it until the commit ends.
 func (f *File[F]) CloseLater(h *Handle) bool {
 	m := f.m
 	if !m.Writeback || !f.TryTake() {
@@ -227,7 +232,7 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 }
 
 // LateClose returns a channel that is closed when the commit of CloseLater has ended, or nil if there is none.
-// To ask for the lock would hurry that commit. It needs no turn.
+// To ask for the lock would hurry that commit. It needs no lock.
 func (f *File[F]) LateClose() <-chan struct{} {
 	if late := f.late.Load(); late != nil {
 		return late.Done()

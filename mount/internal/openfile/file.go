@@ -18,26 +18,28 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// File is what a node has while it is used. The turn guards all fields from write buffer on.
+// File is the state of one node while it is open: its write buffer, handles and locks. See doc.go for the states. The
+// file's lock (lock.go) guards all fields from writeBuffer on.
 type File[F any] struct {
 	Node *inodes.Node[F]
 
 	m       *Mount[F]
 	lock    chan struct{}
-	state   atomic.Uint32                        // it changes only in a turn, as do the next two
+	state   atomic.Uint32                        // it changes only under the lock, as do the next two
 	fence   atomic.Uint64                        // the session of its locks; 0 without any
 	pending atomic.Int64                         // see charge
 	retryAt atomic.Pointer[time.Time]            // nil unless the timer is set
-	late    atomic.Pointer[delegation.LateClose] // that has the lock; may be nil
+	late    atomic.Pointer[delegation.LateClose] // the late close that holds the lock; may be nil
 	handles handleSet
 
 	writeBuffer *writebuffer.Buffer // nil while it is Closed
 	cause       error               // why it is Held or Lost
-	use
+	whileOpen
 }
 
-// use is what a File forgets when it is closed.
-type use struct {
+// whileOpen holds the fields of a File that are reset when it is closed. "Late" changes are those of rule 4 in
+// doc.go.
+type whileOpen struct {
 	// Shown is a size that programs are known to see at least. It shrinks with the write buffer; the caller raises it.
 	Shown int64
 
@@ -47,7 +49,7 @@ type use struct {
 	heldSince time.Time
 	saved     string // the local file with its lost bytes; "" for none
 
-	made       bool // by the open that it has now, and nothing was committed since
+	made       bool // the current open created it, and nothing was committed since
 	removed    bool // this mount has deleted it, or knew it to be deleted before its changes were late
 	unfinished bool // it was made or changed since its last save was finished
 	appends    bool // its changes are appends
@@ -62,12 +64,12 @@ type use struct {
 	deletedAt time.Time // when it has heard that another has deleted it
 	first     uint64    // the version that it was opened with
 
-	holders          map[Holder]*holding // that may have locks
-	lockedIn         uint64              // its directory when the first of those came
-	lossesBeforeLock int                 // Losses.queuedIn of that directory then
+	holders          map[Holder]*holderLocks // that may have locks
+	lockedIn         uint64                  // its directory when the first of those came
+	lossesBeforeLock int                     // Losses.queuedIn of that directory then
 }
 
-// NewFile returns one that is Closed.
+// NewFile returns a File that is Closed.
 func (m *Mount[F]) NewFile(n *inodes.Node[F]) *File[F] {
 	return &File[F]{Node: n, m: m, lock: make(chan struct{}, 1)}
 }
@@ -75,7 +77,7 @@ func (m *Mount[F]) NewFile(n *inodes.Node[F]) *File[F] {
 func (f *File[F]) path() string  { return f.m.Nodes.Info(f.Node).Path }
 func (f *File[F]) inode() uint64 { return f.m.Nodes.Info(f.Node).Inode }
 
-// Size returns that of the write buffer; 0 for a file that is Closed.
+// Size returns the size of the write buffer; 0 for a file that is Closed.
 func (f *File[F]) Size() int64 {
 	if f.State() == Closed {
 		return 0
@@ -83,8 +85,9 @@ func (f *File[F]) Size() int64 {
 	return f.writeBuffer.Size()
 }
 
-// Enter keeps a file open until Leave, or until the Release of a new handle. It takes over stored, which may be nil.
-// It says ESTALE for a node that is left to those who have it open.
+// Enter opens the file if necessary, and keeps it open until Leave, or until the Release of a new handle. It takes
+// ownership of stored, the file as just opened in the cluster, which may be nil. It returns ESTALE for a lost node,
+// which only existing handles may use.
 func (f *File[F]) Enter(ctx context.Context, stored *client.File) error {
 	nodes := f.m.Nodes
 	if stored != nil {
@@ -127,7 +130,7 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 		f.m.Nodes.EndEdits(f.Node)
 		return err
 	}
-	f.use = use{users: 1, Shown: entry.Size, first: entry.Version, removed: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term()}
+	f.whileOpen = whileOpen{users: 1, Shown: entry.Size, first: entry.Version, removed: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term()}
 	f.writeBuffer.Fence(f.term.Token)
 	f.apply(opened, nil)
 	f.m.setOpen(f, true)
@@ -185,7 +188,7 @@ func (f *File[F]) closeIfUnused() {
 	f.m.Nodes.EndEdits(f.Node)
 	f.writeBuffer.Close()
 	f.m.Session.Done(inode)
-	f.writeBuffer, f.use = nil, use{}
+	f.writeBuffer, f.whileOpen = nil, whileOpen{}
 	f.retryAt.Store(nil)
 	f.fence.Store(0)
 }
@@ -197,7 +200,7 @@ func (f *File[F]) Follow() {
 		return
 	}
 	_ = f.writeBuffer.Moved(f.path()) // a path that has grown too long: the pin finds the file
-	// The version that a late close began with is its condition.
+	// A late close commits on condition of the version that it began with, so it must not follow a newer one.
 	if f.late.Load() != nil {
 		return
 	}
@@ -241,7 +244,7 @@ func (f *File[F]) Read(h *Handle, read func(*writebuffer.Buffer) error) error {
 	return f.record(inodes.NoEdit, read(f.writeBuffer))
 }
 
-// describe tells the node table of the write buffer.
+// describe copies the size and the version of the write buffer to the node table, and updates Shown and pending.
 func (f *File[F]) describe(what inodes.Edit) {
 	state := f.writeBufferState()
 	f.Shown = min(f.Shown, state.Size)
@@ -258,8 +261,9 @@ func (f *File[F]) writeBufferState() inodes.WriteBufferState {
 	return state
 }
 
-// record takes the result of a use of the write buffer, which may have committed, met another writer, or been refused.
-// It returns what the caller is told. Whether a rejection can end is for the next Commit to judge.
+// record updates the node and the state after a use of the write buffer, which may have committed, met another
+// writer, or been rejected. It returns the error for the caller. The next Commit decides whether a rejection is
+// temporary.
 func (f *File[F]) record(what inodes.Edit, err error) error {
 	if f.State() == Lost {
 		return f.cause
@@ -279,7 +283,8 @@ func (f *File[F]) record(what inodes.Edit, err error) error {
 	return AboutContent(err)
 }
 
-// AboutContent keeps an error of an open file from saying that its name is missing.
+// AboutContent turns a not-found error of an open file into a conflict or a denial, so that a read or write never
+// reports a missing name.
 func AboutContent(err error) error {
 	switch {
 	case !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrNotDirectory):

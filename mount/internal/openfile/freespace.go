@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	spaceAge     = time.Second      // for which free room is believed
+	spaceAge     = time.Second      // for which free space is cached
 	spaceWait    = time.Second      // for the NameNode; without its response the write is accepted
 	spaceBackoff = 10 * time.Second // until it is asked again after that
 	maxSpaces    = 4096             // directories that are remembered
@@ -25,23 +25,26 @@ const (
 	maxHeld      = 1024             // files; each keeps a pin, memory and spool
 )
 
-// spaceCache caches how much fits into directories. Every write of the mount counts against all of them, since they
-// may share a quota. So the cache can only admit a write; a rejection needs a fresh response. The zero value is empty.
+// spaceCache caches the free space of directories. Every write of the mount counts against all of them, since they
+// may share a quota. That overestimates usage, so the cache can only admit a write; a rejection needs a fresh
+// response. The zero value is empty.
 type spaceCache struct {
 	mu      sync.Mutex
 	written int64 // bytes by which files have grown
 	byDir   map[string]allowance
 }
 
+// allowance is the cached free space of one directory.
 type allowance struct {
 	free    int64 // under its quotas
-	full    bool  // the DataNodes are
-	written int64 // that of room when free was true
+	full    bool  // the DataNodes are full
+	written int64 // spaceCache.written when free was measured
 	until   time.Time
 }
 
-// spend counts the growth of a write, and tells whether that needs no request. A write that does not grow its
-// file needs one only after bad news, so that a database does not wait for it every second.
+// spend counts the growth of a write, and tells whether the cache admits the write without a request. A write that
+// does not grow its file needs a request only after the DataNodes were reported full, so that a database does not
+// wait for one every second.
 func (r *spaceCache) spend(dir string, growth int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +56,7 @@ func (r *spaceCache) spend(dir string, growth int64) bool {
 	return time.Now().Before(known.until) && !known.full && r.written-known.written <= known.free
 }
 
-// knows tells whether the room of a directory is still believed.
+// knows tells whether the cached free space of a directory is still believed.
 func (r *spaceCache) knows(dir string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,8 +72,8 @@ func (r *spaceCache) learn(dir string, free int64, full bool, age time.Duration)
 	r.byDir[dir] = allowance{free, full, r.written, time.Now().Add(age)}
 }
 
-// RecordSpace takes the room, which may be nil, that has come with the opening of a file. What is known already
-// stays, unless the news is worse.
+// RecordSpace caches the free space, which may be nil, that came with the opening of a file. It replaces a valid
+// cache entry only if the DataNodes are now full.
 func (m *Mount[F]) RecordSpace(file string, freeSpace *client.Room) {
 	dir := path.Dir(file)
 	if freeSpace == nil || m.space.knows(dir) && !freeSpace.Full {
@@ -83,7 +86,8 @@ func (m *Mount[F]) RecordSpace(file string, freeSpace *client.Room) {
 	m.space.learn(dir, free, freeSpace.Full, spaceAge)
 }
 
-// pendingByDir returns what the next commits of all files but one take of quotas; nothing where no quota applies.
+// pendingByDir sums, by directory, the quota bytes that the next commits of all files other than except will take. It
+// returns nil if quota is math.MaxInt64, which means that no quota applies.
 func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 	if quota == math.MaxInt64 {
 		return nil
@@ -104,8 +108,9 @@ func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 // refusedGrowth is a write that has not fitted, and the size that its file had.
 type refusedGrowth struct{ bytes, size int64 }
 
-// checkSpaceOf is checkSpace that lets no smaller write take the place of a refused one. A local disk would be full by
-// then, so programs such as zip check only their last write, and would take a file with a gap for whole.
+// checkSpaceOf is checkSpace, but after a write of the handle was rejected, a smaller write at the same file size is
+// checked as if it were as large. A local disk would be full after the first failure, so programs such as zip check
+// only their last write, and would take a file with a gap for whole.
 func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	size := f.writeBuffer.Size()
 	if growth > 0 && size == h.refused.size {
@@ -172,8 +177,9 @@ func (f *File[F]) askSpace(dir string, growth int64) error {
 	return nil
 }
 
-// leftByOthers returns what a quota leaves of a directory's room after a charge of one file, and after the pending
-// bytes of all others. Only if that is too little does it ask which of those lie under the same quota.
+// leftByOthers returns what remains of quota, the free bytes of dir, after own bytes of f and the pending bytes of
+// all other files. If the remainder is negative, it asks for the free bytes of the other directories. One that
+// reports another figure is taken to lie under another quota, and its pending bytes do not count.
 func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quota, own int64) int64 {
 	pending, free := m.pendingByDir(quota, f), quota-own
 	for _, bytes := range pending {
@@ -190,8 +196,9 @@ func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quo
 	return free
 }
 
-// charge returns how much of client.Room.QuotaBytes the commit of a write buffer takes at least, with some more bytes.
-// That may stand for a quota of raw bytes, to which holes cost nothing and fewer replicas cost less.
+// charge returns the least that the commit of a write buffer takes of client.Room.QuotaBytes, if the file grows by
+// more bytes first. QuotaBytes may stand for a quota of raw bytes, so holes count as nothing, and a file with fewer
+// replicas than the default counts proportionally less.
 func charge(stored writebuffer.Committed, writeBuffer inodes.WriteBufferState, more int64) int64 {
 	bytes := more + min(writeBuffer.Size-stored.Size, writeBuffer.Allocated-(stored.Size-stored.Holes))
 	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication

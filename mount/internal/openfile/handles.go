@@ -17,7 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// Handle is a file that a program has opened. The exported fields never change. The turn guards those from closeCommits on.
+// Handle is a file that a program has opened. The exported fields never change. The file's lock guards the fields
+// from closeCommits on.
 type Handle struct {
 	Opener   uint32 // the thread
 	Writable bool
@@ -33,7 +34,7 @@ type Handle struct {
 	refused      refusedGrowth
 }
 
-// Reader returns one that needs no turn, or nil if the handle cannot be used.
+// Reader returns a reader that works without the file's lock, or nil if the handle cannot be used.
 func (h *Handle) Reader() *writebuffer.Reader { return h.reader.Load() }
 
 func (h *Handle) closeReader() {
@@ -42,7 +43,7 @@ func (h *Handle) closeReader() {
 	}
 }
 
-// handleSet holds the handles of a file. It needs no turn.
+// handleSet holds the handles of a file. It needs no lock.
 type handleSet struct {
 	mu   sync.Mutex
 	list []*Handle // its elements are never overwritten
@@ -60,14 +61,14 @@ func (s *handleSet) remove(h *Handle) {
 	s.list = slices.DeleteFunc(slices.Clone(s.list), func(other *Handle) bool { return other == h })
 }
 
-// Handles needs no turn.
+// Handles returns the open handles. The caller need not hold the lock.
 func (f *File[F]) Handles() []*Handle {
 	f.handles.mu.Lock()
 	defer f.handles.mu.Unlock()
 	return f.handles.list
 }
 
-// AnyHandle needs no turn.
+// AnyHandle tells whether an open handle matches. The caller need not hold the lock.
 func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
 	return slices.ContainsFunc(f.Handles(), match)
 }
@@ -119,12 +120,13 @@ func (f *File[F]) Usable(h *Handle) error {
 	return f.Ready()
 }
 
-// closeCommits tells whether the close of a handle does. The kernel writes mapped pages through any mappable handle.
+// closeCommits tells whether closing a handle must commit: a write through it is not committed yet, or mapped pages
+// are not. The kernel writes mapped pages through any mappable handle.
 func (f *File[F]) closeCommits(h *Handle) bool {
 	return f.commits < h.closeCommits || h.Mappable && f.mapped
 }
 
-// Idle tells whether a close is known to have nothing to commit or unlock. It needs no turn, and does not wait.
+// Idle tells whether a close is known to have nothing to commit or unlock. It needs no lock, and does not wait.
 // Mapped says that pages of a mapping may be on their way.
 func (f *File[F]) Idle(h *Handle, mapped bool) bool {
 	if !f.TryTake() {
@@ -168,8 +170,9 @@ func (f *File[F]) Release(h *Handle) {
 
 var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file while this mount could not store its changes")
 
-// saveIfDeleted tells whether a late commit has failed because another client has deleted a file that is still open.
-// That client has missed the changes, so they are saved. The handles go on, so the deleted file is to get them too.
+// saveIfDeleted handles a late commit (doc.go, rule 4) that failed because another client deleted the file while it
+// is still open here. That client has missed the changes, so they are saved locally and reported as lost. It then
+// returns true, and the caller commits again: the handles go on, so the deleted file must get the changes too.
 func (f *File[F]) saveIfDeleted(failure error) bool {
 	if !errors.Is(failure, client.ErrConflict) || f.removed || f.users == 0 || f.State() == Lost || f.late.Load() != nil {
 		return false

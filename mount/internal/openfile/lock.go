@@ -9,16 +9,18 @@ import (
 	"github.com/dfs-go/dfs-go/internal/batch"
 )
 
-// The turn of a file is held during requests to the cluster too. Waiters get it in the order of their arrival.
-// The methods of this file take it, so their callers do not have it.
+// The lock of a file is a mutex of this process, unrelated to the fcntl and flock locks in locks.go. It is held
+// during requests to the cluster too. Waiters get it in the order of their arrival. The methods here take it, so
+// their callers must not hold it.
 
 // ErrLeftRunning says that a request was given up, while its work goes on.
 var ErrLeftRunning = errors.New("the request was interrupted")
 
-// Take waits for the lock. Like all that waits for the queue, it fails when a late close has been refused for long.
+// Take waits for the lock. If a late close holds the lock, Take hurries that commit, and fails once the cluster has
+// been rejecting it for long, as does every call that waits for a delegation's queue.
 func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
 
-// TakeAtLast is Take for work that no rejection excuses. It fails only with ctx.
+// TakeAtLast is Take, but keeps waiting through rejections. It fails only when ctx ends.
 func (f *File[F]) TakeAtLast(ctx context.Context) error { return f.take(ctx, false) }
 
 func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
@@ -43,7 +45,7 @@ func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 	}
 }
 
-// TryTake does not wait.
+// TryTake takes the lock if it is free, and tells whether it did.
 func (f *File[F]) TryTake() bool {
 	select {
 	case f.lock <- struct{}{}:
@@ -53,7 +55,7 @@ func (f *File[F]) TryTake() bool {
 	}
 }
 
-// Give ends a turn.
+// Give releases the lock.
 func (f *File[F]) Give() { <-f.lock }
 
 // WithLock runs do with the lock. A commit must not end with the caller's timeout, so do is left running when

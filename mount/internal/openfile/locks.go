@@ -35,8 +35,9 @@ func (holder Holder) unlock() dfs.FileLock {
 	return dfs.FileLock{Owner: holder.Owner, Flock: holder.Flock, Kind: dfs.LockNone, End: dfs.MaxOffset}
 }
 
-// holding is what a holder has on a file. It may have more: a request that timed out may have been granted.
-type holding struct {
+// holderLocks is the fcntl or flock locks that one Holder has on a file. The cluster may know of more: a request that
+// timed out may have been granted.
+type holderLocks struct {
 	through   *Handle        // it has asked last
 	exclusive bool           // what it has asked for last
 	granted   []byteRange    // disjoint; the program relies on these, or its uncommitted changes do
@@ -46,7 +47,7 @@ type holding struct {
 type byteRange struct{ first, last int64 }
 
 // apply notes a lock or an unlock that the cluster has confirmed.
-func (h *holding) apply(l dfs.FileLock) {
+func (h *holderLocks) apply(l dfs.FileLock) {
 	var ranges []byteRange
 	for _, r := range h.granted {
 		if r.first < l.Start {
@@ -62,10 +63,11 @@ func (h *holding) apply(l dfs.FileLock) {
 	h.granted = ranges
 }
 
-// Locked tells whether the file may have locks. It needs no turn.
+// Locked tells whether the file may have fcntl or flock locks. The caller need not hold the file's lock.
 func (f *File[F]) Locked() bool { return f.fence.Load() != 0 }
 
-// LocksLost tells whether its locks are known to have been revoked, or to have ended with their session. It needs no turn.
+// LocksLost tells whether its locks are known to have been revoked, or to have ended with their session. The caller
+// need not hold the file's lock.
 func (f *File[F]) LocksLost() bool {
 	fence := f.fence.Load()
 	return fence != 0 && (fence != f.m.Session.Term().Token || f.m.Session.IsRevoked(f.inode()))
@@ -86,8 +88,9 @@ func (f *File[F]) Holds(wanted dfs.FileLock) (holds, contended bool) {
 	return holds, len(f.holders) > 1 || len(f.holders) == 1 && !holds
 }
 
-// AwaitCloses waits for some time at most until the locks are gone whose handles may just have had their last close.
-// The caller has no turn.
+// AwaitCloses waits, for longest at most, while another holder has a lock through a handle that was closed within
+// recentClose. The release of that handle, which ends the lock, may be on its way. The caller does not hold the
+// file's lock.
 func (f *File[F]) AwaitCloses(ctx context.Context, wanted dfs.FileLock, longest time.Duration) error {
 	const poll = time.Millisecond // the time is counted in polls, so that a pause of the process does not use it up
 	for waited := time.Duration(0); ; waited += poll {
@@ -135,10 +138,10 @@ func (f *File[F]) RecordLock(h *Handle, l dfs.FileLock, dir uint64, granted bool
 	}
 	f.checkSession() // a new lock must not hide the loss of an earlier one
 	if len(f.holders) == 0 {
-		f.holders = make(map[Holder]*holding)
+		f.holders = make(map[Holder]*holderLocks)
 		f.lockedIn, f.lossesBeforeLock = dir, f.m.Losses.queuedIn(dir)
 	}
-	held := cmp.Or(f.holders[holderOf(l)], new(holding))
+	held := cmp.Or(f.holders[holderOf(l)], new(holderLocks))
 	held.through, held.exclusive = h, l.Kind == dfs.LockExclusive
 	if granted {
 		held.apply(l)
@@ -180,7 +183,8 @@ func (f *File[F]) unlockAll(match func(Holder, *Handle) bool) (err error) {
 	return err
 }
 
-// unlocksWait returns for how much longer they do. It is 0 or less unless the file is Held.
+// unlocksWait returns for how much longer unlocks are held back (see unlockWait). It is 0 or less unless the file is
+// Held.
 func (f *File[F]) unlocksWait() time.Duration {
 	if f.State() != Held {
 		return 0
@@ -188,7 +192,7 @@ func (f *File[F]) unlocksWait() time.Duration {
 	return unlockWait - time.Since(f.heldSince)
 }
 
-// commitAndUnlock does nothing for a holder that has asked for no unlock.
+// commitAndUnlock commits, and then sends the deferred unlocks of a holder. It does nothing if there are none.
 func (f *File[F]) commitAndUnlock(holder Holder) error {
 	if held := f.holders[holder]; held == nil || len(held.deferred) == 0 {
 		return nil
@@ -203,7 +207,8 @@ func (f *File[F]) commitAndUnlock(holder Holder) error {
 	return cmp.Or(err, f.sendUnlocks(holder))
 }
 
-// sendUnlocks sends those that a holder has asked for. Those that have to wait or are refused stay for the timer.
+// sendUnlocks sends the deferred unlocks of a holder, after the late closes and the queue of a write delegation are
+// stored. Unlocks that must still wait, or that are rejected, stay for Retry.
 func (f *File[F]) sendUnlocks(holder Holder) error {
 	held := f.holders[holder]
 	if held == nil || len(held.deferred) == 0 || f.unlocksWait() > 0 {

@@ -21,7 +21,8 @@ import (
 // maxLosses bounds the inodes whose errors are kept. Each audience still hears of a loss beyond that.
 const maxLosses = 1 << 16
 
-// Audience is a way to ask whether the mount has lost anything. None takes a report away from another.
+// Audience is one of the ways to ask whether the mount has lost anything. Each audience is told of a loss separately,
+// so one cannot consume the report of another.
 type Audience int
 
 // The audiences.
@@ -107,8 +108,8 @@ func (l *Losses) Unreported() error {
 	return l.untold
 }
 
-// NeverStale is for a failed commit before a file gets a name. After ESTALE the kernel would try
-// again, with what is left of the file.
+// NeverStale turns a conflict or ESTALE into EIO. It is for a failed commit before a file gets a name: after ESTALE
+// the kernel would try again, with what is left of the file.
 func NeverStale(err error) error {
 	if client.CodeOf(err) == client.ErrConflict || err == syscall.ESTALE {
 		return syscall.EIO
@@ -211,8 +212,10 @@ func (f *File[F]) save(cause error, write func(io.WriterAt) ([]writebuffer.Range
 	f.saved = f.m.save(f.saved, f.path(), cause, write)
 }
 
-// save has bytes of the file with a name written into a sparse local file, and returns that. It makes one if local is "".
-// If some bytes are missing there, its name says so: they read as zeros, like those that were never written.
+// save has write put lost bytes of the file name into the sparse local file local, or into a new one if local is "",
+// and returns the local path ("" if nothing was saved). If a new file fails in SavedDir, save tries SpareDir and
+// keeps the better copy. An incomplete copy gets incompleteSuffix, because missing bytes read as zeros, like those
+// that were never written.
 func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]writebuffer.Range, error)) string {
 	saved, ranges, err := saveIn(m.SavedDir, local, name, write)
 	if local == "" && isLocalFailure(err) {
@@ -281,7 +284,7 @@ const incompleteSuffix = ".incomplete"
 // savedPrefix begins the name of each file with lost bytes. The manual and the mounter of Kubernetes know it.
 const savedPrefix = "dfs-saved-"
 
-// describeRanges returns the first of them as OFFSET+LENGTH.
+// describeRanges formats the first ranges as OFFSET+LENGTH.
 func describeRanges(ranges []writebuffer.Range) (text string) {
 	const most = 32
 	for _, r := range ranges[:min(len(ranges), most)] {

@@ -23,7 +23,7 @@ import (
 )
 
 // Mount is what the files of one mount share. F is the caller's state of a node. The exported fields are set before
-// the first use. Its methods are safe for concurrent use, and need no turn.
+// the first use. Its methods are safe for concurrent use without a file's lock.
 type Mount[F any] struct {
 	Life     context.Context // ends with the mount
 	Go       func(func())    // starts work that no request waits for
@@ -48,7 +48,7 @@ type Mount[F any] struct {
 
 	space spaceCache
 	held  atomic.Int64 // files that are Held
-	holds atomic.Int64 // how often a file has become that
+	holds atomic.Int64 // how often a file has become Held
 	told  atomic.Int64 // holds, when the Unmounter was last told of a rejection
 
 	mu   sync.Mutex
@@ -86,7 +86,8 @@ func (m *Mount[F]) CommitAll(ctx context.Context) error {
 	return cmp.Or(err, rejection)
 }
 
-// commitAll keeps the rejection of a held file apart from other errors.
+// commitAll calls commit for every file that may have changes. It returns the rejection of a held file apart from
+// other errors.
 func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, rejection error) {
 	var uncollected error
 	for _, f := range m.files() { // first, so that no stalled commit keeps the pages of other files from being saved
@@ -121,7 +122,8 @@ func (f *File[F]) asHeld(failure error) error {
 	return fmt.Errorf("%w of %s: %w", ErrHeld, f.path(), failure)
 }
 
-// mayHaveChanges needs no turn. Those of a mapping may still be in the kernel.
+// mayHaveChanges is also true for every file with a writable handle, because the changes of a mapping may still be in
+// the kernel. The caller need not hold the lock.
 func (f *File[F]) mayHaveChanges() bool {
 	_, dirty, _ := f.m.Nodes.Ages(f.Node)
 	return dirty > 0 || f.AnyHandle(func(h *Handle) bool { return h.Writable })

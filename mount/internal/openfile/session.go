@@ -12,10 +12,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Every commit names the session of the mount. The cluster refuses it with a conflict if that session has ended, or has
-// lost the file while it was silent: because another asked for its locks, or wrote to it. That reaches a commit that is
-// already on its way. The mount then guards the write buffer, so that the commit succeeds only if it overwrites nobody.
-// A commit that stalls while the session goes on is late by its own deadline; see writebuffer/late.go.
+// Every commit names the session of the mount. The cluster rejects the commit with a conflict if that session has
+// ended, or if the file was revoked from it: while the mount was silent, another client asked for the file's locks or
+// wrote to it. This also stops a commit that is already on its way. The mount then guards the write buffer, which
+// means that the commit succeeds only if it overwrites nobody. A commit that stalls while the session goes on is late
+// by its own deadline; see writebuffer/late.go.
 
 // Session is the lease of the mount, and the files that it pins.
 type Session interface {
@@ -32,7 +33,7 @@ type Session interface {
 	Done(inode uint64)
 }
 
-// Term is a time in which the mount has had one session, and has been awake.
+// Term is a period in which the mount has had one session, and has been awake. It is unrelated to Raft's terms.
 type Term struct {
 	Token  uint64 // 0 without a session
 	Sleeps int    // how often the process has stood still for longer than a session lasts
@@ -47,7 +48,8 @@ var (
 	errSlept     = dfs.Errorf(dfs.Conflict, "the mount has slept during a commit")
 )
 
-// checkSession takes in what has become of the session. It makes no request.
+// checkSession reacts to a new Term or a revocation of the file, without a request. The file is Lost if a program
+// relied on locks that are gone. Otherwise its write buffer is guarded, and goes on under the current session.
 func (f *File[F]) checkSession() {
 	if f.State() == Lost {
 		return
@@ -76,7 +78,9 @@ func (f *File[F]) checkSession() {
 	}
 }
 
-// backdate gives the write buffer the age of a mapped page that it has just taken, which a program has changed after a time.
+// backdate follows the write of a mapped page, which a program changed at some time after since. The kernel may have
+// kept the page for long, so backdate treats it as written at since: before any other writer's commit, guard or
+// deletion that came later.
 func (f *File[F]) backdate(since time.Time) {
 	version := f.writeBuffer.Version()
 	if since.Before(f.foreignAt) {
@@ -95,7 +99,7 @@ func (f *File[F]) sleptUnnoticed() bool {
 	return f.late.Load() == nil && f.m.Session.Term().Sleeps != f.term.Sleeps
 }
 
-// Rejoin is Ready that also lets the session lock and write a file again which it has lost while it was silent.
+// Rejoin is Ready that also acknowledges a revocation of the file, so that the session may lock and write it again.
 func (f *File[F]) Rejoin(ctx context.Context) error {
 	if err := f.Ready(); err != nil || !f.revoked {
 		return err

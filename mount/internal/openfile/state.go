@@ -38,7 +38,7 @@ var transitions = [...][events]State{
 	Lost:   {Lost, Lost, Lost, Lost, Lost, Closed},
 }
 
-// State needs no turn.
+// State returns the current state. The caller need not hold the lock.
 func (f *File[F]) State() State { return State(f.state.Load()) }
 
 // apply is the only way to change the state. The cause is that of refused or failed, else nil.
@@ -79,7 +79,8 @@ const (
 	retrySpread = 20 * time.Millisecond // between the tries of all held files, on average
 )
 
-// postpone sets the timer after a try that took some time.
+// postpone schedules the next Retry, after a try that lasted took. The pause grows with took, and with the number of
+// held files.
 func (f *File[F]) postpone(took time.Duration) {
 	pause := max(retryPause, min(retryShare*took, time.Minute), retrySpread*time.Duration(f.m.held.Load()))
 	if left := f.unlocksWait(); left > 0 {
@@ -88,18 +89,18 @@ func (f *File[F]) postpone(took time.Duration) {
 	f.retryAt.Store(new(time.Now().Add(pause)))
 }
 
-// hurry has the timer look at the file at once. It needs no turn.
+// hurry has the timer look at the file at once. It needs no lock.
 func (f *File[F]) hurry() { f.retryAt.Store(new(time.Now())) }
 
-// RetryDue tells whether it is time for Retry. It needs no turn.
+// RetryDue tells whether it is time for Retry. It needs no lock.
 func (f *File[F]) RetryDue() bool {
 	at := f.retryAt.Load()
 	due := at != nil && !time.Now().Before(*at)
 	return due || at == nil && f.State() != Lost && (f.LocksLost() || f.m.Session.IsRevoked(f.inode()))
 }
 
-// Retry does what no call of a program may come for: it commits a held file, sends the unlocks that have waited,
-// and closes a file that is unused. What fails is recorded as a loss, or tried again.
+// Retry does the work that cannot wait for a program's next call, which may never come: it commits a held file, sends
+// the unlocks that have waited, and closes a file that is unused. What fails is recorded as a loss, or tried again.
 func (f *File[F]) Retry() {
 	f.retryAt.Store(nil)
 	if f.State() == Closed {

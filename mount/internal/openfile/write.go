@@ -36,7 +36,8 @@ func (w *Write) growth(size int64) int64 {
 	return int64(len(w.Data)) - max(0, size-w.Offset)
 }
 
-// Admit does all that can refuse a write, but for the spool. It comes before File.Write, in the same turn.
+// Admit makes every check that can reject a write, except for space in the local spool. The caller then calls
+// File.Write without releasing the lock in between.
 func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if err := f.Usable(h); err != nil {
 		return err
@@ -44,7 +45,8 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if w.Forced {
 		return nil
 	}
-	// A write buffer has either appends or other changes.
+	// A write buffer holds either appends or other changes, so a switch between them commits first. A held file takes
+	// a write only if its commit now succeeds.
 	if state := f.State(); state == Held || state == Dirty && w.Appends != f.appends {
 		if err := f.Commit(); err != nil {
 			return err
@@ -117,8 +119,9 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 	return err
 }
 
-// Allocate makes the file reach to the end of a range if it grows, and makes a hole of that range if it punches.
-// Later, the hole would erase what others have written meanwhile, so it takes effect now or never.
+// Allocate is fallocate(2). With grows it extends the file to the end of the range, and with punches it makes a hole
+// of the range. A hole is committed at once or not at all: a later commit would erase what others have written
+// meanwhile.
 func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64, grows, punches bool) error {
 	if err := f.Usable(h); err != nil {
 		return err
@@ -194,7 +197,8 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 // ErrCannotClone says that a range has to be copied.
 var ErrCannotClone = errors.New("the range cannot be cloned")
 
-// Clone has a file share a range of another, or of itself, and returns how many bytes that were. The caller has both turns.
+// Clone has a file share a range of another, or of itself, and returns how many bytes that were. The caller holds the
+// locks of both files.
 func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F], through *Handle, from, length int64) (copied int64, err error) {
 	if err := cmp.Or(source.Check(through), f.Check(h)); err != nil {
 		return 0, err
