@@ -12,8 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// maxBackups is how many callers may wait for a backup, that of the one who is
-// being served included: each holds on to the state of its moment.
+// maxBackups is how many callers may wait for a backup, including the one that is being served.
 const maxBackups = 8
 
 // backups gives copies of the state to whoever asks, one caller after the other.
@@ -95,9 +94,9 @@ func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 	}}), nil
 }
 
-// clusterToBackUp is the ID in the state, once that has caught up. Until then the state is that of
-// the last Raft snapshot, which may be older than the last backup. A NameNode that joins has the
-// state before it knows the members.
+// clusterToBackUp returns the cluster ID, or "" while no backup should be made. That is so until the state has caught
+// up, because the state of the last Raft snapshot may be older than the last backup. It is also so until the members
+// are known: a NameNode that joins gets the state first.
 func (n *NameNode) clusterToBackUp() (id dfs.ClusterID) {
 	if _, err := n.group.Members(); err != nil || !n.settings.Current().CaughtUp {
 		return ""
@@ -106,7 +105,7 @@ func (n *NameNode) clusterToBackUp() (id dfs.ClusterID) {
 	return id
 }
 
-// freeze returns a state for a backup, and what it cannot say itself.
+// freeze returns a frozen state for a backup, and a header with the facts that the state does not hold.
 func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 	if err := b.machine.Halted(); err != nil {
 		return nil, backup.Header{}, err
@@ -128,8 +127,9 @@ func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 	return state, header, nil
 }
 
-// asOf returns the moment that a state is of: this one, unless nobody has told
-// this NameNode for a while what has happened since. It may be cut off.
+// asOf returns the time up to which a state is known to be current. That is now, unless this NameNode has not heard
+// from the leader for a heartbeat interval and may be cut off. Then it is the time of the last contact or of the last
+// applied entry, whichever is later.
 func (b *backups) asOf(s *fsm.State) time.Time {
 	now := b.config.Now()
 	var heard time.Time
@@ -145,7 +145,7 @@ func (b *backups) asOf(s *fsm.State) time.Time {
 	return heard.UTC()
 }
 
-// takeSnapshot has Raft keep the state as it is now, or when it has come to an index.
+// takeSnapshot has Raft take a snapshot, once the state has reached the requested index.
 func (b *backups) takeSnapshot(c *api.Request) (api.Reply, error) {
 	var request protocol.SnapshotRequest
 	if err := c.Decode(&request); err != nil {

@@ -47,8 +47,8 @@ func (n *NameNode) behindProxies(next http.Handler) http.Handler {
 	})
 }
 
-// servePage also trusts a server without a NameNode, which passes on the requests of browsers
-// and proves that it has the secret.
+// servePage serves the dashboard. Besides the trusted proxies, it believes the forwarding headers of a server without
+// a NameNode, which passes on the requests of browsers and proves by its certificate that it has the secret.
 func (n *NameNode) servePage(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 		_, err := n.guard.TLSIdentity().Verify(r.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})

@@ -65,8 +65,8 @@ type Config struct {
 	LocalSettings func() *health.LocalSettings
 
 	// StateBytes is how much memory the namespace may take, as it is estimated, before
-	// changes that make it grow are refused; default half of Memory, which leaves room
-	// for snapshots and calls.
+	// changes that make it grow are refused; default half of Memory, which leaves memory
+	// for snapshots and requests.
 	StateBytes int64
 
 	// SecretFile has the secrets of the cluster. Without one only this machine is answered.
@@ -96,7 +96,7 @@ type Config struct {
 	BackupShelf backup.Shelf // when BackupDir names no directory; default that directory
 
 	// Memory is what the process may take in all; default admission.DefaultMemory. What
-	// bodies and answers may take follows from it.
+	// bodies and responses may take follows from it.
 	Memory admission.Memory
 
 	Logger hclog.Logger
@@ -240,8 +240,8 @@ func (c *Config) checkSecretFile() error {
 	return nil
 }
 
-// checkBackupDir refuses a directory of backups that would be lost together with
-// what they are of.
+// checkBackupDir refuses a backup directory inside the meta-dir: the backups would be lost together with the
+// original.
 func (c *Config) checkBackupDir() error {
 	if _, local := c.BackupShelf.(backup.Directory); !local || c.BackupDir == "" {
 		return nil
@@ -273,8 +273,7 @@ func joined(faults []error) error {
 // maxJoin bounds the NameNodes that a new one asks to be let in.
 const maxJoin = 15
 
-// guessedURL is what a NameNode that listens there may be reached by, when
-// nobody has said.
+// guessedURL derives this NameNode's URL from its listening address, for when Advertise is not set.
 func guessedURL(listening net.Addr, mode dfs.Mode) string {
 	host, port, err := net.SplitHostPort(listening.String())
 	if err != nil {

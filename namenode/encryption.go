@@ -37,7 +37,8 @@ func (n *self) unlockMetaDir() error {
 	return n.config.Keyring.CheckRequired(n.config.MetaDir)
 }
 
-// metaDirIsNew tells whether a master key is to encrypt it. In a server's plain directory it is not.
+// metaDirIsNew tells whether the meta-dir is still unused, so that a master key should encrypt it. It is false inside
+// the unencrypted directory of a 'dfs server'.
 func (n *self) metaDirIsNew() bool {
 	if n.config.Server && n.config.Keyring.Report(filepath.Dir(n.config.MetaDir)).Method == health.Plain {
 		return false
@@ -69,7 +70,8 @@ func (c *Config) backupKey() func() *agekey.Key {
 	return c.Keyring.Master
 }
 
-// freezeForScheduler fails a scheduled backup that would leave a cluster which requires encryption in plain.
+// freezeForScheduler freezes the state for a scheduled backup. It fails if the cluster requires encryption and the
+// backup would be stored unencrypted.
 func (n *NameNode) freezeForScheduler() (*fsm.State, backup.Header, error) {
 	state, header, err := n.backups.freeze()
 	if err != nil || !state.RequiresEncryption() || n.backupScheduler.Key != nil {

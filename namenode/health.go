@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// health says that the process is there and that its work goes on.
+// health is the liveness probe: it succeeds unless this NameNode is stalled or has failed.
 func (n *NameNode) health(*api.Request) (api.Reply, error) {
 	if err := n.progress.standstill(); err != nil {
 		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(err)}}, nil
@@ -19,10 +19,10 @@ func (n *NameNode) health(*api.Request) (api.Reply, error) {
 	return api.OK(protocol.HealthReply{ID: n.config.ID, ClusterID: n.member.ClusterID(), Status: "ok"}), nil
 }
 
-// ready says whether this NameNode can be of use to a client.
+// ready is the readiness probe: this NameNode must also be a member of the group, and know a leader.
 func (n *NameNode) ready(c *api.Request) (api.Reply, error) {
 	if n.progress.standstill() != nil {
-		return n.health(c) // without asking what stands still
+		return n.health(c) // the checks below could block on the stalled task
 	}
 	response := protocol.HealthReply{ID: n.config.ID, ClusterID: n.member.ClusterID(), Status: "ok"}
 	_, hasLeader := n.member.KnownLeader()
@@ -44,8 +44,8 @@ func (n *NameNode) ready(c *api.Request) (api.Reply, error) {
 	return api.Reply{Status: http.StatusServiceUnavailable, Body: response}, nil
 }
 
-// discreet tells only those who have the secret more than a status: the sentences name
-// directories and addresses.
+// discreet wraps a probe so that only callers with the cluster's secret get its details, which name directories and
+// addresses. All other callers, who have a By.Key, get only the status.
 func discreet(serve api.Handler) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
 		response, err := serve(c)

@@ -49,8 +49,8 @@ func (n *NameNode) lead(ctx context.Context, group *cluster.Group) error {
 	return err
 }
 
-// establish raises the level to the floor, mints the cluster's ID when there is none, and makes this
-// NameNode's address and settings known.
+// establish prepares a new term. It raises the feature level to the lowest that this version supports, mints the
+// cluster's ID when there is none, and makes this NameNode's address and settings known.
 func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 	if err := n.raiseToFloor(ctx); err != nil {
 		return err

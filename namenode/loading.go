@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// briefLoad is how long a start may take before it shows: until then requests wait for its end.
+	// briefLoad is how long requests wait for the load to end. After that they are told of its progress.
 	briefLoad = time.Second
 	// loadLogPause is the time between two lines of the log about a load.
 	loadLogPause = 10 * time.Second
@@ -43,7 +43,8 @@ func newLoading(n *self, steps func() uint64) *loading {
 	return &loading{self: n, steps: steps, slow: make(chan struct{}), done: make(chan struct{})}
 }
 
-// record takes the progress. It ends a load that is no longer brief when ctx has ended.
+// record stores the progress of the load. Once briefLoad has passed it returns the error of ctx, which aborts the
+// load.
 func (l *loading) record(ctx context.Context, read, size int64) error {
 	l.read.Store(read)
 	l.size.Store(size)

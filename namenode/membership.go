@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	watchInterval = time.Second     // between looks at one's own membership
-	loneliness    = 3 * time.Second // without a leader before others are asked
-	watchTimeout  = 8 * time.Second // for the leader to answer, which may dial first
+	watchInterval     = time.Second     // between looks at one's own membership
+	leaderlessTimeout = 3 * time.Second // without a leader before others are asked
+	watchTimeout      = 8 * time.Second // for the leader to answer, which may dial first
 )
 
-// askForAdmission asks the leader of an existing group whether this NameNode,
-// which has no state, may take its place as a member: only if it never had any.
-// NotFound means that it has not been added yet.
+// askForAdmission asks the leader of an existing group whether this NameNode, which has no state, may act as a
+// member. It may only if it never had state, as opposed to having lost it. NotFound means that it has not been added
+// yet.
 func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	select {
 	case <-n.opened:
@@ -48,6 +48,9 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	return n.announceTo(ctx, caller, cluster.EntryID{}) // it may have been added in between
 }
 
+// announceTo sends the leader this NameNode's identity and addresses, and an entry that is committed here. If the
+// leader's log conflicts with that entry, the others were rolled back, and this NameNode stops taking entries to
+// preserve its own log.
 func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed cluster.EntryID) error {
 	url, guessed := n.member.AdvertisedURL()
 	var reply protocol.AnnounceReply
@@ -66,7 +69,7 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 	return nil
 }
 
-// caller reaches the other NameNodes this one knows of.
+// caller returns a client for the other NameNodes that this one knows of.
 func (n *self) caller() (*leader.Caller, error) {
 	return leader.New(leader.Config{Endpoints: n.others(), ClusterID: n.member.ClusterID(), TLSIdentity: n.guard.TLSIdentity, Network: n.config.Network, Logger: n.logger})
 }
@@ -97,15 +100,15 @@ func (n *self) others() []string {
 	return list
 }
 
-// membershipWatch has the group know where this NameNode is, and notices when it is no
-// member of it any more.
+// membershipWatch announces this NameNode's addresses to the leader, and notices when this NameNode has been removed
+// from the group. Its announcements also check that a new leader has not been rolled back; see member.Doubts.
 type membershipWatch struct {
 	*self
-	outcast chan struct{} // a token when another member takes this process for none
+	outcast chan struct{} // signals that another member has rejected this process
 
 	// What follows belongs to the goroutine of run.
 	wasMember  bool   // was one at some time
-	compared   bool   // -peers with what the group knows
+	compared   bool   // -peers was compared with the membership
 	problem    string // why its announcement was refused
 	announced  bool   // in this run
 	lastLeader time.Time
@@ -151,6 +154,8 @@ func (w *membershipWatch) run(ctx context.Context) {
 	}
 }
 
+// look runs every watchInterval. A leader has nothing to announce. A member that knows a leader announces itself if
+// necessary. A member that has been without a leader for leaderlessTimeout asks the other NameNodes.
 func (w *membershipWatch) look(ctx context.Context) {
 	if doubted := w.member.Doubts.All(); w.current.Leads() {
 		w.wasMember, w.lastLeader = true, time.Now()
@@ -168,15 +173,16 @@ func (w *membershipWatch) look(ctx context.Context) {
 		return
 	}
 	w.doubt()
-	if w.wasMember && time.Since(w.lastLeader) > loneliness {
+	if w.wasMember && time.Since(w.lastLeader) > leaderlessTimeout {
 		w.announce(ctx) // it may have moved, so that the leader cannot reach it, or be no member any more
 	}
 }
 
-// doubt trusts no leader until one has confirmed that it has what is committed here.
+// doubt adds the last committed entry to the doubts, so that no leader is trusted until it confirms having that
+// entry.
 func (w *membershipWatch) doubt() { w.member.Doubts.Add(w.group.LastCommitted()) }
 
-// comparePeers says once, when the group is known, what -peers has wrong.
+// comparePeers logs once, when the group is known, how -peers differs from it.
 func (w *membershipWatch) comparePeers() {
 	if !w.compared && w.member.ClusterID() != "" {
 		w.compared = true
@@ -184,8 +190,8 @@ func (w *membershipWatch) comparePeers() {
 	}
 }
 
-// announceOnce makes the address known; what fails is tried again later, but
-// for the rejection of a member that has lost its memory.
+// announceOnce announces this NameNode, unless the leader knows its addresses and no entry is in doubt. After a
+// failure the next look tries again.
 func (w *membershipWatch) announceOnce(ctx context.Context) {
 	known := w.announced || w.knownAsIs() && !w.group.NeedsAddressUpdate()
 	if known && !w.member.Doubts.Any() {
@@ -255,7 +261,7 @@ func (w *membershipWatch) leaveForGood() {
 	w.member.Fatal(dfs.Errorf(dfs.Conflict, "%s", metadir.RemovedAdvice(w.config.ID, w.config.MetaDir)))
 }
 
-// knownAsIs tells whether the state already says the truth of this NameNode.
+// knownAsIs tells whether the state already has this NameNode's current instance, addresses and incarnation.
 func (n *self) knownAsIs() (same bool) {
 	url, _ := n.member.AdvertisedURL()
 	n.machine.Read(func(s *fsm.State) {

@@ -127,8 +127,8 @@ func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	}
 }
 
-// alarmState is the state, but for those that are down and missed by nobody:
-// they must not keep an alarm on.
+// alarmState returns the state under which a DataNode is counted. A node that is down and need not come back counts
+// as drained, or as healed (its chunks were re-replicated), so that it does not keep an alarm on.
 func alarmState(node *fsm.Node) string {
 	switch {
 	case !leader.MissedByNobody(node):

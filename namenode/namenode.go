@@ -369,9 +369,8 @@ func (n *NameNode) Wait() error {
 	}
 }
 
-// Close hands leadership over, ends Raft, then the server, and lets go of the
-// meta-dir. Calls under way are answered or sent to the new leader; ctx bounds
-// how long that may take.
+// Close hands leadership over, ends Raft, then the server, and lets go of the meta-dir. Requests in flight are
+// answered or sent to the new leader; ctx bounds how long that may take.
 func (n *NameNode) Close(ctx context.Context) error {
 	n.endServing()
 	err := n.group.Close(ctx)

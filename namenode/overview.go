@@ -8,12 +8,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// vitals is what this NameNode says of itself.
+// vitals returns this NameNode's own part of the cluster status.
 func (n *NameNode) vitals() health.NameNode {
 	v := health.NameNode{Reachable: true, Incarnation: n.member.Incarnation.Count, Version: dfs.Version, Level: fsm.MaxLevel, Settings: n.config.LocalSettings()}
 	if err := n.progress.standstill(); err != nil {
 		v.Problem = dfs.MessageOf(err)
-		return v // what would be asked may be what stands still
+		return v // the calls below could block on the stalled task
 	}
 	v.MetaDir, _ = filepath.Abs(n.config.MetaDir) // unknown without a working directory
 	v.Encryption = n.describeEncryption()

@@ -11,13 +11,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// selfDialTimeout is how long a new leader waits to see whether an address of
-// its own that it has not been told is right.
+// selfDialTimeout is how long a new leader waits when it dials its own recorded URL to test it.
 const selfDialTimeout = 500 * time.Millisecond
 
-// urlToLeadWith is what a new leader records as its URL. What an operator told
-// the group stays. Only in a group of one, which nobody else could judge, it is
-// given up when this NameNode does not answer there any more.
+// urlToLeadWith returns the URL that a new leader records for itself. A configured URL always wins. A guessed URL
+// does not replace the recorded one, except in a group of one whose NameNode no longer responds at the recorded URL:
+// no other member could check the URL there.
 func (n *self) urlToLeadWith(ctx context.Context, l *leader.Leader) string {
 	said, guessed := n.member.AdvertisedURL()
 	recorded := n.member.RecordedURL(n.config.ID)
@@ -36,8 +35,8 @@ func (n *self) urlToLeadWith(ctx context.Context, l *leader.Leader) string {
 	return said
 }
 
-// contradictions tells how -peers differs from what the group knows: it is what
-// a group begins with, and no longer counts once there is one.
+// contradictions lists how -peers differs from the actual membership. The flag only gives the initial members, and
+// has no effect once the group exists.
 func (n *self) contradictions() (differences []string) {
 	if len(n.config.Peers) == 0 {
 		return nil

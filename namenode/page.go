@@ -19,7 +19,7 @@ type Page interface {
 // Site is all that a Page gets of its NameNode: neither its state nor its credentials.
 type Site struct{ n *self }
 
-// Mode says whom the NameNode answers.
+// Mode returns the security mode of the NameNode, which says whom it serves.
 func (s Site) Mode() dfs.Mode { return s.n.guard.TLSIdentity().Mode }
 
 // Members returns the base URLs of the group as far as they are known, the NameNode's own first.
@@ -51,7 +51,7 @@ func (s Site) Fingerprint() dfs.Fingerprint {
 // CheckLocal is edge.CheckLocal with the names of the NameNode.
 func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.guard.Hosts) }
 
-// Admit judges who has made a request, and counts and audits a rejection, as for any call.
+// Admit authenticates a request to the dashboard, and counts and audits a rejection, as for any other request.
 func (s Site) Admit(r *http.Request) error {
 	route := protocol.Route{Method: r.Method, Pattern: protocol.DashboardPrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
 	if r.Method == http.MethodPost && r.URL.Path == protocol.DashboardPrefix+"api/logout" {
@@ -64,7 +64,7 @@ func (s Site) Admit(r *http.Request) error {
 	return err
 }
 
-// Vouch is that of the guard.
+// Vouch is api.Guard.Vouch.
 func (s Site) Vouch(r *http.Request, key dfs.KeyID) (string, error) { return s.n.guard.Vouch(r, key) }
 
 // withPage puts the page, if there is one, before the routes.

@@ -12,14 +12,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/runclock"
 )
 
-// The bounds of what counts as work that goes on. All of them are time during
-// which this process ran, and more than a machine that is merely overloaded
-// needs. The disk has a bound of its own, Config.DiskTimeout, which ends the
-// process; the log has none, since nobody waits for it.
+// These timeouts decide when a NameNode counts as stalled, and what happens then. They count only time during which
+// this process ran, and are longer than a machine that is merely overloaded needs. The disk has its own timeout,
+// Config.DiskTimeout, which ends the process. The log output has none, since nobody waits for it.
 const (
-	// standstillAfter is how long applying and Raft's main loop may come no
-	// further; with a longer DiskTimeout, standstillMargin more than that, so that
-	// the disk is named when it was the disk.
+	// standstillAfter is how long applying entries, or Raft's main loop, may make no progress. The limit is raised to
+	// DiskTimeout plus standstillMargin if that is longer, so that a hung disk is reported as the cause.
 	standstillAfter  = 15 * time.Second
 	standstillMargin = 5 * time.Second
 	// handOverTime is how long a leader that stands still tries to hand over
@@ -29,16 +27,16 @@ const (
 	// leaves the group.
 	endAfter = 15 * time.Second
 
-	loopPause = time.Second // between two questions to Raft's main loop
+	loopPause = time.Second // between two probes of Raft's main loop
 )
 
-// progress is whether the work of a NameNode goes on.
+// progress is the watchdog of a NameNode. It notices when applying entries or Raft's main loop is stalled.
 type progress struct {
 	*self
 	background *sync.WaitGroup // of the NameNode
 
 	applies  watchdog.Steps // entries, and what is read of snapshots to restore
-	loop     watchdog.Steps // questions to Raft's main loop
+	loop     watchdog.Steps // probes of Raft's main loop
 	received watchdog.Steps // pieces of snapshots: the loop sees to nothing else meanwhile
 }
 
@@ -52,8 +50,8 @@ func newProgress(n *self, background *sync.WaitGroup) *progress {
 	return p
 }
 
-// lookAtLoop tells how far the main loop has come. While it receives a snapshot
-// it answers nobody, and while that is restored it waits.
+// lookAtLoop returns a counter that grows while Raft's main loop makes progress. The loop responds to nobody while a
+// snapshot is received or restored, so those steps count too.
 func (p *progress) lookAtLoop() (mark uint64, underWay bool) {
 	mark, underWay = p.loop.Look()
 	return mark + p.steps(), underWay
@@ -66,13 +64,12 @@ func (p *progress) steps() uint64 {
 	return received + applied
 }
 
-// standstill returns what does not go on, nil while everything does.
+// standstill returns an error that names the stalled task, or nil.
 func (p *progress) standstill() error { return p.member.Watch.Standstill() }
 
-// run looks after the work of this NameNode. One that leads and stands
-// still hands over, and when that is impossible, or when it goes on standing
-// still, it leaves the group and the process ends: as long as its heartbeats go
-// on, nobody else leads.
+// run reacts to stalls until ctx ends. A stalled leader hands its leadership over, because nobody else is elected
+// while its heartbeats go on. If the handover fails, or if the stall lasts for endAfter, the NameNode leaves the
+// group and the process ends.
 func (p *progress) run(ctx context.Context) {
 	p.background.Go(func() {
 		p.loop.Repeat(ctx, loopPause, func() { p.group.AskLoop(ctx) })

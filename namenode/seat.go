@@ -9,14 +9,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// newIncarnation says which process this is: the one of that many starts.
+// newIncarnation identifies this run of the NameNode: by the count of its starts, and by a random nonce that is not
+// 0.
 func newIncarnation(starts uint64) cluster.Incarnation {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return cluster.Incarnation{Count: starts, Nonce: max(1, binary.BigEndian.Uint64(b[:]))}
 }
 
-// knownMember is what the state says of a member, for the Raft port.
+// knownMember returns what the replicated state records of a member, against which the Raft port checks its peers.
 func (n *self) knownMember(id dfs.NodeID) (known cluster.Known, ok bool) {
 	n.machine.Read(func(s *fsm.State) {
 		var m fsm.Member

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// self is what all parts of this package stand on; it knows none of them.
+// self holds what all parts of this package share. They embed it, and it refers to none of them.
 type self struct {
 	config    Config
 	logger    hclog.Logger

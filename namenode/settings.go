@@ -17,7 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
 
-// auditLinger is how long the audit log goes on after it was turned off, so that it has that request.
+// auditLinger is how long the audit log goes on after it was turned off, so that it records the request that turned
+// it off.
 const auditLinger = 5 * time.Second
 
 // appliedSettings hands the settings of the cluster to the parts of a NameNode that work by them.

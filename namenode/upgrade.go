@@ -8,12 +8,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// foundingTime is how long a new group may take to have all its members up, to
-// begin at the highest level.
+// foundingTime is how long a new group has to bring all its members up, if it is to begin at the highest feature
+// level.
 const foundingTime = 10 * time.Minute
 
-// raiseToFloor asks nobody: a NameNode talks Raft only with members that support the floor, so a majority
-// of those has elected this leader.
+// raiseToFloor raises the cluster's feature level to dfs.FloorLevel, the lowest that this version works at. It need
+// not ask the other members: a NameNode talks Raft only with members that support the floor, so a majority of those
+// has elected this leader.
 func (n *NameNode) raiseToFloor(ctx context.Context) error {
 	before := n.member.Level()
 	if before >= dfs.FloorLevel {

@@ -151,7 +151,7 @@ func Verify(r io.Reader) (Header, error) {
 	return b.header, nil
 }
 
-// ReadHeader reads only what a backup is of.
+// ReadHeader reads only the header of a backup.
 func ReadHeader(r io.Reader) (Header, error) {
 	b, err := open(r)
 	if err != nil {
@@ -160,8 +160,8 @@ func ReadHeader(r io.Reader) (Header, error) {
 	return b.header, nil
 }
 
-// unusable keeps the code only of what a newer version is needed for: anything
-// else that is wrong with a backup is damage.
+// unusable classifies an error from reading a backup. The code dfs.Invalid, which says that a newer version is
+// needed, is kept. Every other fault is damage, and becomes dfs.Corrupt.
 func unusable(err error) error {
 	if dfs.CodeOf(err) == dfs.Invalid {
 		return dfs.Errorf(dfs.Invalid, "the backup cannot be used: %w", err)
@@ -208,8 +208,8 @@ func (b *opened) next(name string, size int64) (io.Reader, error) {
 	return nil, dfs.Errorf(dfs.Corrupt, "it holds %.80q with %d bytes where %s with %d was expected", entry.Name, entry.Size, name, size)
 }
 
-// isSparse tells whether an entry is one with holes: it says to be long, and next
-// to nothing of it is there.
+// isSparse tells whether a tar entry is sparse, or no regular file. A sparse entry can claim a huge size with almost
+// no bytes.
 func isSparse(entry *tar.Header) bool {
 	for name := range entry.PAXRecords {
 		if strings.HasPrefix(name, "GNU.sparse.") {
@@ -246,6 +246,8 @@ func (b *opened) finish() error {
 	} else if err != io.EOF {
 		return dfs.Errorf(dfs.Corrupt, "it has trailing data after %s", endDocument)
 	}
+	// The whole archive is the checksummed bytes, the tar header of end.json, its content padded to a block, and the
+	// two empty blocks that end a tar file.
 	whole := want.Bytes + block + (entry.Size+block-1)/block*block + 2*block
 	if _, err := io.CopyN(io.Discard, b.passed, max(whole-b.passed.count, 0)+1); err != nil && err != io.EOF {
 		return err
@@ -256,8 +258,8 @@ func (b *opened) finish() error {
 	return nil
 }
 
-// lazyEntry goes on to an entry of the archive when it is first read: what comes
-// before has to be read first.
+// lazyEntry advances the archive to an entry only at its first Read, because the entries before it must be read
+// first.
 type lazyEntry struct {
 	b       *opened
 	name    string

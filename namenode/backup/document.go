@@ -13,7 +13,7 @@ const (
 	maxWindow        = 8 << 20 // bytes that a backup may make its reader keep
 )
 
-// document is one of a snapshot, as an entry of the archive.
+// document is one JSON document of a snapshot, as an entry of the archive.
 type document struct {
 	name       string
 	size       int64 // of the JSON

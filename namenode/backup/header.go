@@ -30,9 +30,8 @@ type Member struct {
 	RaftAddr string     `json:"raft_addr"`
 }
 
-// Header is backup.json: what a backup is of. Whoever makes one says where and
-// when, and who belongs to the group, if the state may not know it yet; Write
-// finds the rest in the state.
+// Header is backup.json, which identifies a backup. The caller of Write says where and when the backup is made, and
+// lists the members of the group if the state may not know them yet. Write takes the rest from the state.
 type Header struct {
 	Format  uint64     `json:"format"`
 	Needs   string     `json:"needs"` // the version that can read it
@@ -88,7 +87,7 @@ func MembersOf(s *fsm.State) []Member {
 	return members
 }
 
-// agrees tells whether the header says of the state what the state says itself.
+// agrees tells whether the header's identifiers and counts match the state.
 func (h *Header) agrees(s *fsm.State) bool {
 	_, chunks, _ := s.Counts()
 	return h.ClusterID == s.ClusterID() && h.Generation == s.Generation() && h.Level == s.Level() && h.Index == s.AppliedIndex() &&
@@ -117,7 +116,7 @@ func (h *Header) tooNew() error {
 	return dfs.Errorf(dfs.Invalid, "it has format %d and feature level %d, which needs version %.*s; this is version %s", h.Format, h.Level, maxTextLength, h.Needs, dfs.Version)
 }
 
-// check refuses a format that this version cannot read, and what nobody has written.
+// check refuses a format that this version cannot read, and values that no version writes.
 func (h *Header) check() error {
 	switch {
 	case h.Format > compressedFormat:

@@ -46,6 +46,8 @@ func LatestAndDamaged(ctx context.Context, shelf Shelf) (latest string, damaged 
 	if err != nil {
 		return "", nil, err
 	}
+	// An encrypted backup that cannot be read may be skipped only if its name proves that it is no newer than the
+	// chosen one.
 	for _, name := range names {
 		switch fault := unread[name]; {
 		case fault == nil:

@@ -67,7 +67,8 @@ func parseEncryptedName(name string) (generation, index uint64, ok bool) {
 	return generation, index, badIndex == nil && badGeneration == nil
 }
 
-// isNoNewer tells whether its name proves that an encrypted backup has nothing that another lacks.
+// isNoNewer tells whether the name of an encrypted backup proves that it is of this cluster, and not newer than
+// other.
 func isNoNewer(name string, cluster dfs.ClusterID, other *keptBackup) bool {
 	generation, index, ok := parseEncryptedName(name)
 	ours := strings.HasPrefix(name, strings.TrimSuffix(ownPrefix(cluster, ""), "-"))

@@ -43,8 +43,9 @@ func (k *Scheduler) watchKey(ctx context.Context) {
 	}
 }
 
-// rotateOne encrypts the newest backup that needs a previous master key to the first one. It leaves
-// alone what no restore could use: a backup that is damaged, or whose key is gone.
+// rotateOne finds the newest backup that needs a previous master key, and encrypts it to the current key, which is
+// the first in the key file. It leaves alone what no restore could use: a backup that is damaged, or whose key is
+// gone.
 func (k *Scheduler) rotateOne(ctx context.Context) error {
 	if k.Key == nil {
 		return nil

@@ -40,7 +40,7 @@ type SchedulerConfig struct {
 	Key func() *agekey.Key // returns the master key that encrypts them; nil for plain backups
 
 	ClusterID func() dfs.ClusterID               // "" until there is anything to back up
-	Freeze    func() (*fsm.State, Header, error) // the state as it is now, and what it cannot say itself
+	Freeze    func() (*fsm.State, Header, error) // the state as it is now, and the header for it
 	Now       func() time.Time
 	Failed    func() // is called when a backup fails
 	Logger    hclog.Logger
@@ -87,7 +87,8 @@ func (k *Scheduler) SetSchedule(interval time.Duration, keep int) {
 	k.wake()
 }
 
-// Spare keeps the backups that were made up to a time, and does not count them. The zero time spares none.
+// Spare exempts the backups that were made up to a time from removal, and from the count of those to keep. The zero
+// time exempts none.
 func (k *Scheduler) Spare(upTo time.Time) { k.spared.Store(dfs.MillisOf(upTo)) }
 
 // WriteSoon has a backup written before it is due, unless backups are off.
@@ -118,8 +119,7 @@ type keptBackup struct {
 	created           time.Time // of the state
 }
 
-// Newest returns of when the state in the newest good backup is, or false when
-// there is none.
+// Newest returns the time of the state in the newest good backup, or false when there is none.
 func (k *Scheduler) Newest() (created time.Time, ok bool) {
 	newest := k.newest.Load()
 	if newest == nil {
@@ -128,7 +128,7 @@ func (k *Scheduler) Newest() (created time.Time, ok bool) {
 	return newest.created, true
 }
 
-// NewestIndex returns the log index of the newest good backup if that is of a generation, else 0.
+// NewestIndex returns the log index of the newest good backup if it is of the given generation, else 0.
 func (k *Scheduler) NewestIndex(generation uint64) uint64 {
 	if newest := k.newest.Load(); newest != nil && newest.generation == generation {
 		return newest.index
@@ -151,9 +151,8 @@ func (k *Scheduler) Run(ctx context.Context) {
 			continue
 		}
 		looked = true
-		// The disk may be one of another machine, and hang. Nobody waits for it
-		// for long then: this goroutine, which has nothing that others want, is
-		// left behind when the NameNode stops.
+		// The disk may be remote, and hang. So the work runs in its own goroutine, which holds nothing that others
+		// need, and is left behind when the NameNode stops.
 		done := make(chan error, 1)
 		go func() {
 			if interval > 0 {
@@ -238,7 +237,7 @@ func (k *Scheduler) Failure() string {
 	return failure
 }
 
-// next returns when the next one is due.
+// next returns the pause until the next round.
 func (k *Scheduler) next() time.Duration {
 	interval, _ := k.Schedule()
 	newest := k.newest.Load()
@@ -251,8 +250,8 @@ func (k *Scheduler) next() time.Duration {
 	return min(interval, staleRetry)
 }
 
-// untilDue returns how long a backup stays young. One of a date in the future was made by a wrong
-// clock, or is judged by one, so its age is unknown and the next one is due.
+// untilDue returns the time until the backup after newest is due. If newest is dated in the future, a clock was or is
+// wrong, so its age is unknown and the next backup is due at once.
 func (k *Scheduler) untilDue(newest *keptBackup) time.Duration {
 	age := k.Now().Sub(newest.created)
 	if age < 0 {
@@ -278,8 +277,8 @@ func (k *Scheduler) look(ctx context.Context) ([]keptBackup, error) {
 	return kept, nil
 }
 
-// write writes a backup, unless the newest is young or says the same, and
-// removes the oldest.
+// write writes a backup and removes the oldest ones. It does neither if no backup is due, or if the state has not
+// changed since the newest one.
 func (k *Scheduler) write(ctx context.Context) error {
 	kept, err := k.look(ctx)
 	if err != nil {
@@ -296,7 +295,7 @@ func (k *Scheduler) write(ctx context.Context) error {
 	if newest != nil && newest.generation == state.Generation() && newest.index == state.AppliedIndex() {
 		same := *newest
 		same.created = header.Created
-		k.newest.Store(&same) // it says what is so now
+		k.newest.Store(&same) // the unchanged backup is still current
 		return nil
 	}
 	written := keptBackup{
@@ -318,8 +317,8 @@ func (k *Scheduler) write(ctx context.Context) error {
 	return k.prune(ctx, append(kept, written), written.name)
 }
 
-// writerFor follows the setting backup-compress. It takes that from the state, in which the raise to the floor
-// may store it. The settings that a NameNode applies lag behind.
+// writerFor chooses the writer by the setting backup-compress. It reads the setting from the state, because the raise
+// to dfs.FloorLevel may store it there, and the settings that a NameNode has applied lag behind.
 func writerFor(state *fsm.State) func(io.Writer, *fsm.State, Header) (Header, error) {
 	values, _ := state.Config()
 	if state.Level() >= dfs.FloorLevel && clusterconfig.Table(values).Resolve(clusterconfig.BackupCompress).Value == "true" {
@@ -375,8 +374,8 @@ func indexIn(name, own string) (index uint64, ok bool) {
 	return index, ours && complete && err == nil && strconv.FormatUint(index, 10) == text
 }
 
-// headerOf returns the zero Header for one that cannot be read, which so counts as the oldest.
-// ErrUnreachable must not be taken so: a fault of the network is not to decide what is removed.
+// headerOf reads the header of a backup. After an error the Header is zero, so the backup sorts as the oldest.
+// Callers must not treat ErrUnreachable that way: a fault of the network must not decide what is removed.
 func headerOf(ctx context.Context, shelf Shelf, name string) (header Header, err error) {
 	err = Look(ctx, shelf, name, func(r io.Reader) (err error) {
 		header, err = ReadHeader(r)
@@ -385,6 +384,7 @@ func headerOf(ctx context.Context, shelf Shelf, name string) (header Header, err
 	return header, err
 }
 
+// sortBackups puts the oldest first: backups without a readable header, and then the others by generation and index.
 func sortBackups(kept []keptBackup) {
 	slices.SortFunc(kept, func(a, b keptBackup) int {
 		unreadable := cmp.Compare(min(a.created.Unix(), 0), min(b.created.Unix(), 0))

@@ -31,8 +31,7 @@ type Shelf interface {
 	Remove(ctx context.Context, name string) error
 }
 
-// ErrUnreachable is among the causes of an error of a Shelf that says nothing about the
-// backup itself.
+// ErrUnreachable is wrapped by the errors of a Shelf that say nothing about the backup itself, which may be good.
 var ErrUnreachable = errors.New("the backups cannot be reached")
 
 // Directory is a Shelf in a directory, which is made when it is missing, unless its disk is not mounted.
@@ -94,7 +93,8 @@ func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) e
 // Remove is part of Shelf.
 func (d Directory) Remove(_ context.Context, name string) error { return durable.Remove(d.path(name)) }
 
-// Look lets read take a backup on a shelf, or its beginning. If ctx ends meanwhile, the error has ErrUnreachable.
+// Look opens a backup on a shelf and passes it to read, which need not read to the end. If ctx ends meanwhile, the
+// error wraps ErrUnreachable.
 func Look(ctx context.Context, shelf Shelf, name string, read func(io.Reader) error) error {
 	content, err := shelf.Open(ctx, name)
 	if err != nil {

@@ -26,9 +26,8 @@ func (t *tally) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// lateTally reads, and knows the checksum of everything it has read but the last
-// block: when the header of an archive's entry has been read, that of all before
-// the entry.
+// lateTally is a reader whose checksum lags one tar block behind. So right after the header of an entry has been
+// read, sum covers exactly the bytes before that entry, as the checksum in end.json does.
 type lateTally struct {
 	r     io.Reader
 	count int64

@@ -65,7 +65,7 @@ func Find(ctx context.Context, url string) (b *Bucket, name string, err error) {
 // Errors: dfs.Invalid; they do not repeat the URL, which may have a password in it.
 func (o Options) Open(ctx context.Context, url string) (*Bucket, error) { return o.open(ctx, url) }
 
-// open takes settings of AWS that count before the environment, and after the Options.
+// open is Open with further AWS settings, which override the environment but not the Options.
 func (o Options) open(ctx context.Context, url string, settings ...func(*config.LoadOptions) error) (*Bucket, error) {
 	rest, ok := strings.CutPrefix(url, scheme)
 	name, prefix, _ := strings.Cut(rest, "/")
@@ -102,7 +102,7 @@ func (o Options) Find(ctx context.Context, url string) (b *Bucket, name string, 
 	return b, name, err
 }
 
-// URL returns that of a backup.
+// URL returns the s3:// URL of a backup.
 func (b *Bucket) URL(name string) string { return scheme + b.name + "/" + b.prefix + name }
 
 // List is part of backup.Shelf.
@@ -153,9 +153,9 @@ func (d *download) Read(p []byte) (int, error) {
 
 func (d *download) Close() error { return d.body.Close() }
 
-// Put is part of backup.Shelf. S3 shows an object only when all of it is there, but cannot
-// rename: so it has its name while it is checked, and is removed unless it is found right.
-// One that has replaced another stays unless it is found wrong, or both would be gone.
+// Put is part of backup.Shelf. S3 shows an object only when all of it is there, but cannot rename. So the backup has
+// its final name while it is checked, and is removed if the check fails. The exception is a backup that has replaced
+// one of the same name and could not be read back: it stays, or both would be gone.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
 	before, err := b.List(ctx, name)
 	if err != nil {
@@ -205,8 +205,9 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// free deletes the versions of a backup that a delete marker hides, and those of the hidden backups before
-// it, whose locks may have ended since. A later one that somebody else has hidden can still be recovered.
+// free deletes, in a versioned bucket, the versions of a backup that a delete marker hides. It does the same for the
+// hidden earlier backups of that NameNode, whose object locks may have ended since. It leaves later backups alone, so
+// one that somebody else has hidden can still be recovered.
 func (b *Bucket) free(ctx context.Context, name string) error {
 	series := name[:strings.LastIndexByte(name, '-')+1] // of one NameNode
 	var hidden [][]s3client.Version

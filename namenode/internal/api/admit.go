@@ -17,11 +17,12 @@ const (
 	maxFeeds    = 512
 )
 
-// decodedFactor is how many bytes a body takes for each of its own: itself, and what it
-// is decoded into. Lists are bounded in number before anything is made of them.
+// decodedFactor is how many bytes of memory are charged for each byte of a body: one for the body, and one for its
+// decoded form. The length of lists is bounded before they are decoded.
 const decodedFactor = 2
 
-// entrance is what decides which calls are served.
+// entrance holds the limits of admission control: concurrency slots for each class of request and for event streams,
+// each key's share of those slots, the memory budget, and the connections.
 type entrance struct {
 	slots       [protocol.Classes]*admission.Slots
 	budget      *admission.Budget
@@ -55,7 +56,7 @@ var className = [protocol.Classes]string{
 	protocol.ClientClass: "client", protocol.NodeClass: "node", protocol.ProbeClass: "probe", protocol.WaitingClass: "waiting",
 }
 
-// read reads the body of a call. Nobody else waits for it: the call has no place yet.
+// read reads the body of a request. The request has no concurrency slot yet, so a slow sender keeps nobody waiting.
 func (c *Request) read(route *protocol.Route) error {
 	body, err := admission.Calls.Body(c.w, c.Request, route.MaxBody, &c.Account, decodedFactor)
 	if err != nil {
@@ -68,8 +69,7 @@ func (c *Request) read(route *protocol.Route) error {
 	return body.Finish(c.w)
 }
 
-// refuseBody refuses a body where none is taken. What has an effect must not look as
-// if the body had been read.
+// refuseBody rejects a body on a route that takes none. Otherwise the caller might think that the body had an effect.
 func refuseBody(r *http.Request) error {
 	if r.ContentLength == 0 {
 		return nil
@@ -77,7 +77,7 @@ func refuseBody(r *http.Request) error {
 	return dfs.Errorf(dfs.Invalid, "%.20s %.200s takes no body; send none", r.Method, r.URL.Path)
 }
 
-// enter takes a place for a call whose body is here. Whoever has entered leaves.
+// enter takes a concurrency slot for a request whose body has arrived. After a success the caller must call leave.
 func (s *Server) enter(r *http.Request, class protocol.Class) error {
 	if err := s.entrance.slots[class].Take(admission.Address(r.RemoteAddr)); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *Server) leave(r *http.Request, class protocol.Class) {
 	s.entrance.slots[class].Give(admission.Address(r.RemoteAddr))
 }
 
-// guarded has the guard judge a request for no route. It tells whether the request may go on.
+// guarded has the Guard check a request that matches no route. If that fails, it sends the error and returns false.
 func (s *Server) guarded(w http.ResponseWriter, r *http.Request) bool {
 	caller, err := s.Guard.Admit(r, &protocol.Unknown)
 	if err != nil {

@@ -30,8 +30,8 @@ const (
 	tooOften       = "too_often"
 )
 
-// Admit finds out who sends a request, by its head, and rejects those who lack the permission of
-// the route. It returns what it has found out also then.
+// Admit finds out who sends a request, from its headers and its TLS connection, and rejects those who lack the
+// permission of the route. Even with an error it returns what it knows of the caller.
 func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
 	k := g.Keyring()
 	caller := Caller{Mode: k.TLSIdentity.Mode, AccessTokens: k.Mint}
@@ -73,7 +73,8 @@ func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 	return err
 }
 
-// identify fills in who calls. The reason goes with an error.
+// identify authenticates and authorizes a request, and fills in caller. With an error, reason is its label in the
+// metrics.
 func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
 	switch {
 	case caller.Mode == dfs.ModeOpen && route.Is(protocol.Private):
@@ -124,7 +125,8 @@ func (g *Guard) isDisabledUser(by access.Caller) (disabled bool) {
 	return disabled
 }
 
-// authorize holds a caller against the permission of a route.
+// authorize checks that a caller has the permission of a route. In ModeMixed, while a cluster is being secured, a
+// caller without credentials is still served, and its address is noted for Unchecked.
 func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
 	free := route.Permission == protocol.Public || (*route == protocol.Metrics || *route == protocol.Profile) && caller.By == (access.Caller{}) // the operator
 	if caller.Mode == dfs.ModeMixed && caller.IsStranger() {
@@ -193,9 +195,9 @@ func permits(needed protocol.Permission, caller *Caller, rights fsm.View) bool {
 	return false
 }
 
-// proof is credentials that were checked. A connection keeps its last one, because to check
-// signatures or to unseal a key takes longer than most calls do. Whether the key still
-// counts, the state says for each call.
+// proof is the cached result of checking credentials. A connection keeps its last one, because checking signatures or
+// unsealing a key takes longer than most requests do. Whether the key is still valid is checked against the state for
+// each request.
 type proof struct {
 	tlsIdentity   *credential.TLSIdentity // that has checked
 	authorization []byte                  // of a key
@@ -227,7 +229,8 @@ func prove(k *Keyring, r *http.Request, caller *Caller, authorization string, ch
 	return nil
 }
 
-// byCertificate knows a DataNode by its key in the state, and all others by their CA.
+// byCertificate authenticates a client certificate: a DataNode's by the key that it has enrolled in the state, and
+// all others by their CA.
 func (g *Guard) byCertificate(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) error {
 	chain := r.TLS.PeerCertificates
 	err := prove(k, r, caller, "", func(p *proof) (err error) {

@@ -16,16 +16,16 @@ import (
 // itemBytes is about what an item of a batch takes while it is served, without its path.
 const itemBytes = 1 << 10
 
-// Item is one question of a batch, as a call of its own. Its memory is charged to the batch.
+// Item is one entry of a batch, as a Request of its own. Its memory is charged to the batch.
 type Item[Q, A any] struct {
 	Request
 	Args *Q
 	*frame.Result[A]
 }
 
-// Batch makes the endpoint for a kind of batch, which takes one place and one check of the
-// leadership. Serve sets the result of each item, or returns an error and has done nothing.
-// Items are audited, logged and counted like the plain calls that they stand for.
+// Batch makes the endpoint for a kind of batch, which takes one concurrency slot and one check of the leadership.
+// Serve sets the result of each item, or returns an error and has done nothing. Items are audited, logged and counted
+// like the plain requests that they stand for.
 func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) error) Endpoint {
 	return Endpoint{kind.Route, func(c *Request) (Reply, error) {
 		kind := kind.Of(c.body)
@@ -48,7 +48,7 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 			encode = kind.EncodeWithReasons
 		}
 		response := encode(results)
-		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
+		if kind.Alone.Mutates() { // changes that are made get their response, even beyond the memory budget
 			c.Account.Owe(int64(len(response)))
 		} else if err := c.Account.TryTake(int64(len(response))); err != nil {
 			return Reply{}, err
@@ -77,9 +77,9 @@ func (s *Server) itemEnded(item *Request, place int, err error, took time.Durati
 	s.observe(item.route, status, took)
 }
 
-// Identify makes an item the same request as the plain call with this ID and body. A caller
-// that loses the response to a batch asks again that way, perhaps of a NameNode that knows no
-// batches, and must get the response that is remembered.
+// Identify gives an item the ID and the digest of the plain request with this ID and body. A caller that loses the
+// response to a batch retries with plain requests, perhaps at a NameNode that knows no batches, and must get the
+// remembered response.
 func (i *Item[Q, A]) Identify(id dfs.RequestID, body any) (err error) {
 	if id == "" {
 		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")

@@ -11,8 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// delegate replaces a gateway, whose credential is proved, by the user that it makes a request for.
-// It may act for its own key, for those that it may change, and for callers without a key.
+// delegate handles the header HeaderOnBehalf: it replaces the caller, an authenticated gateway, by the user that the
+// gateway acts for. A gateway may act for its own key, for the keys that it may change, and for callers without a
+// key. This is unrelated to the delegations of mounts.
 func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *Caller) error {
 	behalf, err := protocol.ParseBehalf(r.Header.Get(protocol.HeaderOnBehalf))
 	switch {
@@ -49,6 +50,7 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *Caller)
 	return err
 }
 
+// actFor checks that the gateway in caller may act for the user that behalf names, and then makes caller that user.
 func actFor(s *fsm.State, behalf protocol.Behalf, caller *Caller, at requestTime) error {
 	gateway, err := viewOf(s, caller, at)
 	if err != nil {

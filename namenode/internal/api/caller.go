@@ -12,9 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Caller is who makes a call. The zero Caller is anybody in a cluster without a secret.
+// Caller is the sender of a request. The zero Caller is anybody in a cluster without a secret.
 type Caller struct {
-	By           access.Caller       // what the state judges by; dfs.Anonymous for strangers and DataNodes
+	By           access.Caller       // what the state authorizes by; dfs.Anonymous for strangers and DataNodes
 	Peer         credential.Identity // of a caller with a certificate
 	Root         dfs.Path            // that completes the paths of a key; the zero Path for none
 	Mode         dfs.Mode            // of this NameNode
@@ -74,7 +74,7 @@ func (c *Caller) Shown(path string) string {
 	return cmp.Or(rest, "/")
 }
 
-// keyShares keeps one key from taking all places of a class, from however many addresses.
+// keyShares limits each key to half of the concurrency slots of a class, from however many addresses it comes.
 type keyShares struct {
 	most int
 

@@ -62,9 +62,9 @@ func (g *Guard) Unchecked() (hosts []string) {
 	return hosts
 }
 
-// Audit is told of each request when it is over, with its rejection or nil.
-// It leaves out what probes and daemons do all day, and
-// a batch that was served: its items have their own lines.
+// Audit writes the audit record of a finished request; err is its rejection, or nil. It leaves out redirects to the
+// leader, the routine successes of probes and daemons, and a batch that was served, whose items have their own
+// records. The failures of unauthenticated callers are rate-limited by address.
 func (g *Guard) Audit(c *Request, route *protocol.Route, err error) {
 	if !g.audit.On() {
 		return

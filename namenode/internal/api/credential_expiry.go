@@ -16,10 +16,11 @@ func (g *Guard) Time() time.Time {
 	return now
 }
 
-// requestTime is the time by which a request is judged.
+// requestTime is the time against which the credential of a request is checked.
 type requestTime struct {
 	now time.Time
-	// final is false on a follower, whose clock nobody confirms, if the leader can judge instead.
+	// final is false on a follower, whose clock nobody confirms, if the request can go to the leader. A credential
+	// that seems expired then causes a redirect, not a rejection.
 	final bool
 }
 
@@ -28,7 +29,7 @@ func (g *Guard) timeOfRequest(route *protocol.Route) requestTime {
 	return requestTime{now: now, final: leads || route.Rule == protocol.AnyNode}
 }
 
-// viewOf is fsm.State.As, which knows no time, with a look at the expiry of the caller's credential.
+// viewOf is fsm.State.As, which ignores time, plus a check that the caller's credential has not expired.
 func viewOf(s *fsm.State, caller *Caller, at requestTime) (fsm.View, error) {
 	view, err := s.As(caller.By)
 	if err != nil || !view.Limited() {

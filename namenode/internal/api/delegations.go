@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// reach is how much a route reads around the paths of a call.
+// reach is how much of the namespace a route reads around the paths of a request. The zero reach, of a route that is
+// not in reaches, touches nothing. For delegations, see mount/internal/delegation/doc.go.
 type reach int
 
 const (
@@ -36,12 +37,14 @@ var reaches = map[protocol.Route]reach{
 	protocol.Relocate: reachesNothing, protocol.SnapshotSizes: reachesNothing,
 }
 
-// Reads notes a path that a call reads, besides those that it names.
+// Reads notes a path that a request reads, besides those that it names.
 func (c *Request) Reads(path dfs.Path) { c.reads = append(c.reads, path) }
 
-// serveCurrent has a call answered as if the holders of write delegations had no queues. What they have
-// acknowledged before the call is queued under a delegation that exists now. So if the handler has looked into
-// one of those, it runs again after that has ended. Changes are checked by Apply; here only their early rejections are.
+// serveCurrent runs a handler so that its response includes the changes that mounts have queued under write
+// delegations. A change that was acknowledged before this request is queued under a delegation that exists now. So if
+// the handler has read inside another client's write delegation, serveCurrent recalls that delegation and runs the
+// handler again. Mutations are checked by Apply. They are repeated here only after an error about names, such as
+// NotFound, which the handler may have returned before proposing.
 func (s *Server) serveCurrent(c *Request, route *protocol.Route, serve Handler) (Reply, error) {
 	held := s.delegationsBefore(c, route)
 	if len(held) == 0 {
@@ -69,7 +72,8 @@ func (s *Server) serveCurrent(c *Request, route *protocol.Route, serve Handler) 
 	return serve(c)
 }
 
-// delegationsBefore returns those that a call may have to wait for. Probes and nodes never wait for the state here.
+// delegationsBefore returns the delegations that a request may have to wait for. It returns none for a stale read,
+// and does not even lock the state for probes and daemons.
 func (s *Server) delegationsBefore(c *Request, route *protocol.Route) (held []fsm.Delegation) {
 	users := route.Class == protocol.ClientClass || route.Class == protocol.WaitingClass
 	if !users || route.Rule == protocol.AnyNode || c.Query.Get(protocol.QueryConsistency) == protocol.Stale {

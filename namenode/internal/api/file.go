@@ -10,8 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 )
 
-// filePace is how fast a caller has to take a file, of which the state is kept as it was
-// meanwhile.
+// filePace is how fast a caller must receive a file. The frozen state behind the file stays in memory meanwhile.
 var filePace = admission.Pace{Idle: 10 * time.Second, Grace: 30 * time.Second, Rate: 256 << 10}
 
 // File is the body of a reply that is no JSON. It is made while it is sent.

@@ -72,8 +72,8 @@ func (g *Guard) readFile() (credential.Secrets, error) {
 	return file, err
 }
 
-// Open begins with what the meta-dir has kept, which may be nil like log. Errors:
-// dfs.Invalid when the secret file does not fit the meta-dir.
+// Open builds the first keyring from kept, the trust that the meta-dir has saved. Both kept and log may be nil.
+// Errors: dfs.Invalid when the secret file does not fit the meta-dir.
 func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	last, err := g.resume(kept)
 	if err != nil {
@@ -93,7 +93,7 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	return g.Meta.SetTrust(&first.Trust)
 }
 
-// Check returns the rejection of Open, and changes nothing.
+// Check returns the error that Open would return for a secret file that does not fit, and changes nothing.
 func (g *Guard) Check(kept *dfs.Trust) error {
 	_, err := g.resume(kept)
 	return err
@@ -120,7 +120,7 @@ func (g *Guard) checkFile(k *Keyring, file credential.Secrets) error {
 	return nil
 }
 
-// Lacks says that the secret in use is not in the file.
+// Lacks returns the error for a secret file that lacks the secret in use.
 func (g *Guard) Lacks(inUse dfs.Fingerprint) error {
 	return dfs.Errorf(dfs.Invalid, "the cluster uses secret %s, which is not in %s; copy the whole file from another NameNode, or after a restore add that secret from secret-history in a server's directory; if that secret is lost everywhere, start all NameNodes with a new one and -adopt-secret", inUse.Short(), g.SecretFile)
 }
@@ -150,7 +150,7 @@ func (g *Guard) refresh() *Keyring {
 	return next
 }
 
-// TLSIdentity returns what this NameNode shows and whom it believes.
+// TLSIdentity returns this NameNode's certificate, and the CAs that it trusts.
 func (g *Guard) TLSIdentity() *credential.TLSIdentity { return g.Keyring().TLSIdentity }
 
 // Mint returns what makes access tokens, nil without a secret.

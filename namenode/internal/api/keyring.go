@@ -29,7 +29,8 @@ type Keyring struct {
 	hosts []string // in the certificate
 }
 
-// Secret finds a secret that is believed.
+// Secret finds a secret that is believed, which means that it is in the secret file and the cluster has not dropped
+// it.
 func (k *Keyring) Secret(f dfs.Fingerprint) (credential.Secret, bool) {
 	if i := slices.Index(k.TLSIdentity.Believed, f); i >= 0 {
 		return k.Issuer.Secrets[i], true
@@ -68,9 +69,9 @@ func (k *Keyring) Enrolled(node dfs.NodeID, key dfs.Fingerprint) bool {
 	return key != "" && enrolment.Key == key
 }
 
-// follow makes the keyring that comes after last. After a start the log is applied anew,
-// and shows policies that are long over: so nothing is taken back that last has required
-// or dropped.
+// follow builds the keyring after last, from the secret file and the current policy. After a start the log is
+// replayed, and shows outdated policies. So follow never undoes what last has recorded: that credentials are
+// required, or that a secret was dropped.
 func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error) {
 	k := &Keyring{Policy: g.Machine.Policy(), TLSIdentity: last.TLSIdentity, File: file}
 	if len(file.All) == 0 {
@@ -99,8 +100,9 @@ func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error)
 	return k, nil
 }
 
-// chooseSecrets fills in the Issuer with the lines that were not dropped, and returns their
-// fingerprints. While the policy is behind, before says which is in use.
+// chooseSecrets fills in the Issuer with the secrets of the file that were not dropped, and returns their
+// fingerprints. The secret in use comes first: the one that the policy names or, while the policy is behind, the one
+// that before names.
 func (k *Keyring) chooseSecrets(before *dfs.Trust) (believed []dfs.Fingerprint, err error) {
 	lines := k.File.Fingerprints()
 	for _, f := range slices.Concat([]dfs.Fingerprint{k.Policy.InUse()}, before.Believed, lines) {
@@ -129,8 +131,8 @@ func (k *Keyring) chooseSecrets(before *dfs.Trust) (believed []dfs.Fingerprint, 
 	return believed, nil
 }
 
-// certify gives k a new TLSIdentity, unless that of last is still right: connections last as
-// long as their TLSIdentity does.
+// certify gives k a new TLSIdentity only if that of last no longer fits, because connections last only as long as
+// their TLSIdentity does.
 func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
 	mode, err := dfs.ModeOf(true, g.Insecure, &k.Trust)
 	if err != nil {

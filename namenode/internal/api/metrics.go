@@ -22,7 +22,8 @@ func newRequestSeconds() *prometheus.HistogramVec {
 	}, []string{"method", "route", "status"})
 }
 
-// observe measures a request that is over. Those that wait for events say nothing of how fast others are.
+// observe records the duration of a finished request. Long polls are left out of ClientLatency, because they wait on
+// purpose.
 func (s *Server) observe(route *protocol.Route, status int, took time.Duration) {
 	s.seconds.WithLabelValues(route.Method, route.Pattern, strconv.Itoa(status)).Observe(took.Seconds())
 	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern && route.Pattern != protocol.NextRecords.Pattern &&
@@ -31,7 +32,8 @@ func (s *Server) observe(route *protocol.Route, status int, took time.Duration) 
 	}
 }
 
-// entranceCollector shows what is left for calls, and how many were turned away.
+// entranceCollector exports the use of slots, memory and connections, and how many requests were rejected at each
+// limit.
 type entranceCollector struct {
 	of                                                *entrance
 	slots, refused, size, taken, connections, evicted *prometheus.Desc

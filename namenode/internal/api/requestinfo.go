@@ -7,12 +7,14 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// RequestInfo is who asked for a change, and for what: the digest is of all that the caller
-// sent, so that one request ID is not taken for another request. What this NameNode
-// adds, such as where chunks go, is left out, and so are headers: a retry says how old
-// it is.
+// RequestInfo returns who asks for a change, the request ID, and a digest of the request. The state machine remembers
+// results by ID, and compares digests to reject an ID that is reused for a different request. The digest covers the
+// caller's key, the method, the path, the query and the body. It leaves out what this NameNode adds, such as where
+// chunks go, and the headers, which differ in a retry: one of them gives its age.
 func (c *Request) RequestInfo() fsm.RequestInfo {
-	// An ID that was made up here is in the audit log, where a holder of a key may find it.
+	// A request needs no digest if it has no ID, or if its ID was made up here and the cluster has no keys. With
+	// keys, even a made-up ID gets a digest: the ID is in the audit log, where the holder of another key could find
+	// it and send it to get the remembered response.
 	if !c.given && (c.requestID == "" || !c.Mode.HasSecret()) {
 		return fsm.RequestInfo{ID: c.requestID, By: c.By}
 	}
@@ -22,13 +24,15 @@ func (c *Request) RequestInfo() fsm.RequestInfo {
 	return fsm.RequestInfo{ID: c.requestID, Digest: c.digest, By: c.By}
 }
 
-// sum is never 0, which stands for a digest that is not known.
+// sum computes the digest. It is never 0, which stands for a digest that is not known.
 func (c *Request) sum() uint64 {
 	h := sha256.New()
 	if c.By.Key != "" { // so that no key gets the response that another was given
 		h.Write(binary.LittleEndian.AppendUint64([]byte(c.By.Key+":"), c.By.Generation))
 	}
 	var length [4]byte
+	// An item of a batch may carry the URL of the batch. It hashes the pattern of its own route instead, so that it
+	// has the same digest as the plain request with which the client retries it.
 	path := c.URL.Path
 	if c.batched {
 		path = c.route.Pattern

@@ -17,8 +17,7 @@ const (
 	PageBytes = 768 << 10
 	// flushBytes is how much of a response that is written as it is made lies in memory.
 	flushBytes = 32 << 10
-	// wholeBytes is the largest answer that is handed to the system without watching
-	// whether it is taken.
+	// wholeBytes is the largest response that is written without checking that the caller reads it fast enough.
 	wholeBytes = 64 << 10
 )
 
@@ -27,10 +26,10 @@ type Stream struct {
 	Write func(*Encoder) error
 }
 
-// JSON is the body of a reply that is JSON already, and charged to its call.
+// JSON is the body of a reply that is JSON already, and charged to its request.
 type JSON []byte
 
-// Bytes is the body of a reply that is no JSON and lies in memory, charged to its call.
+// Bytes is the body of a reply that is no JSON and lies in memory, charged to its request.
 type Bytes struct {
 	ContentType string
 	Content     []byte
@@ -90,8 +89,8 @@ func (s *Server) sendWhole(c *Request, status int, encoded []byte) {
 	}
 }
 
-// Bill charges a response to its call. What has changed something is answered whether
-// there is room or not.
+// Bill charges the bytes of a response to the request's memory account. A GET may fail for lack of memory. Any other
+// request may have changed something, so it gets its response even beyond the budget.
 func (c *Request) Bill(bytes int) error {
 	if c.Method == http.MethodGet {
 		return c.Account.Take(c.Context(), int64(bytes))
@@ -125,8 +124,8 @@ type Encoder struct {
 	data []byte
 }
 
-// Object writes v, whose list of the name is empty, with count values of element in
-// that list.
+// Object writes v, whose JSON must have an empty list called name, and streams count values from element into that
+// list. For example, with the name "chunks", {"chunks":[]} becomes {"chunks":[element(0),element(1)]}.
 func (e *Encoder) Object(v any, name string, count int, element func(i int) any) error {
 	whole, err := json.Marshal(v)
 	if err != nil {

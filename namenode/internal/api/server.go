@@ -51,7 +51,7 @@ type Request struct {
 	Account   admission.Account // of what the body and the response take
 
 	Caller
-	Paths   []dfs.Path    // that the call names, for the audit log
+	Paths   []dfs.Path    // that the request names, for the audit log
 	Subject string        // likewise: the key, node or secret that it is about
 	Object  string        // likewise: the key of an object in the bucket that Paths names
 	Version dfs.VersionID // likewise: the version that it has read, made or deleted
@@ -65,16 +65,16 @@ type Reply struct {
 	Body   any // that is sent as JSON; or a *File, a *Stream, a Feed, JSON or Bytes
 }
 
-// OK answers a call that was carried out.
+// OK returns the reply to a request that was carried out.
 func OK(body any) Reply { return Reply{http.StatusOK, body} }
 
-// Created answers a call that made something.
+// Created returns the reply to a request that made something.
 func Created(body any) Reply { return Reply{http.StatusCreated, body} }
 
-// Handler answers a call.
+// Handler serves a request.
 type Handler func(*Request) (Reply, error)
 
-// Endpoint is a route with who answers it.
+// Endpoint is a route with its handler.
 type Endpoint struct {
 	protocol.Route
 	Serve Handler
@@ -88,7 +88,9 @@ type Config struct {
 	Serving context.Context // ends when the NameNode begins to stop: files are not sent to their end then
 }
 
-// Server receives calls, has them answered, and decides which are served.
+// Server serves the HTTP requests of a NameNode. Each request passes through serve: receive authenticates it and
+// reads its body, enter takes a concurrency slot, respondInSlot applies the leader rule and runs the handler, and
+// send or fail writes the response.
 type Server struct {
 	Config
 	entrance *entrance
@@ -137,7 +139,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 	}
 	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Request) (Reply, error) {
 		s.setIdentity(c.w)
-		metrics.ServeHTTP(c.w, c.Request) // in its place, which bounds how many are gathered at once
+		metrics.ServeHTTP(c.w, c.Request) // within the concurrency slot, which bounds how many are gathered at once
 		return OK(sent{}), nil
 	}))
 	methods[protocol.Metrics.Pattern] = []string{protocol.Metrics.Method}
@@ -161,8 +163,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 	return malformed.Paths(mux, nothing)
 }
 
-// around is what happens to every call: limits, identity, the leader rule, and
-// one place where an error becomes a response.
+// around adapts a Handler to net/http: it runs the request through serve, and records its metrics.
 func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 	class := route.Class
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -173,8 +174,8 @@ func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 	}
 }
 
-// serve takes a place for a call only when its body is here: whoever is slow with it
-// keeps nobody waiting.
+// serve runs the steps of one request. It takes a concurrency slot only after the body has arrived, so that a slow
+// sender keeps nobody waiting.
 func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, class protocol.Class, serve Handler) {
 	defer s.recovered(w, r)
 	c := &Request{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
@@ -200,7 +201,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 	}
 }
 
-// receive checks what every caller must get right, whoever answers, and reads the body.
+// receive authenticates a request, validates what any NameNode can validate, and reads the body.
 func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	if c.Caller, err = s.Guard.Admit(c.Request, route); err != nil {
 		return err
@@ -220,8 +221,8 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	return c.read(route)
 }
 
-// respondInSlot has a call answered, and gives its place back: to send the response takes
-// as long as the caller likes.
+// respondInSlot runs the handler, and releases the concurrency slot. It does so before the response is sent, which
+// takes as long as the caller likes.
 func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
 	defer s.leave(c.Request, class)
 	if key := c.By.Key; key != "" && c.Peer.Role == "" {
@@ -330,13 +331,13 @@ func NotLeader() error {
 	return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 }
 
-// setIdentity says who answers, and how far it has come. It is the last thing
-// before a response, so that the applied index is none of earlier.
+// setIdentity sets the headers that name this NameNode and its applied index. It is called right before a response,
+// so that the index is not older than what the response shows.
 func (s *Server) setIdentity(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set(protocol.HeaderNodeID, string(s.ID))
 	if !s.Healthy() {
-		return // what would be asked may be what stands still
+		return // the calls below could block on the stalled task
 	}
 	if id := s.ClusterID(); id != "" {
 		h.Set(protocol.HeaderClusterID, string(id))
@@ -445,8 +446,8 @@ func (c *Request) Index(name string) (uint64, error) {
 	return index, nil
 }
 
-// Prolong gives a call so much more time to be answered. It has to be called beforehand: HTTP/2
-// ends a stream when its time is up, whether anybody writes or not.
+// Prolong extends the write deadline of a request. It must be called before the deadline passes: HTTP/2 ends a stream
+// when its time is up, whether anybody writes or not.
 func (c *Request) Prolong(by time.Duration) {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(by + writeTimeout)) // fails only when the connection is closed
 }
@@ -472,7 +473,8 @@ func (s *statusRecorder) WriteHeader(status int) {
 // restTimeout is what must be left of writeTimeout when a response begins.
 const restTimeout = 10 * time.Second
 
-// extend gives a response time to be taken when it took long to make.
+// extend moves the write deadline if the handler was slow, so that the caller still has restTimeout to read the
+// response.
 func (s *statusRecorder) extend() {
 	if time.Since(s.started) > writeTimeout-restTimeout {
 		// It fails only when the connection is closed, as the response will, then.

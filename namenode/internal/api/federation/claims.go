@@ -58,17 +58,17 @@ var proofs = map[string][]string{
 	"phone_number": {"phone_number_verified"},
 }
 
-// standing says whether a claim may be believed.
-type standing int
+// claimStatus says whether a claim may be believed.
+type claimStatus int
 
 const (
-	believed   standing = iota // it is verified, or needs no verification
-	missing                    // there is no such claim
-	unproved                   // the provider does not say whether it has verified it
-	unverified                 // the provider says that it has not
+	believed   claimStatus = iota // it is verified, or needs no verification
+	missing                       // there is no such claim
+	unproved                      // the provider does not say whether it has verified it
+	unverified                    // the provider says that it has not
 )
 
-func (r *Remote) standingOf(claims claimSet, name string) standing {
+func (r *Remote) statusOf(claims claimSet, name string) claimStatus {
 	if claims.find(name) == nil {
 		return missing
 	}
@@ -87,15 +87,15 @@ func (r *Remote) standingOf(claims claimSet, name string) standing {
 
 // believedText returns "" for a claim that is not believed, or cannot be kept.
 func (r *Remote) believedText(claims claimSet, name string) string {
-	if r.standingOf(claims, name) != believed {
+	if r.statusOf(claims, name) != believed {
 		return ""
 	}
 	return claims.storable(name)
 }
 
-// lacks tells whether UserInfo could tell a claim, or its verification.
+// lacks tells whether a claim or its verification is missing, so that the UserInfo endpoint might supply it.
 func (r *Remote) lacks(claims claimSet, name string) bool {
-	found := r.standingOf(claims, name)
+	found := r.statusOf(claims, name)
 	return found == missing || found == unproved
 }
 
@@ -177,7 +177,7 @@ func (r *Remote) identify(claims claimSet) (Verified, error) {
 		EmailVerified: r.believedText(claims, "email") != "",
 	}
 	name := r.settings.GroupsClaim
-	switch r.standingOf(claims, name) {
+	switch r.statusOf(claims, name) {
 	case believed:
 		var ok bool
 		if v.Groups, ok = parseGroups(claims.find(name)); !ok {

@@ -70,9 +70,9 @@ type Code struct {
 	Code, Verifier, Nonce     string
 	RedirectURI, ClientSecret string
 
-	// UserInfo is not asked for what would change nothing.
+	// These two let Redeem skip the UserInfo request when its response would change nothing.
 	GroupsUnused bool                      // no rule names a group
-	HasKey       func(subject string) bool // and so needs no name; may be nil
+	HasKey       func(subject string) bool // a user who has a key needs no name; may be nil
 }
 
 // Redeem exchanges a code for an ID token, and verifies that (OpenID Connect Core 1.0, section 3.1.3.7).
@@ -102,8 +102,8 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	if subtle.ConstantTimeCompare([]byte(token.Nonce), []byte(code.Nonce)) != 1 {
 		return Verified{}, invalid("its nonce is that of another login")
 	}
-	if tlsIdentity := claims.text("azp"); tlsIdentity != "" && tlsIdentity != r.settings.ClientID {
-		return Verified{}, invalid("it was issued to the client %.80q", tlsIdentity)
+	if issuedTo := claims.text("azp"); issuedTo != "" && issuedTo != r.settings.ClientID {
+		return Verified{}, invalid("it was issued to the client %.80q", issuedTo)
 	}
 	forPolicies := r.forPolicies(claims) // before UserInfo, which not every login asks
 	if found.UserInfoURL != "" {

@@ -206,7 +206,8 @@ func (r *Remote) failed(ctx context.Context, cause error) error {
 	return err
 }
 
-// await takes a place among those who wait for the provider, so that a slow one holds up few requests.
+// await takes one of the maxWaiting slots for requests to the provider, or fails at once. So a slow provider holds up
+// only a bounded number of requests.
 func (r *Remote) await() (done func(), _ error) {
 	if !r.waiting.TryAcquire(1) {
 		return nil, r.unreachable(fmt.Errorf("%d logins are waiting for it", maxWaiting))
@@ -214,8 +215,8 @@ func (r *Remote) await() (done func(), _ error) {
 	return func() { r.waiting.Release(1) }, nil
 }
 
-// refresh fetches metadata and keys if wanted, which is called with mu held, says so. Those who come
-// during a fetch share its result. After a failure the earlier keys stay.
+// refresh fetches the metadata and the keys if wanted, which is called with mu held, returns true. Callers that
+// arrive during a fetch share its result. After a failure the earlier keys stay.
 func (r *Remote) refresh(ctx context.Context, wanted func() bool) error {
 	arrived := time.Now()
 	done, err := r.await()
@@ -250,7 +251,7 @@ func (r *Remote) refresh(ctx context.Context, wanted func() bool) error {
 	return err
 }
 
-// mayRetry is called with mu held.
+// mayRetry tells whether retryInterval has passed since the last fetch. The caller holds mu.
 func (r *Remote) mayRetry() bool { return time.Since(r.fetched) >= retryInterval }
 
 // known returns metadata and keys, and fetches them if there are none.
@@ -272,7 +273,7 @@ func (r *Remote) known(ctx context.Context) (*metadata, []crypto.PublicKey, erro
 	return r.metadata, r.keys, nil
 }
 
-// StartProbe tells whether it is time for Probe, and then takes that for begun.
+// StartProbe tells whether it is time for Probe, and if so schedules the next one, so that only one caller probes.
 func (r *Remote) StartProbe() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

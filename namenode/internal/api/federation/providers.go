@@ -29,7 +29,7 @@ type Providers struct {
 	remotes map[uint64][]*Remote // by generation, which commands in one log entry share; guarded by mu
 }
 
-// New returns Providers that judge the dates of tokens by a clock.
+// New returns Providers that validate the dates of tokens against the clock now.
 func New(over network.Network, allowLinkLocal bool, now func() time.Time) *Providers {
 	return &Providers{network: over, allowLinkLocal: allowLinkLocal, now: now, remotes: make(map[uint64][]*Remote)}
 }

@@ -96,7 +96,8 @@ func issuedAt(t time.Time) uint64 {
 	return uint64(max(0, t.Unix())) * 1000
 }
 
-// verify checks a token. A patient caller waits until keys may be fetched again, if none fits.
+// verify checks a token. If no known key fits its signature, the keys are fetched again, which is rate-limited. With
+// patient set, verify waits until the limit allows that fetch.
 func (r *Remote) verify(ctx context.Context, token string, patient bool) (*oidc.IDToken, claimSet, error) {
 	// The library checks issuer and audience, too. Doing it first spares requests, and names the cause.
 	stated, err := peek(token)
@@ -131,8 +132,8 @@ func (r *Remote) verify(ctx context.Context, token string, patient bool) (*oidc.
 	return verified, claims, nil
 }
 
-// keySet is the oidc.KeySet of one verification. The library's own fetches after every bad signature,
-// and keeps only the text of an error.
+// keySet is the oidc.KeySet of one verification. It replaces the library's key set, which fetches the keys after
+// every bad signature. It saves its error in err, because the library keeps only the text.
 type keySet struct {
 	remote  *Remote
 	patient bool

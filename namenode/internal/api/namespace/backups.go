@@ -92,7 +92,8 @@ func schedulesWithin(c *api.Request, v fsm.View, s *fsm.State, top dfs.Path) (sh
 	return shown, false
 }
 
-// listAliases returns a page, which is empty at the end.
+// listAliases returns a page of a directory's aliases, each a name with the rest of the S3 key that it stands for. An
+// empty page ends the listing.
 func (n *Namespace) listAliases(c *api.Request) (api.Reply, error) {
 	const pageBytes = 64 << 10
 	path, err := c.Path()

@@ -62,7 +62,8 @@ func (n *Namespace) setBucketAccess(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.PathReply{Path: c.Shown(path.String())}), err
 }
 
-// checkNewSetting refuses what would not mean what it says. Apply accepts that, since old logs have it.
+// checkNewSetting rejects a bucket setting that would not do what it seems to say, such as one with a misspelled
+// field. The check is here because Apply must go on accepting such settings: old logs contain them.
 func checkNewSetting(setting iam.Setting, value string) error {
 	switch {
 	case value == "":

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// copyStep is how many names one entry of a copy takes: a millisecond or two of everybody's time.
+// copyStep is how many names one log entry of a copy handles. That holds up other requests for a millisecond or two.
 const copyStep = 1000
 
 // parser reads the fields of a request as its caller means them, and keeps the first fault.
@@ -52,7 +52,7 @@ func (p *parser) conditions(given *dfs.Conditions) *dfs.Conditions {
 	return &conditions
 }
 
-// change makes the handler of a call that is one command. Without reply it answers {}.
+// change makes the handler of a request that becomes exactly one command. If reply is nil, the response is {}.
 func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply func(*Q, fsm.Result) any) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
 		request, p := new(Q), parser{request: c}

@@ -20,8 +20,8 @@ import (
 // commitPart is how many chunks of a commit go into one log entry.
 const commitPart = 1500
 
-// commitOnce returns the remembered result of a request, or else that of propose. For an upload, a
-// retry waits for the first try, whose parts it would undo.
+// commitOnce returns the remembered result of a request, or else the result of propose. With an upload, it holds that
+// upload's lock, so that a retry waits for the first try, whose parts it would undo. An upload of 0 means none.
 func (n *Namespace) commitOnce(c *api.Request, upload dfs.UploadID, command fsm.Command, propose func() (fsm.Result, error)) (fsm.Result, error) {
 	if upload != 0 {
 		unlock, err := n.commits.lock(c.Context(), upload)
@@ -71,12 +71,13 @@ func (n *Namespace) sealUpload(c *api.Request, id dfs.UploadID, request *protoco
 	return last, slices.ContainsFunc(stored, lacksReplicas(upload.Replication)), nil
 }
 
-// preallocated is a chunk of a pool that a request commits.
+// preallocated is a chunk that a request commits from a pool: chunk IDs that the leader has reserved in advance, so
+// that a small file needs no upload of its own (see leader.Stock).
 //
-// After a rejection the client stores the bytes in another way, and a try of the request that is still
-// under way must not succeed then. So only Apply, which remembers its results, refuses a chunk that
-// is not what the request says: such a chunk is proposed without DataNodes. So is one whose DataNodes
-// do not respond to a retry: its client can give up only after a rejection that holds for all tries.
+// A rejection must hold for all tries of a request: the client then stores the bytes in another way, and a try that
+// is still in flight must not succeed. Only Apply remembers its results, so only Apply may reject the chunk. A chunk
+// that is not what the request says is therefore proposed without DataNodes, which Apply rejects. So is a chunk whose
+// DataNodes do not respond to a retry, because its client can give up only after such a final rejection.
 type preallocated struct {
 	named       *protocol.CommittedChunk
 	replication int
@@ -99,8 +100,8 @@ func newPreallocated(c *api.Request, pool dfs.UploadID, claim string, named *pro
 
 func (p *preallocated) verified() bool { return p != nil && len(p.stored.Nodes) > 0 }
 
-// rejection returns what the caller is told of an error of Apply. What that says about the chunk of
-// another key is not the caller's business. The receiver may be nil.
+// rejection returns the error to show the caller for an error of Apply. If the chunk is not the caller's, it returns
+// badClaim, so as to reveal nothing about the chunk of another key. The receiver may be nil.
 func (p *preallocated) rejection(err error) error {
 	if code := dfs.CodeOf(err); p != nil && p.badClaim != nil && (code == dfs.Invalid || code == dfs.Conflict) {
 		return p.badClaim
@@ -108,8 +109,9 @@ func (p *preallocated) rejection(err error) error {
 	return err
 }
 
-// verifyPreallocated asks each DataNode once about all the chunks, and returns the nodes that they
-// name. When asking ends before ctx, chunks whose DataNodes have not responded get frame.ErrAlone.
+// verifyPreallocated asks each DataNode once about all the chunks, sets stored or err of each chunk, and returns the
+// nodes that the chunks name. The context asking bounds the wait for the DataNodes. If it is not ctx and expires, the
+// chunks of DataNodes that have not responded get frame.ErrAlone, so that the client sends them outside the batch.
 func (n *Namespace) verifyPreallocated(ctx, asking context.Context, ask asker, chunks []*preallocated) map[dfs.NodeID]fsm.Node {
 	nodes := make(map[dfs.NodeID]fsm.Node)
 	var plausible []*preallocated
@@ -163,7 +165,8 @@ func (n *Namespace) notVerified(p *preallocated, err error) {
 	p.err = err
 }
 
-// repairIfShort is called when a chunk, which may be nil, has been proposed.
+// repairIfShort is called after a chunk, which may be nil, has been proposed. If the chunk has too few replicas, it
+// triggers a repair scan, and looks for slow DataNodes.
 func (n *Namespace) repairIfShort(p *preallocated) {
 	if p.verified() && len(p.stored.Nodes) < p.replication {
 		n.unsettle()
@@ -171,7 +174,9 @@ func (n *Namespace) repairIfShort(p *preallocated) {
 	}
 }
 
-// commitParts cuts a commit into commands of bounded size. The last makes the file appear.
+// commitParts cuts a commit into commands of bounded size; last makes the file appear. The file consists of the
+// upload's own chunks in stored, with the adoptions in between. An adoption is a run of chunks of an existing file,
+// which goes before stored[a.Before].
 func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest, stored []fsm.StoredChunk) (parts []fsm.Command, last *fsm.Commit, err error) {
 	p, position, done := parser{request: c}, 0, 0 // in the file, and in stored
 	own := func(end int) {

@@ -17,7 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// reductionAt returns what the policy asks of an upload to a path; nil where no directory says anything.
+// reductionAt returns whether the storage policy wants an upload to a path compressed or deduplicated, and the
+// deepest directory that sets either. It returns nil if no directory does.
 func (n *Namespace) reductionAt(c *api.Request, path dfs.Path) (r *protocol.Reduction) {
 	var policy dfs.StoragePolicy
 	depth := -1
@@ -86,9 +87,9 @@ func (n *Namespace) recorded(id dfs.ChunkID) (content dfs.Content) {
 	return content
 }
 
-// agreedContent returns the content with its digest if all targets of the chunk hold the same, and
-// nothing if one of them cannot tell. On a target that is left out, the client could still store
-// other bytes with the same CRC, for those to read who share the chunk.
+// agreedContent returns the content of a chunk, with its digest, if all its target DataNodes hold the same bytes. It
+// returns the zero Content if one of them cannot tell. Every target must be asked: on one that is left out, the
+// client could still store other bytes with the same CRC, which other files that share the chunk would then read.
 func (n *Namespace) agreedContent(ctx context.Context, chunk *protocol.CommittedChunk, nodes map[dfs.NodeID]fsm.Node, targets []fsm.NodeNum) (dfs.Content, error) {
 	var holders []fsm.Node
 	for _, node := range nodes {
@@ -193,9 +194,9 @@ func checkForm(chunk *protocol.CommittedChunk, content dfs.Content) error {
 	return nil
 }
 
-// examineSmall records the content of those small files that are compressed. One that is not in the
-// form that its policy asks for loses its DataNodes, so that Apply refuses it, and its client
-// starts again by asking.
+// examineSmall records the content of the small files that are compressed. If a file is not in the form that its
+// policy asks for, its list of DataNodes is cleared. Apply then rejects it, and its client starts again by asking for
+// the policy.
 func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes map[dfs.NodeID]fsm.Node) {
 	var packed []*smallFile
 	var chunks []*protocol.CommittedChunk
@@ -238,8 +239,8 @@ func orZero[T any](p *T) (value T) {
 	return value
 }
 
-// claimChunk looks for a chunk with a digest. Whatever keeps the caller from getting one, the
-// response is the same.
+// claimChunk serves deduplication: it looks for a stored chunk with a digest, and adds it to the caller's upload. The
+// response is the same empty one whether there is no such chunk or the caller may not have it.
 func (n *Namespace) claimChunk(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
@@ -343,7 +344,7 @@ func inWholeStripe(s *fsm.State, id dfs.ChunkID, replication int) bool {
 	return !slices.ContainsFunc(s.ShardsOf(stripe), func(shard fsm.Chunk) bool { return !slices.ContainsFunc(shard.Replicas, up) })
 }
 
-// index lets later uploads find the chunks of a file that has just been written.
+// index records the digests of a file that has just been written, so that later uploads can deduplicate against it.
 func (n *Namespace) index(name string) {
 	if path, err := dfs.ParsePath(name); err == nil {
 		if l := n.Leading(); l != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// delegate looks before it proposes, so that a rejection costs no log entry.
+// delegate grants a mount a delegation, a lease on a subtree (see mount/internal/delegation/doc.go). It checks the
+// request before it proposes, so that a rejection costs no log entry.
 func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 	var r protocol.DelegateRequest
 	if err := c.Decode(&r); err != nil {
@@ -80,7 +81,7 @@ func (n *Namespace) operationsApplied(c *api.Request, token uint64) (applied uin
 	return applied, err
 }
 
-// renewDelegation renews when the call arrives, and then waits for a recall.
+// renewDelegation renews a delegation as the request arrives, and then long-polls for a recall.
 func (n *Namespace) renewDelegation(c *api.Request) (api.Reply, error) {
 	token, err := c.Index(protocol.QueryDelegation)
 	wait, bad := c.Index(protocol.QueryWait)
@@ -114,7 +115,7 @@ var operationKinds = map[string]fsm.OperationKind{
 	"create": fsm.OperationCreate, "mkdir": fsm.OperationMkdir, "unlink": fsm.OperationUnlink, "rmdir": fsm.OperationRmdir, "setattr": fsm.OperationSetattr,
 }
 
-// operationsCommand also notes the paths for the audit log.
+// operationsCommand turns the queued operations of a mount into a command, and notes their paths for the audit log.
 func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*fsm.ApplyOperations, error) {
 	command := &fsm.ApplyOperations{Delegation: r.Delegation, After: r.After}
 	var conditions []fsm.OperationConditions
@@ -169,15 +170,16 @@ func (n *Namespace) applyOperations(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.OperationsReply{Applied: result.ID}), err
 }
 
-// recordProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
+// recordProgress tells the leader that the holder of a lease has stored something. If the lease is a recalled
+// delegation, the leader then waits longer for the rest of its queue. A token of 0 means no lease.
 func (n *Namespace) recordProgress(token uint64) {
 	if l := n.Leading(); l != nil && token != 0 {
 		l.Delegations.Progress(token)
 	}
 }
 
-// proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a
-// log entry. The write does not depend on their result, which the holder learns from completeForHolder.
+// proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a log
+// entry. The write does not depend on their result, which the holder learns from completeForMount.
 func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
 	defer func() {
 		if err == nil {
@@ -196,7 +198,8 @@ func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, wr
 	return both[1].Result, both[1].Err
 }
 
-// completeForMount adds to the reply of a write what a mount keeps.
+// completeForMount adds to the reply of a write what a mount needs: the file's inode, and how many of its queued
+// operations have been applied.
 func completeForMount(c *api.Request, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
 	if request.Before != nil {
 		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation) // else the holder sends them again, and is told

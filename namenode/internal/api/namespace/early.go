@@ -12,10 +12,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// asker finds out what the DataNodes that some chunks name hold. Needed is as in askNodes.
+// asker asks the DataNodes that the chunks name which of those chunks they hold. For needed, see askNodes.
 type asker func(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings
 
-// askerFor returns how the chunk of a pool that a call commits is verified.
+// askerFor returns how the chunk of a pool that a request commits is verified.
 func (n *Namespace) askerFor(c *api.Request) asker {
 	if c.Header.Get(protocol.HeaderEarly) != "" {
 		return n.askEarly

@@ -18,7 +18,7 @@ const (
 	eventPause = 10 * time.Millisecond // between two looks, so that watchers cost little however much happens elsewhere
 )
 
-// watcher is one caller's place in the feed. It holds nothing else, so nobody waits for it.
+// watcher is one caller's position in the event feed. It holds no lock and no buffer, so a slow one delays nobody.
 type watcher struct {
 	n       *Namespace
 	request *api.Request
@@ -28,7 +28,8 @@ type watcher struct {
 	guarded bool // something may be closed to the caller
 }
 
-// watch begins behind the index that the caller names, or else now. Resumed says which.
+// watch returns a watcher that begins after the index that the caller names, and then resumed is true. Without an
+// index it begins now.
 func (n *Namespace) watch(c *api.Request) (w *watcher, resumed bool, err error) {
 	w = &watcher{n: n, request: c}
 	w.dir, err = c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), "/"))
@@ -121,7 +122,8 @@ func (n *Namespace) nextEvents(c *api.Request) (api.Reply, error) {
 	return api.OK(page), err
 }
 
-// events ends the stream with the leadership: a NameNode that is cut off would be unresponsive for ever.
+// events serves the event stream. It ends the stream with the leadership, because a NameNode that is cut off would
+// stay silent for ever.
 func (n *Namespace) events(c *api.Request) (api.Reply, error) {
 	w, _, err := n.watch(c)
 	begun := false

@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// versionsOf returns the version that clients see, and what goes with it. Those without extents name
-// chunks by their positions in a version, so it has to change with the layout.
+// versionsOf returns the version that clients see, and the fields of a file that was edited in place. Clients that
+// know no extents name chunks by their positions in a version, so the version that they see must change with the
+// layout of the chunks, even if the content stays the same.
 func versionsOf(e *fsm.Entry) (uint64, protocol.Edited) {
 	edited := protocol.Edited{Holes: e.Holes, Links: e.Links}
 	if e.Layout != 0 {

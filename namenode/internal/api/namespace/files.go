@@ -105,8 +105,8 @@ func (n *Namespace) setReplication(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.ReplicationRequest{Path: c.Shown(path.String()), Replication: request.Replication}), nil
 }
 
-// enoughNodes refuses a replication that was asked for by number and that no
-// set of the registered DataNodes can give, without those that are missed by nobody.
+// enoughNodes rejects an explicitly requested replication that exceeds the number of registered DataNodes. Nodes that
+// are down and need not come back do not count.
 func (n *Namespace) enoughNodes(replication int) error {
 	registered := 0
 	for _, node := range leader.KnownNodes(n.State, n.Leading()) {
@@ -197,7 +197,8 @@ func (n *Namespace) list(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// listAll gives a batch as many bytes as one page has, and leaves the rest to plain calls.
+// listAll serves a batch of listings. All items together get about the bytes of one page. The remaining items get
+// frame.ErrAlone, which has the client send them as plain requests.
 func (n *Namespace) listAll(c *api.Request, items []api.Item[frame.Page, protocol.Listing]) error {
 	left := int64(api.PageBytes)
 	for i := range items {
@@ -224,7 +225,8 @@ func (n *Namespace) listAll(c *api.Request, items []api.Item[frame.Page, protoco
 	return nil
 }
 
-// aloneIfClosed leaves a page with a closed entry to a plain call: a batch has no field for that.
+// aloneIfClosed returns frame.ErrAlone for a page with a Closed entry, one that the caller may neither read nor list.
+// The encoding of a batch has no field for that.
 func aloneIfClosed(entries []fsm.Entry) error {
 	if slices.ContainsFunc(entries, func(e fsm.Entry) bool { return e.Closed }) {
 		return frame.ErrAlone
@@ -235,9 +237,9 @@ func aloneIfClosed(entries []fsm.Entry) error {
 // fewEntries are listed without asking whether there is memory for them.
 const fewEntries = 16
 
-// entries returns the next entries of a directory, of about page bytes at most, and
-// whether there are more. It charges the call before it makes them. While memory is short it
-// returns a shorter page, and does not wait for those who hold the memory.
+// entries returns the next entries of a directory, of about page bytes at most, and whether there are more. It
+// charges the request's memory account before it makes them. While memory is short it returns a shorter page, and
+// does not wait for those who hold the memory.
 func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit int, page int64) (entries []fsm.Entry, more bool, err error) {
 	if cursor != "" {
 		if err := dfs.CheckName(cursor); err != nil {
@@ -268,9 +270,9 @@ func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit 
 	return entries, more, err
 }
 
-// listingBytes returns the bytes that the next entries take, with as much again to spare, and
-// page at most. It goes by what is there and not by the limit: while memory is short, a small
-// directory must not wait for the room of a large one.
+// listingBytes returns the bytes that the next entries take, with as much again to spare, and page at most. It goes
+// by what is there and not by the limit: while memory is short, a small directory must not wait for as much memory as
+// a large one needs.
 func listingBytes(v fsm.View, path dfs.Path, after string, limit int, page int64) (bytes int64, err error) {
 	above := len(path.String()) + 1
 	err = v.Names(path, after, func(name string, attributes dfs.Attributes) bool {
@@ -312,9 +314,8 @@ func listUpTo(v fsm.View, path dfs.Path, after string, limit int, bytes int64) (
 	return entries, more, nil
 }
 
-// encodeListing makes a protocol.Listing of the first entries, of bytes and one entry
-// more at most. It is not made whole, as the largest names take six times as much in
-// JSON.
+// encodeListing encodes entries as a protocol.Listing. It stops, and sets the cursor, after the entry with which the
+// JSON reaches bytes. It encodes entry by entry, because escaping can make a name six times as long.
 func encodeListing(entries []fsm.Entry, more bool, bytes int) (api.JSON, error) {
 	encoded := append(make(api.JSON, 0, min(int64(bytes), 64+sizeOf(entries))), `{"entries":[`...)
 	cursor := ""
@@ -360,8 +361,8 @@ func (n *Namespace) getFile(c *api.Request) (api.Reply, error) {
 	return api.OK(locate.file(c, &file)), nil
 }
 
-// getFiles leaves these to plain calls: large files, those with extents or with a chunk that has no replica,
-// and what comes after batchChunks chunks.
+// getFiles serves a batch of GetFile. It leaves these to plain requests: large files, those with extents or with a
+// chunk that has no replica, and what comes after batchChunks chunks.
 func (n *Namespace) getFiles(_ *api.Request, items []api.Item[string, protocol.File]) error {
 	locate := n.locatorForReaders(nil)
 	left := batchChunks

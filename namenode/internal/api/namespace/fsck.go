@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// enterSurvey waits for the turn of a caller who has all chunks looked at. That costs more
-// as the namespace grows, so one is served at a time.
+// enterSurvey takes the single slot for requests that scan all chunks or files. Such a scan costs more as the
+// namespace grows, so one runs at a time.
 func (n *Namespace) enterSurvey(c *api.Request) (leave func(), err error) {
 	select {
 	case n.Surveys <- struct{}{}:
@@ -26,7 +26,7 @@ func (n *Namespace) enterSurvey(c *api.Request) (leave func(), err error) {
 	}
 }
 
-// fsck looks at all chunks.
+// fsck scans all chunks, and reports their problems and what is being done about each.
 func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 	leave, err := n.enterSurvey(c)
 	if err != nil {
@@ -69,7 +69,8 @@ func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 	return api.OK(response), nil
 }
 
-// addPairs adds what the DataNodes have reported about pairs. Only the leader knows that.
+// addPairs adds what the DataNodes have reported about pairs: two shards of one stripe on the same server, which must
+// lie on different disks. Only the leader knows that.
 func addPairs(response *protocol.FsckReply, view *repair.View, report *repair.Report) {
 	if report.Chunks > 0 {
 		response.DiskMargin = new(view.Pairs.Promise(plan.NodeRows(view.Nodes), report.Margin, report.DiskMargin))
@@ -106,7 +107,7 @@ type describer struct {
 	obstacle func(*repair.Problem) (repair.Obstacle, []fsm.NodeNum) // of the leader
 }
 
-// describer also adds to the view what only the leader knows.
+// describer returns a describer. On the leader it also adds the leader's own knowledge to the view.
 func (n *Namespace) describer(state *fsm.State, view *repair.View) *describer {
 	d := &describer{
 		locate: newLocator(plan.NodeRows(view.Nodes)), random: rand.New(rand.NewPCG(1, 2)),
@@ -136,8 +137,8 @@ func (d *describer) problem(p *repair.Problem) protocol.Problem {
 	}
 }
 
-// action says what is being done about a problem, or what has to be, and
-// whether that is to wait for another DataNode.
+// action says what is being done about a problem, or what has to be. Stuck means that the repair waits for another
+// DataNode.
 func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 	switch {
 	case p.Delayed:
@@ -193,8 +194,7 @@ func (d *describer) leaving(p *repair.Problem) []fsm.NodeNum {
 	return slices.DeleteFunc(slices.Clone(p.Live), func(num fsm.NodeNum) bool { return d.locate.nodes[num].Service == fsm.InService })
 }
 
-// copying says how it stands with another replica of a chunk that has a live
-// one.
+// copying is action for a chunk that has a live replica, and needs another.
 func (d *describer) copying(p *repair.Problem) (action string, stuck bool) {
 	targets := d.targets[p.Chunk.ID]
 	switch {
@@ -222,7 +222,7 @@ func (d *describer) partition() string {
 	return fmt.Sprintf("waiting: %d of %d DataNodes are down, which suggests a network partition", d.report.Down, d.report.InService)
 }
 
-// trimming says how it stands with the replica that a chunk has too many.
+// trimming describes the removal of a chunk's excess replica, or what that waits for.
 func (d *describer) trimming(p *repair.Problem) string {
 	if d.obstacle == nil {
 		return "the leader handles this"

@@ -5,7 +5,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// releaseGarbage ends the hold on all that is garbage now, and deletes the undo snapshots.
+// releaseGarbage lets the DataNodes delete all garbage chunks that the leader is holding back, and deletes the undo
+// snapshots.
 func (n *Namespace) releaseGarbage(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// refOf reads the parameters dir, path and inode. Without dir, the path is a whole one.
+// refOf reads the parameters dir, path and inode. The handlers in this file serve mounts, which name things by a
+// dfs.Ref: the inode of a directory, and a name in it. Without dir, the path is an absolute one.
 func (n *Namespace) refOf(c *api.Request) (dfs.Ref, error) {
 	dir, err := c.Index(protocol.QueryDir)
 	inode, bad := c.Index(protocol.QueryInode)
@@ -100,8 +101,8 @@ func (n *Namespace) listInodes(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// admitRefs refuses what lies outside the root of the key, and notes the paths for the audit log.
-// All else is for Apply to judge.
+// admitRefs refuses what lies outside the root of the key, and notes the paths for the audit log. All else is for
+// Apply to validate.
 func (n *Namespace) admitRefs(c *api.Request, refs ...dfs.Ref) error {
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for _, ref := range refs {
@@ -118,8 +119,10 @@ func (n *Namespace) admitRefs(c *api.Request, refs ...dfs.Ref) error {
 	})
 }
 
-// changeNames is changeInodes for a caller that has resolved some paths from its cache. It checks them before the
-// command enters the log. A rename that is applied in between is concurrent with the call, as it could be on a local disk.
+// changeNames is changeInodes for a caller that has resolved the expected paths from its cache. It checks that they
+// still lead to their inodes before the command enters the log. A rename that is applied in between is concurrent
+// with the request, as it could be on a local disk. A retry skips a failed check, so that it gets its remembered
+// result.
 func (n *Namespace) changeNames(c *api.Request, command fsm.Command, expected []dfs.Ref, refs ...dfs.Ref) (api.Reply, error) {
 	check := func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
@@ -256,7 +259,9 @@ func waitingFor(c *api.Request, milliseconds uint64) (context.Context, context.C
 	return context.WithTimeout(c.Context(), time.Duration(min(milliseconds, uint64(eventWait.Milliseconds())))*time.Millisecond)
 }
 
-// lockFile looks for a conflict before it proposes, so that waiting costs no log entries.
+// lockFile sets or tests a file lock. It looks for a conflict before it proposes, so that waiting costs no log
+// entries. It revokes a conflicting lock whose session is unresponsive. It reports a conflict, or the result of a
+// test, only after ReadIndex has confirmed that the state is current.
 func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	var r protocol.LockFileRequest
 	if err := c.Decode(&r); err != nil {
@@ -301,7 +306,8 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	}
 }
 
-// revokeIfUnresponsive is told of a session whose lock on a file the caller asks for. It tells whether that was unresponsive.
+// revokeIfUnresponsive revokes the locks of a session on a file if that session is unresponsive, and tells whether it
+// was.
 func (n *Namespace) revokeIfUnresponsive(c *api.Request, at dfs.Ref, session uint64) bool {
 	var file fsm.Inode
 	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {

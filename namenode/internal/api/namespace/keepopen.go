@@ -7,7 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// keepOpen changes the pins of a session, and then describes the file that the caller opens for writing.
+// keepOpen changes the pins of a session, which keep its open files alive after a deletion, and then describes the
+// file that the caller opens for writing.
 func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 	var r protocol.KeepOpenRequest
 	if err := c.Decode(&r); err != nil {
@@ -71,7 +72,8 @@ func (n *Namespace) describeEditable(c *api.Request, path dfs.Path) (*protocol.F
 	return new(locate.file(c, &file)), n.spaceToWrite(c, path.Parent()), nil
 }
 
-// spaceToWrite returns the room of a directory for a mount that opens a file there, or nil if it is hidden from the caller.
+// spaceToWrite returns the free space of a directory for a mount that opens a file there, or nil if it is hidden from
+// the caller.
 func (n *Namespace) spaceToWrite(c *api.Request, dir dfs.Path) *dfs.FreeSpace {
 	var freeSpace dfs.FreeSpace
 	var policy dfs.StoragePolicy

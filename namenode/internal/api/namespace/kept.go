@@ -11,8 +11,8 @@ import (
 
 const dropBatch = 8192 // chunks that are let go by one entry
 
-// listKept shows what DataNodes hold of histories that were given up, a page at
-// a time.
+// listKept returns a page of the chunks that are kept aside: DataNodes hold them, but the namespace lost track of
+// them in a restore or recovery.
 func (n *Namespace) listKept(c *api.Request) (api.Reply, error) {
 	after := dfs.ChunkID(0)
 	if text := c.Query.Get(protocol.QueryCursor); text != "" {
@@ -44,8 +44,8 @@ func (n *Namespace) listKept(c *api.Request) (api.Reply, error) {
 	return api.OK(response), nil
 }
 
-// dropKept lets go of all that is kept aside, when the caller knows how much
-// that is.
+// dropKept releases the chunks that are kept aside, for deletion. The caller must confirm by sending their exact
+// number.
 func (n *Namespace) dropKept(c *api.Request) (api.Reply, error) {
 	var request protocol.DropKeptRequest
 	if err := c.Decode(&request); err != nil {

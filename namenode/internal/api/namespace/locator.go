@@ -21,7 +21,7 @@ const cachedAge = 10 * time.Minute
 // locator turns node numbers into addresses.
 type locator struct {
 	nodes map[fsm.NodeNum]fsm.Node
-	lot   uint64        // drawn for each call or batch
+	lot   uint64        // random, for each request or batch; see chunk
 	disks *leader.Disks // nil if they are not known
 }
 
@@ -33,7 +33,7 @@ func newLocator(nodes []fsm.Node) locator {
 	return l
 }
 
-// locatorForReaders returns a locator that can also tell them when to give up a chunk.
+// locatorForReaders returns a locator that, on the leader, can also tell readers that a chunk is lost (see isLost).
 func (n *Namespace) locatorForReaders(nodes []fsm.Node) locator {
 	l := newLocator(nodes)
 	if leading := n.Leading(); leading != nil {
@@ -104,9 +104,10 @@ func (l locator) file(c *api.Request, file *fsm.File) protocol.File {
 	return response
 }
 
-// chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The
-// small chunks of a batch share one, so that few requests fetch them. A large chunk of a new
-// file is read where its pipeline was to begin: only the first DataNode keeps it in memory.
+// chunk says where a chunk of a file can be read. A number, the lot, orders the replicas; it is random, to spread
+// readers. The small chunks of a batch share one lot, so that few requests fetch them. For a large chunk of a new
+// file the lot is its ID, as in targets: the first DataNode of the write pipeline comes first, because only that one
+// keeps the chunk in memory.
 func (l locator) chunk(file *fsm.File, i int, accessTokens *accesstoken.Mint) protocol.LocatedChunk {
 	c, lot := &file.Contents[i], l.lot
 	switch {

@@ -30,7 +30,7 @@ type Config struct {
 	DataNodes DataNodeClient
 }
 
-// Namespace answers the calls for files, directories, and the chunks in them.
+// Namespace serves the requests for files, directories, and the chunks in them.
 type Namespace struct {
 	Config
 	commits      commitLocks
@@ -42,14 +42,14 @@ type Namespace struct {
 // New returns a Namespace; Close ends it.
 func New(config Config) *Namespace {
 	n := &Namespace{Config: config}
-	n.nodeRequests.start, n.nodeRequests.ask = n.workers.Start, n.timedHolds
+	n.nodeRequests.start, n.nodeRequests.ask = n.workers.Start, n.timedStat
 	return n
 }
 
 // Close waits for requests that are under way. Nobody is asked any more.
 func (n *Namespace) Close() { n.workers.Close() }
 
-// Endpoints says which calls are answered here. No call may come before New.
+// Endpoints returns the routes of this package with their handlers. The Namespace must come from New.
 func (n *Namespace) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
 		{Route: protocol.CreateFile, Serve: n.createFile},

@@ -13,17 +13,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxNodeRequests is how many requests a DataNode is asked at once. Each may be
-// for many commits, and with more of them at once each would be for fewer.
+// maxNodeRequests is how many requests to one DataNode are in flight at once. With more, each would serve fewer
+// commits.
 const maxNodeRequests = 1
 
 // Holding is what a DataNode says that it holds.
 type Holding = map[dfs.ChunkID]protocol.ChunkInfo
 
-// nodeRequests lets commits that ask a DataNode at the same time share a request.
-// Each DataNode has a queue of its own, so that a slow one only keeps those
-// waiting who ask it. A request goes off after everybody in it has asked: what
-// the response says was so when the commit had already come.
+// nodeRequests lets commits that query a DataNode at the same time share a request. Each DataNode has its own queue,
+// so that a slow one delays only the commits that name it. A commit never joins a request that is already in flight,
+// so the response is never older than the commit.
 type nodeRequests struct {
 	start func(func()) bool                              // as that of a batcher
 	ask   func(fsm.Node, []dfs.ChunkID) (Holding, error) // ends by itself, in bounded time
@@ -40,7 +39,7 @@ type nodeAddress struct {
 
 type nodeRequestQueue struct {
 	batch.Batcher[[]dfs.ChunkID, nodeResponse]
-	users int // guarded by the mutex of the questions
+	users int // guarded by nodeRequests.mu
 }
 
 type nodeResponse struct {

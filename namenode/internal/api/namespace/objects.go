@@ -45,7 +45,7 @@ func (n *Namespace) checkRetention(r dfs.Retention) error {
 	return nil
 }
 
-// checkLock is checkRetention for terms, which may be nil.
+// checkLock is checkRetention for the object lock in the conditions of a request, which may be nil.
 func (n *Namespace) checkLock(conditions *dfs.Conditions) error {
 	if conditions == nil || conditions.Object == nil {
 		return nil
@@ -64,6 +64,8 @@ func (p *parser) object(r protocol.ObjectRef) fsm.ObjectRef {
 	return fsm.ObjectRef{Bucket: p.path(r.Path), Key: r.Key, Version: r.VersionID}
 }
 
+// release returns the grounds on which a command may end a retention: the caller's bypass, and a confirmed cluster
+// time.
 func (n *Namespace) release(bypass bool) fsm.Release {
 	l := n.Leading()
 	return fsm.Release{Bypass: bypass, Timely: l != nil && l.Timely()}
@@ -186,7 +188,7 @@ func (n *Namespace) listObjects(c *api.Request) (api.Reply, error) {
 	return api.OK(page), err
 }
 
-// listObjectPages gives a batch as many bytes as one page has, and leaves the rest to plain calls.
+// listObjectPages gives a batch as many bytes as one page has, and leaves the rest to plain requests.
 func (n *Namespace) listObjectPages(c *api.Request, items []api.Item[frame.ObjectQuery, protocol.ObjectPage]) error {
 	if err := c.Account.Take(c.Context(), 2*objectPage); err != nil {
 		return err

@@ -14,8 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// defaultReplication returns that of an upload which names none: the one of the policy at its path.
-// Clients name none for new content of a file that has the usual one, so there it stays the usual one.
+// defaultReplication returns the replication of an upload that names none: that of the storage policy at its path.
+// New content for an existing file (by inode, or appended) gets dfs.DefaultReplication instead, because for such
+// content a client names none only if the file has that replication.
 func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions) (replication int) {
 	replication = dfs.DefaultReplication
 	if path.IsZero() || conditions != nil && conditions.Inode != 0 {
@@ -36,8 +37,8 @@ func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions
 	return replication
 }
 
-// enterPolicy returns a state that is not stale, for a caller who has a right at a path and whose turn
-// it is to have all files looked at.
+// enterPolicy checks that the caller has a right at a path, takes the slot for full scans (enterSurvey), and returns
+// a current, frozen state. The caller must call leave.
 func (n *Namespace) enterPolicy(c *api.Request, right dfs.Right, path dfs.Path) (l *leader.Leader, state *fsm.State, leave func(), err error) {
 	if l = n.Leading(); l == nil {
 		return nil, nil, nil, api.NotLeader()
@@ -182,7 +183,7 @@ func (n *Namespace) withReplication(command fsm.Command, named *int) fsm.Command
 	return command
 }
 
-// checkRedundancy refuses one that the cluster cannot keep, or that would weaken files.
+// checkRedundancy refuses a redundancy that the cluster cannot keep, or that would weaken files.
 func checkRedundancy(r dfs.Redundancy, account striping.Account, allowWeaker bool) error {
 	if account.DataNodes < r.Replication() {
 		return dfs.Errorf(dfs.Invalid, "redundancy %s is to survive the loss of %d DataNodes, which takes %d at least, and %d are in service: add DataNodes or ask for less",

@@ -16,8 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
-// handOut answers an upload of a single chunk with one in stock, without a log
-// entry, or refuses it as Apply would. It is not done when the stock is empty.
+// handOut serves an upload of a single chunk from leader.Stock, the chunk IDs that the leader has reserved in
+// advance. That needs no log entry. It rejects what Apply would reject. Done is false if the stock is empty; the
+// caller then proposes an ordinary upload.
 func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response api.Reply, done bool, err error) {
 	l := n.Leading()
 	if l == nil {
@@ -49,8 +50,8 @@ func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response 
 	return api.Created(allocation), true, nil
 }
 
-// handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a
-// file may be made is judged when it is put.
+// handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a file may be made is
+// checked when it is put.
 func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Reserved]) error {
 	l := n.Leading()
 	if l == nil {
@@ -148,14 +149,14 @@ func putCommand(c *api.Request, request *protocol.PutRequest) (*fsm.PutFile, err
 	return command, err
 }
 
-// put makes those of the files that have no error yet. Their chunks are verified together, and all
-// commands enter the log at once. Asking and ask are as in verifyPreallocated.
+// put stores those of the files that have no error yet. Their chunks are verified together, and all commands enter
+// the log at once. For asking and ask, see verifyPreallocated.
 func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFile) {
 	open := make([]*smallFile, 0, len(files))
 	chunks := make([]*preallocated, 0, len(files))
 	for i := range files {
 		f := &files[i]
-		if f.Err != nil || n.responded(f) {
+		if f.Err != nil || n.prepareSmall(f) {
 			continue
 		}
 		if f.req.Replication != nil {
@@ -188,9 +189,9 @@ func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFil
 	}
 }
 
-// responded makes the command of a file, and tells whether the file has its result already:
-// the request makes no sense, or was answered before.
-func (n *Namespace) responded(f *smallFile) (known bool) {
+// prepareSmall builds the command of a file, and tells whether the file already has its result, because the request
+// is invalid or its result is remembered.
+func (n *Namespace) prepareSmall(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.request, f.req); f.Err != nil {
 		return true
 	}

@@ -53,8 +53,9 @@ func (n *Namespace) listReplicas(c *api.Request) (api.Reply, error) {
 	return api.OK(p.ReplicasReply), nil
 }
 
-// addPath fills the page. A cursor is "COUNT:KEY": so many chunks of the file with that key,
-// which is its path from the top on, are behind, and so is all that comes before it.
+// addPath fills the page with the chunks of a file or a tree. A cursor is "COUNT:KEY", where KEY is the path of a
+// file relative to the top of the tree. For example, "3:a/b" continues with the fourth chunk of a/b. A COUNT of 0
+// continues with the file after KEY.
 func (p *replicaPage) addPath(cursor string) error {
 	top, err := p.request.Path()
 	if err != nil {

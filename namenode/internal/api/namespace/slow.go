@@ -63,7 +63,8 @@ func (s *slowNodes) list() []dfs.NodeID {
 	return slices.Collect(maps.Keys(s.since))
 }
 
-// grace is how much longer to wait for some DataNodes, after the others have taken so long.
+// grace returns how much longer to wait for the pending DataNodes, after the others responded in took. The whole wait
+// is slowFactor times took, and at least slowAfter unless all pending nodes are already known to be slow.
 func (s *slowNodes) grace(pending iter.Seq[dfs.NodeID], took time.Duration) time.Duration {
 	known := s.list()
 	for id := range pending {
@@ -85,8 +86,8 @@ func (s *slowNodes) mayLook() bool {
 	return true
 }
 
-// timedHolds is DataNodeClient.Stat that notices when a slow DataNode has recovered.
-func (n *Namespace) timedHolds(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
+// timedStat is DataNodeClient.Stat that notices when a slow DataNode has recovered.
+func (n *Namespace) timedStat(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
 	began := time.Now()
 	held, err := n.DataNodes.Stat(node, ids)
 	switch {

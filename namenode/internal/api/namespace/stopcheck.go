@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// checkStop counts the chunks that could not be read if some DataNodes were stopped. It does not
-// rely on another DataNode that is suspect; one that is to be stopped may still be serving.
+// checkStop counts the chunks that would become unreadable if some DataNodes were stopped. Any other DataNode that is
+// suspect counts as down. A suspect node that is to be stopped counts as up until then, as it may still be serving.
 func (n *Namespace) checkStop(c *api.Request) (api.Reply, error) {
 	ids := func(name string) []string {
 		return strings.FieldsFunc(c.Query.Get(name), func(r rune) bool { return r == ',' })

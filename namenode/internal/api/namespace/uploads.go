@@ -46,7 +46,8 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		// Without room there would be no put either: propose says so.
+		// If the NameNode has no space, the put that follows would fail too. So skip handOut, and let Propose report
+		// that.
 		if request.Single && len(command.Targets) == 1 && n.State.CheckSpace() == nil {
 			if response, done, err := n.handOut(c, command); done {
 				return response, err
@@ -90,7 +91,7 @@ func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
 	request.NumChunks = (request.NumChunks*dfs.DefaultChunkSize + size - 1) / size
 }
 
-// mayBegin refuses an upload that the caller may not begin, before room is kept for it.
+// mayBegin refuses an upload that the caller may not begin, before space is reserved for it.
 func (n *Namespace) mayBegin(c *api.Request, command *fsm.BeginUpload) error {
 	return n.State.Confirmed(c.Context(), func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Permit(command) })
@@ -160,7 +161,7 @@ func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, m
 			targets, failed = n.placeAroundSlow(l, request, moving)
 			// A caller that excludes DataNodes asks again without that, which is quicker than to wait for others.
 			if errors.Is(failed, plan.ErrNotReady) && len(request.Exclude) == 0 {
-				return failed // it passes
+				return failed // it is temporary
 			}
 			if failed != nil {
 				return member.Final{Err: n.namingTrash(c, failed)}
@@ -211,7 +212,7 @@ func (n *Namespace) describe(c *api.Request, upload *fsm.Upload, nodes []fsm.Nod
 	return response
 }
 
-// addChunks allocates more chunks for an upload, or takes a sign of life.
+// addChunks allocates more chunks for an upload, or with none just keeps the upload alive.
 func (n *Namespace) addChunks(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
@@ -298,8 +299,8 @@ func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 	return n.committed(c, result), nil
 }
 
-// committed answers a commit. A response that is repeated says where the file is now, so
-// it leaves out a path that the caller has no business with.
+// committed builds the response to a commit. A repeated response says where the file is now, so the path is left out
+// unless the caller may add files there.
 func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 	c.RecordObject("", result.Version)
 	path, unreachable := dfs.ParsePath(result.Path)

@@ -52,8 +52,9 @@ func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.N
 	return stored, nil
 }
 
-// splitShared returns the chunks without DataNodes, which is how a commit names those that were
-// claimed or come once more; and the others, with their positions.
+// splitShared prepares stored, with one entry for each chunk and only its ID set. It also returns the chunks that
+// need verifying, as fresh, with their positions in at. A chunk that was claimed by deduplication, or that repeats an
+// earlier one, needs none, and is committed without DataNodes.
 func splitShared(chunks []protocol.CommittedChunk) (stored []fsm.StoredChunk, fresh []protocol.CommittedChunk, at []int) {
 	stored, seen := make([]fsm.StoredChunk, len(chunks)), make(map[dfs.ChunkID]bool, len(chunks))
 	for i, chunk := range chunks {
@@ -121,16 +122,16 @@ func (n *Namespace) lookUp(nodes map[dfs.NodeID]fsm.Node, ids []dfs.NodeID) erro
 	return nil
 }
 
-// holdings is what the DataNodes answered.
+// holdings is the responses of the DataNodes: which chunks each one holds, or why it did not respond.
 type holdings struct {
 	nodes       map[dfs.NodeID]fsm.Node
 	held        map[dfs.NodeID]Holding
 	unreachable map[dfs.NodeID]error
 }
 
-// askNodes asks the DataNodes that the chunks name. Once each chunk is confirmed by as many as
-// needed says for its position, nodes that lag far behind are not waited for. They are never more
-// than those that have responded: when most are slow, the cluster is overloaded.
+// askNodes asks the DataNodes that the chunks name. Once each chunk i is confirmed by needed(i) nodes, it waits only
+// a grace period for the rest, and then marks them as slow. The grace period begins only when at least half of the
+// nodes have responded: if most are slow, the cluster is overloaded.
 func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings {
 	pending := make(map[dfs.NodeID][]dfs.ChunkID)
 	for i := range chunks {
@@ -202,7 +203,8 @@ func (h *holdings) holds(id dfs.NodeID, chunk *protocol.CommittedChunk) bool {
 	return held && info == protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}
 }
 
-// confirm turns a chunk of a commit into one that has been seen.
+// confirm returns a chunk with the DataNodes that have confirmed it. If those are too few, the error is Unavailable
+// when a node did not respond, and otherwise Invalid.
 func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm.StoredChunk, error) {
 	stored := fsm.StoredChunk{ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C}
 	var denied, unresponsive error
