@@ -64,10 +64,11 @@ type Lock struct {
 	Shared bool   // with other shared locks
 }
 
-// Pin is a file that a session has open.
+// Pin is a file that a session has open. Once the file is deleted, grants are checked against Path, which is zero
+// if the file may not be read then.
 type Pin struct {
 	Inode uint64
-	Path  dfs.Path // where it was opened; once the file is deleted, grants are checked against this path. Zero if it may not be read then
+	Path  dfs.Path // where it was opened
 }
 
 // Overlaps tells whether the lock covers a path or, when deep, anything below it.

@@ -20,10 +20,11 @@ const (
 // recordBytes is about what a pin or a lock takes in memory.
 const recordBytes = 160
 
-// Pin is a file that a session has open.
+// Pin is a file that a session has open. Once the file is deleted, grants are checked against Path, which is zero
+// if the file may not be read then.
 type Pin struct {
 	Inode, Session uint64
-	Path           dfs.Path // where it was opened; once the file is deleted, grants are checked against this path. Zero if it may not be read then
+	Path           dfs.Path // where it was opened
 	// Missed is one more than the renewals that the session had when somebody else last edited the file.
 	// It is 0 if nobody has since the session wrote to the file or locked it.
 	Missed uint64
