@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
-// URL is where others reach this NameNode: as it was told itself, or else as
-// the group was, or else as it guesses. What the group was told at some time
-// counts when it has been looked at in this run.
+// URL returns where others reach this NameNode. The first of these applies: the URL that the operator has given;
+// the URL in the replicated state, once this process has checked it (URLSettled); the URL guessed from the
+// listener.
 func (n *Self) URL() (url string) {
 	if n.Advertise != "" {
 		return n.Advertise
@@ -22,8 +22,8 @@ func (n *Self) URL() (url string) {
 	return n.ListenURL
 }
 
-// AdvertisedURL is what this NameNode says of its URL by itself, and whether nobody
-// has told it.
+// AdvertisedURL returns this NameNode's URL without consulting the replicated state. guessed is true if the
+// operator has given none.
 func (n *Self) AdvertisedURL() (url string, guessed bool) {
 	if n.Advertise != "" {
 		return n.Advertise, false
@@ -55,7 +55,8 @@ func (n *Self) URLOf(id dfs.NodeID) (url string) {
 	return url
 }
 
-// ownSeat is this NameNode as a member that is reached at a base URL.
+// ownSeat returns the command that records this process as the one that acts as this member, at a base URL. A
+// member's "seat" is its place in the Raft group, which one process holds at a time.
 func (n *Self) ownSeat(url string) fsm.SeatMember {
 	return fsm.SeatMember{
 		ID: n.ID, Instance: n.Meta.Current().Instance, Incarnation: fsm.Incarnation(n.Incarnation),
@@ -63,7 +64,7 @@ func (n *Self) ownSeat(url string) fsm.SeatMember {
 	}
 }
 
-// DialRaft sees whether the NameNode that is wanted answers at a Raft address.
+// DialRaft checks whether the wanted NameNode responds at a Raft address. It returns "" if it does.
 func (n *Self) DialRaft(ctx context.Context, addr string, want probe.Want) probe.Problem {
 	peer, err := n.Raft.Probe(ctx, addr)
 	switch code := dfs.CodeOf(err); {
@@ -77,7 +78,7 @@ func (n *Self) DialRaft(ctx context.Context, addr string, want probe.Want) probe
 	return ""
 }
 
-// GuessedURL is where this NameNode takes itself to be, "" when the operator has told it.
+// GuessedURL returns the URL guessed from the listener, or "" if the operator has given a URL.
 func (n *Self) GuessedURL() string {
 	if url, guessed := n.AdvertisedURL(); guessed {
 		return url
@@ -85,10 +86,10 @@ func (n *Self) GuessedURL() string {
 	return ""
 }
 
-// RecordURL has the state know which process this NameNode is, and that it is reached at a URL.
+// RecordURL records in the replicated state that this process acts as this member, and is reached at a URL.
 func (n *Self) RecordURL(ctx context.Context, url string) error {
 	return n.RecordMember(ctx, n.ownSeat(url))
 }
 
-// TakeSeat has the state know which process leads, and where it is.
+// TakeSeat is RecordURL with the current URL, so that the state knows which process leads, and where it is.
 func (n *Self) TakeSeat(ctx context.Context) error { return n.RecordURL(ctx, n.URL()) }

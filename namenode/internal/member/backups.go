@@ -31,8 +31,8 @@ func (n *Self) OwnBackups() fsm.NoteBackups {
 	return own
 }
 
-// MemberBackups adds what the other NameNodes have last said. That is seconds old, which the grace
-// period of garbage covers.
+// MemberBackups returns OwnBackups and the backups that the NameNodes have last reported. The reports are seconds
+// old, which the grace period of garbage collection covers.
 func (n *Self) MemberBackups() []fsm.NoteBackups {
 	all := []fsm.NoteBackups{n.OwnBackups()}
 	for _, other := range n.reportedBackups() {

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// RecordMember takes note of a member, unless the state says the same already. A command without
-// an incarnation leaves that as it is.
+// RecordMember records a member in the replicated state, unless the state says the same already. A command
+// without an incarnation keeps the recorded incarnation.
 func (n *Self) RecordMember(ctx context.Context, command fsm.SeatMember) error {
 	known, seated := false, command.Incarnation.Nonce != 0
 	n.State.Read(func(s *fsm.State) {
@@ -53,8 +53,8 @@ func (n *Self) Replace(ctx context.Context, id string, decidedFrom []health.Name
 	return n.recordReplaced(ctx, dfs.NodeID(id))
 }
 
-// FinishRemovals records the removal of those of these NameNodes that the state lists and Raft does
-// not. A leader that fails in the middle of a join or a removal leaves such a record.
+// FinishRemovals records the removal of each given NameNode that the state lists as a member and Raft does not. A
+// leader that fails in the middle of a join or a removal leaves such a record.
 func (n *Self) FinishRemovals(ctx context.Context, ids []string) error {
 	n.Resizing.Lock()
 	defer n.Resizing.Unlock()
@@ -96,8 +96,8 @@ func (n *Self) WasRemoved(id string) (removed bool) {
 // Steady calls do while nobody can join.
 func (n *Self) Steady(ctx context.Context, do func() error) error { return n.Raft.Steady(ctx, do) }
 
-// HandOver transfers the leadership to a voter that is eligible. With an empty ID it tries every
-// voter, also those that are not.
+// HandOver transfers the leadership to the given voter, which must be eligible. With an empty ID it tries every
+// voter, eligible or not.
 func (n *Self) HandOver(ctx context.Context, to dfs.NodeID) error {
 	now := time.Now()
 	n.handedOver.Store(&now)

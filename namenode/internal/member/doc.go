@@ -7,9 +7,9 @@
 //
 // Start with self.go and proposer.go. Then:
 //
-//   - recollection.go: since when all requests are remembered
+//   - recollection.go: whether a retried request is too old for its first result to be remembered
 //   - address.go: where this NameNode and the others are reached
-//   - members.go: who is a member; changes.go: how the leader records, replaces and transfers
+//   - members.go: who is a member; changes.go: how the leader records and replaces members, and hands over
 //   - rollback.go, doubts.go: how a member finds out that a majority was rolled back
 //   - backups.go: which namespace backups exist
 //

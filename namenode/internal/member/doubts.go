@@ -10,16 +10,17 @@ import (
 // maxDoubts bounds the entries that wait for a leader. Beyond it, the newest takes the last place.
 const maxDoubts = 8
 
-// Doubts are committed entries from before a start, a rejection or a change of the leader. The leader
-// is asked for each: Raft does not notice a rolled-back one whose term is that of the entry.
-// It is safe for concurrent use.
+// Doubts are log entries that this NameNode saw committed before a start, a rejection or a change of the leader,
+// and that the leader has not confirmed since. A leader that lacks one was rolled back. Raft itself does not
+// notice such a leader if its term is that of the entry, so the leader is asked about each. Doubts is safe for
+// concurrent use.
 type Doubts struct {
 	mu      sync.Mutex
 	begun   bool              // the entry from before the start has been added
 	entries []cluster.EntryID // the oldest first
 }
 
-// Add ignores the zero entry of an empty log.
+// Add adds an entry for the leader to confirm. It ignores the zero entry of an empty log.
 func (d *Doubts) Add(entry cluster.EntryID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -30,7 +31,7 @@ func (d *Doubts) Add(entry cluster.EntryID) {
 	d.entries = append(d.entries[:min(len(d.entries), maxDoubts-1)], entry)
 }
 
-// Any tells whether the leader has yet to confirm an entry.
+// Any tells whether the leader has yet to confirm an entry. It is also true before the first Add.
 func (d *Doubts) Any() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -86,15 +86,14 @@ func (n *Self) KnownLeader() (protocol.Target, bool) {
 	return protocol.Target{ID: id, URL: n.URLOf(id)}, true
 }
 
-// Founding tells whether the group is so new that there is no way back from it:
-// nobody has to wait before it is at the highest level.
+// Founding tells whether the group was founded within FoundingTime and is still below the highest feature level.
+// Such a group has no earlier version to go back to, so its level can be raised without waiting.
 func (n *Self) Founding() bool {
 	return n.Raft.Founded() && time.Since(n.began) < n.FoundingTime && n.Level() < fsm.MaxLevel
 }
 
-// AskMembers asks every member of the group, those without a vote included, what
-// it supports. Nothing of it is kept for later: who answers now may be another
-// process in a second.
+// AskMembers asks every member of the group, nonvoters included, which version and feature levels it supports.
+// The responses are not cached, because a member may restart with another version at any moment.
 func (n *Self) AskMembers(ctx context.Context) []protocol.UpgradeMember {
 	ctx, cancel := context.WithTimeout(ctx, IdentityTimeout)
 	defer cancel()
@@ -120,7 +119,7 @@ func (n *Self) AskMembers(ctx context.Context) []protocol.UpgradeMember {
 	return responses
 }
 
-// silence says why a member could not be asked, and nothing of what it said.
+// silence says why a member could not be asked, without quoting anything that the other side has sent.
 func silence(member *cluster.Member, err error) string {
 	switch dfs.CodeOf(err) {
 	case dfs.Conflict:

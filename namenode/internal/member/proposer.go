@@ -13,8 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxEntriesInFlight is how many log entries are on their way at once. With more,
-// each carries less, and the same changes cost more: see decision 0029.
+// maxEntriesInFlight is how many log entries are being replicated at once. With more, each entry would batch
+// fewer commands, and the same changes would cost more: see decision 0029.
 const maxEntriesInFlight = 1
 
 // Leadership is the leader's part in a proposal. It is a *leader.Current, and an interface only because
@@ -26,12 +26,12 @@ type Leadership interface {
 	MakeWay(fsm.Command, fsm.RequestInfo)
 	// CheckCommand may reject a command before it enters the log.
 	CheckCommand(fsm.Command) error
-	// Recall returns when delegations have ended.
+	// Recall takes back the delegations with these tokens, and returns when they have ended.
 	Recall(ctx context.Context, tokens []uint64) error
 }
 
-// Proposer is the way of every change into the log, and what has to be known of
-// the state before one is refused.
+// Proposer puts every change into the Raft log, and batches concurrent commands into one entry. It also gives
+// request handlers read access to the replicated state.
 type Proposer struct {
 	self         *Self
 	leadership   Leadership
@@ -40,8 +40,8 @@ type Proposer struct {
 	recollection recollection
 }
 
-// NewProposer returns a Proposer. Entries are applied under ctx, which is one of the process: no
-// caller's would do for the others.
+// NewProposer returns a Proposer. Entries are applied under ctx, which must last as long as the process: an entry
+// carries the commands of several callers, so one caller's context must not cancel it.
 func NewProposer(ctx context.Context, self *Self, leadership Leadership) *Proposer {
 	p := &Proposer{self: self, leadership: leadership}
 	p.commands.Start, p.commands.Limit, p.commands.Fit = p.workers.Start, maxEntriesInFlight, fitting
@@ -62,18 +62,18 @@ func (p *Proposer) Freeze() *fsm.State { return p.self.Machine.Freeze() }
 // ReadIndex makes sure that the state is not stale: see Raft.
 func (p *Proposer) ReadIndex(ctx context.Context) error { return p.self.Raft.ReadIndex(ctx) }
 
-// News is that of the Machine.
+// News returns a channel that is closed at the next event; see fsm.Machine.News.
 func (p *Proposer) News() <-chan struct{} { return p.self.Machine.News() }
 
-// Invalidations is that of the state machine.
+// Invalidations returns the invalidations after a log index; see fsm.Machine.Invalidations.
 func (p *Proposer) Invalidations(since uint64) ([]fsm.Invalidation, uint64, <-chan struct{}, error) {
 	return p.self.Machine.Invalidations(since)
 }
 
-// Unlocks is that of the state machine.
+// Unlocks returns a channel that is closed when a file lock may have been released.
 func (p *Proposer) Unlocks() <-chan struct{} { return p.self.Machine.Unlocks() }
 
-// CheckSpace returns nil while there is room for more log: see Raft.
+// CheckSpace returns nil while the disk has space for more log: see Raft.
 func (p *Proposer) CheckSpace() error { return p.self.Raft.CheckSpace() }
 
 // fitting returns how many of the commands, from the first on, fit into a log
@@ -111,7 +111,7 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.ApplyResu
 }
 
 // Propose puts a command into the log on behalf of request (zero for none) and
-// returns what the state machine answered. The error is the state machine's
+// returns the state machine's result. The error is the state machine's
 // rejection, or says that this is not the leader, or that the outcome is unknown.
 func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.RequestInfo) (fsm.Result, error) {
 	proposal := Proposal{Command: command, Request: request}
@@ -135,7 +135,7 @@ func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
 	}
 }
 
-// recallFor returns the proposals that are worth another try.
+// recallFor recalls the delegations that proposals have conflicted with, and returns those proposals for a retry.
 func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Proposal) {
 	var tokens []uint64
 	for _, proposal := range all {
@@ -170,10 +170,11 @@ func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	}
 }
 
-// encode returns the bytes of a command for the log, or else the response that it gets without.
+// encode validates a command and returns its bytes for the log. If the command must not enter the log, the bytes
+// are nil, and encode returns the rejection, or the remembered result if the request was carried out before.
 func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte, fsm.Result, error) {
-	// Tasks, which have no request, may use what is left: they keep the cluster
-	// together, and need little.
+	// The leader's background tasks have no request ID. They may use the last of the disk space unless they grow the
+	// state: they keep the cluster together, and need little.
 	level, weight := p.measures()
 	if request.ID != "" || fsm.Grows(command) {
 		full := p.CheckSpace()
@@ -229,9 +230,8 @@ func (p *Proposer) measures() (level uint64, weight int64) {
 	return level, weight
 }
 
-// memory returns nil while the namespace may grow, else the rejection of a change that
-// makes it grow: long before a process dies for want of memory, since all NameNodes of
-// the group hold the same.
+// memory returns nil while the namespace may grow, and otherwise the rejection for a change that grows it. The
+// limit applies long before memory runs out, because all NameNodes hold the same state and would die together.
 func (p *Proposer) memory(weight int64) error {
 	limit := p.self.StateLimit()
 	if weight < limit {
@@ -269,9 +269,8 @@ func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
 	return check()
 }
 
-// Final marks an unavailability that the same request will meet again until
-// somebody does something about it, such as starting a DataNode, and a result
-// that will never be known.
+// Final marks an error that a retry will not cure: an unavailability that lasts until somebody acts, such as by
+// starting a DataNode, or a result that will never be known.
 type Final struct{ Err error }
 
 // Error is that of the error that is marked.

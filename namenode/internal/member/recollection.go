@@ -17,11 +17,10 @@ const (
 	requestDelay   = 2 * time.Second // that a request may be on its way here
 )
 
-// recollection is since when this NameNode remembers the responses to all requests.
-// The state knows that by log indexes, a client that asks again by the clock: so
-// it is noted from time to time how far the log had been applied. An entry is
-// applied here after it was anywhere proposed, so what this says is never too
-// early, also on a NameNode that lags behind or has just started.
+// recollection tells since what time this NameNode remembers the results of all requests. The state knows that
+// only as a log index, but a client that retries gives the age of its request as a time. So recollection samples
+// the applied index with the clock, to convert one into the other. An entry is applied here only after it was
+// proposed, so the resulting time is never too early, even on a NameNode that lags behind or has just started.
 type recollection struct {
 	mu      sync.Mutex
 	moments []moment // the oldest first
@@ -33,7 +32,7 @@ type moment struct {
 	at    time.Time
 }
 
-// record adds a moment, and drops those that say nothing any more.
+// record adds a moment, and drops the moments before the log index oldest, whose requests are forgotten.
 func (r *recollection) record(now moment, oldest uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,9 +89,9 @@ func (p *Proposer) recordMoment() {
 	p.recollection.record(now, oldest)
 }
 
-// CheckAge refuses to carry out a request that may have been carried out before,
-// when so much has happened since that it would be forgotten. Text is what the caller
-// says of it, in milliseconds; "" for nothing.
+// CheckAge rejects a retried request that is so old that the result of an earlier attempt may have been
+// forgotten. Carrying it out could apply it twice. text is the age that the client states, in milliseconds; ""
+// skips the check.
 func (p *Proposer) CheckAge(request dfs.RequestID, text string) error {
 	if text == "" || request == "" {
 		return nil

@@ -34,10 +34,11 @@ func (n *Self) RolledBack() bool {
 	return status != nil && status.Has(health.RolledBack)
 }
 
-// EntryToCompare returns the committed entry by which a leader's status tells whether it was rolled back.
-// The last one does not show that once such a leader, in a term that is used twice, has appended to this log.
+// EntryToCompare returns the committed entry to look for in the leader's log, to tell whether the leader was
+// rolled back. That is the oldest doubted entry (see Doubts), or else the last committed entry. The last entry
+// alone would not do: a rolled-back leader that reuses a term may have appended it.
 func (n *Self) EntryToCompare() cluster.EntryID {
-	last := n.Raft.LastCommitted() // first: a doubt is noted before the entries of a new leader are
+	last := n.Raft.LastCommitted() // read first: a doubt is added before a new leader's entries are committed
 	if doubted := n.Doubts.All(); len(doubted) > 0 {
 		return doubted[0]
 	}
@@ -49,8 +50,9 @@ func (n *Self) DescribeCommitted(entry cluster.EntryID) protocol.LastCommitted {
 	return protocol.LastCommitted{Generation: n.Meta.Current().Generation, CommittedIndex: entry.Index, CommittedTerm: entry.Term, CommittedCRC: entry.Checksum}
 }
 
-// ConflictWith returns a sentence if this leader lacks an entry that the member has seen committed.
-// A leader whose quorum is confirmed after the request has them all, unless a majority was rolled back.
+// ConflictWith describes the conflict if this leader lacks an entry that a member has seen committed, and
+// otherwise returns "". A leader that has confirmed its quorum after the request has all committed entries,
+// unless a majority was rolled back.
 func (n *Self) ConflictWith(ctx context.Context, member dfs.NodeID, its protocol.LastCommitted) (string, error) {
 	entry := cluster.EntryID{Index: its.CommittedIndex, Term: its.CommittedTerm, Checksum: its.CommittedCRC}
 	if entry.Index == 0 || !n.lacks(its.Generation, entry) {

@@ -51,7 +51,7 @@ type Self struct {
 
 	Backups    Backups
 	Doubts     Doubts
-	URLSettled atomic.Bool  // the recorded URL was looked at
+	URLSettled atomic.Bool  // this process has checked or updated its recorded URL; see URL
 	Resizing   iolock.Mutex // held by a join and by a removal
 
 	settings         atomic.Pointer[clusterconfig.Values]
@@ -134,7 +134,7 @@ func (n *Self) Level() (level uint64) {
 	return level
 }
 
-// Generation returns that of the state.
+// Generation returns the generation of the replicated state.
 func (n *Self) Generation() (generation uint64) {
 	n.Machine.Read(func(s *fsm.State) { generation = s.Generation() })
 	return generation
