@@ -10,6 +10,7 @@ import (
 // extents is cut into whole chunks for clients that know none. It only computes: package leader has
 // the DataNodes do the work.
 //
+// A window is a run of consecutive extents that spans at most one chunk size, and so can become one new chunk.
 // Start reading at Compact.
 
 const (
@@ -39,7 +40,8 @@ type CompactedChunk struct {
 	Lost    bool // it has no replica
 }
 
-// Urgent tells whether a file with so many extents nears their bound. Then nothing is spared.
+// Urgent tells whether a file with so many extents nears dfs.MaxExtents. Then even windows with shared chunks are
+// rewritten.
 func (f *FragmentedFile) Urgent(extents int) bool {
 	return int64(extents)-f.Size/f.ChunkSize > dfs.MaxExtents/4
 }
@@ -78,7 +80,11 @@ func Compact(f FragmentedFile, chunk func(dfs.ChunkID) CompactedChunk) (chosen [
 
 func (p *compactor) whole(e dfs.Extent) bool { return int64(e.Length) == p.uses[e.Chunk].Size }
 
-// settled tells whether an extent is left as it is in any case. Dedup cuts by the default chunk size.
+// settled tells whether an extent is never rewritten. That holds in three cases:
+//   - It is a whole chunk of at least half the file's chunk size.
+//   - Its chunk is lost.
+//   - It is at least half of a compressed or deduplicated chunk, and at least 1/32 of the chunk size. The default
+//     chunk size caps the file's here, because dedup cuts by the default.
 func (p *compactor) settled(e dfs.Extent) bool {
 	u, length := p.uses[e.Chunk], int64(e.Length)
 	return p.whole(e) && 2*length >= p.ChunkSize || u.Lost || u.Reduced && 2*length >= u.Size && 32*length >= min(p.ChunkSize, dfs.DefaultChunkSize)
@@ -100,8 +106,8 @@ func (p *compactor) windows(yield func([]dfs.Extent) bool) {
 
 // state is how fragmented a window is.
 type state struct {
-	bytes, dead int64 // dead: its share of the bytes of its chunks that the file does not use
-	seams       int   // between extents that touch
+	bytes, dead int64 // dead: the window's share of the bytes in its chunks that the file does not use
+	seams       int   // boundaries between adjacent extents, which a rewrite removes
 	appended    bool  // all are whole chunks
 	shared      bool  // with a snapshot or a copy, for which the old chunks would stay
 }
@@ -120,11 +126,12 @@ func (p *compactor) stateOf(window []dfs.Extent) state {
 	return s
 }
 
-// choose returns the ranges of a window that are to be rewritten, or none.
+// choose returns the ranges of a window that are to be rewritten, or none. The first case that matches decides,
+// and a case without a body rewrites the whole window.
 func (p *compactor) choose(window []dfs.Extent) []dfs.Extent {
 	s := p.stateOf(window)
 	switch urgent := p.Urgent(len(p.Extents)); {
-	case len(p.Extents) > dfs.MaxExtents/4*3 && len(window) > 1: // only so do scattered writes into a hole merge
+	case len(p.Extents) > dfs.MaxExtents/4*3 && len(window) > 1: // scattered writes merge only if holes are filled
 		return withHoles(window)
 	case urgent && s.seams > 0:
 	case s.shared && p.Noncurrent: // each of a log's versions would get a copy of the same lines

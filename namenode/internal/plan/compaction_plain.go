@@ -2,8 +2,9 @@ package plan
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// FilePart is one chunk of a plain copy: one that the file has, or else a new one of Ranges, which are
-// zeros where they have no chunk.
+// FilePart is one chunk of a plain copy, which is a file made of whole chunks for clients that know no extents.
+// It is either the existing chunk Keep or, if Keep is 0, a new chunk made of Ranges. A range without a chunk is
+// zeros.
 type FilePart struct {
 	Keep   dfs.ChunkID
 	Ranges []dfs.Extent

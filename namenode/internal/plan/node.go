@@ -10,7 +10,7 @@ import (
 // that were lost one by one over the years would look like a partition, and hold up repair for ever.
 const goneAfter = 24 * time.Hour
 
-// Node is a DataNode at one moment. A planner may change its own copy, to plan on paper.
+// Node is a DataNode at one moment. A planner may change its own copy, to simulate its plan.
 type Node struct {
 	fsm.Node
 
@@ -64,7 +64,7 @@ const (
 	Down                         // its replicas are replaced
 )
 
-// State returns that of the DataNode.
+// State returns whether the DataNode responds.
 func (n *Node) State() NodeState {
 	switch {
 	case n.Liveness == fsm.Up:
@@ -86,8 +86,9 @@ func (n *Node) Live() bool { return n.URL != "" && !n.Absent() }
 // Absent tells whether it is down, in maintenance or not.
 func (n *Node) Absent() bool { return n.State() >= Maintenance }
 
-// Gone tells whether it is absent and speaks for no partition any more. Once healed it stays so, also when
-// others lose what it held: to repair that must not depend on what was lost before.
+// Gone tells whether the DataNode is absent and no longer counts as a sign of a network partition. That is so
+// after goneAfter, or once it is Healed: all its chunks have their replicas elsewhere. It stays Healed even if
+// other nodes then lose those chunks, because their repair must not depend on earlier losses.
 func (n *Node) Gone(now time.Time) bool {
 	return n.Absent() && (n.Healed || now.Sub(n.LastHeartbeat) > goneAfter)
 }
@@ -105,7 +106,7 @@ func (n *Node) TakesCommands() bool { return n.Incarnation > 0 }
 // came back has to show its inventory first.
 func (n *Node) Reliable() bool { return n.State() == Up && n.TakesCommands() && n.Inventoried }
 
-// Eligible tells whether it is to get new chunks, if it has room.
+// Eligible tells whether it is to get new chunks, if it has space.
 func (n *Node) Eligible() bool { return n.State() == Up && n.InService() }
 
 // FreeSpace is the usable space that is not spoken for.

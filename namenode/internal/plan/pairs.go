@@ -50,7 +50,7 @@ func (v *PairView) Made(code dfs.Redundancy, nodes int) bool {
 	return v.Allowed && v.MayExist(code.Parity) && code.Coded() && nodes >= code.Replication() && nodes < code.Width()
 }
 
-// Keeps tells whether the pairs on a DataNode may stay there. They stand while it has not been heard.
+// Keeps tells whether the pairs on a DataNode may stay there. They may while the node has not reported yet.
 func (v *PairView) Keeps(num fsm.NodeNum) bool {
 	n, heard := v.Nodes[num]
 	return v.Allowed && (!heard || n.Slots > 1 || n.Recovering)
@@ -61,8 +61,9 @@ func (v *PairView) Unchecked(n *fsm.Node) bool {
 	return v.Used && n.Liveness != fsm.Down && n.Chunks > 0 && !v.Nodes[n.Num].PairsChecked
 }
 
-// Promise returns the margin in disks that users are told, given the margins that were counted. While a
-// pair is or may be on one disk, that is the margin in servers: the count may be older than the reports.
+// Promise returns how many disk losses users are told that the data survives, given the counted margins in
+// servers and in disks. While a pair is or may be on one disk, it returns the margin in servers, because the
+// count in disks may be older than the DataNodes' reports.
 func (v *PairView) Promise(nodes []fsm.Node, inServers, inDisks int) int {
 	for i := range nodes {
 		n := &nodes[i]
@@ -83,7 +84,7 @@ func (v *PairView) OnOneDisk(num fsm.NodeNum, shards []fsm.Chunk) bool {
 	})
 }
 
-// SoleHolders counts for each DataNode the shards that no other has. Holders are those of each shard.
+// SoleHolders counts for each DataNode the shards that no other has. holders lists the DataNodes of each shard.
 func SoleHolders(holders [][]fsm.NodeNum) map[fsm.NodeNum]int {
 	counts := make(map[fsm.NodeNum]int, len(holders))
 	for _, nums := range holders {

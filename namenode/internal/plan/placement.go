@@ -17,7 +17,7 @@ import (
 //
 // The rules, in this order: the replicas of a chunk are on distinct nodes; on
 // as many racks as there are; never on a node that is not live, in service and
-// writable with room for a chunk; and a node is drawn with a weight that grows
+// writable with space for a chunk; and a node is drawn with a weight that grows
 // with its free space and shrinks with what is already on its way to it, so
 // that disks fill evenly and no node is flooded.
 
@@ -40,7 +40,7 @@ var ErrNotReady = errors.New("DataNodes are not ready")
 // many as the replication asks for, or as there are, but never fewer than
 // dfs.MinReplicas. When that cannot be done the error says why and what to do:
 // Unavailable for too few nodes, with the cause ErrNotReady when there will be
-// enough soon, NoSpace for too little room.
+// enough soon, NoSpace for too little space.
 func Place(nodes []Node, request PlaceRequest, random *rand.Rand) ([][]fsm.NodeNum, error) {
 	if err := feasible(nodes, request); err != nil {
 		return nil, err
@@ -74,10 +74,11 @@ func (r *PlaceRequest) usable(n *Node) bool {
 	return n.Takes(r.ChunkSize) && !r.excluded(n)
 }
 
-// ready tells whether the node takes chunks for which it has room. One that has
-// room and takes none is reading its directories, as after a start.
+// ready is false for a node that has space for a chunk but is not writable. Such a node is still reading its
+// directories, as after a start.
 func (r *PlaceRequest) ready(n *Node) bool { return n.Writable || !n.HasSpace(r.ChunkSize) }
 
+// feasible returns nil if enough nodes can take one chunk, and otherwise an error that says what to do.
 func feasible(nodes []Node, request PlaceRequest) error {
 	needed := dfs.MinReplicas(request.Replication)
 	live, usable, excluded := 0, 0, 0
@@ -183,12 +184,13 @@ func (p *placer) next() []fsm.NodeNum {
 	return targets
 }
 
-// draw picks a node that is not chosen yet, from the racks with the fewest
-// chosen nodes, by weight. It returns -1 when there is none.
-//
-// Within those racks, a node goes first if it has one replica's share of all room. It takes a
-// replica of every chunk to fill it, so what it misses could not be used once the others are full.
-// A node goes last if it has room only for a small chunk, because the size of a small file is not known here.
+// draw picks a node that is not chosen yet, at random by weight, from those with the lowest rank. It returns -1
+// when there is none. The rank prefers, in this order:
+//   - The racks with the fewest chosen nodes.
+//   - A node that has at least one replica's share of all free space (see share). Such a node fills up only if it
+//     gets a replica of every chunk, so any chunk that skips it leaves space that is unusable once the others are
+//     full.
+//   - A node with space for a whole chunk, because the size of a small file is not known here.
 func (p *placer) draw(chosen []int) int {
 	share := p.share(chosen)
 	total, best := 0.0, math.MaxInt
@@ -221,12 +223,12 @@ func (p *placer) draw(chosen []int) int {
 	return picked
 }
 
-// chunks returns how many more a node has room for. The chunk of a small file may turn out to be a whole one.
+// chunks returns how many more whole chunks fit on a node. The chunk of a small file may turn out to be whole.
 func (p *placer) chunks(i int) float64 {
 	return float64(max(0, p.nodes[i].FreeSpace()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
 }
 
-// share divides the room of the nodes that are not chosen, in chunks, by the replicas that are left to place.
+// share divides the free space of the nodes that are not chosen, in chunks, by the replicas that are left to place.
 func (p *placer) share(chosen []int) float64 {
 	freeSpace := 0.0
 	for i := range p.nodes {

@@ -8,7 +8,7 @@ import (
 )
 
 // PlaceAnother returns the node that should get one more replica of a chunk of size
-// bytes, by the rules of Plan. The holders are the numbers of the nodes that
+// bytes, by the rules of Place. The holders are the numbers of the nodes that
 // have the chunk, or will have it soon, and are to keep it: the new replica goes
 // to none of them, and to a rack with as few of them as there is. Nor does it go
 // to a node in avoid, but those take up no rack. It tells whether any node can

@@ -8,15 +8,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ErrFileTooLarge is the cause of a rejection for Request.FileSize.
+// ErrFileTooLarge is the cause of a rejection for PlaceRequest.FileSize.
 var ErrFileTooLarge = errors.New("the file cannot fit")
 
 // filePieces is how many large chunks stand for a file in a trial.
 const filePieces = 256
 
-// checkFile refuses a file whose later chunks could not be placed. It tries the planner itself, which
-// knows the racks, and makes do with fewer replicas. In doubt the file fits: nodes that are away may
-// return, and chunks in flight may never arrive.
+// checkFile rejects an upload early if the rest of its file could not be placed. It simulates the placement with
+// the real placer, which knows the racks, and accepts the minimum number of replicas. In doubt the file fits:
+// nodes that are away may return, and chunks in flight may never arrive.
 func checkFile(nodes []Node, request PlaceRequest, random *rand.Rand) error {
 	if request.FileSize <= int64(request.Chunks)*request.ChunkSize {
 		return nil

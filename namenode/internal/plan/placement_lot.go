@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// ByLot returns DataNodes in the order that a lot gives them. Two nodes have the same order
-// whichever others are with them (rendezvous hashing: Thaler and Ravishankar, 1996).
-// With the ID of a chunk as the lot it is the order of the chunk's pipeline.
+// ByLot returns DataNodes in a pseudo-random order that the seed lot determines. Two nodes have the same order
+// whichever others are with them (rendezvous hashing: Thaler and Ravishankar, 1996). With the ID of a chunk as
+// the lot, it is the order of the chunk's pipeline.
 func ByLot[Num ~uint32](nums []Num, lot uint64) []Num {
 	rank := func(num Num) uint64 {
 		const odd = 0x9e3779b97f4a7c15
