@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Report takes in a heartbeat, once its chunk report is in the state. Fenced says that the DataNode
-// knew of this leader's term when it sent the heartbeat.
+// Report updates the commands of a DataNode from its heartbeat, once the heartbeat's chunk report is in the
+// state. fenced says that the DataNode knew of this leader's term when it sent the heartbeat, and so has dropped
+// the trims of earlier leaders.
 func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
 	resultOf := resultsIn(heartbeat)
 	q.mu.Lock()
@@ -41,7 +42,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 				finished.record(e)
 			}
 			e.respond(now, result)
-		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received:
+		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received: // the response was lost
 			e.sendAgain(now)
 		default:
 			e.receipt = 0
@@ -50,7 +51,8 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 	q.extend(now, finished)
 }
 
-// resultsIn returns a function that finds the result of a command, or nil.
+// resultsIn returns a function that finds the result of a command in a heartbeat, or nil. DataNodes of level 12
+// send no command IDs, so their results are matched by name.
 func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.CommandResult {
 	if heartbeat.Commands != nil {
 		byID := make(map[uint64]*protocol.CommandResult, len(heartbeat.Commands.Results))

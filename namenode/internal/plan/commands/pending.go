@@ -19,7 +19,7 @@ type Pending struct {
 	trimmed func() map[dfs.ChunkID][]fsm.NodeNum
 }
 
-// Pending does not wait.
+// Pending returns the commands in flight. It takes no lock.
 func (q *Queue) Pending() *Pending { return q.pending.Load() }
 
 // Count returns how many commands of a kind are open.

@@ -27,7 +27,7 @@ type Command struct {
 	Kind  string        // as in protocol.Command
 	Adds  int64         // bytes that it takes of the DataNode's free space, unless its planner has reserved them
 	Trims []dfs.ChunkID // chunks in use whose replicas it removes
-	Work  any           // what its planner knows of it; the type tells the planner
+	Work  any           // the planner's own record of it; its type identifies the planner
 }
 
 func (c *Command) trims() bool { return len(c.Trims) > 0 }
@@ -36,8 +36,8 @@ type state uint8
 
 const (
 	waiting state = iota // to be sent, not before entry.next
-	sent                 // and not answered
-	done                 // by its result; the state is yet to show it
+	sent                 // and without a result so far
+	done                 // the DataNode has reported success; the state is yet to show the effect
 	failed               // for good; its planner is told at entry.next
 	closed               // kept only as a pending trim, or until entry.next as an abandoned copy
 )
@@ -54,11 +54,11 @@ type entry struct {
 
 	// Of the last delivery:
 	id          uint64    // 0 before the first
-	name        name      // by which a DataNode of level 12 answers it
-	receipt     uint64    // the last ID of its response, until that is known to have arrived
+	name        name      // by which a DataNode of level 12 reports its result
+	receipt     uint64    // the last command ID in its heartbeat response; 0 once that has arrived
 	incarnation uint64    // of the DataNode
 	expires     time.Time // of a trim or a delete: when the DataNode no longer carries it out
-	earlier     time.Time // expires of the deliveries before
+	earlier     time.Time // when the deliveries before the last expire
 }
 
 type name struct {
@@ -66,7 +66,7 @@ type name struct {
 	stripe, chunk dfs.ChunkID
 }
 
-// dataNode is what the queue knows of one.
+// dataNode is what the queue knows of a DataNode.
 type dataNode struct {
 	heard   time.Time // when its last report was in the state
 	expires time.Time // when it no longer carries out the trims of earlier leaders
@@ -162,8 +162,8 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 	return failures
 }
 
-// showsResult tells whether the state has what came of a trim that expires at a time. The node is
-// nil if it was forgotten.
+// showsResult tells whether a trim that expires at a given time can stop being pending. It can if its DataNode is
+// forgotten (nil) or down, or has reported after that time and agrees with the state.
 func (q *Queue) showsResult(node *fsm.Node, expires time.Time) bool {
 	return node == nil || node.Liveness == fsm.Down || node.Inventoried && q.nodes[node.Num].heard.After(expires)
 }
@@ -194,7 +194,7 @@ func (e *entry) fail(now time.Time, reason string) {
 func (e *entry) sendAgain(now time.Time) { e.state, e.next = waiting, now.Add(Pause) }
 
 func (e *entry) giveUp(now time.Time, reason string) {
-	if e.state != waiting || e.id == 0 { // or its pause has begun
+	if e.state != waiting || e.id == 0 { // otherwise sendAgain has begun the pause already
 		e.next = now.Add(Pause)
 	}
 	e.state, e.reason = failed, reason
