@@ -16,7 +16,7 @@ type Command struct {
 	Chunks []dfs.ChunkID
 }
 
-// Commands returns those that carry out a plan.
+// Commands returns the queue commands that carry out a plan.
 func Commands(plan []Command) (list []commands.Command) {
 	for _, o := range plan {
 		for chunks := range slices.Chunk(o.Chunks, protocol.MaxCommandChunks) {
@@ -31,7 +31,7 @@ func (o *Command) left(s *fsm.State) []dfs.ChunkID {
 	return slices.DeleteFunc(slices.Clone(o.Chunks), func(id dfs.ChunkID) bool { return !s.Reported(o.Node, id) })
 }
 
-// CheckIn finds a deletion needed while the node holds one of its chunks.
+// CheckIn returns the check for the command queue: a deletion is needed while the node holds one of its chunks.
 func CheckIn(s *fsm.State) commands.Check[*Command] {
 	return func(o *Command, _ *protocol.CommandResult) (bool, string) { return len(o.left(s)) > 0, "" }
 }

@@ -30,11 +30,12 @@ const (
 	notHeld      priority = iota
 	recentUse             // held for an older backup, or for a download
 	newestBackup          // held for the newest backup
-	unaffordable          // no garbage has it
+	unaffordable          // above all garbage: a node that affords only this keeps none
 )
 
-// priorityOf also takes an orphan, as garbage since it was reported. A chunk is forgotten with its last
-// replica, and comes back as an orphan if the disk of that replica was only away.
+// priorityOf returns why garbage is held back, or notHeld. It is also used for an orphan, which counts as garbage
+// since its first report: a chunk is forgotten with its last replica, and comes back as an orphan if the disk of
+// that replica was only away.
 func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	switch {
 	case h.Since == 0 || g.Since < h.Since:

@@ -57,16 +57,16 @@ type replica struct {
 type planner struct {
 	state   *fsm.State
 	cutoff  uint64
-	issued  map[replica]bool // to be deleted already
-	look    int
+	issued  map[replica]bool    // to be deleted already
+	look    int                 // how many more chunks may be looked at
 	whole   int                 // the cost of a deletion; that of a small chunk is 1
 	nodes   []fsm.NodeNum       // that can be told anything, in order
 	budget  map[fsm.NodeNum]int // cost of the deletions that may be added on each of them
-	free    int                 // nodes with any
+	free    int                 // how many nodes have budget left
 	planned map[fsm.NodeNum][]dfs.ChunkID
 
 	hold    Hold
-	affords map[fsm.NodeNum]priority
+	affords map[fsm.NodeNum]priority // the lowest priority of garbage that each node keeps
 }
 
 func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits) *planner {
@@ -107,7 +107,8 @@ func (p *planner) cost(id dfs.ChunkID) int {
 	return p.whole
 }
 
-// goOn counts what is looked at, and tells whether there is a point in it.
+// goOn counts one more chunk as looked at. It returns false once the limit is reached, or no node has budget
+// left.
 func (p *planner) goOn() bool {
 	p.look--
 	return p.look >= 0 && p.free > 0
@@ -148,8 +149,8 @@ func (p *planner) lookAtOrphans(cursor *Cursor) {
 	cursor.node, cursor.orphan = 0, 0
 }
 
-// orphansOf tells whether it is through with the orphans of a node, or with its
-// room.
+// orphansOf plans the deletion of a node's orphans. It returns true when it has seen them all or used up the
+// node's budget, and false when goOn has ended the round.
 func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 	through = true
 	p.state.OrphansAfter(num, cursor.orphan, func(o fsm.Orphan) bool {
@@ -157,7 +158,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 			return false
 		}
 		cursor.orphan = o.ID
-		// Whoever lost the future that an ID comes from may want it back.
+		// An ID that was never issued comes from a history that this state lacks, and a recovery may want it back.
 		if o.Issued && o.Since <= p.cutoff && p.hold.priorityOf(p.state, &fsm.Garbage{ID: o.ID, Since: o.Since}) < p.affords[num] {
 			p.delete(num, o.ID)
 		}
@@ -166,7 +167,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 	return through
 }
 
-// delete plans one deletion, if the node may be told to and has room for it.
+// delete plans one deletion, if the node may be told to and has budget left.
 func (p *planner) delete(num fsm.NodeNum, id dfs.ChunkID) {
 	if p.budget[num] == 0 || p.issued[replica{num, id}] || !p.state.Reported(num, id) {
 		return
