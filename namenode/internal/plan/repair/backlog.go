@@ -64,9 +64,9 @@ func (q *queue) sort() {
 	slices.SortFunc(q.items, func(a, b item) int { return cmp.Compare(a.id, b.id) })
 }
 
-// SurveyBacklog is Survey that also returns all the work that it found. The backlog continues
-// previous, which may be in use meanwhile except for PlanTrims: surplus that both have found
-// keeps its age. The report names only one file for each problem.
+// SurveyBacklog is Survey that also returns all the work that it found. A chunk that has excess replicas in both
+// the previous backlog and the new one keeps its age, which the trim delay is measured by. Meanwhile previous may
+// be used for anything but PlanTrims. The report names only one file for each problem.
 func SurveyBacklog(view View, limit int, random *rand.Rand, previous *Backlog, now time.Time) (*Report, *Backlog) {
 	b := &Backlog{copies: make(map[urgency]*queue), epoch: cmp.Or(previous.epoch, now)}
 	report := survey(view, limit, random, b)
@@ -170,7 +170,7 @@ func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
 
 // PlanCopies returns the copies to be issued now, at most one of each chunk: those with the fewest
 // replicas first, then those on too few racks, then those on draining nodes. What is on its way to the
-// nodes must have been taken from their room. A chunk that no DataNode can take is left to the next survey.
+// nodes must have been taken from their free space. A chunk that no DataNode can take is left to the next survey.
 func (b *Backlog) PlanCopies(view View, limits Limits, random *rand.Rand) (plan []Copy) {
 	if copies, _ := b.Open(); copies == 0 {
 		return nil

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// A node that is fuller or emptier than the mean by more than startShare of
-	// that sets balancing off, which goes on until none is by more than stopShare.
+	// Balancing starts when a node's fill differs from the mean by more than startShare of the mean, and stops
+	// when none differs by more than stopShare. At a mean of 50%, it starts outside 45% to 55%.
 	startShare = 0.10
 	stopShare  = 0.05
 	// The moves whose surplus replica has not been trimmed yet are bounded in batches, as in
@@ -22,16 +22,16 @@ const (
 )
 
 // Balancer decides which chunks are to move, so that the DataNodes are equally
-// full. It only orders copies: when one has been made there is a replica too
+// full. It only plans copies: when one has been made there is a replica too
 // many, and the trim takes it from the fullest node. Not safe for concurrent use.
 type Balancer struct {
 	slack  int64 // bytes
 	active bool
 	excess int64                 // bytes above their shares on the fuller nodes, at the last look
-	moves  map[dfs.ChunkID]*Copy // ordered, until the surplus is gone
+	moves  map[dfs.ChunkID]*Copy // issued, until the surplus is gone
 }
 
-// NewBalancer returns one that leaves nodes alone which are off by no more than
+// NewBalancer returns a Balancer that leaves nodes alone which are off by no more than
 // slack bytes.
 func NewBalancer(slack int64) *Balancer {
 	return &Balancer{slack: slack, moves: make(map[dfs.ChunkID]*Copy)}
@@ -52,7 +52,7 @@ func (i *Imbalance) lackedByEmpty(holders []fsm.NodeNum) bool {
 	return held < len(i.empty)
 }
 
-// Moving tells how many moves are not through.
+// Moving returns how many moves are unfinished.
 func (b *Balancer) Moving() int { return len(b.moves) }
 
 // Excess is how many bytes are still to be moved, 0 while none are moving.
@@ -85,8 +85,8 @@ func (b *Balancer) Look(view View) *Imbalance {
 	return imbalance
 }
 
-// PlanMoves returns the copies to be issued now. It looks at a report that Look
-// was asked for before, and does nothing as long as there is something that can be repaired.
+// PlanMoves returns the copies to be issued now. v.Report must come from a survey whose View had the Imbalance
+// from Look. PlanMoves does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
 	s := b.scale(v.View)
@@ -119,8 +119,8 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	return plan
 }
 
-// waitsForSpace tells whether all listed chunks that lack a replica wait for a full node. Moves may make
-// room there.
+// waitsForSpace tells whether all listed chunks that lack a replica wait for a full node. Moves may free
+// space there.
 func waitsForSpace(report *Report, nodes []plan.Node, random *rand.Rand) (waits bool) {
 	for i := range report.Problems {
 		if p := &report.Problems[i]; p.Kind == Under || p.Kind == Draining {
@@ -141,7 +141,7 @@ func (b *Balancer) scale(view View) *scale {
 	b.settle(f, &view)
 	s := &scale{loads: newLoads(view.Nodes, view.Pending), slack: b.slack}
 	for id, move := range b.moves {
-		if len(view.doomed(id)) == 0 { // or it has been taken for gone above
+		if len(view.doomed(id)) == 0 { // otherwise newLoads has subtracted it already
 			s.loads.add(move.From, -move.Chunk.Size)
 		}
 	}
@@ -174,7 +174,7 @@ func (b *Balancer) scale(view View) *scale {
 	return s
 }
 
-// settle forgets the moves that are through, and those that have failed.
+// settle forgets the moves that are finished, and those that have failed.
 func (b *Balancer) settle(f *fleet, view *View) {
 	if len(b.moves) == 0 {
 		return
@@ -290,9 +290,8 @@ func (p *movePlanner) untouched(problem *Problem) bool {
 	return problem.Kind == 0 && problem.Stripe == nil
 }
 
-// helps tells whether a move makes the nodes more alike, and whether the trim
-// will take the replica away that it should. The trim keeps the chunk on as many
-// racks as it can, so that the move does, too.
+// helps tells whether a move makes the nodes more equally full, and whether the trim afterwards will remove the
+// replica on from. The trim keeps the chunk on as many racks as it can, so an accepted move does too.
 func (p *movePlanner) helps(problem *Problem, from, to fsm.NodeNum) bool {
 	size := problem.Chunk.Size
 	if !p.scale.off(from, stopShare) && !p.scale.off(to, stopShare) {

@@ -19,7 +19,7 @@ type Copy struct {
 	Sources []fsm.NodeNum // best first
 }
 
-// CopyCommands returns those that carry out a plan.
+// CopyCommands returns the queue commands that carry out a plan.
 func CopyCommands(plan []Copy) (list []commands.Command) {
 	for _, c := range plan {
 		list = append(list, commands.Command{Node: c.Target, Kind: protocol.CommandCopy, Adds: c.Chunk.Size, Work: &c})
@@ -27,8 +27,8 @@ func CopyCommands(plan []Copy) (list []commands.Command) {
 	return list
 }
 
-// CheckCopies finds a copy needed while the chunk is in use and there is still wrong with it what
-// was, and the target answers, is in service and does not hold it.
+// CheckCopies returns the check for the command queue. A copy is needed while the chunk is in use and still has
+// the problem that the copy was planned for, and the target is live, in service and does not hold the chunk.
 func CheckCopies(view View) commands.Check[*Copy] {
 	f := newFleet(&view)
 	return func(c *Copy, _ *protocol.CommandResult) (needed bool, obstacle string) {

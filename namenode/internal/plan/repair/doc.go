@@ -3,6 +3,10 @@
 // Raft and no clock: it is given a view of the state and the time, and returns
 // what to do.
 //
+// A survey is a scan of all chunks. To trim is to remove an excess replica; the victim is the DataNode that loses it,
+// and the replica is doomed while its trim is pending. The margin of a chunk is how many more DataNodes it can lose
+// and stay readable. A mass loss is so many DataNodes down at once that a network partition is assumed.
+//
 //   - fleet.go: how the replicas of a chunk stand, given the DataNodes
 //   - margin.go: how many DataNodes a chunk may still lose, with or without parity; pairs.go: how many disks
 //   - survey.go: Survey looks at every chunk of every file and counts what is

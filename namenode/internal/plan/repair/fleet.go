@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
-// fleet is the DataNodes by which chunks are judged.
+// fleet is the DataNodes of a view, against which the replicas of chunks are evaluated. doc.go has the terms.
 type fleet struct {
 	nodes     map[fsm.NodeNum]*plan.Node
 	expected  bool // some node is in maintenance
@@ -17,7 +17,7 @@ type fleet struct {
 
 	view  *View
 	spans map[uint8]bool // results of spansRacks
-	last  *standing      // of the stripe that was judged last
+	last  *standing      // of the stripe that was evaluated last
 }
 
 func newFleet(view *View) *fleet {
@@ -35,7 +35,7 @@ func newFleet(view *View) *fleet {
 		switch {
 		case n.Live():
 			racks[n.Rack] = true
-		case n.State() == plan.Down: // one in maintenance speaks for no partition
+		case n.State() == plan.Down: // a node in maintenance is no sign of a partition
 			f.down++
 			if n.Replaced {
 				replaced++
@@ -43,7 +43,7 @@ func newFleet(view *View) *fleet {
 		}
 	}
 	f.racks = len(racks)
-	if replaced == f.down { // whoever replaces them all does not wait for their return
+	if replaced == f.down { // all down nodes were replaced, so nobody expects them back
 		f.inService, f.down = f.inService-replaced, 0
 	}
 	return f
@@ -67,6 +67,7 @@ func (f *fleet) awaited(nums []fsm.NodeNum) (awaited []fsm.NodeNum) {
 	return awaited
 }
 
+// massLoss tells whether a partition is assumed: at least two nodes are down, and more than a third of all.
 func massLoss(down, inService int) bool { return down >= 2 && 3*down > inService }
 
 func (f *fleet) massLoss() bool { return massLoss(f.down, f.inService) }
@@ -106,8 +107,8 @@ func (f *fleet) allServing(replicas []fsm.NodeNum) bool {
 	return true
 }
 
-// split parts the replicas into those that answer and those whose node is
-// down. A suspect node is only slow so far.
+// split sorts the replicas of p's chunk into Live and Lost, and the live ones further into Doomed and Serving.
+// A suspect node counts as live, since it is only slow so far.
 func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
 	p.Live = make([]fsm.NodeNum, 0, len(p.Chunk.Replicas))
 	for _, num := range p.Chunk.Replicas {
@@ -128,6 +129,7 @@ func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
 	}
 }
 
+// kind returns the worst problem of a chunk by its replicas alone, or 0 if it has none.
 func (f *fleet) kind(p *Problem) Kind {
 	switch {
 	case len(p.Live) == 0 && p.Wanted > 0:

@@ -10,7 +10,7 @@ import (
 // under way is done.
 type loads map[fsm.NodeNum]*load
 
-// load is bytes: those of chunks, and those together with what is free.
+// load is the bytes of a DataNode: used by chunks, and used plus free.
 type load struct{ used, total int64 }
 
 // newLoads takes the copies under way for done, and the doomed replicas for
@@ -36,8 +36,7 @@ func (l loads) add(num fsm.NodeNum, bytes int64) {
 	}
 }
 
-// fill is the used share of a node, and of one that has no room to speak of
-// that of a full one.
+// fill returns the used share of a node. A node that is unknown or reports no capacity counts as full.
 func (l loads) fill(num fsm.NodeNum) float64 {
 	n, known := l[num]
 	if !known || n.total <= 0 {

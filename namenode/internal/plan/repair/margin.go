@@ -15,7 +15,8 @@ import (
 // which parity are parity chunks, and index is the chunk's own. A chunk that has only replicas is
 // a stripe of one shard.
 //
-// The chunk is unreadable when it is lost together with parity other shards.
+// The chunk is unreadable when it is lost together with parity other shards. So a 4+2 stripe on six DataNodes
+// has the margin 2, and so has a chunk with three replicas.
 func Margin(holders [][]fsm.NodeNum, index, parity int) int {
 	if parity == 0 {
 		return len(holders[index]) - 1
@@ -24,8 +25,9 @@ func Margin(holders [][]fsm.NodeNum, index, parity int) int {
 	return fewestLosses(holders, index, 0, parity, lost, math.MaxInt) - 1
 }
 
-// fewestLosses returns how few nodes, those that are lost included, take with them more of the shards
-// from one on, or best if that is no more.
+// fewestLosses searches for the smallest set of nodes that includes lost and all holders of a further `more`
+// shards. It chooses those shards from the index from on, and skips own. It returns the size of that set, or best
+// if it finds no smaller one.
 func fewestLosses(holders [][]fsm.NodeNum, own, from, more int, lost []fsm.NodeNum, best int) int {
 	if more == 0 || len(lost) >= best {
 		return min(best, len(lost))
@@ -80,7 +82,7 @@ func (f *fleet) spansRacks(parity uint8) bool {
 // MassLossIn is Report.MassLoss without a survey.
 func MassLossIn(view View) bool { return newFleet(&view).massLoss() }
 
-// standing is how the shards of a stripe stand.
+// standing is the health of a stripe: which nodes hold each shard, and whether they are badly placed.
 type standing struct {
 	stripe        *fsm.Stripe
 	shards        []fsm.Chunk
@@ -95,7 +97,8 @@ type standing struct {
 	onOneDisk, overloaded []fsm.NodeNum
 }
 
-// standingOf remembers the last stripe, because the chunks of one mostly follow each other.
+// standingOf computes the health of a stripe. It caches the last result, because the chunks of a stripe mostly
+// follow each other in a scan.
 func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 	if f.last != nil && f.last.stripe == stripe {
 		return f.last
@@ -129,7 +132,7 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 	return s
 }
 
-// evaluateCoded judges a chunk by the margin that its stripe gives it, not by its replicas alone.
+// evaluateCoded evaluates a chunk by the margin that its stripe gives it, not by its replicas alone.
 func (f *fleet) evaluateCoded(p *Problem) {
 	s := f.standingOf(p.Stripe)
 	index, parity := slices.Index(p.Stripe.Data, p.Chunk.ID), int(p.Stripe.Parity)

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// OnlyOn counts the chunks of files that a node holds, and no other that answers. A coded chunk counts
+// OnlyOn counts the chunks of files that a node holds, and no other live node does. A coded chunk counts
 // when it cannot be read without the node, and the node holds a shard of its stripe.
 func OnlyOn(view View, num fsm.NodeNum) int64 {
 	f := newFleet(&view)
@@ -39,7 +39,7 @@ func (f *fleet) needs(c *fsm.Chunk, num fsm.NodeNum) bool {
 		Margin(others, slices.Index(p.Stripe.Data, c.ID), int(p.Stripe.Parity)) < 0
 }
 
-// respondsBut tells whether one of the nodes besides num answers.
+// respondsBut tells whether one of the nodes besides num is live.
 func (f *fleet) respondsBut(num fsm.NodeNum, nodes []fsm.NodeNum) bool {
 	return slices.ContainsFunc(nodes, func(other fsm.NodeNum) bool { return other != num && f.node(other).Live() })
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxCountedDisks is with how many disks a DataNode reaches its most copies at a time.
+	// maxCountedDisks is the number of disks beyond which a DataNode's limits stop growing.
 	maxCountedDisks = 16
 	// maxNodeBatches is how many batches of the smallest chunks fit into a DataNode's queue.
 	maxNodeBatches = 64
@@ -25,7 +25,7 @@ type Limits struct {
 	PerSource int
 	InCluster int
 	// TargetBytes bounds what is on its way to one node: no further copy is
-	// ordered to a node that waits for so much. 0 for no bound.
+	// sent to a node that waits for so much. 0 for no bound.
 	TargetBytes int64
 }
 
@@ -95,7 +95,8 @@ func (p *planner) scaled(limit int, num fsm.NodeNum) int {
 	return max(limit, min(limit*p.disksOf(num), maxNodeBatches))
 }
 
-// account counts a copy that is under way.
+// account counts a copy that is under way against the limits. A target that reaches its limit is marked as not
+// writable in the planner's own copy of the nodes, so that placement skips it.
 func (p *planner) account(c *Copy) {
 	cost := dfs.CostOf(c.Chunk.Size)
 	p.total += cost
@@ -122,7 +123,8 @@ func (p *planner) full() bool {
 	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n plan.Node) bool { return n.Takes(1) })
 }
 
-// candidate tells whether a chunk is to get another copy besides those under way.
+// candidate tells whether a chunk is to get another copy besides those under way. During a mass loss, only chunks
+// with at most one replica left get one.
 func (p *planner) candidate(problem *Problem, massLoss bool) (candidate, bool) {
 	t := p.copies[problem.Chunk.ID]
 	u, needed := urgencyOf(problem, len(t.ongoing))
@@ -165,10 +167,9 @@ func sharesRack(nodes []plan.Node, target fsm.NodeNum, holders []fsm.NodeNum) bo
 	})
 }
 
-// rank puts the nodes to read from in order: those that are about to give the
-// chunk up last, before them suspect ones, before them those at their limit. Among
-// equals the first of the pipeline leads: it may have the chunk in its page cache.
-// A command may name only so many.
+// rank orders the nodes to copy a chunk from, the best first: nodes that are up, then suspect nodes, then nodes
+// whose replica is being trimmed. Within each class, nodes at their limit come last. Among equals the first of
+// the pipeline leads, since it may have the chunk in its page cache. The list is cut to what a command may name.
 func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 	ranked := plan.ByLot(problem.Live, uint64(problem.Chunk.ID))
 	penalty := func(num fsm.NodeNum) int {
@@ -195,7 +196,7 @@ type Outlook int
 // The outlooks.
 const (
 	Possible Outlook = iota
-	NoNode           // every DataNode that answers holds the chunk
+	NoNode           // every eligible DataNode holds the chunk
 	NoSpace          // those that do not hold it cannot take it
 	NoRack           // those that can take it are on no other rack
 )

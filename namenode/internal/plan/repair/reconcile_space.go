@@ -9,10 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
-// reserveShare keeps one part in so many of each DataNode free for users' writes.
+// reserveShare keeps 1/reserveShare of each DataNode free for users' writes.
 const reserveShare = 10
 
-// spacePlanner places the replicas that are promised, on paper.
+// spacePlanner simulates the placement of missing replicas, to find out whether a higher replication fits.
 type spacePlanner struct {
 	state  *fsm.State
 	spare  map[fsm.NodeNum]int64         // bytes, of the DataNodes in service; nil until it is needed

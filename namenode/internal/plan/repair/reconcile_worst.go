@@ -14,7 +14,7 @@ func WorstMargin(s *fsm.State, path dfs.Path) *int {
 	return WorstDiskMargin(s, path, new(plan.PairView))
 }
 
-// WorstDiskMargin is Margin in disks.
+// WorstDiskMargin is WorstMargin counted in disks. The two differ only for stripes with pairs.
 func WorstDiskMargin(s *fsm.State, path dfs.Path, known *plan.PairView) (lowest *int) {
 	live := make(map[fsm.NodeNum]bool)
 	for _, n := range s.Nodes() {

@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
 )
 
+// This file is the survey: the scan that evaluates every chunk (fleet.go), counts the problems, and lists a
+// bounded sample of them in a Report. doc.go explains the terms.
+
 const (
 	maxPaths   = 10  // files named for one chunk
 	maxMovable = 128 // chunks listed for balancing, of each node; more in a survey with a backlog
@@ -45,7 +48,7 @@ type View struct {
 	OnlyInUndo func(dfs.ChunkID) bool
 	// Unreported is as fsm.State.Unreported returns it.
 	Unreported []fsm.NodeNum
-	// Stripe returns that of a chunk, or nil, and Shards the chunks of one. Both are nil without stripes.
+	// Stripe returns a chunk's stripe or nil, and Shards a stripe's chunks. Both are nil without stripes.
 	Stripe func(dfs.ChunkID) *fsm.Stripe
 	Shards func(*fsm.Stripe) []fsm.Chunk
 	Pairs  plan.PairView
@@ -74,7 +77,7 @@ func (v *View) doomed(id dfs.ChunkID) []fsm.NodeNum {
 	return v.Pending.Trimmed(id)
 }
 
-// missed tells whether the loss of a chunk counts.
+// missed tells whether the loss of a chunk is reported. It is not for a chunk that is kept only for undo.
 func (v *View) missed(id dfs.ChunkID) bool { return v.OnlyInUndo == nil || !v.OnlyInUndo(id) }
 
 // Report is what a survey found. The counts are of chunks; one that is wrong
@@ -108,7 +111,7 @@ type Report struct {
 	// Needed is the nodes that are down and hold a replica of a chunk that has too
 	// few without them.
 	Needed map[fsm.NodeNum]bool
-	// Unreported is the nodes whose replicas were counted on the word of a restored state alone.
+	// Unreported is the nodes whose replicas are known only from a restored state, not from their own reports.
 	// While there are any, the counts may be too low.
 	Unreported []fsm.NodeNum
 
@@ -154,7 +157,7 @@ func (p *Problem) excess() bool {
 	return len(p.Live) > p.Wanted
 }
 
-// standing is how many live replicas can be counted on for now.
+// standing returns the number of live replicas that have no pending trim.
 func (p *Problem) standing() int { return len(p.Live) - len(p.Doomed) }
 
 // canWait tells whether, with some more copies, the chunk would have a margin and lack only
@@ -225,6 +228,7 @@ func Refresh(report *Report, view View) *Report {
 	return &fresh
 }
 
+// again evaluates problems anew, and returns those whose chunks are still in use and that keep accepts.
 func (f *fleet) again(problems []Problem, view *View, keep func(*Problem) bool) []Problem {
 	kept := make([]Problem, 0, len(problems))
 	for _, p := range problems {
@@ -281,7 +285,7 @@ type surveyor struct {
 	view       *View
 	limit      int
 	random     *rand.Rand
-	shared     map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was judged
+	shared     map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was evaluated
 	backlog    *Backlog              // nil when only a report is wanted
 	maxMovable int
 	found      map[degree]*sample
@@ -289,8 +293,8 @@ type surveyor struct {
 	report     Report
 }
 
-// visit judges a chunk that one file uses, and keeps one that several use until
-// all of them were seen.
+// visit evaluates a chunk that one file uses. For a shared chunk it only notes the highest replication so far,
+// and leaves the rest to evaluateShared.
 func (s *surveyor) visit(file *fsm.File, chunk *fsm.Chunk) {
 	if chunk.Refs <= 1 {
 		s.evaluate(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
@@ -446,9 +450,9 @@ func (s *surveyor) finish() *Report {
 	return &s.report
 }
 
-// shares returns how many of each group are listed, the worst group first. What
-// cannot be helped, such as chunks without any replica, must not keep out what
-// can: so each group has an equal part, and what one leaves goes to the worst.
+// shares divides limit among the groups, which come the worst first. Problems that cannot be repaired, such as
+// chunks without any replica, must not crowd out those that can. So each group gets an equal part, and the places
+// that a group does not need go to the worst groups.
 func shares(groups []*sample, limit int) []int {
 	counts := make([]int, len(groups))
 	left := limit

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxTrims          = 32      // batches of trims, as in Limits, that one node is to see to at a time
+	maxTrims          = 32      // batches of trims, as in Limits, that one node has at a time
 	maxTrimsInCluster = 1 << 14 // trims: each is looked at several times a second
 )
 
@@ -115,8 +115,8 @@ func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
 	})
 }
 
-// choose makes a trim of the replica that is needed least. A node that has
-// enough to see to is waited for: another victim would be a worse one.
+// choose plans a trim of the replica that is needed least. If that replica's node is at maxTrims, the trim waits,
+// because any other victim would be a worse choice.
 func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
 	victim := p.fleet.least(problem.Live, p.loads)
 	if p.victims[victim]/dfs.BatchCost >= maxTrims {
@@ -128,9 +128,8 @@ func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
 	return trim, true
 }
 
-// least returns the holder whose replica is needed least: one that is being
-// emptied, then one without whom the others are on as many racks as can be, then
-// one that comes and goes, then the fullest.
+// least returns the holder whose replica is needed least. It prefers, in this order: a draining node, a node
+// whose removal leaves the chunk on the most racks, a flapping node, the fullest node.
 func (f *fleet) least(holders []fsm.NodeNum, loads loads) fsm.NodeNum {
 	serving := make([]fsm.NodeNum, 0, len(holders))
 	for _, num := range holders {

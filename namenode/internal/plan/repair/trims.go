@@ -17,7 +17,7 @@ type Trim struct {
 	Incarnation uint64 // of the victim
 }
 
-// TrimCommands returns those that carry out a plan.
+// TrimCommands returns the queue commands that carry out a plan.
 func TrimCommands(plan []Trim) (list []commands.Command) {
 	for _, t := range plan {
 		list = append(list, commands.Command{Node: t.Victim, Kind: protocol.CommandTrim, Trims: []dfs.ChunkID{t.Chunk.ID}, Work: &t})
@@ -25,9 +25,10 @@ func TrimCommands(plan []Trim) (list []commands.Command) {
 	return list
 }
 
-// CheckTrims finds a trim needed while its replica is there, on a node that has not been started anew,
-// and is one too many by the last survey's report. A replica in service is not, if too few others are:
-// to wait for another copy could be in vain, for the victim cannot take it.
+// CheckTrims returns the check for the command queue. A trim is needed while its replica exists, its node has not
+// restarted, and the chunk has too many replicas, also by the last survey's report. A trim on a node in service
+// is canceled if too few other replicas are in service. Waiting for another copy could be in vain, because the
+// victim cannot take that copy.
 func CheckTrims(view View, report *Report) commands.Check[*Trim] {
 	f := newFleet(&view)
 	return func(t *Trim, _ *protocol.CommandResult) (bool, string) {
@@ -59,8 +60,8 @@ func RetainedIn(view View) func(*Trim) []fsm.NodeNum {
 	}
 }
 
-// victim returns how the chunk of a trim stands, and whether the victim is
-// still what it was.
+// victim evaluates the chunk of a trim as it is now. It returns false if the trim is obsolete: the chunk is
+// unused or in a stripe, the replica is gone, or the victim has restarted.
 func (f *fleet) victim(t *Trim) (Problem, bool) {
 	chunk, known := f.view.Chunk(t.Chunk.ID)
 	if !known || chunk.Refs == 0 || !slices.Contains(chunk.Replicas, t.Victim) || f.node(t.Victim).Incarnation != t.Incarnation {
