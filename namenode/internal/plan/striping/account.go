@@ -10,7 +10,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// cause is why bytes are not in the form that their policy names.
+// This file computes what 'dfs policy show' prints: how the files below a path are stored, and why some of their
+// bytes are not yet in the form that their policy names. It runs the scanner of scan.go with an account attached.
+// A chunk is "focused" if a file below that path uses it. doc.go explains the other terms.
+
+// cause is why bytes are not in the form that their policy names. The table causes explains each value.
 type cause uint8
 
 const (
@@ -56,10 +60,10 @@ var causes = [...]protocol.PolicyWaiting{
 type account struct {
 	Account
 	path    dfs.Path
-	apart   []dfs.Path // directories below it that have a redundancy of their own
-	striped map[dfs.ChunkID]int64
-	waiting map[cause]int64
-	paired  *site // as with shards-per-server 2
+	apart   []dfs.Path            // directories below it that have a redundancy of their own
+	striped map[dfs.ChunkID]int64 // bytes of the focused chunks, by the ID of their stripe
+	waiting map[cause]int64       // bytes
+	paired  *site                 // the DataNodes as they would be with shards-per-server 2
 
 	code   dfs.Redundancy               // that was asked about
 	byData [dfs.MaxDataShards + 1]int64 // bytes under it, by the data shards that they have or will get
@@ -75,7 +79,7 @@ type Account struct {
 
 	InUse      dfs.Redundancy // what the redundancy that was asked about becomes on this cluster
 	Prevailing dfs.Redundancy // InUse, or the narrower form that most bytes have
-	DataNodes  int            // that count for that
+	DataNodes  int            // how many count for the width of InUse
 	Free       int64          // bytes that they can take
 
 	Pairs     bool  // Prevailing has pairs
@@ -83,7 +87,8 @@ type Account struct {
 	Choices   []protocol.PolicyChoice
 }
 
-// AccountFor looks at all files and stripes, as Scan does.
+// AccountFor returns how the files at and below a path are stored, and what a redundancy becomes on this cluster.
+// It looks at all files and stripes, as Scan does.
 func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	s := newScanner(v)
 	a := &account{path: path, code: redundancy, striped: make(map[dfs.ChunkID]int64), waiting: make(map[cause]int64)}
@@ -129,7 +134,8 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	return a.Account
 }
 
-// record tells whether a file is accounted for.
+// record tells whether a file lies at or below the path. If the file also follows the path's redundancy, record
+// adds its size to Sizes.
 func (a *account) record(file *fsm.File) bool {
 	if !file.Within(a.path) {
 		return false
@@ -158,6 +164,7 @@ func (a *account) addCopies(c *fsm.Chunk, why cause) {
 	a.waiting[why] += c.Size
 }
 
+// addGroups records what the chunks wait for that are due to be coded.
 func (a *account) addGroups(s *scanner) {
 	add := func(all []candidate, why cause) {
 		for _, c := range all {
@@ -177,7 +184,8 @@ func (a *account) addGroups(s *scanner) {
 	add(s.grouper.rest, leftover)
 }
 
-// addStripe adds bytes of a stripe, with their share of all that it takes.
+// addStripe adds the focused bytes of a stripe. They are charged a proportional share of all the space that the
+// stripe takes, including parity and deleted chunks.
 func (a *account) addStripe(s *scanner, stripe *fsm.Stripe, bytes int64) {
 	shards := s.State.ShardsOf(stripe)
 	var used, stored int64
@@ -249,7 +257,7 @@ func (s *scanner) willSplit(shards []fsm.Chunk, parity uint8) bool {
 	return false
 }
 
-// lack returns what is lacking where shards cannot be placed.
+// lack returns why shards cannot be placed: noSpace if there are enough nodes, and otherwise nodesDown.
 func (s *site) lack(enoughNodes bool) cause {
 	if enoughNodes {
 		return noSpace

@@ -8,6 +8,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file decides which of the changes that a scan has found may start. A change dissolves a stripe so that its
+// chunks get another form (change.go). Most changes start only if the free space holds the result of all changes
+// of their kind. placeGroups makes the same kind of check for new stripes.
+
 // conversion is stripes whose chunks are to get another form together.
 type conversion struct {
 	bytes   int64                 // of the chunks in use
@@ -30,8 +34,8 @@ func (c *conversion) add(shards []fsm.Chunk) {
 	}
 }
 
-// shortfall returns about how many bytes of free space are lacking for all of a conversion to have a
-// redundancy, with no node that it fills near full.
+// shortfall returns about how many bytes of free space are lacking to store all chunks of a conversion with the
+// target redundancy, without filling a node beyond nearFull. limit is the rack limit (racks.go).
 func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 {
 	racks := make(capacity.Racks)
 	inPairs := s.makesPairs(target)
@@ -68,8 +72,11 @@ func (s *site) conversionOf(changes []*change) *conversion {
 	return all
 }
 
-// admit blocks the changes that no chunk's safety depends on, unless all with the same motive and
-// target can finish. The others go as far as there is room, because each stripe is a gain.
+// admit removes the changes that must wait from s.changes, and notes the cause in each.
+//
+// Changes with the motives wider, policy and crowded are optional, because no chunk's safety depends on them.
+// They start only if all changes with the same motive and target can finish. More urgent changes go on as far as
+// the free space allows, because each converted stripe is a gain.
 func (s *scanner) admit() {
 	type kind struct {
 		why    motive
@@ -111,11 +118,12 @@ func block(changes []*change, why cause) {
 	}
 }
 
-// admitWider lets stripes become the widest code that all of them fit into, if that saves space.
-// It must be one that is spread over the racks, as the replicas in between will be.
+// admitWider unblocks the changes if there is a wider code that all their stripes fit into, and that saves space.
+// It tries the widest code first. The code must be spread over the racks, because the replicas that the chunks
+// have during the conversion will be.
 func (s *scanner) admitWider(changes []*change, target dfs.Redundancy) {
 	block(changes, narrow)
-	// With less room than this on a node, the chunks might be coded narrow again, and so on for ever.
+	// With less free space than this on a node, the chunks might be coded narrow again, and so on for ever.
 	headroom := 2 * s.conversionOf(changes).largest
 	for code := s.spread.widest(target, headroom); code.Coded(); code.Data-- {
 		changes = slices.DeleteFunc(changes, func(c *change) bool { return len(inUse(s.shardsOf(c))) >= int(code.Data) })
@@ -161,8 +169,9 @@ func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
 	return saved > dfs.BlockSize
 }
 
-// placeGroups keeps the groups for which there is room. If there is for none, their chunks are grouped
-// for narrower codes, which need fewer nodes.
+// placeGroups puts the groups for which the DataNodes have space into s.groups. If no group fits, it regroups the
+// chunks with one data shard less, which needs one node less, and tries again, down to two data shards. Chunks
+// that still find no space end in s.unplaced.
 func (s *scanner) placeGroups(groups []group) {
 	var waiting []candidate
 	s.grouper.rest = slices.DeleteFunc(s.grouper.rest, func(c candidate) bool {

@@ -12,7 +12,8 @@ import (
 const (
 	maxMovable = 1 << 16       // shards that a scan lists for each DataNode: enough for the pause between the scans of a large cluster
 	maxMoving  = maxActive / 2 // stripes with a move at a time; the rest is left for rebuilds
-	// imbalance is by which share of its own a DataNode must be off before shards move.
+	// imbalance is the threshold for moves: two DataNodes must differ in fill by over twice this share of the
+	// fuller one's fill. So a node that is 50% full gives shards only to nodes below 45%.
 	imbalance = 0.05
 )
 
@@ -80,7 +81,8 @@ func heldOn(n *node, shards []fsm.Chunk) (held []dfs.ChunkID) {
 	return held
 }
 
-// byFill returns the nodes in service, the emptiest first; none while one of them is not steady.
+// byFill returns the nodes in service, the emptiest first. It leaves out down nodes whose chunks were replaced
+// elsewhere (Healed). It returns nil, which pauses balancing, while any other node is not steady.
 func (s *site) byFill() (nodes []*node) {
 	for _, n := range s.all {
 		if n.counts && n.Healed {
@@ -100,7 +102,7 @@ func (s *site) byFill() (nodes []*node) {
 // balance copies shards from fuller DataNodes to emptier ones, and splits pairs, one shard of a stripe at
 // a time, when there is no other work. The trim then keeps the replica on the emptier node, or out of the pair.
 //
-// A scan's list lasts, so new moves begin as others end.
+// The list of movable shards is kept between steps, so new moves begin as others end, without another scan.
 func (s *step) balance() {
 	f := s.findings
 	otherWork := len(s.proposals) + len(f.amiss) + len(f.groups) + len(f.changes)
@@ -129,7 +131,8 @@ func (s *step) balance() {
 	}
 }
 
-// tryMove begins a move if it still helps. It returns false if that has to wait for a target.
+// tryMove begins a move if it still helps. It returns true if the move has begun or is obsolete, and false if it
+// must be tried again because all its targets are busy.
 func (s *step) tryMove(from *node, m move) bool {
 	stripe := s.stripe(m.stripe)
 	if stripe == nil || stripe.Phase != fsm.Sealed || s.active[m.stripe] != nil {
@@ -167,14 +170,15 @@ func (p *Planner) ToSplit() int64 { return max(0, p.findings.toSplit) }
 // OutOfMoves tells whether the last scan's moves have all begun, so that another scan may find more.
 func (p *Planner) OutOfMoves() bool { return p.findings.moved && len(p.findings.movable) == 0 }
 
-// helps tells whether two nodes are far enough apart, and the second is still the emptier one while
-// both have the shard.
+// helps tells whether moving size bytes improves the balance. The nodes must differ enough in fill (see
+// imbalance), and the target must still be the emptier node while both have the shard.
 func helps(from, to *node, size, slack int64) bool {
 	gap := (from.fill() - to.fill()) * float64(min(from.Used+from.Free, to.Used+to.Free))
 	return to.takes(size) && gap > 2*float64(max(size, slack)) && from.fill()-to.fill() > 2*imbalance*from.fill()
 }
 
-// mayMove lets a shard join another only if it leaves a pair, so that no stripe gets more pairs.
+// mayMove tells whether a move keeps the limits for racks and nodes. A shard may join another shard on the target
+// only if it leaves a pair on the source, so that no stripe gets more pairs.
 func (s *site) mayMove(shards []fsm.Chunk, shard int, from, to *node, parity uint8) bool {
 	if len(heldOn(to, shards)) > 0 {
 		mayPair := s.makesPairs(codeOf(len(shards), parity)) && to.takesPair(shards[shard].Size)

@@ -12,10 +12,10 @@ import (
 type motive uint8
 
 const (
-	wider     motive = iota + 1 // its chunks would take less room in wider stripes
+	wider     motive = iota + 1 // its chunks would take less space in wider stripes
 	policy                      // its chunks are to have another redundancy
 	crowded                     // it is too wide to survive the loss of a rack
-	displaced                   // a shard has lost its DataNode, and no other has room for it
+	displaced                   // a shard has lost its DataNode, and no other has space for it
 	raised                      // a chunk needs more protection than it gives
 	unused                      // all of its chunks but one were deleted
 	broken                      // it has lost more shards than it can make up for: the others need replicas
@@ -27,17 +27,19 @@ type change struct {
 	why     motive
 	target  dfs.Redundancy // what its chunks are to become
 	margin  int
-	blocked cause // by what concerns all changes of its kind; see admit
+	blocked cause // why admit holds it back; none if it may start
 }
 
+// wish records that a sealed stripe should be dissolved, unless a motive at least as urgent is recorded already.
 func (s *scanner) wish(stripe *fsm.Stripe, why motive, target dfs.Redundancy) {
 	if known := s.changed[stripe.ID]; stripe.Phase == fsm.Sealed && (known == nil || known.why < why) {
 		s.changed[stripe.ID] = &change{stripe: stripe.ID, why: why, target: target}
 	}
 }
 
-// evaluateDeleted frees the deleted chunks of a stripe: after encode-after, since more may follow, or at
-// once where space is short.
+// evaluateDeleted decides how the deleted chunks of a stripe are freed. While some chunks are in use, it waits
+// for encode-after, since more deletions may follow, unless a holder is short of space. A stripe with at most one
+// chunk in use is dissolved. Any other gets new parity without the deleted chunks, if that is possible.
 func (s *scanner) evaluateDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	if !slices.ContainsFunc(shards[:len(stripe.Data)], func(c fsm.Chunk) bool { return c.Refs == 0 }) {
 		return
@@ -61,8 +63,8 @@ func (s *site) heldBy(shards []fsm.Chunk, pass func(*node) bool) bool {
 
 func (n *node) leaving() bool { return n.Live() && !n.Serving() }
 
-// eventualRetained returns where the shards can be once all nodes that are expected back are there, on
-// whatever racks; nil if there are too few with room.
+// eventualRetained returns a retained node for each shard, assuming that all nodes that are expected back have
+// returned, and ignoring racks. It returns nil if too few nodes have space.
 func (s *site) eventualRetained(shards []fsm.Chunk, parity uint8, hasSpace func(*node, int64) bool) []fsm.NodeNum {
 	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.Serving() }), parity, noLimit)
 	targets := func(shard int) []fsm.NodeNum {
@@ -76,7 +78,7 @@ func (s *site) eventualRetained(shards []fsm.Chunk, parity uint8, hasSpace func(
 	return m.retained
 }
 
-// evaluatePlacement finds the motives of a stripe that is not settled.
+// evaluatePlacement checks whether a stripe that is not settled is displaced, crowded or broken (see motive).
 func (s *scanner) evaluatePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	code, copies := stripe.Code(), dfs.Copies(stripe.Code().Replication())
 	if s.eventualRetained(shards, code.Parity, (*node).mayTake) == nil {

@@ -17,12 +17,13 @@ func siteWithPairs(v *View, allowed bool) *site {
 	other.Pairs.Used = other.Pairs.Used || allowed
 	s := newSite(&other)
 	for _, n := range s.all {
-		n.lastingPairs = n.lastingPairs && (v.Pairs.Allowed || n.slots > 1) // nothing speaks for one that was not heard
+		n.lastingPairs = n.lastingPairs && (v.Pairs.Allowed || n.slots > 1) // do not assume pairs on an unheard node
 	}
 	return s
 }
 
-// choices compares the usual redundancies on three to five nodes. It returns none unless pairs are among them.
+// choices lists the usual redundancies with their cost and the losses that they survive. It returns nil unless
+// the cluster has three to five nodes and one of the choices uses pairs.
 func choices(single, paired *site) (all []protocol.PolicyChoice) {
 	if nodes := single.count(func(n *node) bool { return n.counts }); nodes < 3 || nodes > 5 {
 		return nil

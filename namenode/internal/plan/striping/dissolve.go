@@ -9,12 +9,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// dissolveShare bounds the extra replicas of the stripes that are dissolved at a time, to one part in
-// so many of the free space. One stripe may always be.
+// dissolveShare bounds the extra replicas of the stripes that dissolve at one time to 1/dissolveShare of the free
+// space. A single stripe may exceed that.
 const dissolveShare = 4
 
-// dissolve begins to dissolve stripes, each only if all its replicas have room beside those of the
-// stripes before it. What was dissolved is coded again before more follows.
+// dissolve proposes to turn stripes back into replicas. A stripe starts only if all its replicas fit beside those
+// of the stripes before it. Dissolved chunks are coded again before more stripes follow.
 func (s *step) dissolve() {
 	f := s.findings
 	if s.Outdated || s.NewLeader {
@@ -57,7 +57,8 @@ func (s *step) dissolve() {
 	}
 }
 
-// setAside takes the room for those replicas of an active stripe that are not issued yet.
+// setAside reserves space, in this step's copy of the nodes, for the replicas of a dissolving stripe that no
+// command is making yet.
 func (s *step) setAside(stripe *fsm.Stripe) {
 	shards := s.State.ShardsOf(stripe)
 	for _, t := range s.active[stripe.ID].tasks {
@@ -84,9 +85,10 @@ func (f *Findings) replicasOf(stripe *fsm.Stripe, shards []fsm.Chunk) []int {
 	return counts
 }
 
-// placeReplicas returns for each shard the nodes for the replicas that it lacks: on the racks with the
-// fewest, those with the most room. It tells whether there is room for as many as the working nodes
-// allow. The last chunk of a stripe may use reserves, because its replicas take less than the stripe.
+// placeReplicas returns for each shard the nodes for the replicas that it lacks; counts has the wanted numbers.
+// It prefers the racks with the fewest replicas of the shard, then the nodes with the most free space. fit is
+// false if a replica finds no space; too few working nodes alone do not make it false. The only chunk in use of a
+// stripe may use the nodes' reserves, because its replicas take less space than the stripe.
 func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.NodeNum, fit bool) {
 	targets = make([][]fsm.NodeNum, len(shards))
 	planned := make(map[fsm.NodeNum]int64)
@@ -143,8 +145,8 @@ func (s *site) replicasFit(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) 
 
 // replicate gives the chunks of a dissolving stripe their replicas, and then drops it.
 //
-// A stripe with an unreadable chunk cannot be dropped, since its other shards may yet bring that
-// back. It must not hold up a drain either, so all its shards are moved off such nodes.
+// A stripe with an unreadable chunk is stuck: it cannot be dropped, since its other shards may yet bring that
+// chunk back. It must not hold up a drain either, so all its shards are moved off draining nodes.
 func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
 	if s.Outdated || s.postponed(stripe, shards) {
 		return false

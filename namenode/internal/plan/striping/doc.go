@@ -21,12 +21,20 @@
 //
 // What happens to a sealed stripe:
 //
-//	a shard is lost        a new keeper decodes it from K others; until then a DataNode
+//	a shard is lost        a new retained node decodes it from K others; until then a DataNode
 //	                       with parity decodes it for readers
 //	a chunk is deleted     it stays, since it protects the others, until a new stripe
 //	                       over those others is sealed in this one's place
 //	the code must change   the stripe becomes Dissolving, its chunks get their replicas
 //	                       back, and only then is the parity dropped
+//
+// # Terms
+//
+//   - A holder of a shard is a DataNode with a replica of it. To trim is to remove an excess replica.
+//   - The margin of a chunk is how many more DataNodes it can lose and stay readable; -1 if it is unreadable.
+//   - A sealed stripe is settled if each shard has exactly one live replica, on a node where it may stay.
+//   - A slot is a place for one shard of a stripe. A DataNode has one, or two if it may keep a pair.
+//   - The reserve of a DataNode is disk space beyond its reported free space, which only some commands may use.
 //
 // # Pairs
 //
@@ -80,5 +88,6 @@
 //   - dissolve.go: back to replicas; replace.go: new parity without the deleted chunks
 //   - lost.go: which chunks are lost, and who can take them again; salvage.go: what is left of them
 //   - balance.go: moving shards to emptier DataNodes
-//   - pairs.go: which DataNodes may keep two shards; siblings.go: what they are told; choices.go: what that offers
+//   - pairs.go: which DataNodes may keep two shards; siblings.go: what a DataNode is told of its pairs
+//   - choices.go: the redundancies with and without pairs, compared for the user
 package striping

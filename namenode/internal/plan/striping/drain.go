@@ -7,15 +7,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// DrainOutlook is what keeps a drain from ending. The zero value is nothing.
+// DrainOutlook says why a drain cannot finish. The zero value means that it can.
 type DrainOutlook struct {
 	// Replicas is the highest replication for which too few DataNodes would remain, and Nodes how many would.
 	Replicas, Nodes int
-	// MissingSpace is about how many bytes find no DataNode that may hold them and has room.
+	// MissingSpace is about how many bytes find no DataNode that may hold them and has space.
 	MissingSpace int64
 }
 
-// drainCheck places, on paper, all that must leave the draining nodes.
+// drainCheck simulates the placement of all chunks that must leave the draining nodes.
 type drainCheck struct {
 	DrainOutlook
 	*site
@@ -82,6 +82,7 @@ func (d *drainCheck) enoughNodes(replicas int) bool {
 	return nodes >= replicas
 }
 
+// replicate simulates giving chunks their counts of replicas, and adds what does not fit to MissingSpace.
 func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 	targets, _ := d.placeReplicas(chunks, counts)
 	for i, c := range chunks {
@@ -95,7 +96,8 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 	}
 }
 
-// move tells whether a stripe can keep its code.
+// move tells whether a stripe can keep its code on the remaining nodes. If so, it charges the moved shards to
+// their new nodes.
 func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	retained := d.eventualRetained(shards, stripe.Parity, (*node).takes)
 	for i, retainedNode := range retained {
@@ -106,7 +108,8 @@ func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	return retained != nil
 }
 
-// recode needs room for the result, and beside it for the replicas through which one stripe goes.
+// recode adds to MissingSpace what is lacking to re-encode stripes with a narrower code. That needs space for the
+// new stripes, and also for the temporary replicas of one stripe at a time.
 func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
 	var all conversion
 	var working int64

@@ -10,15 +10,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// layout is a stripe to be, with a retained node for each shard.
+// layout is a planned stripe, with a retained node for each shard (see doc.go). Its parity shards have no IDs
+// yet.
 type layout struct {
 	shards   []fsm.Chunk
 	retained []fsm.NodeNum
 	reserve  bool // it needs the reserves of full disks
 }
 
-// layOut finds retained nodes for data chunks, among their holders if that can be, and for their parity; nil
-// if there is no room. Freed are the chunks of which only the retained nodes' replicas will remain.
+// layOut chooses retained nodes for data chunks and their parity, and prefers nodes that hold a chunk already. It
+// returns nil if there is no space. limit is the rack limit. It tries first without the nodes' reserves, and then
+// with them. freed lists the chunks whose excess replicas will be trimmed, which pays a reserve back.
 func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chunk, random *rand.Rand) *layout {
 	sizes := make([]int64, len(data))
 	for i := range data {
@@ -73,7 +75,7 @@ func (l *layout) parity() int64 {
 	return int64(len(l.shards)-len(l.data())) * l.shards[len(l.shards)-1].Size
 }
 
-// begin proposes a new stripe, and sets its room aside.
+// begin proposes a new stripe, and reserves its space.
 func (s *step) begin(command fsm.Command, l *layout) {
 	for i, retainedNode := range l.retained {
 		if !slices.Contains(l.shards[i].Replicas, retainedNode) {
@@ -86,12 +88,13 @@ func (s *step) begin(command fsm.Command, l *layout) {
 
 func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count((*node).Up)) }
 
-// encodeShare bounds the parity that exists beside all the replicas of its chunks, to one part in so
-// many of the free space: the rest is for clients. One stripe may always be encoded.
+// encodeShare bounds the parity of new stripes whose chunks still have all their replicas to 1/encodeShare of the
+// free space. The rest is for clients. A single stripe may exceed that.
 const encodeShare = 8
 
-// encode begins stripes. That waits for the trims of earlier ones, because they make the room. It waits for
-// repair only while space is not short: otherwise copies and uploads need the room that coding frees.
+// encode proposes new stripes for the groups of the last scan. It waits for the trims of earlier stripes, because
+// those free the space. It also waits for repair, unless space is short: then repair and uploads need the space
+// that coding frees.
 func (s *step) encode() {
 	f := s.findings
 	if s.Outdated || s.Partition {
@@ -111,7 +114,7 @@ func (s *step) encode() {
 		l := s.layOutGroup(g, s.random)
 		if l == nil {
 			if active > 0 && s.stillWanted(g) {
-				return // room may be about to become free
+				return // space may be about to become free
 			}
 			continue
 		}
@@ -132,8 +135,9 @@ func (s *site) stillWanted(g group) bool {
 	})
 }
 
-// convert takes a stripe that is not sealed one step on. After any failure it is dropped: no replica
-// was touched, and the next scan finds its chunks again.
+// convert takes a stripe in the phase Encoding one step on. The steps are: the retained nodes fetch their data
+// chunks, one encodes, another audits, and the stripe is sealed. The switch tests for the last step first. After
+// any failure the stripe is dropped: no replica was touched, and the next scan finds its chunks again.
 func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
 	data := len(stripe.Data)
 	lacking := s.lacking(w.retained, shards)
@@ -147,12 +151,12 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 		w.proved = nil // while a DataNode is stopped, its chunk files may be moved to other disks
 	}
 	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
-	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // those count on other retained nodes
+	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // such trims rely on other retained nodes
 	switch {
 	case w.retained == nil, w.failure != "", len(s.those(w.retained, (*node).Up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
-	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairRetained(w.retained)) > 0):
+	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairRetained(w.retained)) > 0): // wait
 	case w.proved != nil:
 		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Retained: w.retained, Checksums: w.proved})
 		w.reserve = false

@@ -26,8 +26,8 @@ func (n *node) mayTake(size int64) bool {
 	return n.counts && (n.Failing || n.Free >= size+fileOverhead && n.HasDiskFor(size+fileOverhead))
 }
 
-// lends tells whether a node can take a chunk into its reserve. It must get the space back in the end,
-// by giving up its replicas of the freed chunks.
+// lends tells whether a node may store a chunk in its reserve. It may only if it gets the space back later, when
+// its replicas of the freed chunks are trimmed.
 func (s *site) lends(n *node, size int64, freed []fsm.Chunk) bool {
 	repaid := int64(dfs.BlockSize) // parity is a little longer than its data
 	for i := range freed {
@@ -49,7 +49,7 @@ func (s *site) numbers(pass func(*node) bool) (nums []fsm.NodeNum) {
 	return nums
 }
 
-// widest narrows a code until it has no more shards than there are slots with room for size bytes.
+// widest narrows a code until it has no more shards than there are slots with space for size bytes.
 func (s *site) widest(code dfs.Redundancy, size int64) dfs.Redundancy {
 	if code.Coded() {
 		limit := s.rackLimit(code.Parity)
@@ -88,7 +88,8 @@ func (s *site) canHold(c *fsm.Chunk, wanted int) bool {
 	return wanted <= 0
 }
 
-// add takes note that a node will have more bytes, or fewer. Room is not counted on before it is free.
+// add records that a node will have more bytes, or fewer. Bytes that are yet to be freed lower the node's fill,
+// but do not count as space for new shards.
 func (s *site) add(num fsm.NodeNum, bytes int64) {
 	if n := s.nodes[num]; n != nil {
 		n.Used, n.Free = n.Used+bytes, n.Free-bytes

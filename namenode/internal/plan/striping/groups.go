@@ -15,7 +15,7 @@ type candidate struct {
 	id      dfs.ChunkID
 	size    int64
 	code    dfs.Redundancy
-	focused bool
+	focused bool // see account.go
 	spread  bool // see mustStaySpread
 }
 
@@ -27,18 +27,18 @@ func (c candidate) class() int {
 	return 0
 }
 
-// group is the data chunks of a stripe to be, the largest first.
+// group is the data chunks of a planned stripe, the largest first.
 type group []candidate
 
 // grouper puts chunks of about one size together, because parity is as long as the largest. It
 // prefers those of one file, because they are deleted together.
 type grouper struct {
 	groups     []group
-	file, rest []candidate
+	file, rest []candidate // not grouped yet: of the current file, and of earlier files
 	count      int
 }
 
-// add tells whether there was room.
+// add adds a chunk of the current file. It returns false if the scan has reached maxCandidates.
 func (g *grouper) add(c candidate) bool {
 	if g.count == maxCandidates {
 		return false
@@ -47,6 +47,8 @@ func (g *grouper) add(c candidate) bool {
 	return true
 }
 
+// endFile groups the chunks of the current file. The smallest chunk of a group must have 7/8 of the size of the
+// largest. The other chunks go to rest.
 func (g *grouper) endFile() {
 	left := g.take(g.file, func(some group) bool { return 8*some[len(some)-1].size >= 7*some[0].size })
 	g.rest, g.file = append(g.rest, left...), g.file[:0]
@@ -65,7 +67,8 @@ func (g *grouper) finish() []group {
 	return g.groups
 }
 
-// take makes the groups of neighbours by size that are good, and returns the other chunks.
+// take sorts chunks by code and size, and makes a group of each run of neighbours that good accepts. It returns
+// the chunks that are in no group.
 func (g *grouper) take(all []candidate, good func(group) bool) (left []candidate) {
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.code.Data, b.code.Data), cmp.Compare(a.code.Parity, b.code.Parity), cmp.Compare(a.class(), b.class()), cmp.Compare(b.size, a.size), cmp.Compare(a.id, b.id))

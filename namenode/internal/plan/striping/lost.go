@@ -11,13 +11,17 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
+// This file reports lost chunks, which can be neither copied nor decoded, and chooses the DataNodes that can
+// store such a chunk again. A "use" of a chunk is one extent of one file that lies in the chunk
+// (protocol.LostUse). doc.go explains the other terms.
+
 // useBytes is about how many bytes a lost chunk, or a use without its path, takes in a response.
 const useBytes = 200
 
-// snapshotBytes is the same for the ID of a snapshot.
+// snapshotBytes is about how many bytes the ID of a snapshot takes in a response.
 const snapshotBytes = 8
 
-// plainSite returns a site for questions that need no knowledge of the leader.
+// plainSite returns a site that is built from the replicated state alone, without what only the leader knows.
 func plainSite(state *fsm.State) *site {
 	return newSite(&View{State: state, Nodes: plan.NodesOf(state), Pairs: plan.PairViewOf(state)})
 }
@@ -31,7 +35,13 @@ func (s *site) isLost(c *fsm.Chunk) bool {
 	return stripe == nil || !obtainable(s.holders(shards, (*node).Live), slices.Index(stripe.Data, c.ID), stripe)
 }
 
-// homesFor returns the DataNodes that can store a lost chunk again, the best first.
+// homesFor returns the DataNodes that can store a lost chunk again: those that are up and pass the test able.
+// They come in this order of preference, which is the rank in the code:
+//   - 0: the node has a damaged replica of the chunk, so the chunk returns to its old place;
+//   - 1: the node holds no shard of the chunk's stripe;
+//   - 2: the node holds a shard of the stripe;
+//   - 3: the node holds several, in a cluster that may have pairs;
+//   - 4: the node is draining or drained.
 func (s *site) homesFor(c *fsm.Chunk, able func(n *fsm.Node, size int64) bool) (nums []fsm.NodeNum) {
 	for _, n := range s.all {
 		if n.Up() && able(&n.Node.Node, c.Size) {
@@ -77,8 +87,9 @@ func Takers(state *fsm.State, c *fsm.Chunk) ([]protocol.Target, error) {
 	return all, nil
 }
 
-// Lost returns the lost chunks behind an ID with their uses, until they take about so many bytes.
-// It walks all files twice, because the state does not lead from a chunk to its files.
+// Lost returns one page of the lost chunks, each with its uses. The page has the chunks whose IDs are greater
+// than after, in order, and takes about the given number of bytes. Lost walks all files twice, first for the
+// chunks and then for their uses, because the state does not lead from a chunk to its files.
 func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 	s := plainSite(state)
 	found, onlyInUndo := make(map[dfs.ChunkID]bool), state.OnlyInUndo()
@@ -138,6 +149,7 @@ func NameDamaged(state *fsm.State, reply *protocol.FsckReply, bytes int) {
 	}
 }
 
+// describeLost returns the entry of a lost chunk for a response, still without its uses.
 func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
 	c, _ := s.State.Chunk(id)
 	_, length, sum := c.ToRead()
@@ -153,16 +165,19 @@ func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
 	return lost
 }
 
-// lostPage gives up its last chunks when the uses of the others need the room.
+// lostPage is a response of Lost while it is being filled. When the uses exceed the budget, the chunks with the
+// highest IDs are dropped and left to the next page. One chunk always stays.
 type lostPage struct {
 	ids    []dfs.ChunkID // in order
 	byID   map[dfs.ChunkID]*protocol.LostChunk
-	budget int // bytes
+	budget int // bytes that are left
 
 	state     *fsm.State
-	snapshots map[uint64]string
+	snapshots map[uint64]string // names, by ID
 }
 
+// addUses adds each extent of a file that lies in a chunk of the page, once for each hard link. It always returns
+// true, so that the walk goes on.
 func (p *lostPage) addUses(file *fsm.File) bool {
 	paths := []string{file.Path}
 	if file.Links > 1 && len(file.Names) > 0 {
@@ -171,7 +186,7 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 	if !slices.ContainsFunc(file.Contents, func(c fsm.Chunk) bool { return p.byID[c.ID] != nil }) {
 		return true
 	}
-	snapshots, keptAs := p.keepers(file)
+	snapshots, keptAs := p.snapshotsAndLabels(file)
 	var extent protocol.Extent
 	for i := range file.Contents {
 		c := &file.Contents[i]
@@ -194,8 +209,11 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 	return true
 }
 
-// retained nodes returns the IDs of the snapshots that show a file, and its protocol.LostUse.KeptAs.
-func (p *lostPage) keepers(file *fsm.File) (snapshots []uint64, keptAs []string) {
+// snapshotsAndLabels returns the IDs of the snapshots that contain a file, and adds their names to the page.
+//
+// keptAs becomes protocol.LostUse.KeptAs. It says where the file's present content would survive an edit, as
+// labels to put before the path: "(snapshot) " and "(version ID) ". It is nil for a file that is not current.
+func (p *lostPage) snapshotsAndLabels(file *fsm.File) (snapshots []uint64, keptAs []string) {
 	found := make(map[uint64]string)
 	p.state.RecordSnapshots(file, found)
 	for id, name := range found {
@@ -226,6 +244,7 @@ func (p *lostPage) addSnapshots(c *protocol.LostChunk, snapshots []uint64) {
 	}
 }
 
+// add adds a use to a chunk, if the chunk is still on the page, and then drops chunks until the page fits.
 func (p *lostPage) add(id dfs.ChunkID, use protocol.LostUse) {
 	c := p.byID[id]
 	if c == nil {

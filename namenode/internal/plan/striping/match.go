@@ -53,7 +53,7 @@ func (m *matching) extend(more func(shard int) []fsm.NodeNum) bool {
 
 func (m *matching) complete() bool { return !slices.Contains(m.retained, 0) }
 
-// pairUp gives second slots to the shards that have no retained node.
+// pairUp places the shards that still have no retained node as second shards on nodes that may keep a pair.
 func (m *matching) pairUp() {
 	if m.mayPair == nil {
 		return
@@ -65,8 +65,8 @@ func (m *matching) pairUp() {
 			m.place(shard)
 		}
 	}
-	// The search for single slots may have pushed a shard off its best node. If that stood, the trim
-	// after a move of the balancer would undo the move.
+	// The search for single slots may have pushed a shard off its best node. So each shard of a pair
+	// returns to a better node if one fits. Otherwise the trim after a move of the balancer would undo the move.
 	for shard, retainedNode := range m.retained {
 		if partnerOf(m.retained, shard) < 0 {
 			continue
@@ -129,7 +129,7 @@ func (m *matching) onRackOf(num fsm.NodeNum) (shards []int) {
 	return shards
 }
 
-// shardsOn returns the shards that have a retained node.
+// shardsOn returns the shards whose retained node is num.
 func shardsOn(retained []fsm.NodeNum, num fsm.NodeNum) (shards []int) {
 	for shard, retainedNode := range retained {
 		if retainedNode == num {

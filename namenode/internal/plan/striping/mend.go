@@ -18,7 +18,8 @@ func obtainable(live [][]fsm.NodeNum, shard int, stripe *fsm.Stripe) bool {
 	return len(live[shard]) > 0 || lost <= int(stripe.Parity)
 }
 
-// postponed tells whether what a stripe lacks is expected back.
+// postponed tells whether the repair of a stripe should wait, because its absent holders are likely to return:
+// the leader is new, or a partition is suspected and the stripe can still lose a node.
 func (s *step) postponed(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	absent := slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, (*node).Live)) < len(c.Replicas) })
 	return s.NewLeader && absent || s.Partition && s.margin(stripe, shards) > 0
@@ -34,7 +35,10 @@ func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	return s.match(expected, stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity)).complete()
 }
 
-// mend gives each shard of a sealed stripe a retained node, and then has all other replicas go.
+// mend gives each shard of a sealed stripe a retained node, by copying or decoding, and then trims all other
+// replicas. If a shard finds no node, mend relaxes the rules: first it ignores the rack limit, then it also
+// counts replicas on draining nodes and allows the pairs of lastPairRule. It returns whether the stripe stays
+// active.
 func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
 	if w.failure != "" || len(s.those(w.audited, (*node).Serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
 		w.audited = nil
@@ -76,7 +80,8 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	return len(tasks) > 0
 }
 
-// trim has all replicas go but those of the retained nodes.
+// trim removes all replicas of a stripe except those on the retained nodes. It does nothing while a holder is not
+// steady, or while a chunk needs more protection than the code gives.
 func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, retained []fsm.NodeNum) (goesOn bool) {
 	if s.Outdated || s.Partition || s.lacking(retained, shards) != nil || !s.canConfirmPairs(retained) {
 		return false
@@ -88,7 +93,7 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, retained []
 		}
 		for _, num := range holders {
 			if !s.nodes[num].Steady {
-				return w.parity > 0 && s.nodes[num].Up() && s.nodes[num].Inventoried // it will be soon; until then the parity counts as in flight
+				return w.parity > 0 && s.nodes[num].Up() && s.nodes[num].Inventoried // steady soon; the parity stays in flight
 			}
 			if num == retained[i] {
 				continue

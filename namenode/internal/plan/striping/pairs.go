@@ -8,13 +8,16 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
+// A pair is two shards of one stripe on different disks of one DataNode, which then has two slots. doc.go has the
+// rules that make pairs safe.
+
 // keepsPairs tells whether the node has two slots in the long run.
 func (n *node) keepsPairs() bool { return n.lastingPairs }
 
 // hasTwoSlots tells whether it has them now.
 func (n *node) hasTwoSlots() bool { return n.lastingPairs && n.slots > 1 }
 
-// takesPair tells whether two of its disks have room for a shard now.
+// takesPair tells whether two of its disks have space for a shard now.
 func (n *node) takesPair(size int64) bool {
 	return n.hasTwoSlots() && min(n.pairSpace, n.FreeSpace()) >= 2*(size+fileOverhead)
 }
@@ -29,7 +32,8 @@ func (s *site) makesPairs(code dfs.Redundancy) bool {
 	return s.Pairs.Allowed && s.Pairs.Made(code, s.count(func(n *node) bool { return n.counts }))
 }
 
-// awaitsSlots tells whether a new leader has yet to hear a node, without which it cannot tell which code fits.
+// awaitsSlots tells whether a live node has not yet reported its slots to this leader. Until it has, the leader
+// cannot tell which code fits.
 func (s *site) awaitsSlots() bool {
 	return s.Pairs.Allowed && slices.ContainsFunc(s.all, func(n *node) bool {
 		_, heard := s.Pairs.Nodes[n.Num]
@@ -54,8 +58,8 @@ func (s *site) pairRule(holders [][]fsm.NodeNum, parity uint8) func(*node) bool 
 	return func(n *node) bool { return n.keepsPairs() && sole[n.Num] > 1 }
 }
 
-// newPairRule is pairRule for a stripe to be, whose shards have up to size bytes. With reserve, a node
-// whose disks are about equally full may make the pair in their reserves.
+// newPairRule is pairRule for a planned stripe, whose shards have up to size bytes. With reserve, a node whose
+// disks are about equally full may store the pair in their reserves.
 func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*node) bool {
 	if !s.makesPairs(code) {
 		return nil
@@ -66,8 +70,8 @@ func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*
 	}
 }
 
-// lastPairRule is pairRule for a rebuild that has found no other place. A stripe that relies on pairs
-// is safer with one on a single disk than without a shard.
+// lastPairRule is pairRule for a rebuild that has found no other place. If a stripe that relies on pairs lacks a
+// shard, any node may take a second shard: a pair on a single disk is safer than a missing shard.
 func (s *site) lastPairRule(live [][]fsm.NodeNum, stripe *fsm.Stripe) func(*node) bool {
 	lacksShard := plan.ShardMargin(live, stripe.Parity) < int(stripe.Parity)
 	if lacksShard && s.Pairs.MayExist(stripe.Parity) && (plan.PairsIn(live) || s.makesPairs(stripe.Code())) {
@@ -76,7 +80,7 @@ func (s *site) lastPairRule(live [][]fsm.NodeNum, stripe *fsm.Stripe) func(*node
 	return s.pairRule(live, stripe.Parity)
 }
 
-// pairTakersFirst reorders the nodes that could take a shard of a stripe.
+// pairTakersFirst moves the nodes with space for a pair to the front, if the stripe may have pairs.
 func (s *site) pairTakersFirst(nums []fsm.NodeNum, parity uint8, size int64) []fsm.NodeNum {
 	if !s.Pairs.Allowed || !s.Pairs.MayExist(parity) {
 		return nums
@@ -85,8 +89,8 @@ func (s *site) pairTakersFirst(nums []fsm.NodeNum, parity uint8, size int64) []f
 	return slices.Concat(s.those(nums, takesPair), s.those(nums, func(n *node) bool { return !takesPair(n) }))
 }
 
-// narrowTo returns the widest form of a code for which there are slots. Single counts one on each node,
-// and paired also the second ones.
+// narrowTo returns the widest form of a code for which there are enough slots. single is the number of slots
+// without pairs, and paired the number with pairs. For example, 6+2 on five slots becomes 3+2.
 func (s *site) narrowTo(code dfs.Redundancy, single, paired int) dfs.Redundancy {
 	within := func(width int) dfs.Redundancy {
 		return dfs.Redundancy{Data: uint8(max(1, min(int(code.Data), width-int(code.Parity)))), Parity: code.Parity}
@@ -133,7 +137,7 @@ func (s *site) canConfirmPairs(retained []fsm.NodeNum) bool {
 	return len(s.those(paired, (*node).hasTwoSlots)) == len(paired)
 }
 
-// cannotSeparate tells whether a retained node lacks the second disk for its pair, or the room there.
+// cannotSeparate tells whether a retained node lacks the second disk for its pair, or the space there.
 func (s *site) cannotSeparate(retained []fsm.NodeNum, shards []fsm.Chunk) bool {
 	stuck := func(n *node) bool {
 		return s.Pairs.OnOneDisk(n.Num, shards) && !n.takesPair(shards[len(shards)-1].Size)

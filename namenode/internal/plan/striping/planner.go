@@ -12,13 +12,17 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
 )
 
+// This file is the planner's main loop. Scan (scan.go) finds the work, and Replace hands it over. Each Step then
+// checks the commands in flight, advances the active stripes, and starts new work in this order: repairs,
+// replacements, encoding, dissolving, balancing. doc.go explains the terms.
+
 const (
 	maxActive     = 1024 // stripes that are worked on at a time
 	maxEncoding   = 256  // of those: that are not sealed yet
 	maxDissolving = 64   // of those: whose chunks are getting their replicas back
 	maxVisits     = 4096 // stripes and groups that one step takes up, also in vain
 
-	troubleAfter = time.Minute // of failures without a success, encoding is said to keep failing
+	troubleAfter = time.Minute // how long encoding must fail without a success before Trouble reports it
 )
 
 // Planner is the work on stripes of one leader. Not safe for concurrent use.
@@ -27,9 +31,9 @@ type Planner struct {
 	slack  int64
 	random *rand.Rand
 
-	findings   *Findings // what is left of the last scan's
+	findings   *Findings // the work from the last scan that has not begun
 	changed    bool      // see Replace
-	busyAtScan bool      // work was under way then, which may have made room since
+	busyAtScan bool      // work was under way then, which may have freed space since
 	dissolved  int64     // bytes of the replicas of the stripes that were dissolved since the last scan, or were dissolving then
 	active     map[dfs.ChunkID]*work
 
@@ -62,8 +66,8 @@ type work struct {
 	// Of a stripe that is not sealed:
 	replaces dfs.ChunkID
 	retained []fsm.NodeNum
-	encoder  fsm.NodeNum    // 0 before it is issued
-	proved   []dfs.Checksum // by the audit; nil before
+	encoder  fsm.NodeNum    // 0 before the command to encode is issued
+	proved   []dfs.Checksum // the checksums of the parity, from the audit; nil before it
 	starts   uint64         // see site.startsOf; when the audit was issued
 }
 
@@ -72,8 +76,8 @@ func NewPlanner(queue *commands.Queue, slack int64, random *rand.Rand) *Planner 
 	return &Planner{queue: queue, slack: slack, random: random, findings: new(Findings), active: make(map[dfs.ChunkID]*work)}
 }
 
-// Replace takes in a scan. It must be of a state that has all that was proposed before. When a
-// replication has changed since the last, the next Step plans the trims anew.
+// Replace hands the planner the findings of a new scan. The scanned state must include all earlier proposals.
+// changed says that a replication has changed since the last scan; the next Step then plans the trims anew.
 func (p *Planner) Replace(f *Findings, changed bool) {
 	p.findings = f
 	p.busyAtScan = len(p.active) > 0
@@ -81,7 +85,7 @@ func (p *Planner) Replace(f *Findings, changed bool) {
 	p.changed = p.changed || changed
 }
 
-// Failures returns those that the last Step has found.
+// Failures returns the failed commands that the last Step has found.
 func (p *Planner) Failures() []commands.Failure[*Task] { return p.failures }
 
 // Busy tells whether Step has anything to look at.
@@ -132,8 +136,8 @@ type step struct {
 	visits               int
 }
 
-// Step takes note of what has come of commands, plans more, and returns what is to be proposed. The view
-// must not be stale.
+// Step checks the results of commands, queues new commands, and returns the proposals for the log. The view must
+// not be stale.
 func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s := &step{Planner: p, site: newSite(v), now: now, loads: make(map[fsm.NodeNum]*load)}
 	s.settle()
@@ -176,6 +180,7 @@ func (p *Planner) Coding() bool {
 	return false
 }
 
+// visit counts one more stripe or group against maxVisits, and tells whether this step may still look at it.
 func (s *step) visit() bool {
 	s.visits++
 	return s.visits <= maxVisits
@@ -201,7 +206,7 @@ func (s *step) lastingShards(stripe *fsm.Stripe) []fsm.Chunk {
 	return shards
 }
 
-// stripe returns nil for one that is gone.
+// stripe returns the stripe with an ID, or nil if it is gone.
 func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
 	if stripe := s.State.StripeOf(id); stripe != nil && stripe.ID == id {
 		return stripe

@@ -17,10 +17,11 @@ func (s *site) replaceable(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	return len(inUse(shards)) >= 2 && s.margin(stripe, shards) >= 0
 }
 
-// layOutReplacement returns nil if there is no room for the new parity.
+// layOutReplacement plans a stripe over those chunks of an old stripe that are still in use. It returns nil
+// if the old stripe cannot be replaced, or if there is no space for the new parity.
 func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk, random *rand.Rand) *layout {
 	data := inUse(shards)
-	// The old parity and extra replicas together may keep a promise that the code alone does not.
+	// A chunk may need more protection than the code gives, and get it from the parity and extra replicas together.
 	reliesOnBoth := func(c fsm.Chunk) bool {
 		return len(c.Replicas) > 1 && f.wantedOf(stripe, c.ID) > stripe.Code().Replication()
 	}

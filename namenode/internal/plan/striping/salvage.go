@@ -46,7 +46,8 @@ func (s *site) hasLiveReplica(c *fsm.Chunk) bool {
 	return slices.ContainsFunc(c.Replicas, func(num fsm.NodeNum) bool { return s.nodes[num] != nil && s.nodes[num].Live() })
 }
 
-// lostChunks also returns, for the digests of those, the newest chunk with a live replica, or 0.
+// lostChunks returns the lost chunks that may be salvaged, because they have a digest or a damaged replica or
+// shard. twins maps each of their digests to the newest chunk with that digest and a live replica, or to 0.
 func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs.ChunkID) {
 	lost = make(map[dfs.ChunkID]bool)
 	twins = make(map[dfs.SHA256]dfs.ChunkID)
@@ -89,6 +90,8 @@ func (s *site) protection(c *fsm.Chunk) (*fsm.Stripe, []fsm.Chunk) {
 	return nil, []fsm.Chunk{*c}
 }
 
+// salvageCommands returns the ways to rebuild a lost chunk: first from its twin, a chunk with the same digest,
+// unless twinID is 0; then from the damaged replicas or shards, if there are any.
 func (s *site) salvageCommands(c *fsm.Chunk, twinID dfs.ChunkID) (commands []protocol.Command) {
 	command := protocol.Command{Kind: protocol.CommandSalvage, Chunk: c.ID, Size: c.Size, CRC32C: c.Checksum}
 	if twin, known := s.State.Chunk(twinID); known {

@@ -11,18 +11,24 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file is the scan that finds the planner's work. It first walks all files, and decides for each chunk which
+// form its policies ask for. Then it walks all stripes, and finds those to repair, dissolve, replace or balance.
+// doc.go explains the terms, and account.go what "accounted for" (focused) means.
+
 // wantedStorage is what the files that use a chunk ask for it.
 type wantedStorage struct {
 	after   time.Duration  // the encode-after of its code
-	code    dfs.Redundancy // the strongest that one of them lies under; zero for none
+	code    dfs.Redundancy // the strongest code in the policies of those files; zero for none
 	wanted  uint8          // the highest replication
-	known   bool           // one of them has a policy: it is not in the trash or the like
-	due     bool           // one that lies under a code has been unchanged for long enough
-	focused bool           // one of them is accounted for
+	known   bool           // one of the files has a policy: it is not in the trash or the like
+	due     bool           // a file whose policy names a code has been unchanged for long enough
+	focused bool           // one of the files is accounted for
 
-	focusedCode bool // one that is accounted for lies under a code
+	focusedCode bool // a file that is accounted for has a policy that names a code
 }
 
+// with merges what two files ask for a chunk that they share. The code with more parity wins, then the wider
+// code, then the shorter encode-after.
 func (d wantedStorage) with(other wantedStorage) wantedStorage {
 	if cmp.Or(cmp.Compare(other.code.Parity, d.code.Parity), cmp.Compare(other.code.Data, d.code.Data), cmp.Compare(d.after, other.after)) > 0 {
 		d.code, d.after = other.code, other.after
@@ -36,12 +42,12 @@ func (d wantedStorage) with(other wantedStorage) wantedStorage {
 // Findings is the work that a look at all files and stripes has found.
 type Findings struct {
 	groups     []group                // to become stripes
-	narrowed   bool                   // the groups are narrower than their policies, for lack of room
-	wasteful   []dfs.ChunkID          // stripes to replace: they have deleted chunks, or no room to finish dissolving
+	narrowed   bool                   // the groups are narrower than their policies, for lack of space
+	wasteful   []dfs.ChunkID          // stripes to replace: they have deleted chunks, or no space to finish dissolving
 	dissolving int64                  // bytes of the extra replicas of the dissolving stripes that can finish
 	amiss      []dfs.ChunkID          // stripes whose replicas need work, the lowest margin first
 	changes    []*change              // stripes to dissolve, the most urgent first
-	wanted     map[dfs.ChunkID]uint8  // replicas of the chunks in stripes, unless it is one more than the parity
+	wanted     map[dfs.ChunkID]uint8  // the replication of each striped chunk, unless it is parity+1
 	movable    map[fsm.NodeNum][]move // shards of stripes that need no work, by their holder
 	moved      bool                   // one of those has begun to move
 	toSplit    int64                  // pairs that can be split, also beyond movable
@@ -66,12 +72,13 @@ type scanner struct {
 	shared   map[dfs.ChunkID]wantedStorage
 	changed  map[dfs.ChunkID]*change // by stripe
 	grouper  grouper
-	unplaced []candidate // due to be coded, and in no group for lack of room
+	unplaced []candidate // due to be coded, and in no group for lack of space
 	bySpace  []*node     // where shards could move, the emptiest first; nil while none may
 	random   *rand.Rand
 
-	// Stripes with a chunk that was deleted more than encode-after ago, and those with one that would
-	// not be coded again: its file has just changed, or lies in the trash.
+	// Sets of stripes. An expired stripe has a chunk that was deleted more than encode-after ago. The others have a
+	// chunk that would not be coded again if they were dissolved: its file has just changed (recent), or lies in the
+	// trash (trashed).
 	expired, recent, trashed map[dfs.ChunkID]bool
 
 	oldestStripe map[uint8]dfs.ChunkID // by parity; nil until it is needed
@@ -79,7 +86,7 @@ type scanner struct {
 	short bool // of space, so that the default of encode-after does not apply
 
 	directory uint64        // of the last file
-	policy    wantedStorage // there
+	policy    wantedStorage // of that directory, cached for its next file
 }
 
 // Scan looks at all files and stripes. The time it takes grows with the namespace.
@@ -108,7 +115,8 @@ func (s *scanner) files() {
 	s.placeGroups(s.grouper.finish())
 }
 
-// chunks visits each chunk in use once; unless all, only those that can be coded.
+// chunks visits each chunk in use once. Unless all is set, it skips the chunks whose size cannot be coded. Shared
+// chunks come last, when the demands of all their files are known.
 func (s *scanner) chunks(visit func(*fsm.Chunk, wantedStorage), all bool) {
 	for file := range s.State.WalkDistinct {
 		d := s.wantedOf(file)
@@ -183,7 +191,7 @@ func (s *scanner) evaluate(c *fsm.Chunk, d wantedStorage) {
 	}
 }
 
-// whyCopies tells why a chunk is in no stripe, or not as its policy says.
+// whyCopies tells why a chunk that is in no stripe is not stored as its policy says; none if it is.
 func (s *scanner) whyCopies(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy) cause {
 	live, wanted := len(s.those(c.Replicas, (*node).Live)), int(d.wanted)
 	switch {
@@ -215,6 +223,8 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy
 	return replication
 }
 
+// evaluateShard is evaluate for a chunk in a stripe. It asks for the stripe to be dissolved if the stripe's code
+// is not what the chunk's files want.
 func (s *scanner) evaluateShard(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy, stripe *fsm.Stripe) {
 	code := stripe.Code()
 	if int(d.wanted) != code.Replication() {
@@ -273,7 +283,8 @@ func (s *scanner) stripes() {
 	s.admit()
 }
 
-// evaluateDissolving takes a stripe back whose room has gone since it began to dissolve.
+// evaluateDissolving checks that the replicas of a dissolving stripe still fit. If they do not, it has the stripe
+// replaced by a new one. If they do, it adds their bytes to s.dissolving.
 func (s *scanner) evaluateDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	counts := s.replicasOf(stripe, shards)
 	switch {
@@ -304,7 +315,8 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	return true
 }
 
-// apart tells whether a node may keep a shard beside the retained nodes of others.
+// apart tells whether a node may keep a shard, given the retained nodes of the other shards: its rack must be
+// below the limit, and the node must have a free slot.
 func (s *site) apart(retained []*node, n *node, parity uint8, limit int) bool {
 	onRack, onNode := 0, 0
 	for _, retainedNode := range retained {

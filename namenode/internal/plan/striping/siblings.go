@@ -23,9 +23,11 @@ func SiblingsOf(state *fsm.State, asker fsm.NodeNum, ids []dfs.ChunkID) []protoc
 	return found
 }
 
+// siblingsOf describes the stripe of one chunk, so that the asking DataNode keeps the chunk off its partner's
+// disk (rule 3 of the pairs in doc.go).
 func (s *site) siblingsOf(id dfs.ChunkID, stripe *fsm.Stripe, asker fsm.NodeNum) protocol.Siblings {
 	siblings := protocol.Siblings{Chunk: id, Others: stripe.Shards()}
-	// A replacement is sealed on the word of its audit, and no trim checks it afterwards.
+	// A replacement is sealed after its audit alone, and no trim checks its pairs afterwards.
 	replacement := s.State.ReplacementOf(stripe.ID)
 	if replacement != nil {
 		siblings.Others = append(siblings.Others, replacement.Shards()[len(replacement.Data):]...)

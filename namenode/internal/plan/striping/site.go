@@ -17,7 +17,7 @@ type View struct {
 	State   *fsm.State
 	Time    time.Time             // the cluster's; zero means that of State
 	Nodes   []plan.Node           // InFlight is without the shards, which the planner counts itself
-	Garbage map[fsm.NodeNum]int64 // bytes that give way as a node fills up
+	Garbage map[fsm.NodeNum]int64 // bytes of garbage, which are deleted as a node fills up
 	Pairs   plan.PairView
 
 	Partition bool   // so many nodes are down that most are expected back
@@ -33,17 +33,17 @@ func (v *View) age(then time.Time) time.Duration {
 	return cmp.Or(v.Time, v.State.Clock()).Sub(then).Abs()
 }
 
-// node is a DataNode, as it will be when what is planned is done.
+// node is the planner's own copy of a DataNode, with its space as it will be when the planned work is done.
 type node struct {
 	plan.Node
-	counts bool // for the width of codes: it is in service, and up or expected back
+	counts bool // it counts for the width of codes: it is in service, and up or expected back
 
 	lastingPairs bool  // see plan.PairView.Keeps
 	slots        int   // that it has reported
 	pairSpace    int64 // see protocol.PairReport
 }
 
-// working tells whether the node can be given shards now, if it has room.
+// working tells whether the node can be given shards now, if it has space.
 func (n *node) working() bool { return n.counts && n.Up() && !n.Failing }
 
 func (n *node) fill() float64 {
@@ -53,7 +53,8 @@ func (n *node) fill() float64 {
 	return float64(n.Used) / float64(n.Used+n.Free)
 }
 
-// site is the DataNodes of a view.
+// site is the DataNodes of a view. It works out which codes fit them, and where shards can go. doc.go explains
+// slots and margins.
 type site struct {
 	*View
 	all   []*node
@@ -83,8 +84,8 @@ func newSite(v *View) *site {
 // noLimit is more shards than a stripe has.
 const noLimit = capacity.NoLimit
 
-// measure finds out, once, how many shards of a stripe a rack may hold, and how many the cluster can:
-// in the long run, and now.
+// measure computes, once for each parity, the rack limit and the widest stripe that the cluster can hold. widths
+// counts all nodes that are up or expected back, and upWidths only those that work now.
 func (s *site) measure(parity uint8) {
 	if s.limits[parity] != 0 {
 		return
@@ -177,7 +178,7 @@ func (s *site) holders(shards []fsm.Chunk, pass func(*node) bool) [][]fsm.NodeNu
 	return all
 }
 
-// margin is nodeMargin, except that the shards of a pair count separately.
+// margin is nodeMargin, except that the two shards of a pair count as two losses, as their disks would.
 func (s *site) margin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
 	margin := s.nodeMargin(stripe, shards)
 	if s.Pairs.Protect(stripe) {

@@ -10,9 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
 )
 
+// This file connects the planner with the command queue (package commands). It limits the tasks of each DataNode,
+// checks whether a task is still needed, and builds its command. doc.go explains the terms.
+
 const (
 	maxTasks     = 64        // of a kind, that one DataNode has at a time
-	maxTaskBytes = 128 << 20 // of the shards of those; commands to trim are void if they wait long
+	maxTaskBytes = 128 << 20 // of the shards in those tasks; commands to trim expire if they wait long
 )
 
 // Task is the work of a command about a stripe. It does not change once it is assigned.
@@ -20,7 +23,7 @@ type Task struct {
 	work     *work // that waits for it
 	kind     string
 	node     fsm.NodeNum
-	shard    int           // that is reconstructed; the first parity for the others
+	shard    int           // the index of the shard to reconstruct or trim; for a whole stripe, the first parity
 	victims  []int         // shards that are trimmed
 	retained []fsm.NodeNum // of each shard; nil when any holder will do
 	keep     int           // of a protocol.CommandTrim: how many holders in service must confirm
@@ -49,7 +52,7 @@ func (s *step) busy(num fsm.NodeNum, kind string) bool {
 	return l.count[kind] >= maxTasks || l.bytes[kind] >= maxTaskBytes
 }
 
-// charge counts a task, and what it will do to its node.
+// charge adds a task to the load of its node, and applies the bytes that it will add or free there.
 func (s *step) charge(t *Task, shards []fsm.Chunk) {
 	l := s.loadOf(t.node)
 	l.count[t.kind]++
@@ -141,7 +144,8 @@ func (t *Task) suits(stripe *fsm.Stripe) bool {
 	return stripe != nil && !(t.kind == protocol.CommandTrimShards && stripe.Phase != fsm.Sealed)
 }
 
-// prove takes in the result of an audit, if there is one, or tells what it lacks.
+// prove stores the parity checksums from the result of an audit, which may be nil. It returns why the result is
+// not sufficient, or "".
 func (t *Task) prove(result *protocol.CommandResult, parity int) (lack string) {
 	switch {
 	case result == nil:
@@ -155,7 +159,7 @@ func (t *Task) prove(result *protocol.CommandResult, parity int) (lack string) {
 	return ""
 }
 
-// chargeWork counts the tasks of a stripe, and the room that it will take or free.
+// chargeWork counts the tasks of a stripe, and the space that it will take or free.
 func (s *step) chargeWork(w *work) {
 	stripe := s.stripe(w.stripe)
 	if stripe == nil {
@@ -229,7 +233,7 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 	return command
 }
 
-// Layout describes a stripe to a DataNode, with the holders whose liveness is no worse than one.
+// Layout describes a stripe to a DataNode, with the holders whose liveness is no worse than worst.
 func Layout(state *fsm.State, stripe *fsm.Stripe, worst fsm.Liveness) *protocol.Stripe {
 	layout := &protocol.Stripe{Data: len(stripe.Data)}
 	for _, c := range state.ShardsOf(stripe) {
@@ -241,7 +245,8 @@ func Layout(state *fsm.State, stripe *fsm.Stripe, worst fsm.Liveness) *protocol.
 	return layout
 }
 
-// targets returns where at most limit of some nodes are, those that are up first.
+// targets returns the addresses of at most limit of the nodes, those that are up first. It leaves out nodes whose
+// liveness is worse than worst.
 func targets(state *fsm.State, nums []fsm.NodeNum, worst fsm.Liveness, limit int) (found []protocol.Target) {
 	for liveness := fsm.Up; liveness <= worst; liveness++ {
 		for _, num := range nums {
