@@ -47,7 +47,7 @@ type Snapshot struct {
 	InForce *clusterconfig.Values
 }
 
-// Setting returns the one with a key.
+// Setting returns the setting with a key.
 func (v *Snapshot) Setting(key *clusterconfig.Key) *health.Setting {
 	return &v.Settings[slices.Index(clusterconfig.Keys, key)]
 }
@@ -91,6 +91,8 @@ func (s *Settings) StoreReports(ctx context.Context) {
 	}
 }
 
+// recordProgress counts the refreshes in a row at which the state was up to date. Once the count has reached
+// catchUpRounds, it stays there.
 func (s *Settings) recordProgress(upToDate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +114,9 @@ func (s *Settings) Lead() {
 	s.refresh()
 }
 
-// Observe takes in what the nodes of a status have reported, and adds to it the settings that differ or are spared.
+// Observe takes the nodes' reports of their local settings from a status. It adds to the status the settings that
+// differ between nodes, and those that are spared: recently changed to keep less, so that the earlier value still
+// applies to older data.
 func (s *Settings) Observe(status *health.Status) {
 	reports := make(map[clusterconfig.Node]*health.LocalSettings)
 	for _, n := range status.NameNodes {
@@ -235,7 +239,7 @@ func (s *Settings) store(ctx context.Context, change func(clusterconfig.Table) c
 	return err
 }
 
-// Endpoints says which calls are answered here.
+// Endpoints returns the API routes that this package serves.
 func (s *Settings) Endpoints() []api.Endpoint {
 	return []api.Endpoint{{Route: protocol.GetConfig, Serve: s.get}, {Route: protocol.SetConfig, Serve: s.set}}
 }
