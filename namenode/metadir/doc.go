@@ -1,6 +1,6 @@
-// Package metadir is the directory of one NameNode: whose it is, whether it is still
-// the one that was opened, and the state machine that Raft applies its log to and whose
-// snapshots lie there as plain documents, too.
+// Package metadir manages the meta-dir, the directory of one NameNode. It records which NameNode owns the
+// directory, and detects when the directory was moved or replaced. It also adapts the state machine to Raft, and
+// writes each snapshot into the directory as plain JSON documents.
 //
 // Lock order: the lock file, held against other processes from Open or Lock to Close, then Dir.mu,
 // which is held while identity.json is written and synced.

@@ -23,7 +23,7 @@ func (d *Dir) History(most int64) ([]byte, error) {
 	return content, err
 }
 
-// SetHistory keeps the history of the cluster. In a directory that was made anew it writes nothing.
+// SetHistory stores the history of the cluster. It fails if the directory was replaced since Open.
 func (d *Dir) SetHistory(content []byte) error {
 	if err := d.Check(); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (d *Dir) SnapshotTime() time.Time {
 	return at
 }
 
-// RecordSnapshot is to be called at the start, and after each snapshot.
+// RecordSnapshot updates SnapshotTime from the disk. Call it at the start, and after each snapshot.
 func (d *Dir) RecordSnapshot() {
 	if info, err := os.Stat(filepath.Join(d.path, "nodes.json")); err == nil {
 		d.snapshotAt.Store(info.ModTime().UTC())

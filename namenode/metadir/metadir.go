@@ -89,8 +89,8 @@ func Check(path string, id dfs.NodeID) (Identity, error) {
 	return m.identity, err
 }
 
-// Lock makes and locks a directory, whosever it is: whoever brings a
-// namespace back there says whose it becomes.
+// Lock creates and locks a directory without checking its identity. A restore calls it in place of Open, and then
+// assigns the identity with Settle.
 func Lock(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the meta-dir cannot be made: %w", err)
@@ -102,13 +102,13 @@ func Lock(path string) (*Dir, error) {
 	return &Dir{path: path, lock: lock}, nil
 }
 
-// Settle says whose the directory is from now on, whatever it said before.
+// Settle overwrites the identity of the directory, whatever it was before.
 func (m *Dir) Settle(id Identity) error {
 	id.Format, id.Role = Format, dfs.RoleNameNode
 	return m.write(func(i *Identity) { *i = id })
 }
 
-// mayUse refuses a directory in which no NameNode must settle.
+// mayUse rejects a directory whose contents show that a NameNode must not use it.
 func mayUse(path string) error {
 	found, err := owner.Look(path)
 	if err != nil {
@@ -131,8 +131,8 @@ func lockFile(path string) (*os.File, error) {
 	return f, nil
 }
 
-// begin reads whose directory it is, and counts the start before anything is
-// sent to anybody: who comes back with a count of before runs on a copy.
+// begin reads the identity and durably increments the incarnation, before anything is sent to other nodes. A
+// NameNode that later shows up with an older incarnation is thus known to run on a copy of the directory.
 func (m *Dir) begin(id dfs.NodeID) error {
 	if err := m.held.AddFile(m.lock); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the meta-dir cannot be used: %w", err)
@@ -191,7 +191,7 @@ func ReadIdentity(dir string) (Identity, error) {
 	return read, nil
 }
 
-// whole tells whether what identifies the NameNode is as it was written.
+// whole tells whether the fields that identify the NameNode are well-formed.
 func (i *Identity) whole() bool {
 	return dfs.IsRandomHex(i.Instance) && (i.ClusterID == "" || dfs.IsRandomHex(string(i.ClusterID))) && i.Incarnation < math.MaxUint64
 }
@@ -215,7 +215,7 @@ func (m *Dir) SetClusterID(id dfs.ClusterID) error {
 	return m.update(func(i *Identity) { i.ClusterID = id })
 }
 
-// Learn takes note of what a state says of its cluster.
+// Learn records the cluster ID and the generation of a state. It ignores a generation that is not newer.
 func (m *Dir) Learn(id dfs.ClusterID, generation uint64) error {
 	err := m.SetClusterID(id)
 	if err == nil && generation > m.Current().Generation {
@@ -279,9 +279,8 @@ func (m *Dir) write(change func(*Identity)) error {
 	return nil
 }
 
-// Check tells whether the directory is still the one that was opened: nil while
-// it is, or while that cannot be told. What is written into another one, or
-// into files that no name leads to any more, is lost with the next start.
+// Check returns an error if the directory was moved or replaced since Open, and nil if it was not or if that
+// cannot be told. Writes into another directory, or into unlinked files, would be lost at the next start.
 func (m *Dir) Check() error {
 	err := m.missing()
 	if err == nil || owner.Untold(err) {

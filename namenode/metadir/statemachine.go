@@ -16,9 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
-// StateMachine gives the pure machine to Raft. Snapshots are spooled as the
-// plain documents in the meta-dir: a tar needs the sizes first, and operators
-// want to read them with jq.
+// StateMachine adapts fsm.Machine to Raft. A snapshot is first written into the meta-dir as plain JSON documents,
+// and then copied into Raft's tar: a tar needs the sizes first, and operators want to read the documents with jq.
 type StateMachine struct {
 	Machine *fsm.Machine
 	Dir     string
@@ -33,7 +32,7 @@ type StateMachine struct {
 
 var _ raft.BatchingFSM = (*StateMachine)(nil)
 
-// Apply answers with the result of each command of the entry, or with an error
+// Apply returns the result of each command of the entry, or an error
 // when the entry as a whole was refused.
 func (s *StateMachine) Apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
@@ -90,8 +89,8 @@ func (s *StateMachine) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// Snapshot takes an O(1) copy; Persist writes it while entries are applied. A
-// machine that has halted lags behind the index that Raft would give it.
+// Snapshot takes an O(1) copy, which Persist writes while entries are applied. It fails for a halted machine,
+// whose state lags behind the index that Raft would give the snapshot.
 func (s *StateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	s.Steps.Begin()
 	defer s.Steps.End()
@@ -111,10 +110,9 @@ type frozenState struct {
 // Release has nothing to do: the copy is garbage collected.
 func (f *frozenState) Release() {}
 
-// Persist writes the snapshot to sink and, when that is safe, puts the same
-// documents in the place of those in the meta-dir. When it fails, it gives back
-// the room that it took: it may have failed for want of it. In a directory that
-// was made anew nothing is written or removed.
+// Persist writes the snapshot to sink. Once that is durable, the same documents replace those in the meta-dir.
+// After a failure it removes its temporary files, since the cause may be a full disk. If the meta-dir was
+// replaced, it writes and removes nothing.
 func (f *frozenState) Persist(sink raft.SnapshotSink) error {
 	if err := f.check(); err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -172,7 +170,7 @@ func (f *frozenState) discard() (err error) {
 	return err
 }
 
-// publish makes the spooled documents the newest plain pair.
+// publish renames the temporary documents to their final names.
 func (f *frozenState) publish() error {
 	for _, document := range f.state.Documents() {
 		if err := os.Rename(f.spool(document.Name), filepath.Join(f.dir, document.Name)); err != nil {
