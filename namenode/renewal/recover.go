@@ -30,7 +30,7 @@ type RecoverConfig struct {
 	ID      dfs.NodeID
 	MetaDir string
 	// Others are meta-dirs, or Raft addresses, of other NameNodes of the group:
-	// none of them may know more.
+	// Recover fails if one of them has a newer log.
 	Others []string
 	// After is a generation that the new one must exceed: that of an abandoned history
 	// which was begun under a clock that was ahead of this one.
@@ -97,8 +97,8 @@ func (r *renewal) exists(name string) bool {
 	return err == nil
 }
 
-// salvage finds out what there is, makes sure that it may go on alone, and
-// begins the new history with it.
+// salvage replays the NameNode's log, checks that no other member runs or has a newer log, and returns the state
+// renewed for the new generation.
 func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir.Identity) (*fsm.State, Renewed, error) {
 	machine := fsm.New(nil)
 	remains, err := cluster.Salvage(r.path(raftDir), &metadir.StateMachine{Machine: machine, Dir: r.dir, OnState: func(dfs.ClusterID, uint64) {}})
@@ -138,8 +138,8 @@ func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir
 	return state, renewed, nil
 }
 
-// everybody returns the members as the log has them, where their URLs are known,
-// and those who were let in or removed just now and whom only the state knows.
+// everybody returns the members in the Raft configuration, with their URLs from the state. It adds the members
+// that only the state lists, because their join or removal was under way.
 func everybody(s *fsm.State, remains cluster.Remains) []backup.Member {
 	members := make([]backup.Member, len(remains.Members))
 	for i, peer := range remains.Members {
@@ -156,8 +156,8 @@ func everybody(s *fsm.State, remains cluster.Remains) []backup.Member {
 	return members
 }
 
-// refuseNewer refuses to go on when other, a meta-dir or a Raft address, knows
-// more, or cannot be asked.
+// refuseNewer returns an error if another NameNode has a newer log or cannot be checked. other is its meta-dir or
+// its Raft address. An address always gives an error, since a NameNode that responds is still running.
 func refuseNewer(ctx context.Context, config RecoverConfig, group dfs.ClusterID, own cluster.Remains, other string) error {
 	if info, err := os.Stat(other); err == nil && info.IsDir() {
 		return refuseNewerDir(config, group, own, other)

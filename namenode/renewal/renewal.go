@@ -30,8 +30,8 @@ const (
 	keptPrefix  = "raft.before-" // what a recovery leaves: the log of the history before
 	renewalFile = "renewal.json" // there while a directory is only half way
 
-	termJump   = 1 << 20         // further than the terms that nobody knows of can have come
-	askTimeout = 2 * time.Second // for a NameNode to answer
+	termJump   = 1 << 20         // added to the term, to exceed any term that the lost NameNodes may have reached
+	askTimeout = 2 * time.Second // for a NameNode to respond
 )
 
 // The two ways to a new history.
@@ -55,9 +55,9 @@ type Renewed struct {
 	Created    time.Time       `json:"created"`        // of the backup; zero when that does not say
 }
 
-// renewal is a meta-dir on its way to a new history. Steps that cannot be undone
-// come after renewal.json is written, and whoever finds that there goes on with
-// them or begins anew; the daemon refuses to.
+// renewal is a meta-dir on its way to a new history. Steps that cannot be undone come after the note,
+// renewal.json, is written. A restore or recovery that finds the note resumes or starts over; the daemon refuses
+// to start.
 type renewal struct {
 	id      dfs.NodeID
 	dir     string
@@ -135,8 +135,8 @@ func halfDone(dir string, id dfs.NodeID, kind string) error {
 	return dfs.Errorf(dfs.Conflict, "%s is half way through `dfs namenode %s`, which was interrupted: run it again: dfs namenode %s -id %s -meta-dir %s%s", dir, kind, kind, id, dir, file)
 }
 
-// renew makes s the beginning of a new history that member leads, and says what
-// it was before. Its generation exceeds after.
+// renew turns s into the first state of a new generation, which member leads, and returns a summary. The
+// generation is the time in Unix milliseconds, but greater than after.
 func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member, after uint64) Renewed {
 	renewed := Renewed{ClusterID: s.ClusterID(), Member: backup.Member{ID: member.ID, URL: member.URL, RaftAddr: member.RaftAddr}}
 	_, renewed.Chunks, _ = s.Counts()
@@ -159,8 +159,8 @@ func (r *renewal) seed(name string, s *fsm.State, renewed Renewed) error {
 	return nil
 }
 
-// refuseLiving makes sure that nobody of the group as it was answers: two
-// histories of one cluster side by side would each delete what the other needs.
+// refuseLiving returns an error if any member of the old group still responds. Two histories of one cluster that
+// ran side by side would each delete chunks that the other needs.
 func refuseLiving(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, members []backup.Member) error {
 	responses := make([]string, len(members))
 	var wg sync.WaitGroup
@@ -175,7 +175,7 @@ func refuseLiving(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, memb
 	return dfs.Errorf(dfs.Conflict, "the cluster %s still runs: %s; nothing was changed; stop all its NameNodes first; if a majority of them is healthy, nothing needs to be restored: remove those that are lost, as 'dfs status' says, and let new ones join", group, strings.Join(living, ", "))
 }
 
-// respondsAt says where the member of the group answers, "" for nowhere.
+// respondsAt says where the member of the group responds, "" for nowhere.
 func respondsAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m backup.Member) string {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -29,7 +29,7 @@ type RestoreConfig struct {
 	ID       dfs.NodeID
 	MetaDir  string       // missing, or without anything in it
 	File     string       // a backup; or files.json, with nodes.json beside it; or the directory of both
-	Shelf    backup.Shelf // when set, File is the name of a backup there
+	Shelf    backup.Shelf // a store of backups; when set, File is the name of a backup there
 	RaftAddr string       // where the NameNode will be dialled; default as the backup says
 	URL      string       // likewise
 	// Cluster, when set, is the one that the backup must be of.
@@ -39,8 +39,7 @@ type RestoreConfig struct {
 	// told whether the cluster requires encryption at rest.
 	Prepare func(requiresEncryption bool) error
 
-	// Reached is told of each step that is behind; an error ends it there, as a crash
-	// would. For tests.
+	// Reached is for tests. It is called after each step; an error stops the restore there, as a crash would.
 	Reached func(step string) error
 }
 
@@ -85,7 +84,7 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 	return renewed, r.settle(sources, from, renewed, member.Instance)
 }
 
-// settle writes everything.
+// settle writes the new meta-dir: the note, the identity and the Raft log. Then it removes the note.
 func (r *renewal) settle(sources *sources, from *original, renewed Renewed, instance string) error {
 	m, err := metadir.Lock(r.dir)
 	if err != nil {
@@ -123,8 +122,8 @@ func (r *renewal) settle(sources *sources, from *original, renewed Renewed, inst
 	return r.end()
 }
 
-// checkEmpty refuses a directory that holds anything but what is restored. What
-// an interrupted restore has left is returned.
+// checkEmpty rejects a directory that holds anything but the backup itself, the lock file, lost+found, or the
+// files of an interrupted restore. It returns the names of those leftovers that must be removed.
 func (r *renewal) checkEmpty(sources *sources) (leftovers []string, err error) {
 	entries, err := os.ReadDir(r.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,7 +144,7 @@ func (r *renewal) checkEmpty(sources *sources) (leftovers []string, err error) {
 		case note != nil && note.Kind == kindRestore && (name == renewalFile || name == renewalFile+".tmp"):
 		case note != nil && note.Kind == kindRestore && slices.Contains([]string{raftDir, raftDir + ".tmp", owner.IdentityFile, owner.IdentityFile + ".tmp"}, name):
 			leftovers = append(leftovers, name)
-		case name == renewalFile+".tmp": // it came no further
+		case name == renewalFile+".tmp": // an earlier attempt stopped while it wrote the note
 		default:
 			strange = append(strange, name)
 		}
@@ -260,7 +259,7 @@ func (s *sources) include(path string) bool {
 	return false
 }
 
-// original is what was read.
+// original is the state and the metadata that were read from a backup or from the two documents.
 type original struct {
 	state   *fsm.State
 	members []backup.Member
@@ -293,7 +292,7 @@ func (s *sources) read(ctx context.Context) (*original, error) {
 	if from.state.ClusterID() == "" {
 		return nil, dfs.Errorf(dfs.Invalid, "it belongs to no cluster: there is nothing to restore")
 	}
-	for _, m := range from.state.Members() { // a pair says of no term that it was made in
+	for _, m := range from.state.Members() { // the two documents have no header with a term
 		from.term = max(from.term, m.Term)
 	}
 	return from, nil
