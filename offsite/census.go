@@ -9,10 +9,13 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// The deletion check stops a run or a prune if too many files have vanished since an earlier point
+// (--max-delete). This file counts the vanished files.
+
 var pathSeed = maphash.MakeSeed()
 
-// marks tell whether a file is still there. One is enough: its path, its inode, which a rename
-// keeps, or its content, which a copy shares.
+// marks are three fingerprints of a file. The file has not vanished if any one of them is found again: its path,
+// its inode, which a rename keeps, or its content, which a copy shares.
 type marks struct {
 	path, inode uint64
 	content     uint64 // 0 for a file without data
@@ -23,8 +26,8 @@ func marksOf(e *archive.Entry) marks {
 	return marks{path: maphash.String(pathSeed, e.Path), inode: e.Inode, content: content}
 }
 
-// contentMark hashes the size and all chunks of a file: with deduplication, different files share
-// some. It does not depend on how many parts a chunk is cut into.
+// contentMark hashes the size and all chunk IDs of a file. One chunk would not do, because with deduplication
+// different files share chunks. The hash does not depend on how many parts a chunk is cut into.
 func contentMark[Part any](size int64, parts []Part, chunkOf func(Part) dfs.ChunkID) (mark uint64) {
 	var last dfs.ChunkID
 	for _, part := range parts {

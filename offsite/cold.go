@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// coldObjects counts those that a listing shows in cold storage. They are intact, and of no use until
+// coldObjects counts the objects that a listing shows in cold storage. They are intact, and of no use until
 // somebody thaws them.
 type coldObjects struct {
 	count   int
@@ -28,7 +28,7 @@ func (c *coldObjects) add(o archive.Object) {
 	c.classes[o.Cold] = true
 }
 
-// String is "" for none.
+// String returns a warning about the objects, or "" if there are none.
 func (c *coldObjects) String() string {
 	if c.count == 0 {
 		return ""

@@ -3,6 +3,9 @@
 // It knows a cluster only as a Snapshot to read and a Destination to write; package site provides
 // both. Package archive has the format, and package target the stores.
 //
+// A run adds one restore point, or point for short, and a runner is the process that makes runs. The base of a run
+// is the newest point that it can read. Package archive explains pages, packs and blobs.
+//
 //   - run.go, send.go: a run, in three walks of one snapshot. index.go is what it knows of the archive.
 //   - unused.go: the overwritten parts of chunks, which a run stores too
 //   - census.go: the deletion check, for runs and prunes

@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file decides what a restore does when something already exists at the path of an entry: skip the entry,
+// replace what is there (with or without the trash), or fail.
+
 // Existing is what stands at a path of a Destination.
 type Existing struct {
 	Type   string
@@ -39,8 +42,8 @@ type OpenFile interface {
 // finding is what a restore has to do about an entry.
 type finding struct {
 	present   bool      // it needs no write
-	there     *Existing // what is in its place, as far as anybody has looked
-	redundant bool      // that is known to equal the entry
+	there     *Existing // what is in its place; nil if nothing is, or if that was not looked up
+	redundant bool      // replacing what is there loses nothing; see isRedundant
 	how       Replacing
 }
 
@@ -49,6 +52,7 @@ type damagedFile struct{ error }
 
 func (d damagedFile) Unwrap() error { return d.error }
 
+// find returns what is at the path of an entry, or nil. It skips the lookup if the place is known to be free.
 func (r *restore) find(ctx context.Context, e *archive.Entry) (*Existing, error) {
 	if _, absent := r.absent.Load(e.Parent()); r.empty && (r.DryRun || !e.Noncurrent()) || absent {
 		return nil, nil
@@ -56,7 +60,11 @@ func (r *restore) find(ctx context.Context, e *archive.Entry) (*Existing, error)
 	return r.to.Find(ctx, e)
 }
 
-// examine looks at the place of a file. Without Force, anything but that file is an error there.
+// examine decides whether and how a file is written.
+//   - Without Force, an equal file is present and is skipped. Anything else in its place is an error.
+//   - With Force, the file is written anyway. In a cluster, the old file goes to the trash, unless it is
+//     redundant or the rehearsal has found no space for it (rehearsal.go).
+//   - A version of an S3 object that is present is not written again, even with Force.
 func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding, _ error) {
 	if r.Force {
 		found.how = ForGood
@@ -71,7 +79,7 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	if r.skipsTrash[e.Path] {
 		differing = ForGood
 	}
-	if writesAnyway && concernsOneEntry(err) { // a key may write what it may not read, and the write has its own say
+	if writesAnyway && concernsOneEntry(err) { // a key may write what it may not read, so let the write decide
 		return finding{how: differing}, nil
 	}
 	if writesAnyway && there == nil {
@@ -141,6 +149,7 @@ func (r *restore) isRedundant(there *Existing, e *archive.Entry) bool {
 	return same && err == nil // in doubt, the file goes to the trash
 }
 
+// damageOf tells whether the leader lists a file as damaged, and why it stays so; see mender.state.
 func (r *restore) damageOf(there *Existing) (listed bool, why error) {
 	if r.mender == nil {
 		return false, nil
@@ -148,7 +157,8 @@ func (r *restore) damageOf(there *Existing) (listed bool, why error) {
 	return r.mender.state(there.Version)
 }
 
-// isPresent tells whether a file is the entry. It repairs one whose damage nobody had noticed.
+// isPresent tells whether an existing file equals the entry. If reading the file reveals damage that the leader
+// had not listed, isPresent runs a round of repair and compares again.
 func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Entry) (bool, error) {
 	if !resembles(there, e) {
 		return false, nil
@@ -157,7 +167,7 @@ func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Ent
 	if !errors.As(err, new(damagedFile)) || ctx.Err() != nil {
 		return same, err
 	}
-	if listed, _ := r.damageOf(there); !listed && r.mender != nil { // the reader has told of the damage by now
+	if listed, _ := r.damageOf(there); !listed && r.mender != nil { // the failed read has reported the damage
 		if err := r.mender.round(ctx); err != nil {
 			return false, err
 		}
@@ -188,7 +198,7 @@ func (r *restore) compare(there *Existing, e *archive.Entry) (bool, error) {
 	return r.isArchived(there, e), nil // a dry run cannot read what it has not repaired
 }
 
-// hasContent takes a file of the entry's size.
+// hasContent tells whether an existing file has the bytes of the entry. The sizes must be known to be equal.
 func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
 	if e.Type != archive.File || e.Size == 0 {
 		return true, nil

@@ -8,9 +8,10 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// finder tells lost chunks of the entries that have their bytes. Mostly a blob names the chunk. But
-// compaction and a restore give a file other chunks, and then the archived file itself may have the
-// bytes. Versions, sizes and times only say where to look; the checksum of the chunk decides.
+// finder matches archived entries with lost chunks, and gives each chunk the parts that may hold its bytes.
+// Usually a blob has the ID of the chunk. But compaction and a restore give a file new chunks; then the bytes are
+// looked for at the same offsets of the archived file. Versions, sizes and times only say where to look; the
+// checksum of the chunk decides.
 type finder struct {
 	byID      map[dfs.ChunkID]*lostChunk
 	byVersion map[uint64][]use
@@ -60,8 +61,9 @@ func newFinder(chunks []*lostChunk) *finder {
 	return f
 }
 
-// look takes an entry that a restore would put at a path, which is "" if it would not. IDs, inodes
-// and versions count only if the entry was archived from this cluster. Entries come the newest first.
+// look offers an archived entry to the lost chunks. path is where a restore would put the entry, or "" if it
+// would not restore it. Chunk IDs, inodes and versions are compared only if the entry was archived from this
+// cluster. The caller passes the entries of the newest point first.
 func (f *finder) look(e *archive.Entry, path string, sameCluster bool) {
 	if sameCluster {
 		for b := range e.Blobs {

@@ -23,7 +23,8 @@ type flusher struct {
 	ask    func(context.Context, *os.File) (failure error, begun bool, err error)
 }
 
-// newFlusher takes what flushes the file system of a file, and what tells whether that may serve for a file.
+// newFlusher returns a flusher. flushAll flushes the whole file system that a file is on, and shares tells
+// whether such a flush may replace the fsync of a file.
 func newFlusher(flushAll func(*os.File) error, shares func(*os.File) bool) *flusher {
 	batches := &batch.Batcher[*os.File, error]{
 		Limit: 1,

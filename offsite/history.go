@@ -8,8 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// An archive that was copied to another disk has lost the store's times, and has only those in the
-// IDs of its points. A runner chooses these, so they can keep a point, and never make one due.
+// This file has further rules by which a prune keeps points, mostly for an archive that was copied to another disk.
+// In such a copy, the store's times are those of the copying, and the original times survive only in the IDs of the
+// points. A runner can choose those freely, so they may keep a point, but never make one due for deletion.
 
 const (
 	// copiedAfter is how much later than its snapshot a point must have been stored to be a copy.
@@ -54,7 +55,7 @@ func (p *pruner) monthsAfter(c *candidate) int {
 	return len(later)
 }
 
-// orderCopies gives the points that were copied together their own order back.
+// orderCopies sorts each batch of points that were copied together by their IDs, which is their original order.
 func (p *pruner) orderCopies() {
 	for rest := p.points; len(rest) > 0; {
 		n := 1

@@ -13,20 +13,23 @@ type Extent struct {
 	From, Size int32
 }
 
-// index knows which extents the files consist of, and which blobs hold them. Its rows are
+// index is a run's in-memory table of which extents the files consist of, and which blobs hold them. Its rows are
 // small and have no pointers, since there are some for every file. It is safe for concurrent use.
 //
-// A blob is filed under the ID, size and checksum of its chunk. One that is filed under the ID alone
-// is unverified: it may hold the bytes of another chunk that had this ID before a rollback of the
-// cluster. No point uses it until the source has been read and compared with it.
+// A goroutine claims a blob before it sends it, so that no other sends the same bytes. A claimed blob has pack 0
+// until settle records where it was stored.
+//
+// A blob is filed under the ID, size and checksum of its chunk. A blob that is filed under the ID alone is
+// unverified: it may hold the bytes of another chunk that had this ID before a rollback of the cluster. No point
+// uses it until the source has been read and compared with it.
 type index struct {
 	mu      sync.Mutex
 	files   map[uint64]fileRow // by version
 	extents []Extent
-	chunks  map[archive.Chunk]int32 // the first of the chunk's blobs
-	blobs   []blobRow               // 0 is none
+	chunks  map[archive.Chunk]int32 // the head of the chunk's list of blobs, which blobRow.next links
+	blobs   []blobRow               // row 0 is unused, so that 0 means no blob
 	packs   []packRow               // 0 stands for the packs that this run has yet to store
-	numbers map[archive.Hash]int32
+	numbers map[archive.Hash]int32  // the row in packs, by the pack's name
 }
 
 type fileRow struct {
@@ -43,10 +46,10 @@ type blobRow struct {
 
 type packRow struct {
 	name       archive.Hash
-	size, live int64
-	unusable   bool // its chunks are sent again
-	locked     bool // until the LockUntil of the archive
-	used       bool // by the new point
+	size, live int64 // bytes: all, and those that the snapshot still needs
+	unusable   bool  // its chunks are sent again
+	locked     bool  // until the LockUntil of the archive
+	used       bool  // by the new point
 }
 
 func newIndex() *index {
@@ -56,7 +59,7 @@ func newIndex() *index {
 	}
 }
 
-// extentsOf returns those of a file whose version is known.
+// extentsOf returns the extents of a file, if its version is in the index. An empty file is always known.
 func (x *index) extentsOf(e *archive.Entry) (_ []Extent, known bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -67,8 +70,8 @@ func (x *index) extentsOf(e *archive.Entry) (_ []Extent, known bool) {
 	return x.extents[row.first : row.first+row.count], true
 }
 
-// addFile notes the extents of a version, and returns those that count. Of two names of a file
-// the first wins, so that both refer to the blobs that are sent.
+// addFile records the extents of a file version unless it has some already, and returns the recorded extents. So
+// of two hard links the first wins, and both refer to the blobs that are sent.
 func (x *index) addFile(e *archive.Entry, extents []Extent) []Extent {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -80,7 +83,7 @@ func (x *index) addFile(e *archive.Entry, extents []Extent) []Extent {
 	return x.extents[row.first : row.first+row.count]
 }
 
-// addBlob notes one that is stored.
+// addBlob records a blob that the archive already has.
 func (x *index) addBlob(b *archive.Blob, locked bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -130,7 +133,8 @@ func (x *index) findUnverified(e Extent) int32 {
 	return 0
 }
 
-// candidate returns an unverified blob that may hold an extent, in the form that it has if it does.
+// candidate returns an unverified blob that may hold an extent. The result has the size and checksum of the
+// extent's chunk filled in, so it can be used as it is once its bytes were compared.
 func (x *index) candidate(e Extent) (_ archive.Blob, found bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -148,7 +152,8 @@ func (x *index) blobOf(b *blobRow, chunk archive.Chunk) archive.Blob {
 	return blob
 }
 
-// markLive counts the blobs of extents, and the rest of their chunks, for their packs.
+// markLive adds the blobs that a file needs to the live bytes of their packs. That includes the blobs with the
+// unused parts of its chunks (unused.go).
 func (x *index) markLive(extents []Extent) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -213,7 +218,8 @@ func (x *index) settle(claims []int32, blobs []archive.Blob) {
 	}
 }
 
-// use returns the content of a file for the new point. It is not ok unless all of it is stored.
+// use returns the content of a file for the new point, and marks its packs as used. ok is false if an extent is
+// not stored.
 func (x *index) use(extents []Extent) (content []archive.Range, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -22,7 +22,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Local is a Destination on this machine. Of the attributes it keeps the time, and what package posix knows.
+// Local is a Destination in a directory of this machine. Of the archived attributes it restores the modification
+// time, and the metadata that package posix supports.
 type Local struct {
 	Path   string
 	Warn   func(message string)
@@ -59,7 +60,8 @@ func localError(err error) error {
 	return dfs.Errorf(code, "%w", err)
 }
 
-// name is called for a directory before it is called for what is in it.
+// name returns the path of an entry below l.root, with escaped names decoded. It must be called for a directory
+// before the entries in it, because it remembers the directory's name for them.
 func (l *Local) name(e *archive.Entry) string {
 	stored := strings.TrimSuffix(e.Path[len(e.Parent()):], "/")
 	name := path.Join(l.nameAt(e.Parent()), posix.UnescapeName(stored, e.Attributes))
@@ -77,7 +79,8 @@ func (l *Local) nameAt(entryPath string) string {
 	return path.Join(l.top, entryPath)
 }
 
-// createMode keeps what has stored permissions private until it gets those.
+// createMode returns the mode to create an entry with. An entry with archived permissions stays private to its
+// owner until those are applied.
 func createMode(e *archive.Entry, usual fs.FileMode) fs.FileMode {
 	if e.Attributes.HasPermissions() {
 		return usual & 0o700
@@ -302,7 +305,7 @@ func (l *Local) Link(_ context.Context, e *archive.Entry, to string, how Replaci
 	return l.place(e, how != Keep, func(partial string) error { return l.root.Link(l.nameAt(to), partial) })
 }
 
-// place has create make an entry under another name, and then moves it.
+// place calls create to make an entry under a temporary name, and then renames it, so that it appears whole.
 func (l *Local) place(e *archive.Entry, replace bool, create func(partial string) error) error {
 	name := l.name(e)
 	partial := Partial(name)
@@ -337,7 +340,7 @@ func (l *Local) Finish(_ context.Context, dir *archive.Entry, _ bool) error {
 	return localError(l.describe(name, opened, dir))
 }
 
-// describe gives an entry its time and its metadata. It is open, unless it is a symbolic link.
+// describe sets the modification time and the metadata of an entry. opened is nil for a symbolic link.
 func (l *Local) describe(name string, opened *os.File, e *archive.Entry) error {
 	dir, err := l.root.Open(path.Dir(name))
 	if err != nil {

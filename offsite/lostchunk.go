@@ -28,7 +28,7 @@ type lostChunk struct {
 	seen    map[partKey]bool // also the parts that were given up
 	changed bool             // it has got a part since the last attempt
 	guessed bool             // it has got a part from another version of a file
-	why     error            // the chunk is not stored again; nil once it is
+	why     error            // why the chunk is still lost; nil once it is stored again
 }
 
 // part says that the archive has the bytes of a chunk between two offsets.
@@ -42,7 +42,7 @@ type part struct {
 
 type partKey struct {
 	from, to int64
-	places   uint64 // a hash of those of the ranges
+	places   uint64 // a hash of the locations of the ranges' blobs
 	certain  bool
 }
 
@@ -125,8 +125,9 @@ func clip(ranges []archive.Range, from, to int64) (within []archive.Range) {
 	return within
 }
 
-// cover returns the ranges that hold the bytes between two offsets, and the uncertain parts that it has
-// taken. It prefers certain parts, and takes no others unless it may guess.
+// cover returns archived ranges that hold the chunk's bytes between two offsets; whole is false if there is a
+// gap. It prefers certain parts, and uses uncertain parts only if guess is set. guesses lists the uncertain parts
+// used.
 func (c *lostChunk) cover(from, to int64, guess bool) (ranges []archive.Range, guesses []partKey, whole bool) {
 	for at := from; at < to; {
 		var best *part
@@ -178,7 +179,8 @@ func (c *lostChunk) gather(read rangeReader, from, to int64, guess bool) ([]byte
 	return data, nil
 }
 
-// rebuild returns the chunk as it was stored, or nil if the parts do not make it.
+// rebuild returns the chunk as it was stored, or nil if the parts do not add up to it. If the checksum is wrong,
+// rebuild drops the uncertain parts that it has used, and tries again with the others.
 func (c *lostChunk) rebuild(read rangeReader) ([]byte, error) {
 	data, err := c.gather(read, 0, c.length(), true)
 	if data == nil {

@@ -44,6 +44,9 @@ type StillDamaged struct {
 // mender stores lost chunks again under their IDs, which makes all files whole that share them. If
 // the archive has only the used part of a chunk, it rewrites that part of the current files instead.
 //
+// A "use" is an extent of a file in a lost chunk (finder.go). A "page" here is mostly one response of the leader's
+// list of lost chunks, not a page of the archive.
+//
 // It works on one page of the leader's list at a time. Of earlier pages it keeps only the result: the
 // names for the report, and the IDs of the chunks that the leader will list again. It is safe for
 // concurrent use.
@@ -89,7 +92,8 @@ func (m *mender) round(ctx context.Context) error {
 	defer m.working.Unlock()
 	tried, err := m.pass(ctx)
 	if err == nil && tried && len(m.damaged)+len(m.rewritten) > 0 {
-		// Parity may have made up for chunks that stay lost. A rewrite leaves them to snapshots and versions.
+		// List the chunks again. Parity may have brought back chunks that the archive lacks. And after a file was
+		// rewritten, its lost chunks may still be used by snapshots and versions.
 		_, err = m.pass(ctx)
 	}
 	slices.Sort(m.mended)
@@ -97,7 +101,8 @@ func (m *mender) round(ctx context.Context) error {
 	return err
 }
 
-// pass goes through the leader's list once, and tells whether that had a new chunk.
+// pass goes through the leader's list once, and repairs the chunks that it has not tried before. It tells whether
+// there were any.
 func (m *mender) pass(ctx context.Context) (tried bool, _ error) {
 	m.states = make(map[uint64]error)
 	m.damaged = make(map[string]error)
@@ -152,7 +157,8 @@ func (m *mender) within(name string) bool {
 	return m.top == "/" || strings.HasPrefix(placeIn(name)+"/", m.top+"/")
 }
 
-// repair takes the new chunks of the page at a cursor.
+// repair tries to bring back the untried chunks of the page at a cursor: it stores them again from the archive,
+// waits until the leader knows of them, and rewrites the files whose chunks are still lost.
 func (m *mender) repair(ctx context.Context, cursor string, chunks []*lostChunk) error {
 	reader := m.archive.NewReader(ctx, m.packs)
 	m.read = func(part archive.Range) ([]byte, error) { return m.readRange(reader, part) }
@@ -203,6 +209,7 @@ func (m *mender) whyDamaged(u use) error {
 	return cmp.Or(m.rejections[u.Path], c.why)
 }
 
+// record notes, for the report, the files and snapshots that a chunk leaves damaged.
 func (m *mender) record(c *lostChunk, snapshots map[uint64]string) {
 	for _, u := range c.uses() {
 		if why := m.whyDamaged(u); why != nil {
@@ -291,7 +298,7 @@ func (m *mender) store(ctx context.Context, c *lostChunk) error {
 	if !m.DryRun {
 		err = m.cluster.MendChunk(ctx, c.ID, stored)
 	}
-	if err != nil && dfs.CodeOf(err) != dfs.NotFound { // else its files were deleted meanwhile
+	if err != nil && dfs.CodeOf(err) != dfs.NotFound { // NotFound: its files were deleted meanwhile
 		return err
 	}
 	c.why = nil
@@ -370,7 +377,7 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 	return nil
 }
 
-// rewrite takes all lost extents of one file.
+// rewrite writes the archived bytes over all lost extents of one file. A dry run only reads them.
 func (m *mender) rewrite(ctx context.Context, uses []use) error {
 	slices.SortFunc(uses, func(a, b use) int { return cmp.Compare(a.Extent.Offset, b.Extent.Offset) })
 	content := archive.Ahead(1, uses, func(u use) (Range, error) {
@@ -391,8 +398,8 @@ func (m *mender) rewrite(ctx context.Context, uses []use) error {
 	return nil
 }
 
-// state tells whether the leader has listed a version as damaged, and why it stays so. A dry run
-// has no reason for one that a real run would have repaired.
+// state tells whether the leader has listed a file version as damaged, and why it stays so. In a dry run, why is
+// nil for a version that a real run would have repaired.
 func (m *mender) state(version uint64) (listed bool, why error) {
 	m.working.Lock()
 	defer m.working.Unlock()

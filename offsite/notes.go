@@ -8,8 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// recordDamage tells later runs of damaged packs. It withdraws what earlier notes say of packs that
-// were read whole since: a store may have failed only for a while.
+// recordDamage writes a note that names damaged packs, so that later runs send their data again. It also clears
+// the intact packs from earlier notes, since a store may have failed only for a while. Notes cannot be edited, so
+// such a note is deleted, and its other packs go into the new note.
 func recordDamage(ctx context.Context, a *archive.Archive, damaged []archive.Hash, intact map[archive.Hash]bool) error {
 	listing, err := a.List(ctx, archive.Notes)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// maxOmissions is how many a point names. It counts all.
+// maxOmissions is how many omitted items a point lists by name. Point.Omitted counts all.
 const maxOmissions = 1000
 
 // ErrDestroyed is the error of a Snapshot for a noncurrent version that was deleted for good since
@@ -22,7 +22,8 @@ type Unreadable struct{ Err error }
 func (u Unreadable) Error() string { return u.Err.Error() }
 func (u Unreadable) Unwrap() error { return u.Err }
 
-// leaveOut notes a file that cannot be read, and returns any other error.
+// leaveOut records that a file cannot be read and returns nil, if err concerns only that file. It returns any
+// other error unchanged.
 func (r *run) leaveOut(ctx context.Context, e *archive.Entry, err error) error {
 	if ctx.Err() != nil || !errors.Is(err, ErrDestroyed) && !errors.As(err, new(Unreadable)) {
 		return err

@@ -8,8 +8,10 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Parents returns the permissions for a missing directory above the destination dst. If the archive has one
-// of that name as far above what is restored, they are its own. Else they let in only the owner of that.
+// Parents returns the permissions for dir, a missing directory above the destination dst. If the archive has a
+// directory of the same name, equally far above what is restored, its permissions are used, and archived is true.
+// Otherwise only the owner of what is restored gets access. For example, restoring home/ann/docs to /new/ann/docs
+// gives /new/ann the permissions of home/ann.
 type Parents func(dst, dir string) (permissions dfs.Attributes, archived bool)
 
 // parentsOf returns the Parents of top, which is at r.Path in a point.
@@ -30,7 +32,7 @@ func (r *restore) parentsOf(ctx context.Context, a *archive.Archive, point *arch
 	}
 }
 
-// findEntry returns nil if the page of a directory cannot be read.
+// findEntry returns the entry of a directory in a point, or nil if it is missing or its page cannot be read.
 func findEntry(ctx context.Context, a *archive.Archive, point *archive.Point, pages archive.Listing, dir string) *archive.Entry {
 	refs := point.Pages
 	for len(refs) > 1 && refs[1].First <= dir {
@@ -46,7 +48,8 @@ func findEntry(ctx context.Context, a *archive.Archive, point *archive.Point, pa
 	return nil
 }
 
-// lostDirectory stands for one whose page is damaged. It lets in only the owner of an entry below it, and has no time.
+// lostDirectory returns a substitute for a directory whose page is damaged. It has no time, and gives access only
+// to the owner of the entry below it.
 func lostDirectory(name string, below *archive.Entry) *archive.Entry {
 	return &archive.Entry{Path: name, Type: archive.Directory, Attributes: below.Attributes.ClosedParent()}
 }

@@ -17,7 +17,7 @@ type Listed struct {
 	Damage error // also a key that does not fit
 }
 
-// Points yields all of them, the oldest first. An error is the last thing it yields.
+// Points yields all restore points, the oldest first. An error is the last thing it yields.
 func Points(ctx context.Context, a *archive.Archive) iter.Seq2[Listed, error] {
 	listing, err := a.List(ctx, archive.Points)
 	if err != nil {

@@ -35,7 +35,7 @@ func NewWorkers(ctx context.Context) (*Workers, context.Context) {
 	return &Workers{ctx, group, semaphore.NewWeighted(fileBudget)}, ctx
 }
 
-// Go waits for a turn, and starts the work on a file of a size. It fails once other work has failed.
+// Go waits until the budget allows, and starts the work on a file of a size. It fails once other work has failed.
 func (w *Workers) Go(size int64, work func() error) error {
 	weight := min(max(size, lightest), heaviest)
 	if err := w.budget.Acquire(w.ctx, weight); err != nil {

@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// A prune chooses the points to keep, checks that no mass deletion of files is about to become permanent, deletes
+// the other points, and then deletes the objects that no kept point uses. A point is "due" if no rule keeps it.
+
 // grace is how long an object that nothing uses stays: a run may be about to use it.
 const grace = 7 * 24 * time.Hour
 
@@ -20,8 +23,8 @@ const grace = 7 * 24 * time.Hour
 // that keeps local time.
 const clockTolerance = 24 * time.Hour
 
-// maxUnresponsive is how old the newest point may be before this machine's clock is doubted.
-const maxUnresponsive = 30 * 24 * time.Hour
+// maxNewestAge is how old the newest point may be before this machine's clock is doubted.
+const maxNewestAge = 30 * 24 * time.Hour
 
 // PruneOptions are for Prune.
 type PruneOptions struct {
@@ -43,6 +46,7 @@ type Pruned struct {
 	Locked  int      `json:"locked_objects"` // that stay until their lock ends
 }
 
+// candidate is a point with the decision whether it stays.
 type candidate struct {
 	Listed
 	keep, firstOfMonth bool
@@ -52,7 +56,7 @@ type pruner struct {
 	PruneOptions
 	archive *archive.Archive
 	points  []*candidate // by the store's times
-	newest  string       // ID, which runs build on
+	newest  string       // the highest ID of a point; runs build on that point
 	pages   archive.Listing
 	packsOf map[archive.Hash][]archive.Hash // by page
 	used    map[string]bool                 // paths
@@ -79,6 +83,8 @@ func stopped(damage error) error {
 	return dfs.Errorf(dfs.CodeOf(damage), "%w; nothing is pruned while a point cannot be read: repair it, or delete it from the target by hand", damage)
 }
 
+// choose reads all points and marks those to keep: the newest, those within KeepWithin, the first of each of the
+// last KeepMonthly months that have a point, those of unknown age, and those that history.go keeps.
 func (p *pruner) choose(ctx context.Context) error {
 	objects, err := choosePoints(ctx, p.archive, "")
 	if err != nil {
@@ -120,15 +126,15 @@ func (p *pruner) choose(ctx context.Context) error {
 	return nil
 }
 
-// doubtNow has ages count up to the newest point if that seems old. A clock that is ahead looks like
-// runs that have stopped, and would make every point due at once.
+// doubtNow sets p.Now back to the time of the newest point, if that point seems older than maxNewestAge. Either
+// the runs have stopped or this machine's clock is ahead, and a wrong clock would make every point due at once.
 func (p *pruner) doubtNow() {
 	if len(p.points) == 0 || p.KeepWithin == 0 {
 		return
 	}
 	newest := p.points[len(p.points)-1].Stored
-	if unresponsiveFor := p.Now.Sub(newest); !newest.IsZero() && unresponsiveFor > maxUnresponsive {
-		p.Warn(fmt.Sprintf("the newest point seems %d days old: the runs have stopped, or this machine's clock is ahead; ages count only up to that point", unresponsiveFor/(24*time.Hour)))
+	if age := p.Now.Sub(newest); !newest.IsZero() && age > maxNewestAge {
+		p.Warn(fmt.Sprintf("the newest point seems %d days old: the runs have stopped, or this machine's clock is ahead; ages count only up to that point", age/(24*time.Hour)))
 		p.Now = newest
 	}
 }
@@ -186,12 +192,12 @@ func (p *pruner) readPages(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkDeletions repeats the check of a run, which a runner that was taken over may have skipped,
-// for each two successive points of which one is due.
+// checkDeletions repeats the deletion check of a run (census.go), because a compromised runner may have skipped
+// it. It compares each two successive points of which at least one is due.
 func (p *pruner) checkDeletions(ctx context.Context) error {
 	for i := 1; i < len(p.points) && p.MaxDelete < 100; i++ {
 		before, after := p.points[i-1], p.points[i]
-		// What followed a month's first point is checked when it is pruned. Later the gap says nothing.
+		// The points after a month's first were checked when they were pruned, so the gap they left is not checked.
 		thinned := before.firstOfMonth && after.Point.Previous != before.Name
 		if before.keep && after.keep || thinned || before.Stored.IsZero() {
 			continue
@@ -208,7 +214,7 @@ func (p *pruner) checkDeletions(ctx context.Context) error {
 	return nil
 }
 
-// vanished reads only the pages in which two points differ.
+// vanished counts the files of the point before that the point after lacks. It reads only the pages that differ.
 func (p *pruner) vanished(ctx context.Context, before, after *archive.Point) (int64, error) {
 	only := func(own, other *archive.Point) (files []marks, _ error) {
 		seen := make(map[archive.PageRef]bool)
@@ -234,7 +240,7 @@ func (p *pruner) vanished(ctx context.Context, before, after *archive.Point) (in
 	return present.vanished(earlier), cmp.Or(errBefore, errAfter)
 }
 
-// remove tells whether an object is gone.
+// remove deletes an object and counts it. It returns false, without an error, for an object that is locked.
 func (p *pruner) remove(ctx context.Context, o archive.Object) (gone bool, err error) {
 	if !p.DryRun {
 		err = p.archive.Store.Delete(ctx, o)
@@ -273,6 +279,7 @@ func (p *pruner) deletePoints(ctx context.Context) error {
 	return nil
 }
 
+// markUsed fills p.used with the pages and packs of the kept points, and the packs of current checkpoints.
 func (p *pruner) markUsed(ctx context.Context) error {
 	for _, c := range p.points {
 		for _, page := range c.Point.Pages {
@@ -299,8 +306,8 @@ func (p *pruner) markUsed(ctx context.Context) error {
 	return nil
 }
 
-// sweep begins with the checkpoints and ends with the notes, so that no run finds a reference to
-// what is gone, or a damaged pack without its note.
+// sweep deletes the unused objects that are older than grace. It begins with the checkpoints and ends with the
+// notes, so that no run finds a reference to a deleted object, or a damaged pack without its note.
 func (p *pruner) sweep(ctx context.Context) error {
 	if p.targetBehind {
 		p.Warn("unused data stays until the clocks of the target and the cluster agree on a new point")

@@ -8,8 +8,8 @@ import (
 )
 
 // What a forced restore replaces in a cluster goes to the trash, which takes space.
-// Filling the trash first and making room later would destroy files that nobody was told of, and
-// could still fail half way. So a dry run comes first, and adds up what has to be written. The replaced
+// Filling the trash first and freeing space later would destroy files that nobody was told of, and
+// could still fail half way. So a dry run, the rehearsal, first adds up what has to be written. The replaced
 // files that do not fit beside that are named, and skip the trash. Nothing else is ever given up.
 
 // Write is a file that a restore is going to write.
@@ -35,7 +35,7 @@ type Rehearsal interface {
 	Count(ctx context.Context, w Write) error
 	// SkipTrash follows all counts. It returns the replaced files that cannot go to the trash, by path.
 	SkipTrash(ctx context.Context) ([]SkippedTrash, error)
-	// MakeRoom frees the room that SkipTrash has counted on. It deletes the Partial files of an interrupted
+	// MakeRoom frees the space that SkipTrash has counted on. It deletes the Partial files of an interrupted
 	// restore, and sets the quotas that the point raises. A dry run does not call it.
 	MakeRoom(ctx context.Context) error
 }
@@ -79,8 +79,9 @@ func (r *restore) count(ctx context.Context, e *archive.Entry, found finding) er
 	return r.rehearsal.Count(ctx, w)
 }
 
-// writeOrPostpone leaves a file that a quota refuses to writePostponed. The rehearsal has counted on
-// the room that other files leave when they are replaced by smaller ones.
+// writeOrPostpone writes an entry. If a quota rejects a file of a forced restore, it leaves the file to
+// writePostponed, which tries again at the end: the rehearsal has counted on the space that is freed when other
+// files are replaced by smaller ones.
 func (r *restore) writeOrPostpone(ctx context.Context, own, first *task) error {
 	write := func() error {
 		err := r.write(ctx, own.entry, first)

@@ -17,6 +17,11 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file drives a restore. Restore first repairs the lost chunks of a cluster (mend.go), and rehearses a
+// forced restore (rehearsal.go). Then it reads the entries in path order and hands each to a worker, which waits
+// for the entry's parent directory. Noncurrent versions follow (versions.go), and the directories get their
+// attributes last.
+
 // Range is bytes of a file from At on.
 type Range struct {
 	At   int64
@@ -35,8 +40,8 @@ type Replacing struct {
 // The ways of Replacing that ask for no version.
 var (
 	Keep    = Replacing{}                           // the write fails
-	ForGood = Replacing{Replace: true}              // the file was named first, or it stays as a version
-	ToTrash = Replacing{Replace: true, Trash: true} // for good where there is no trash
+	ForGood = Replacing{Replace: true}              // no trash: the user was told first, or it stays as a version
+	ToTrash = Replacing{Replace: true, Trash: true} // like ForGood where there is no trash
 )
 
 // Destination is where a restore writes. Paths are relative to it, so that the first entry has "".
@@ -102,7 +107,7 @@ type task struct {
 	done  chan struct{}
 	ok    bool // valid after done
 
-	version uint64 // of a donor in the cluster, if ok
+	version uint64 // of a donor in the cluster (see sharing.go), if ok
 }
 
 func (t *task) succeeded() bool {
@@ -125,7 +130,7 @@ type restore struct {
 	linked       map[uint64]*task // by inode
 	dirs         map[int][]*task  // by depth
 	absent       sync.Map         // in a dry run, the paths of the directories that would be made
-	aliases      []func() error   // come last, or one could take the name of a directory
+	aliases      []func() error   // writes of files with an Entry.Key; last, or one could take a directory's name
 
 	sharing      *sharing        // with a cluster
 	rehearsal    Rehearsal       // to, if it is one
@@ -230,7 +235,7 @@ func pagesWith(pages []archive.PageRef, path string) []archive.PageRef {
 	for len(pages) > 1 && pages[1].First <= path {
 		pages = pages[1:]
 	}
-	for len(pages) > 1 && pages[len(pages)-1].First >= path+"0" { // which follows the slash
+	for len(pages) > 1 && pages[len(pages)-1].First >= path+"0" { // "0" is the character after "/"
 		pages = pages[:len(pages)-1]
 	}
 	return pages
@@ -272,7 +277,7 @@ func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter
 	return r.writePostponed()
 }
 
-// relative makes the path of an entry that of the destination, if it is wanted.
+// relative tells whether an entry lies at or below r.Path, and if so makes its path relative to r.Path.
 func (r *restore) relative(e *archive.Entry) (wanted bool) {
 	if r.Path == "" {
 		return true
@@ -302,6 +307,8 @@ func (r *restore) begin(ctx context.Context, e *archive.Entry) (err error) {
 	return nil
 }
 
+// start hands an entry to a worker, which writes it once its parent directory exists. Entries must come in path
+// order. If a damaged page has lost the parent's entry, start makes a substitute first.
 func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 	if !r.begun {
 		if err := r.begin(ctx, e); err != nil || e.Path == "" && e.Type == archive.Directory {
@@ -330,7 +337,7 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 	start := func() error {
 		return r.workers.Go(e.Size, func() error {
 			defer close(own.done)
-			if !parent.succeeded() { // and is reported
+			if !parent.succeeded() { // the parent's failure is reported already
 				return nil
 			}
 			return r.writeOrPostpone(ctx, own, first)
@@ -343,7 +350,7 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 	return start()
 }
 
-// unreadable is a failure of the target, whatever its code.
+// unreadable wraps a failure to read from the archive's store. It ends the restore, whatever its code.
 type unreadable struct{ error }
 
 func (u unreadable) Unwrap() error { return u.error }
@@ -373,6 +380,7 @@ func (r *restore) nameOf(e *archive.Entry) string {
 	return strings.TrimPrefix(r.Path+"/"+e.Label(), "/")
 }
 
+// concernsOneEntry tells whether the restore can go on with other entries after an error.
 func concernsOneEntry(err error) bool {
 	local := []dfs.Code{
 		dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge,
@@ -388,6 +396,7 @@ func (r *restore) fail(err error) {
 	r.RestoreOptions.Failed(err)
 }
 
+// write restores one entry. For a hard link, first is the task of the file's first name; otherwise it is nil.
 func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) error {
 	if e.Type == archive.Directory {
 		return r.mkdir(ctx, e)
@@ -497,7 +506,8 @@ func (r *restore) readRange(reader *archive.Reader, part archive.Range) ([]byte,
 	return data, err
 }
 
-// finish begins with the deepest directories, since the mode of one may close those below it.
+// finish gives the directories their attributes. It begins with the deepest, since the mode of a directory may
+// forbid access to those below it.
 func (r *restore) finish(ctx context.Context) error {
 	for _, depth := range slices.Backward(slices.Sorted(maps.Keys(r.dirs))) {
 		workers, ctx := NewWorkers(ctx)

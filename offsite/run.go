@@ -18,6 +18,10 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// A run makes one restore point. It loads the base, which is the newest readable point, into the index, and then
+// walks the snapshot three times: compareWithBase makes the deletion check, send stores the missing data, and
+// writePages lists the files. The point itself is written last, so an interrupted run leaves no incomplete point.
+
 const (
 	requestsAtOnce = 16      // for small objects
 	packOverhead   = 4 << 10 // bytes of a pack that are no blob's, at most, but for age's tags
@@ -32,7 +36,7 @@ type Snapshot interface {
 	Open(ctx context.Context, e *archive.Entry) (File, error)
 }
 
-// File is one of a Snapshot.
+// File is an open file of a Snapshot.
 type File interface {
 	io.ReaderAt
 	io.Closer
@@ -49,8 +53,8 @@ type RunOptions struct {
 	// Known is the last point that the source has recorded; "" for none. Any other base may be of
 	// a history that the source has lost in a rollback.
 	Known string
-	// Unlisted is what the snapshot could not list. Omits, unless nil, tells whether it leaves a path
-	// out for that or another reason; such a file has not vanished.
+	// Unlisted is what the snapshot could not list. Omits, unless nil, tells whether the snapshot leaves a path out,
+	// for that or another reason. The deletion check does not count such a file as vanished.
 	Unlisted []archive.Omission
 	Omits    func(path string) bool
 	// Began is called once the archive is known to be that of the origin.
@@ -84,7 +88,7 @@ type run struct {
 // next run does not send again what this one has noted in checkpoints.
 func Run(ctx context.Context, a archive.Archive, origin archive.Origin, snapshot Snapshot, options RunOptions) (*archive.Point, error) {
 	r := &run{RunOptions: options, archive: &a, snapshot: snapshot, point: archive.Point{Origin: origin, Scope: options.Scope}, index: newIndex()}
-	for _, step := range []func(context.Context) error{r.checkLock, r.findBase, r.loadBase, r.loadCheckpoints, r.checkPacks, r.survey, r.send, r.writePages, r.secure} {
+	for _, step := range []func(context.Context) error{r.checkLock, r.findBase, r.loadBase, r.loadCheckpoints, r.checkPacks, r.compareWithBase, r.send, r.writePages, r.secure} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -107,8 +111,9 @@ func (r *run) checkLock(ctx context.Context) error {
 	return locker.CheckLock(ctx)
 }
 
-// lockEnd rounds up by a tenth of the duration, and a day at most. Extending a lock takes a request
-// for each object, and this way most runs need none.
+// lockEnd returns now+lockFor, rounded up to a step of a tenth of lockFor, and a day at most. Extending a lock
+// takes a request for each object. With the rounding, most runs get the same end as their base, and extend
+// nothing.
 func lockEnd(now time.Time, lockFor time.Duration) time.Time {
 	step := min(max((lockFor/10).Truncate(time.Second), time.Second), 24*time.Hour)
 	return now.Add(lockFor).Truncate(step).Add(step).UTC()
@@ -180,6 +185,8 @@ func (r *run) loadBase(ctx context.Context) error {
 	return nil
 }
 
+// loadEntry adds an entry of the base to the index. Its blobs are trusted only if the cluster has recorded the
+// base and the blobs have their chunks' checksums. Otherwise they are filed as unverified (see index).
 func (r *run) loadEntry(e *archive.Entry) {
 	if e.Type == archive.Directory {
 		return
@@ -224,7 +231,7 @@ func (r *run) loadCheckpoints(ctx context.Context) error {
 	return nil
 }
 
-// readCheckpoints yields those of the runs that followed a point.
+// readCheckpoints yields the checkpoints of the runs that began when previous was the newest point.
 func readCheckpoints(ctx context.Context, a *archive.Archive, previous string, warn func(string)) (iter.Seq2[archive.Checkpoint, error], error) {
 	listing, err := a.List(ctx, archive.Checkpoints)
 	current := slices.DeleteFunc(listing.Sorted(), func(o archive.Object) bool { return !archive.Follows(o, previous) })
@@ -238,12 +245,13 @@ func readCheckpoints(ctx context.Context, a *archive.Archive, previous string, w
 	}), err
 }
 
-// useless tells whether a checkpoint or a note was fetched, and is damaged or has another key.
+// useless tells whether an error says that an object is damaged or has another key, as opposed to a store that
+// could not be reached.
 func useless(err error) bool {
 	return archive.IsDamage(err) || errors.Is(err, archive.ErrKey)
 }
 
-// checkPacks gives up the packs that are missing or damaged.
+// checkPacks marks the packs that are missing or damaged as unusable, so that their data is sent again.
 func (r *run) checkPacks(ctx context.Context) error {
 	packs, err := r.archive.List(ctx, archive.Packs)
 	if err != nil {
@@ -261,9 +269,10 @@ func (r *run) checkPacks(ctx context.Context) error {
 	return nil
 }
 
-// survey compares the snapshot with the base before anything is sent. It makes the deletion check,
-// and gives up the packs that are over half dead, so that they age out.
-func (r *run) survey(ctx context.Context) error {
+// compareWithBase makes the deletion check (census.go) before anything is sent. It also marks a pack as unusable
+// if the snapshot needs less than half of it. The needed data is then sent again, so that a prune can eventually
+// delete the pack.
+func (r *run) compareWithBase(ctx context.Context) error {
 	if r.base == nil {
 		return nil
 	}
@@ -271,7 +280,7 @@ func (r *run) survey(ctx context.Context) error {
 	var present census
 	note := func(e *archive.Entry, m marks, extents []Extent) {
 		r.index.markLive(extents)
-		if e.Noncurrent() { // its file has vanished all the same
+		if e.Noncurrent() { // a file that survives only as a noncurrent version counts as vanished
 			return
 		}
 		mu.Lock()
@@ -373,7 +382,7 @@ func (r *run) addEntries(ctx context.Context, pages *archive.PageWriter) error {
 	return nil
 }
 
-// secure makes sure that all that the point uses exists, and is locked for as long as the point.
+// secure makes sure that all pages and packs of the new point exist, and are locked for as long as the point.
 func (r *run) secure(ctx context.Context) error {
 	packs, err := r.archive.List(ctx, archive.Packs)
 	if err != nil {

@@ -19,9 +19,9 @@ const (
 	packBlobs   = 1 << 16 // at most, which bounds a checkpoint
 	packsAtOnce = 2       // on their way, while the next is filled
 
-	// A checkpoint follows each pack, unless the last was so recent.
+	// checkpointEvery is the least time between checkpoints. Apart from that, one follows each pack.
 	checkpointEvery = 2 * time.Second
-	// lastCheckpoint is how long a run that failed or was interrupted tries to write one.
+	// lastCheckpoint is how long a run that failed or was interrupted tries to write a checkpoint.
 	lastCheckpoint = 5 * time.Second
 )
 
@@ -57,13 +57,13 @@ type packer struct {
 	*run
 	uploads *errgroup.Group
 
-	filling iolock.Mutex // guards what follows; held while a full pack waits for its turn
+	filling iolock.Mutex // guards what follows; held while a full pack waits for an upload slot
 	pack    *archive.Pack
 	claims  []int32 // of its blobs
 
-	noting   iolock.Mutex // guards what follows
-	unnoted  []archive.Blob
-	recorded time.Time
+	noting   iolock.Mutex   // guards what follows
+	unnoted  []archive.Blob // stored, and in no checkpoint yet
+	recorded time.Time      // when the last checkpoint was written
 }
 
 // depthFor returns how many pieces of a file are read ahead.
@@ -101,6 +101,8 @@ type readRange struct {
 	reusedID bool          // an unverified blob with its chunk's ID holds other bytes
 }
 
+// read claims an extent (see index) and reads it, unless it is stored or claimed already. If an unverified blob
+// has the same bytes, that blob is reused. Otherwise the bytes are compressed for a new pack.
 func (p *packer) read(file File, x Extent) (readRange, error) {
 	claim := p.index.claim(x)
 	if claim == 0 {

@@ -14,7 +14,7 @@ import (
 // Versions and copies share chunks in their cluster, and so blobs in the archive. Restored one by
 // one they would take many times the space. So the first file to be written with a blob becomes its
 // donor, and later ones take those bytes from it. Only whole chunks can be shared, so the donor gets
-// a chunk boundary wherever other files part ways with it.
+// a chunk boundary wherever the blobs of other files diverge from its own.
 
 // maxCuts bounds those boundaries in one file, far below the chunks that a file may have.
 const maxCuts = 1 << 14
@@ -100,7 +100,8 @@ func (s *sharing) shareOf(e *archive.Entry) (plain, compressed int64) {
 	return plain, compressed
 }
 
-// partsWays tells whether another file has a range of a file, or the one before it, without the other.
+// partsWays tells whether files diverge at the boundary between the ranges i-1 and i of a file: whether the blob
+// of one of the two also occurs somewhere without the other. With files AB and AC, they diverge after A.
 func (s *sharing) partsWays(e *archive.Entry, i int) bool {
 	if i == 0 || i == len(e.Content) {
 		return false
@@ -109,8 +110,8 @@ func (s *sharing) partsWays(e *archive.Entry, i int) bool {
 	return s.uses[locationOf(&e.Content[i-1]).hash()] > together || s.uses[locationOf(&e.Content[i]).hash()] > together
 }
 
-// donates tells whether a file can be the donor of one of its ranges. A current file is none for a
-// tiny one that would need a chunk of its own, because compaction would soon merge that chunk.
+// donates tells whether a file becomes the donor of its range i, which must be shared. A current file does not
+// donate a tiny range that would need a chunk of its own, because compaction would soon merge that chunk.
 func (s *sharing) donates(e *archive.Entry, i int) bool {
 	if s.uses[locationOf(&e.Content[i]).hash()] == 0 {
 		return false
@@ -118,8 +119,8 @@ func (s *sharing) donates(e *archive.Entry, i int) bool {
 	return e.Noncurrent() || e.Content[i].Size > dfs.BlockSize || !s.partsWays(e, i) && !s.partsWays(e, i+1)
 }
 
-// register returns the donation for each range of a file, and makes the file the donor of those that
-// have none. A file only gets donors that have registered before it, so waiting for them ends.
+// register returns the donation for each range of a file, or nil if no range has a donor. It makes the file the
+// donor of the ranges without one. A file only gets donors that registered before it, so waiting cannot deadlock.
 func (s *sharing) register(own *task) []donation {
 	s.mu.Lock()
 	defer s.mu.Unlock()

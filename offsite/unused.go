@@ -54,7 +54,9 @@ func (x *index) rest(extents []Extent) (blobs []chunkBlob, gaps []Extent) {
 			}
 		}
 		slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-		var own, other span // those that reach farthest, of the spans that begin at or before at
+		// Sweep through the chunk. Of the spans that begin at or before at, own is the needed span that reaches
+		// farthest, and other is the blob that does. Where neither covers at, there is a gap.
+		var own, other span
 		for at := int32(0); at < chunk.Size; {
 			for ; spans[0].from <= at; spans = spans[1:] {
 				if s := spans[0]; s.blob == 0 && s.to > own.to {
@@ -92,7 +94,7 @@ func (x *index) gaps(extents []Extent) []Extent {
 	return gaps
 }
 
-// useRest returns the unused blobs of a file for the new point, as many as a line of a page has room for.
+// useRest returns the unused blobs of a file for the new point, as many as a line of a page can hold.
 func (x *index) useRest(extents []Extent) (unused []archive.Blob) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

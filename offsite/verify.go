@@ -179,13 +179,15 @@ func (v *verifier) recordBlob(b *archive.Blob, newest bool) {
 		v.used[b.Pack] = pack
 	}
 	if pack.size != b.PackSize {
-		pack.size = -1 // one of them is wrong
+		pack.size = -1 // two blobs disagree, so the pack is reported as having the wrong size
 	}
 	if v.ReadData {
 		pack.blobs[frameKey{b.SHA256, int32(b.Bytes), int32(b.Offset), int32(b.Length)}] = struct{}{}
 	}
 }
 
+// checkPacks checks that each used pack is listed with the right size. With ReadData it then reads those packs,
+// and updates the notes of damage. Without ReadData it trusts the existing notes.
 func (v *verifier) checkPacks(ctx context.Context) error {
 	listing, err := v.archive.List(ctx, archive.Packs)
 	if err != nil {
@@ -288,6 +290,7 @@ func (v *verifier) checkRest(ctx context.Context) error {
 	return nil
 }
 
+// nameFiles reports the files whose content lies in a bad pack.
 func (v *verifier) nameFiles(ctx context.Context) error {
 	if v.Damaged == 0 {
 		return nil

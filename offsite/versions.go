@@ -31,7 +31,7 @@ type Cluster interface {
 
 	// Losses may come before Start. The first page has the cursor "". Errors: CannotMend.
 	Losses(ctx context.Context, cursor string) (Losses, error)
-	// ID returns that of the cluster, after Losses.
+	// ID returns the cluster's ID. Losses must have been called before.
 	ID() string
 	// MendChunk stores a lost chunk again under its ID.
 	MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error
@@ -42,8 +42,8 @@ type Cluster interface {
 
 func (r *restore) versioned(e *archive.Entry) bool { return r.cluster != nil && r.cluster.Versioned(e) }
 
-// writeVersions comes after the current files. The older versions of a key wait until a newer one is
-// there, so that none is current in between. Then they are written together.
+// writeVersions restores the noncurrent versions, after the current files. The older versions of a key wait until
+// a newer version exists, so that none of them is current in between. Then they are written concurrently.
 func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
 	if err := r.workers.drain(); err != nil {
 		return err
@@ -74,7 +74,8 @@ func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages
 	return nil
 }
 
-// writeVersion ends its task as soon as the next older version may begin.
+// writeVersion writes one version; before is the task of the previous entry. If that is a newer version of the
+// same key and has succeeded, the next older version may begin at once. Otherwise it waits for this write.
 func (r *restore) writeVersion(ctx context.Context, own, before *task) error {
 	if before != nil && sameKey(own.entry, before.entry) && before.succeeded() {
 		own.ok = true
