@@ -164,7 +164,8 @@ func (b *builder) write(data []byte) error {
 	return err
 }
 
-// put names the object by its hash, or by a prefix and the beginning of its hash.
+// put stores a built object. Its name is its hash or, if prefix is not empty, the prefix and the beginning of its
+// hash. Checkpoints and notes are never locked.
 func (a *Archive) put(ctx context.Context, dir, prefix string, b *builder) (Object, Hash, error) {
 	if encrypter, ok := b.content.(io.Closer); ok {
 		if err := encrypter.Close(); err != nil {
@@ -217,7 +218,8 @@ func (a *Archive) putDocument(ctx context.Context, dir, prefix string, text []by
 	return a.put(ctx, dir, prefix, b)
 }
 
-// get reads the part of a range that lies within the object.
+// get reads the part of a range that lies within the object. If a pack or a page fails twice while the store
+// otherwise works, get reports that as damage.
 func (a *Archive) get(ctx context.Context, o Object, offset, length int64) ([]byte, error) {
 	if length = min(length, o.Size-offset); length <= 0 {
 		return nil, nil
@@ -235,7 +237,8 @@ func (a *Archive) get(ctx context.Context, o Object, offset, length int64) ([]by
 	return data, err
 }
 
-// serves tells one bad object, as on a bad sector, from a store that fails as a whole.
+// serves tells whether the store works in general, by reading one byte of the newest point. That distinguishes
+// one bad object, as on a bad sector, from an outage.
 func (a *Archive) serves(ctx context.Context) bool {
 	points, err := a.List(ctx, Points)
 	if err != nil || len(points) == 0 {

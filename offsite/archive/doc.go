@@ -1,6 +1,10 @@
 // Package archive writes and reads the objects of an off-site archive, which
 // docs/dev/disk-formats.md describes. It knows no cluster, and no store but through Store.
 //
+// An archive has restore points, or points for short. A point lists pages, a page lists entries (files and
+// directories), and an entry refers to blobs: compressed pieces of chunks, which are stored together in packs.
+// A run is one execution of the backup, which adds one point.
+//
 // Every object is written once, named by its SHA-256, and begins with a random salt. So nobody can
 // take a name in advance, and no run depends on an old object that a prune may be deleting.
 //

@@ -19,7 +19,7 @@ const (
 // maxFileSize leaves room to add sizes.
 const maxFileSize = 1 << 60
 
-// Entry is a line of a page.
+// Entry is a file, a directory or a symbolic link in a restore point. It is stored as one JSON line of a page.
 type Entry struct {
 	// Path is relative, and that of a directory ends with a slash. The top directory has "".
 	Path        string         `json:"path"`
@@ -44,7 +44,7 @@ type Entry struct {
 	Modified int64                `json:"modified_ms,omitempty"` // when a name in a directory changed last
 }
 
-// Range is Size bytes of a file from At on. They lie in a blob, behind Skip bytes.
+// Range is Size bytes of a file, from the offset At on. They begin Skip bytes into the decompressed blob.
 type Range struct {
 	At   int64 `json:"at"`
 	Size int64 `json:"size"`
@@ -63,8 +63,8 @@ type Blob struct {
 	Offset   int64       `json:"offset"`    // of the frame in the decrypted pack
 	Length   int64       `json:"length"`
 
-	// Of the whole chunk, since a cluster that is rolled back gives its ID out again. Points and
-	// checkpoints before 0.8.0 have neither.
+	// The size and checksum of the whole chunk. The ID alone is not enough, since a cluster that is rolled back
+	// issues IDs again. Points and checkpoints before 0.8.0 have neither field.
 	ChunkBytes  int64        `json:"chunk_bytes,omitempty"`
 	ChunkCRC32C dfs.Checksum `json:"chunk_crc32c,omitempty"`
 }
@@ -148,7 +148,7 @@ func (e *Entry) checkPath() error {
 	return nil
 }
 
-// check refuses what no run writes.
+// check rejects an entry that no run would write, such as one with impossible sizes or ranges.
 func (e *Entry) check() error {
 	if err := e.checkPath(); err != nil {
 		return err

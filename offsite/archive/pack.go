@@ -14,7 +14,8 @@ type Frame struct {
 	data []byte
 }
 
-// Compress makes a frame of the size bytes that a chunk has from an offset on, which r gives.
+// Compress reads size bytes from r and makes a frame of them. They are the bytes of the chunk from the offset
+// from on.
 func Compress(chunk Chunk, from int64, r io.Reader, size int) (Frame, error) {
 	data := takeBuffer(size)
 	if _, err := io.ReadFull(r, data); err != nil {
@@ -49,13 +50,13 @@ func takeBuffer(size int) []byte {
 
 func returnBuffer(b []byte) { buffers[bits.Len(uint(cap(b)))].Put(&b) }
 
-// Pack is one that is being filled, by one goroutine at a time.
+// Pack is a pack that is being filled in memory, by one goroutine at a time.
 type Pack struct {
 	builder *builder
 	blobs   []Blob
 }
 
-// NewPack returns an empty pack with room for about so many bytes.
+// NewPack returns an empty pack with space for about so many bytes.
 func (a *Archive) NewPack(capacity int) (*Pack, error) {
 	b, err := a.newBuilder(capacity)
 	return &Pack{builder: b}, err
@@ -69,7 +70,7 @@ func (p *Pack) Add(f Frame) error {
 	return p.builder.write(f.data)
 }
 
-// Size is that of its content.
+// Size returns the bytes of the pack so far, before encryption.
 func (p *Pack) Size() int64 { return p.builder.size }
 
 // Len is the number of its frames.

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// pageEntries is the mean. At a million files, it keeps a point below 64 KiB.
+	// pageEntries is the mean number of entries in a page. At a million files, it keeps a point below 64 KiB.
 	pageEntries = 1024
 	pageBytes   = 1 << 20 // after which a page ends whatever the path
 	pagesAtOnce = 8
@@ -27,7 +27,7 @@ type PageRef struct {
 	First string `json:"first"` // path
 }
 
-// Page is one that was read, or could not be.
+// Page is the result of reading a page: its entries, or its damage.
 type Page struct {
 	PageRef
 	Entries []Entry
@@ -88,8 +88,8 @@ func parsePage(text []byte) (entries []Entry, _ error) {
 	return entries, nil
 }
 
-// PageWriter cuts entries into pages. A page ends where the hash of a path says, so a change
-// leaves the other pages as they were.
+// PageWriter cuts entries into pages. A page ends after an entry whose path has a hash divisible by pageEntries.
+// So adding or removing a file leaves the other pages unchanged, and they need not be stored again.
 type PageWriter struct {
 	archive *Archive
 	known   map[Hash]Hash // names of stored pages, by Page.Sum
@@ -101,7 +101,8 @@ type PageWriter struct {
 	last string // path
 }
 
-// NewPageWriter returns one that does not store the known pages again. The caller must call Close.
+// NewPageWriter returns a writer that reuses the known pages instead of storing them again. known maps Page.Sum
+// to the page's name. The caller must call Close.
 func (a *Archive) NewPageWriter(ctx context.Context, known map[Hash]Hash) *PageWriter {
 	w := &PageWriter{archive: a, known: known}
 	w.uploads, w.ctx = errgroup.WithContext(ctx)
@@ -109,7 +110,8 @@ func (a *Archive) NewPageWriter(ctx context.Context, known map[Hash]Hash) *PageW
 	return w
 }
 
-// Add refuses what a reader would refuse.
+// Add appends an entry. Entries must come in the order of their paths, the top directory first. Add rejects an
+// entry that a reader would reject.
 func (w *PageWriter) Add(e *Entry) error {
 	line, err := json.Marshal(e)
 	if err == nil {

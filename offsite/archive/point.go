@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// Format is the newest. Readers ignore fields that they do not know, so a point has format 1,
+	// Format is the newest format of a point. Readers ignore fields that they do not know, so a point has format 1,
 	// which 0.6.0 reads, unless it has noncurrent versions.
 	Format = 2
 
@@ -37,7 +37,7 @@ type Point struct {
 	Previous    string    `json:"previous,omitempty"` // the newest point when this one was begun
 	Files       int64     `json:"files"`              // and symbolic links
 	Bytes       int64     `json:"bytes"`
-	LockedUntil time.Time `json:"locked_until,omitzero"` // of all that it uses
+	LockedUntil time.Time `json:"locked_until,omitzero"` // of the point, its pages and its packs
 	Pages       []PageRef `json:"pages"`
 
 	// Cold is only in the point that a run returns: what of it lies in cold storage, or "".
@@ -141,14 +141,15 @@ type Checkpoint struct {
 	Blobs   []Blob `json:"blobs"`
 }
 
-// PutCheckpoint stores one for a run that follows a point, or "".
+// PutCheckpoint stores a checkpoint. previous is the ID of the newest point when the run began, or "" if the
+// archive had none.
 func (a *Archive) PutCheckpoint(ctx context.Context, previous string, c *Checkpoint) error {
 	_, err := a.putJSON(ctx, Checkpoints, cmp.Or(previous, noPoint), c)
 	return err
 }
 
-// Follows tells whether an object of Checkpoints is of a run that followed a point, or "". Once
-// there is a newer point, it is of no use.
+// Follows tells whether a checkpoint was written by a run that began when previous was the newest point ("" for
+// none). A checkpoint is of no use once there is a newer point.
 func Follows(checkpoint Object, previous string) bool {
 	return strings.HasPrefix(checkpoint.Name, cmp.Or(previous, noPoint)+"-")
 }
@@ -166,7 +167,7 @@ type Note struct {
 	Packs []Hash `json:"packs"`
 }
 
-// PutNote stores one.
+// PutNote stores a note.
 func (a *Archive) PutNote(ctx context.Context, n Note) error {
 	_, err := a.putJSON(ctx, Notes, "", n)
 	return err

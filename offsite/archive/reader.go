@@ -18,7 +18,7 @@ const (
 	blockBytes   = 1 << 20
 	smallFrame   = 256 << 10
 	cachedBlocks = 64
-	cachedBlobs  = 8 // of which a range uses only a part
+	cachedBlobs  = 8 // decoded blobs, for ranges that use only a part of one
 	cachedEnds   = 64
 
 	// age encrypts pieces of ageChunk bytes, each with a tag, behind a header.
@@ -65,10 +65,10 @@ type Reader struct {
 	packs   Listing
 	blocks  cache[block, []byte]
 	blobs   cache[Blob, []byte]
-	ends    cache[string, spans] // of encrypted packs
+	ends    cache[string, spans] // the first and last bytes of encrypted packs, which each decryption needs
 }
 
-// NewReader returns one that reads until ctx ends.
+// NewReader returns a Reader of the listed packs, which works until ctx ends.
 func (a *Archive) NewReader(ctx context.Context, packs Listing) *Reader {
 	return &Reader{a, ctx, packs, newCache[block, []byte](cachedBlocks), newCache[Blob, []byte](cachedBlobs), newCache[string, spans](cachedEnds)}
 }
@@ -92,7 +92,8 @@ func (r *Reader) blob(b *Blob) ([]byte, error) {
 	if b.Length <= smallFrame {
 		frame, err = r.fromBlocks(o, b)
 	}
-	// Damage may lie elsewhere in the block. A failed request is not repeated for each of its files.
+	// Read a large frame directly. Do so also for a small frame whose block is damaged, since the damage may lie
+	// elsewhere in the block. But if the request for the block has failed, do not repeat it for each file in it.
 	if b.Length > smallFrame || IsDamage(err) && !errors.Is(err, errUnreadable) {
 		frame, err = r.content(o, b.Offset, b.Length)
 	}
