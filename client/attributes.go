@@ -48,10 +48,10 @@ type AttributeChange struct {
 	Set    Attributes
 	Remove []string
 	If     Condition
-	Inode  uint64 // that is meant, as in UploadOptions; 0 for whatever is at the path
+	Inode  uint64 // selects the file, as in UploadOptions; 0 for whatever is at the path
 }
 
-// SetAttributes changes attributes in one step; of a symbolic link, its own.
+// SetAttributes changes attributes atomically. For a symbolic link it changes those of the link itself.
 func (c *Client) SetAttributes(ctx context.Context, name string, change AttributeChange) error {
 	return c.post(ctx, protocol.SetAttributes, name, namenodes.KeepLast, nil, func(path string) any {
 		return protocol.AttributesRequest{Path: path, Inode: change.Inode, If: dfs.Condition(change.If), Set: change.Set.packed, Remove: change.Remove}

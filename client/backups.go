@@ -13,8 +13,8 @@ import (
 // Schedule has the leader take snapshots of a directory, named auto-TIME, and delete the oldest.
 type Schedule struct {
 	Seconds   int64 `json:"every_seconds"`
-	Keep      int64 `json:"keep"`       // the newest
-	KeepDaily int64 `json:"keep_daily"` // also the first of so many days, in UTC
+	Keep      int64 `json:"keep"`       // how many of the newest snapshots are kept
+	KeepDaily int64 `json:"keep_daily"` // for so many days (UTC), each day's first snapshot is kept too
 }
 
 // ScheduleSnapshots sets the schedule of a directory. The zero Schedule ends it, and deletes no
@@ -34,7 +34,7 @@ type Settings struct {
 	Quotas     map[uint64]Quota // of the directory and those below it, by Entry.Inode
 }
 
-// Settings returns those of a directory.
+// Settings returns the snapshot schedule of a directory, and the quotas at and below it.
 func (c *Client) Settings(ctx context.Context, dir string) (Settings, error) {
 	const maxPages = maxEntries / protocol.DefaultListLimit
 	quotas, query := make(map[uint64]Quota), url.Values{}
@@ -90,21 +90,22 @@ func (c *Client) AliasKeys(ctx context.Context, dir, after string) (map[string]s
 type OffsiteReport struct {
 	Target string        // names the copy, together with the directory
 	Every  time.Duration // between two runs, rounded up to seconds; 0 leaves that as it is
-	Point  string        // that is complete; "" when a run begins
+	Point  string        // the restore point that the run has completed; "" when a run begins
 	Taken  time.Time     // when the point's snapshot was taken
 	// Whole has the inodes of the directories that the point holds with all that is in them, among the
 	// copied one, the top directories and the buckets: 4,096 at most. It is nil if they are not known.
 	Whole *[]uint64
 }
 
-// ReportOffsite needs the grant backup.
+// ReportOffsite tells the leader that a run of the off-site copy of dir has begun or completed. It needs the grant
+// backup.
 func (c *Client) ReportOffsite(ctx context.Context, dir string, report OffsiteReport) error {
 	request := protocol.OffsiteRequest{Target: report.Target, Seconds: int64((report.Every + time.Second - 1) / time.Second), Point: report.Point}
 	if report.Point != "" {
 		request.Taken, request.Whole = report.Taken.UnixMilli(), report.Whole
 	}
 	err := c.postOffsite(ctx, dir, request)
-	if request.Whole != nil && (CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid) { // below dfs.Level012
+	if request.Whole != nil && (CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid) { // Whole needs dfs.Level012
 		request.Whole = nil
 		return c.postOffsite(ctx, dir, request)
 	}

@@ -16,7 +16,7 @@ type Bucket struct {
 	dir string
 }
 
-// Bucket returns the bucket that a directory is. It calls nobody.
+// Bucket returns a directory as a bucket. It sends no request.
 func (c *Client) Bucket(dir string) Bucket { return Bucket{c, dir} }
 
 // The states of versioning. A bucket that was never versioned has "".
@@ -71,8 +71,8 @@ func (b Bucket) configure(ctx context.Context, config dfs.BucketConfig) error {
 	})
 }
 
-// HasLevel tells whether the cluster has reached a feature level. It is
-// false with an error. Once it was true, it asks nobody.
+// HasLevel tells whether the cluster has reached a feature level. On an error it returns false. Once a level is
+// known to be reached, it sends no more requests for that level.
 func (c *Client) HasLevel(ctx context.Context, level uint64) (bool, error) {
 	reached, err := c.names.Reached(ctx, level)
 	return reached, resultOf(err)

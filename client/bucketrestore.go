@@ -71,7 +71,8 @@ type listedVersion struct {
 	superseded time.Time // zero for the current version
 }
 
-// statesAt returns the keys in order.
+// statesAt lists the keys that PlanRestore covers, in order, each with its current version and the version that it
+// had at the given time.
 func (b Bucket) statesAt(ctx context.Context, key string, recursive bool, at time.Time) (states []keyState, _ error) {
 	var history []listedVersion // of the last key, from the newest
 	settle := func() {
@@ -107,8 +108,10 @@ func (b Bucket) statesAt(ctx context.Context, key string, recursive bool, at tim
 	return states, nil
 }
 
-// versionAt takes the versions of a key from the newest. One has become current no earlier than it
-// was written, and no earlier than the one before it was superseded.
+// versionAt returns the version that was current at a time, or the zero value if there was none. history has the
+// versions of one key, the newest first. A listing does not say when a version became current, so versionAt uses
+// two lower bounds: the time at which its content was written, and the time at which the next older version was
+// superseded. It returns the newest version for which neither is after at.
 func versionAt(history []listedVersion, at time.Time) listedVersion {
 	for i, v := range history {
 		if !v.written.After(at) && (i+1 == len(history) || !history[i+1].superseded.After(at)) {
@@ -118,8 +121,10 @@ func versionAt(history []listedVersion, at time.Time) listedVersion {
 	return listedVersion{}
 }
 
-// dropLaterNames corrects versionAt for a file that was renamed afterwards. Its first version under
-// the new key looks as old as its content. It has had the key at which it was superseded first.
+// dropLaterNames corrects versionAt for a file that was renamed after the time of the restore. A rename keeps the
+// time of writing, so the file seems to have existed under both keys. Among the keys with the same content, the one
+// whose version was superseded first is the real one; the others are set to "did not exist". For example, if a was
+// renamed to b at 12:00, a restore to 11:00 brings back a and deletes b.
 func dropLaterNames(states []keyState) {
 	first := make(map[uint64]time.Time) // by content
 	for _, s := range states {
@@ -135,7 +140,8 @@ func dropLaterNames(states []keyState) {
 	}
 }
 
-// sameContent tells whether a key needs no step. An earlier restore has left a copy with the same chunks.
+// sameContent tells whether a key needs no step. It also compares different versions, by chunks and attributes,
+// because an earlier restore may have left an identical copy as the current version.
 func (b Bucket) sameContent(ctx context.Context, s keyState) (bool, error) {
 	if !s.now.exists || !s.then.exists || s.now.id == s.then.id {
 		return s.now.exists == s.then.exists, nil
@@ -157,8 +163,8 @@ func (b Bucket) layoutOf(ctx context.Context, key string, id dfs.VersionID) (Lay
 	return file.Layout(), nil
 }
 
-// listTimes visits the versions whose keys begin with a prefix or, if exact, are it. Unlike List it
-// is not batched, since batches do not say when a version was superseded.
+// listTimes visits the versions whose keys begin with a prefix or, if exact is set, equal it. Unlike List it is not
+// batched, since batches do not say when a version was superseded.
 func (b Bucket) listTimes(ctx context.Context, prefix string, exact bool, visit func(*protocol.Object)) error {
 	for afterKey, afterVersion := "", dfs.VersionID(0); ; {
 		query := url.Values{protocol.QueryVersions: {"true"}}

@@ -72,7 +72,7 @@ func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions)
 }
 
 func (c *Client) delete(ctx context.Context, name string, options DeleteOptions) error {
-	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() { // every version knows that
+	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() { // any release has this route
 		query := url.Values{}
 		if options.Recursive {
 			query.Set(protocol.QueryRecursive, "true")
@@ -84,8 +84,8 @@ func (c *Client) delete(ctx context.Context, name string, options DeleteOptions)
 	})
 }
 
-// Placing says how a rename or a copy treats what stands at its target. With the zero value that
-// is ErrExists. What is replaced is deleted in the same step: for good, except by RenameWithTrash.
+// Placing says what a rename or a copy does if its target exists. With the zero value it fails with ErrExists. A
+// target that is replaced is deleted in the same step: permanently, except by RenameWithTrash.
 type Placing struct {
 	Replace    bool // as rename(2): a file for a file, a directory for an empty one
 	ReplaceAll bool // whatever is there, with all that is in it
@@ -145,6 +145,8 @@ func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursi
 	return err
 }
 
+// copyInOneStep makes a copy that appears atomically. The NameNode may need several requests for it: as long as the
+// response names a job, the request is repeated with that job. After an error the job is ended.
 func (c *Client) copyInOneStep(ctx context.Context, from, to string, how Placing, recursive bool) error {
 	return resultOf(c.names.Between(ctx, from, to, func(from, to string) error {
 		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {

@@ -41,10 +41,9 @@ type Config struct {
 	CacheSize    int64         // bytes of memory for blocks that were read; 0 means no cache
 	HedgeAfter   time.Duration // at the earliest, a read that lags behind others also asks another replica; 0 means 0.5 s, negative never
 	Logger       hclog.Logger  // nil logs nothing
-	// Credential says who calls a secured cluster: a key ("dfs-key-1-..."), or the content
-	// of the secret file for the operator. Either also says which cluster to believe. A
-	// reader of what is published gives the fingerprint of the cluster for that; with "",
-	// https encrypts and does not prove who answers.
+	// Credential says who calls a secured cluster: a key ("dfs-key-1-..."), or the content of the secret file for
+	// the operator. Either one also identifies the cluster to trust. An anonymous reader of published files passes
+	// the cluster's fingerprint instead. With "", https encrypts but does not authenticate the server.
 	Credential string
 	// SecretFile names the file that Credential was read from, if that is the secret of the
 	// cluster. The client then follows changes of the file, and keeps working when the secret
@@ -57,9 +56,9 @@ type Config struct {
 	// the address and the encryption of its connections for unknown, not for those of the user.
 	// It implies LongRunning.
 	Relayed bool
-	// LongRunning says that the program runs for long, as a mount does. The client then spends some
-	// requests in the background to save round trips: it keeps chunk IDs for small files in stock
-	// through pauses, and finds the DataNodes on this machine by their addresses.
+	// LongRunning says that the program runs for long, as a mount does. The client then spends some requests in the
+	// background to save round trips: it keeps chunk IDs allocated in advance for small files even while it is
+	// idle, and finds the DataNodes on this machine by their addresses.
 	LongRunning bool
 	// LocalDataNode is the ID of the DataNode on this machine, if the program knows it. Where that is
 	// among the DataNodes of a chunk, it is written to and read from first.
@@ -112,7 +111,7 @@ type Client struct {
 	logins    *namenodes.LoginFollower // nil without Config.LatestLogin
 }
 
-// New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
+// New makes a Client. It sends no request yet. Errors: ErrInvalid.
 func New(config Config) (*Client, error) {
 	c, err := newClient(config)
 	return c, resultOf(err)
@@ -191,8 +190,8 @@ func orDefault[T int | time.Duration](value, fallback T) T {
 	return value
 }
 
-// Close closes idle connections, and gives up telling of DataNodes that could
-// not be reached. Transfers under way go on.
+// Close closes idle connections, and stops reporting unreachable DataNodes to the NameNodes. Transfers under way go
+// on.
 func (c *Client) Close() {
 	c.logins.Close()
 	c.crew.Close()
@@ -200,6 +199,6 @@ func (c *Client) Close() {
 	c.session.NameNodes.Close()
 }
 
-// ChunkSize returns the size in bytes that the cluster gives to the chunks of large files, as of its
-// last response to this client. It asks nobody, and returns 4 MiB before the first response.
+// ChunkSize returns the size in bytes that the cluster gives to the chunks of large files, as of its last response
+// to this client. It sends no request, and returns 4 MiB before the first response.
 func (c *Client) ChunkSize() int64 { return c.session.NameNodes.ChunkSize() }

@@ -65,8 +65,9 @@ func (c *Client) Grow(ctx context.Context, name string, size int64) error {
 	return c.resize(ctx, name, dfs.Edit{Op: dfs.OpGrow, Offset: size}, 0)
 }
 
-// resize makes an edit, or else a Splice of so many bytes at its offset. That keeps a file of whole
-// chunks one, and says what is wrong.
+// resize changes the size of a file. It sends the edit to the NameNode if the file grows, or already has extents
+// because it was edited in place. Otherwise it uses Splice to remove length bytes at the edit's offset: a file that
+// consists of whole chunks then stays such a file. Splice also reports a negative size or a missing file.
 func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length int64) error {
 	if edit.Offset >= 0 {
 		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
@@ -131,16 +132,19 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 	return UploadResult(result), resultOf(err)
 }
 
-// composer goes through the parts of a file.
+// composer builds the chunk list of a file from its parts. It adopts (shares) whole chunks of existing files where
+// it can, and uploads all other bytes as new chunks.
 type composer struct {
 	u       *upload.Upload
 	pending []io.Reader // bytes that come next and have to be sent
 	sent    []protocol.CommittedChunk
-	shared  map[dfs.ChunkID]bool // a file can have each only once
+	shared  map[dfs.ChunkID]bool // chunks adopted so far; a file can have each chunk only once
 
 	beforeSending func() error // nil once it was called
 }
 
+// add appends one part. A chunk of part.File is adopted if the part covers all of it, its file suits the upload,
+// and it has not been adopted before. All other bytes are queued for flush.
 func (w *composer) add(ctx context.Context, part Part) error {
 	if part.NewChunk {
 		if err := w.flush(ctx); err != nil {
@@ -179,6 +183,7 @@ func (w *composer) add(ctx context.Context, part Part) error {
 	return nil
 }
 
+// flush uploads the pending bytes as new chunks.
 func (w *composer) flush(ctx context.Context) error {
 	if len(w.pending) == 0 {
 		return nil

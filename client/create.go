@@ -9,9 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Writer is a file that is being written. Nothing of it can be seen before Close
-// has returned nil, and then all of it can. Its methods are for one goroutine,
-// but for Abort.
+// Writer is a file that is being written. Nothing of it can be seen before Close has returned nil, and then all of
+// it can. Only Abort may be called concurrently with other methods.
 type Writer struct {
 	pipe   *io.PipeWriter
 	cancel context.CancelFunc
@@ -22,10 +21,9 @@ type Writer struct {
 	closing sync.Once
 }
 
-// Create begins to write a file. What is written goes to the DataNodes while more
-// comes; memory is bounded as in Upload. The caller must call Close, which makes
-// the file appear, or Abort, or end ctx, which both leave nothing behind. That
-// the file cannot be, say because it exists, is told by Write or by Close.
+// Create begins to write a file. What is written goes to the DataNodes while more comes; memory is bounded as in
+// Upload. The caller must call Close, which makes the file appear, or Abort, or end ctx, which both leave nothing
+// behind. If the file cannot be created, say because it exists, Write or Close returns the error.
 //
 //	w, err := c.Create(ctx, "/logs/today", client.UploadOptions{})
 //	...

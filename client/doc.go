@@ -62,7 +62,7 @@ package client
 //   - Editing a file at any offset: draft.go. Locks: leases.go.
 //   - For the other packages of this module: internals.go.
 //
-// Lock order: File.mu, File.using (Close cancels the readers before it takes it), and then, in the
-// internal packages, version.refreshing and version.mu. The first three are held while waiting for
-// the cluster or the caller's writer. stock.mu comes before the lock of batch.Workers. lanes.mu,
-// Record.mu, reports.mu, sightings.mu and blockCache.mu are leaf locks.
+// Lock order: File.mu, File.using (Close cancels the readers before it takes this lock), and then, in the internal
+// packages, version.refreshing and version.mu. The first three are held while waiting for the cluster or the
+// caller's writer. stock.mu (the chunk IDs allocated in advance) comes before the lock of batch.Workers. lanes.mu,
+// Record.mu, reports.mu, sightings.mu and blockCache.mu, all in the internal packages, are leaf locks.

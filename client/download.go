@@ -9,7 +9,7 @@ import (
 type DownloadOptions struct {
 	// Start is told the size of the file before the first byte is written.
 	Start func(size int64)
-	// Progress is told of each bytes that were written.
+	// Progress is called with the number of bytes of each write.
 	Progress func(bytes int64)
 
 	// The rest is for DownloadFile.

@@ -10,9 +10,9 @@ import (
 // Scratch is the local memory and disk that Drafts share. It is safe for concurrent use.
 type Scratch struct{ shared *writebuffer.Scratch }
 
-// NewScratch allows so many bytes in files without a name in dir, where "" is os.TempDir. So many
-// drafts at once read ahead, and as many send while they are written, with four chunks of memory
-// each. The others use the disk.
+// NewScratch returns a Scratch that keeps at most bytes on disk, in unnamed files in dir ("" is os.TempDir). At
+// most streams drafts read ahead at once, and as many send while they are written, with four chunks of memory each.
+// The other drafts use the disk.
 func NewScratch(dir string, bytes int64, streams int) *Scratch {
 	return &Scratch{writebuffer.NewScratch(dir, bytes, streams)}
 }
@@ -24,12 +24,11 @@ func NewScratch(dir string, bytes int64, streams int) *Scratch {
 // else waits in the Scratch. When changes are lost, every later call fails with the same error.
 type Draft struct{ buffer *writebuffer.Buffer }
 
-// Edit begins a draft of the version of a file that entry describes. Opened may be nil, or that
-// version, which is the draft's to close unless there is an error. If only a range of it is open, the
-// draft fetches the locations of other bytes when it needs them, and all of them once it is read in
-// order. That fails with ErrConflict if the file was moved, replaced or overwritten by then, unless a
-// versioned bucket has kept it.
-// It works until ctx ends. The caller must call Close.
+// Edit begins a draft of the version of a file that entry describes. opened is nil, or an open File of that
+// version; the draft takes over closing it unless Edit fails. If only a range of it is open, the draft fetches the
+// locations of other bytes when it needs them, and all of them once it is read in order. That fails with
+// ErrConflict if the file was moved, replaced or overwritten by then, unless a versioned bucket has kept it. It
+// works until ctx ends. The caller must call Close.
 func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *Scratch) (*Draft, error) {
 	return c.newDraft(ctx, entry, opened, writebuffer.Options{Scratch: scratch.shared})
 }
@@ -107,7 +106,7 @@ func (d *Draft) Size() int64 { return d.buffer.Size() }
 // Allocated returns about how many bytes of the draft are not holes.
 func (d *Draft) Allocated() int64 { return d.buffer.Allocated() }
 
-// Version returns the one that the changes apply to.
+// Version returns the version of the file that the changes apply to.
 func (d *Draft) Version() uint64 { return d.buffer.Version() }
 
 // Changed tells whether there is something to commit.
@@ -123,9 +122,9 @@ func (d *Draft) Err() error { return d.buffer.Err() }
 // was sent for another path fails with ErrConflict.
 func (d *Draft) Moved(name string) error { return d.buffer.Moved(name) }
 
-// Pin has a session keep the file until Close: it can then be read when it is deleted, and
-// committed wherever it is moved. Errors: ErrConflict when the session is over or another file is
-// at the path, ErrTooLarge when the session has 1,024 pins.
+// Pin makes a session (see NewSession) keep the file until Close: the file can then be read when it is deleted, and
+// committed wherever it is moved. Errors: ErrConflict when the session is over or another file is at the path,
+// ErrTooLarge when the session has 1,024 pins.
 func (d *Draft) Pin(session Lease) error { return d.buffer.Pin(session.Token) }
 
 // Rest drops what the draft has read ahead, unless it has used it since the last call.

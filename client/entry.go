@@ -30,8 +30,8 @@ type Entry struct {
 	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
 	Attributes  Attributes `json:"attributes,omitzero"`
 	Implicit    bool       `json:"implicit,omitempty"` // a directory that may be pruned
-	// Closed says that it is private, and that the caller may neither read nor list it. Attributes then has only
-	// its owner, permissions and times.
+	// Closed says that the entry is private, and that the caller may neither read nor list it. Attributes then has
+	// only its owner, permissions and times.
 	Closed bool  `json:"closed,omitempty"`
 	Holes  int64 `json:"holes,omitempty"` // bytes of Size that take no space
 	Links  int   `json:"links,omitempty"` // names of a file with hard links, but for those in the trash; else 0
@@ -89,7 +89,8 @@ func (e Entry) Mode() fs.FileMode {
 	return mode
 }
 
-// entryOf takes the time from the attribute, if there is one: batches have only milliseconds.
+// entryOf converts an entry of a response. It prefers the mtime attribute to the entry's own time, because batched
+// responses carry that time only to the millisecond.
 func entryOf(e protocol.Entry) Entry {
 	return Entry{
 		Name: e.Name, Path: e.Path, Type: e.Type, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode, Version: e.Content(),

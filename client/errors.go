@@ -11,9 +11,8 @@ import (
 // the HTTP API.
 type Code string
 
-// The codes that a program may want to tell apart. What package io/fs has an
-// error for goes by that one as well: fs.ErrNotExist, fs.ErrExist,
-// fs.ErrPermission and fs.ErrInvalid.
+// The codes that a program may want to tell apart. Where package io/fs has an equivalent error, errors.Is matches
+// that too: fs.ErrNotExist, fs.ErrExist, fs.ErrPermission and fs.ErrInvalid.
 const (
 	ErrInvalid         Code = "invalid"         // fix the call; do not retry
 	ErrUnauthenticated Code = "unauthenticated" // there is no key, or it is not valid here
@@ -69,11 +68,12 @@ func QuotaExcessOf(err error) (QuotaExcess, bool) {
 	return QuotaExcess{}, false
 }
 
-// failure is an error as programs outside this module get it: with the sentence
-// and all causes of the one within.
+// failure wraps every error that this package returns, so that errors.Is matches its Code. It keeps the message and
+// the causes of the wrapped error.
 type failure struct{ error }
 
-// resultOf makes an error one that errors.Is knows by its code.
+// resultOf wraps an error in a failure, so that errors.Is matches its Code. It returns nil and an error that is
+// already wrapped as they are.
 func resultOf(err error) error {
 	if _, done := err.(*failure); err == nil || done {
 		return err
@@ -84,9 +84,8 @@ func resultOf(err error) error {
 // Unwrap returns the error within.
 func (f *failure) Unwrap() error { return f.error }
 
-// Is compares codes. Only that of the failure as a whole counts: an upload of
-// which nothing is stored is not of unknown outcome because a response was lost
-// on the way.
+// Is compares codes. Only the code of the outermost error counts, not those of its causes. For example, an upload
+// that is known to have stored nothing does not match ErrUnknownOutcome, even if a lost response caused it to fail.
 func (f *failure) Is(target error) bool {
 	code := dfs.CodeOf(f.error)
 	switch target {

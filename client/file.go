@@ -176,7 +176,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 
 // Close ends all reading.
 func (f *File) Close() error {
-	f.end() // so that nobody is waited for long
+	f.end() // cancels running reads, so the locks below are soon free
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.using.Lock()
@@ -190,7 +190,8 @@ func (f *File) Close() error {
 	return nil
 }
 
-// use does something while the file is open. Its error is told to programs.
+// use runs read while it keeps the file from being closed, and converts the error for callers of this package. It
+// fails if the file is closed already.
 func (f *File) use(read func() error) error {
 	f.using.RLock()
 	defer f.using.RUnlock()

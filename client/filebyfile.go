@@ -14,7 +14,7 @@ import (
 // copy or delete a directory with content in one step. The client then goes file by file, as mv does
 // between file systems. When that fails, some files are done, and none is lost.
 
-// filesAtOnce is how many requests share a log entry.
+// filesAtOnce is how many requests are sent concurrently, so that they can share a Raft log entry.
 const filesAtOnce = 32
 
 type oneStep struct{}
@@ -27,7 +27,8 @@ func goesFileByFile(ctx context.Context, err error) bool {
 	return CodeOf(err) == ErrCrossDevice && ctx.Value(oneStep{}) == nil
 }
 
-// top returns what a change that goes file by file is about, if it is as the condition says.
+// top returns the entry at the top of a file-by-file change. It fails with ErrConflict if the entry does not have
+// the version that the condition requires.
 func (c *Client) top(ctx context.Context, name string, condition Condition) (Entry, error) {
 	e, err := c.Lstat(ctx, name)
 	if err == nil && condition.Version != 0 && condition.Version != e.Version {
@@ -80,7 +81,8 @@ func (c *Client) deleteFileByFile(ctx context.Context, name string, options Dele
 	return c.removeEmptied(ctx, dir.Path, options)
 }
 
-// placeFileByFile is a rename or a copy after it was refused. One is the same for a single path.
+// placeFileByFile carries out a rename (if moves is set) or a copy that the NameNode has refused to do in one step.
+// The function one renames or copies a single path, and may in turn come back here for a subdirectory.
 func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placing, moves bool, one func(from, to string, how Placing) error) error {
 	source, err := c.top(ctx, from, how.If)
 	if how.If.Version = 0; err != nil {

@@ -34,8 +34,8 @@ func (t *tree) at(op, name string) (string, error) {
 	return path.Join(t.root, name), nil
 }
 
-// failed puts an error into the form of package io/fs. There is nothing under a
-// name that nothing can have, or that goes through a file.
+// failed wraps an error in an fs.PathError. An invalid name, or a path that leads through a file, is reported as
+// not existing.
 func failed(op, name string, err error) error {
 	if err == nil {
 		return nil
@@ -138,8 +138,8 @@ func (t *tree) Sub(name string) (fs.FS, error) {
 	return &tree{c: t.c, ctx: t.ctx, root: at}, nil
 }
 
-// globTree is a tree for one call of fs.Glob, which ignores all errors. It keeps the first one
-// that says nothing about what exists.
+// globTree is a tree for one call of fs.Glob, which ignores all errors. It records the first real failure, such as
+// a timeout, as opposed to an error that only means "no match".
 type globTree struct {
 	tree    *tree
 	failure error
@@ -180,12 +180,12 @@ func (t *tree) Glob(pattern string) ([]string, error) {
 	return matches, err
 }
 
-// directory is an open one.
+// directory is an open directory of a tree.
 type directory struct {
 	tree  *tree
 	name  string
 	entry Entry
-	list  []fs.DirEntry // that is left; read at the first ReadDir
+	list  []fs.DirEntry // the entries not yet returned; read at the first ReadDir
 	read  bool
 }
 

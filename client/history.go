@@ -24,7 +24,8 @@ type History struct {
 	Since   time.Time   `json:"since"`          // those before may be forgotten
 }
 
-// History needs the grant write on the path, which need not exist. Errors: ErrConflict below feature level 13.
+// History returns the recorded deletions and moves that concern a path. It needs the grant write on the path, which
+// need not exist. Errors: ErrConflict below feature level 13.
 func (c *Client) History(ctx context.Context, name string) (History, error) {
 	var reply protocol.HistoryReply
 	err := c.about(ctx, protocol.GetPathHistory, name, namenodes.KeepLast, &reply, nil)

@@ -20,7 +20,7 @@ const defaultTTL = 30 * time.Second
 // change of the leader only makes that longer. A session with pinned files outlasts its TTL: it keeps them for
 // 12 hours, and its file locks until somebody asks for one. Renew then fails.
 type Lease struct {
-	Token uint64 // higher than all before it; see Condition
+	Token uint64 // a fencing token, higher than that of any earlier lease; see Condition
 	TTL   time.Duration
 }
 
@@ -54,7 +54,7 @@ func (c *Client) lease(ctx context.Context, ttl time.Duration, request protocol.
 	return Lease{reply.Token, time.Duration(request.Seconds) * time.Second}, resultOf(err)
 }
 
-// Renew begins the time of a lease anew. Errors: ErrConflict when it is over.
+// Renew restarts the TTL of a lease. Errors: ErrConflict when it is over.
 func (c *Client) Renew(ctx context.Context, token uint64) error {
 	return resultOf(c.names.Call(ctx, protocol.RenewLease, leader.Request{Body: protocol.Token{Token: token}}))
 }
@@ -75,7 +75,7 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 	renew := func(ctx context.Context) error {
 		ctx, cancel := context.WithDeadline(ctx, safe.Add(-l.TTL/6))
 		defer cancel()
-		safe = time.Now().Add(l.TTL) // the leader counts from later
+		safe = time.Now().Add(l.TTL) // errs on the safe side: the leader starts the TTL later
 		return c.Renew(ctx, l.Token)
 	}
 	if err := renew(ctx); err != nil {
@@ -108,7 +108,7 @@ type HeldLock struct {
 	Seconds int    `json:"seconds"`
 }
 
-// Locks returns those that cover a path or lie below it.
+// Locks returns the locks that cover a path or lie below it.
 func (c *Client) Locks(ctx context.Context, name string) ([]HeldLock, error) {
 	var reply protocol.LocksReply
 	err := c.about(ctx, protocol.ListLocks, name, namenodes.KeepLast, &reply, nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// WithoutLinks returns a context in which calls follow no symbolic link, and fail with
-// ErrIsSymlink instead. The NameNodes judge that, so no link can slip in between.
+// WithoutLinks returns a context in which calls follow no symbolic link, and fail with ErrIsSymlink instead. The
+// NameNodes enforce this, so there is no race with a link that is created meanwhile.
 func WithoutLinks(ctx context.Context) context.Context {
 	return namenodes.WithoutLinks(ctx)
 }
@@ -43,7 +43,7 @@ func (c *Client) Symlink(ctx context.Context, target, name string, options Symli
 
 // LinkOptions say how a hard link is made. The zero value is fine.
 type LinkOptions struct {
-	Inode uint64 // the file that is meant: at the path, or pinned, and then also when it is deleted
+	Inode uint64 // if not 0, selects the file: the one at the path, or a pinned one, even if deleted
 }
 
 // Link gives a file or a symbolic link another name, whose parent must exist. Both names stand for

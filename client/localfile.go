@@ -85,13 +85,12 @@ func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, 
 	return nil
 }
 
-// WriteLocal has a local file written: beside its final place, where it is renamed
-// to when it is whole and on disk. A failure leaves nothing behind, and what was
-// there before as it was. What is replaced hands on its permissions and attributes,
-// and its owner as far as the process may give files away; a new file gets the
-// permissions given, without what the umask takes. Symbolic links stay, and lead to
-// the new file. What is no regular file, like a named pipe or a device, is written
-// to as it is; so is an open descriptor of the process, as in /dev/fd/3.
+// WriteLocal calls write to fill a temporary file beside local, and renames that file to local when it is complete
+// and on disk. A failure leaves nothing behind, and what was there before as it was. What is replaced hands on its
+// permissions and attributes, and its owner as far as the process may give files away; a new file gets the
+// permissions given, without what the umask takes. Symbolic links stay, and lead to the new file. What is no
+// regular file, like a named pipe or a device, is written to as it is; so is an open descriptor of the process, as
+// in /dev/fd/3.
 func WriteLocal(ctx context.Context, local string, permissions fs.FileMode, write func(io.Writer) error) error {
 	return resultOf(localfile.Write(ctx, local, func() fs.FileMode { return permissions }, func(string) {}, func(w *localfile.Writer) error {
 		if _, err := w.Begin(protocol.File{}); err != nil {
@@ -108,9 +107,9 @@ func Descriptor(name string) (number int, ok bool) { return localfile.Descriptor
 // IsPartial tells whether a local file has the name of one that a download is writing, or has left.
 func IsPartial(name string) bool { return localfile.IsPartial(name) }
 
-// Source is a local file on its way into an upload. A regular file has to stay as
-// it is meanwhile: what was read of one that changes is neither what it was nor
-// what it is. Anything else, like a named pipe, gives what it gives.
+// Source is a local file on its way into an upload. A regular file must not change during the upload, since the
+// bytes read would be a mix of its old and new content. Anything else, like a named pipe, is read without that
+// check.
 type Source struct {
 	file localfile.Source
 }
@@ -146,7 +145,7 @@ func (s *Source) NextData() (Range, error) {
 // somebody who goes on writing might otherwise keep an upload from ever ending.
 func (s *Source) Read(p []byte) (int, error) { return s.file.Read(p) }
 
-// Check tells whether what was read is the file. It is for UploadOptions.Check.
+// Check returns an error if the file has changed while it was read. It is for UploadOptions.Check.
 func (s *Source) Check() error { return s.file.Check() }
 
 // Close implements io.Closer.

@@ -25,7 +25,7 @@ const (
 // UploadItem is one file for UploadMany.
 type UploadItem struct {
 	Path string
-	// Open is called when it is the file's turn. What it returns is closed afterwards.
+	// Open is called when the upload of the file begins. What it returns is closed afterwards.
 	Open    func() (io.ReadCloser, error)
 	Options UploadOptions
 }
@@ -83,7 +83,7 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Semaphore) (Entry, error) {
 	v, err := c.downloads.Open(ctx, item.Path)
 	if err == nil && v.File.Size > upload.MaxSmall {
-		v.Close() // by its turn the file may be another, and the access tokens old
+		v.Close() // during the wait the file may be replaced, and the access tokens may expire
 		if err := large.Take(ctx); err != nil {
 			return Entry{}, v.Interrupted(ctx, err)
 		}
@@ -104,8 +104,9 @@ func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large wait
 	return entry, cmp.Or(err, download.Unwritable(lent.Close()))
 }
 
-// lentStream is a source or an output that is never closed during a Read or Write: one that an
-// interrupted transfer has left behind closes the stream when it returns.
+// lentStream wraps the caller's reader or writer so that it is never closed during a Read or Write. An interrupted
+// transfer may return while such a call still blocks. Close then only sets a flag, and the blocked call closes the
+// stream when it returns.
 type lentStream struct {
 	move  func([]byte) (int, error)
 	close func() error
@@ -147,6 +148,8 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		ended, running := make(chan frame.Result[R], manyFiles), 0
+		// downTo yields the finished results, and waits until no more than most items are running. It returns false
+		// if the caller has left the loop.
 		downTo := func(most int) bool {
 			for ; running > most || len(ended) > 0; running-- {
 				if one := <-ended; !yield(one.Response, resultOf(one.Err)) {

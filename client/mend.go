@@ -9,7 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// mendChunk is clientcore.Session.MendChunk.
+// mendChunk implements clientcore.Session.MendChunk. It offers the leader a copy of a chunk, and writes the bytes
+// to the first of the DataNodes named in the response that accepts them. If the leader names none, there is nothing
+// to do.
 func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored []byte) error {
 	chunk := datanodes.Chunk{ID: offer.ID, Data: stored, Sum: offer.CRC32C}
 	var reply protocol.MendReply

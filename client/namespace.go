@@ -15,7 +15,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// about makes a call whose query has a path, and perhaps more.
+// about sends a request with the path of name, and the values of more, in its query, and decodes the response into
+// out. It resolves symbolic links in name; last says whether that includes the last component (namenodes.FollowLast
+// or namenodes.KeepLast).
 func (c *Client) about(ctx context.Context, route protocol.Route, name string, last bool, out any, more url.Values) error {
 	return resultOf(c.names.At(ctx, name, last, func(path dfs.Path) error {
 		query := namenodes.PathQuery(path)
@@ -24,7 +26,7 @@ func (c *Client) about(ctx context.Context, route protocol.Route, name string, l
 	}))
 }
 
-// post makes a call whose body has a path.
+// post is like about for a request with a body, which the function body builds from the resolved path.
 func (c *Client) post(ctx context.Context, route protocol.Route, name string, last bool, out any, body func(path string) any) error {
 	return resultOf(c.names.At(ctx, name, last, func(path dfs.Path) error {
 		return c.names.Call(ctx, route, leader.Request{Body: body(path.String()), Out: out})
@@ -37,7 +39,7 @@ func (c *Client) Stat(ctx context.Context, name string) (Entry, error) {
 	return c.stat(ctx, name, namenodes.FollowLast)
 }
 
-// Lstat is Stat, but of a symbolic link it tells itself.
+// Lstat is Stat, but for a symbolic link it describes the link itself.
 func (c *Client) Lstat(ctx context.Context, name string) (Entry, error) {
 	return c.stat(ctx, name, namenodes.KeepLast)
 }
@@ -83,8 +85,8 @@ func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 
 const (
 	maxEntries = 1 << 27 // of one directory: more than any NameNode can remember
-	fewEntries = 16      // of a page that is not the last; a NameNode sends hundreds, unless names are very long
-	maxPoor    = 64      // pages of so few
+	fewEntries = 16      // a page with fewer is short; a NameNode sends hundreds, unless names are very long
+	maxPoor    = 64      // short pages, not counting the last page, that a listing may have
 )
 
 // List goes through a directory in the order of names, page by page. An error
@@ -106,8 +108,8 @@ type WalkOptions struct {
 	// the directories that lead there, as List does. Prefix must have no slash for that.
 	GrantedOnly bool
 
-	// PastClosed goes on behind a directory that is Closed, without its content. So does GrantedOnly. Any
-	// other walk that would descend into it ends with its Refusal, so that nobody takes it for empty.
+	// PastClosed yields a directory that is Closed, skips its content, and continues. So does GrantedOnly. Any
+	// other walk that would descend into such a directory ends with its Refusal, so that nobody takes it for empty.
 	PastClosed bool
 }
 
@@ -147,6 +149,7 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 	}
 }
 
+// pages yields the entries of a paged listing, beginning at the cursor after. next fetches the page at a cursor.
 func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Path, string) (protocol.Listing, error)) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		listing := listing{cursor: after}
@@ -178,13 +181,13 @@ func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Pa
 // listing is how far the listing of a directory has come.
 type listing struct {
 	cursor  string
-	last    string // name
+	last    string // the last name seen
 	entries int
-	poor    int // pages
+	poor    int // how many short pages have come; see fewEntries
 }
 
-// check refuses a page that does not bring the listing nearer to its end: with a
-// NameNode that never comes to one, nobody else would, either.
+// check records a page, and refuses one that is out of order or makes too little progress. Otherwise a faulty
+// NameNode could keep the client listing forever.
 func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 	weight := 0 // entries, of which one with many attributes counts for several
 	for _, entry := range page.Entries {

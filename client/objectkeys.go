@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
-// find opens nothing if open is nil.
+// find looks up a version of an object, for Stat and Open. It also opens the content, unless open is nil.
 func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions) (*File, Object, error) {
 	ref, err := objectRef(key, version)
 	if err != nil {

@@ -84,7 +84,7 @@ type ObjectMatch struct {
 func (m ObjectMatch) inside() dfs.ObjectMatch {
 	match := dfs.ObjectMatch{ETag: m.ETag, Size: m.Size, Version: m.Version}
 	if len(m.ETag) > dfs.MaxETagLength || !utf8.ValidString(m.ETag) {
-		match.ETag = `"` // like that one, the ETag of nothing
+		match.ETag = `"` // a valid stand-in that matches no object either
 	}
 	if !m.MTime.IsZero() {
 		match.MTime = new(m.MTime.Unix())
@@ -149,7 +149,8 @@ func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options P
 	})
 }
 
-// store has write make an object.
+// store converts the options of an object to those of an upload into the bucket's directory, and calls write with
+// them.
 func (b Bucket) store(key string, options PutObjectOptions, write func(name string, options UploadOptions) (UploadResult, error)) (UploadResult, error) {
 	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
 	conditions := &dfs.ObjectConditions{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
@@ -179,7 +180,7 @@ func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult,
 				return made, err
 			}
 		}
-		options.source = 0 // which is refused below dfs.Level012. There only whole chunks are shared, and holes become zeros
+		options.source = 0 // refused below dfs.Level012; the fallback shares only whole chunks, and fills holes
 		parts = append(parts, Part{File: file, Length: file.Size()})
 	}
 	return b.Compose(ctx, key, parts, options)
@@ -187,7 +188,7 @@ func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult,
 
 // DeleteObjectOptions are for Bucket.Delete.
 type DeleteObjectOptions struct {
-	VersionID        string // that is destroyed
+	VersionID        string // the version to destroy; "" deletes the object
 	Match            ObjectMatch
 	BypassGovernance bool
 	Trash            bool // what would be destroyed goes into the trash

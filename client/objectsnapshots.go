@@ -66,9 +66,10 @@ func isObject(e Entry) bool {
 	return e.Type == TypeFile || e.IsDir() && put
 }
 
-// beyond is above every name, so a prefix with it is above all keys that have the prefix.
+// beyond sorts after every name. So a listing that resumes after prefix+beyond skips all keys with that prefix.
 var beyond = strings.Repeat(string(utf8.MaxRune), dfs.MaxNameLength/utf8.UTFMax+1)
 
+// listInSnapshot is List for a prefix inside a snapshot. It walks the paths, and groups them into common prefixes.
 func (b Bucket) listInSnapshot(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
 	after, last := options.After, ""
 	if strings.HasPrefix(after, options.Prefix) {
@@ -93,8 +94,8 @@ func (b Bucket) listInSnapshot(ctx context.Context, options ListObjectsOptions, 
 	return err
 }
 
-// walkPaths yields what is in the bucket, but for uploads, with its key as the Name. It begins in the
-// directory of the prefix, which may be all that the caller can read.
+// walkPaths yields what is in the bucket, except for the directory of multipart uploads, with its key as the Name.
+// It begins in the directory of the prefix, which may be all that the caller can read.
 func (b Bucket) walkPaths(ctx context.Context, options ListObjectsOptions, after string, yield func(Entry) bool) error {
 	dir, rest := path.Split(options.Prefix)
 	from, within := strings.CutPrefix(after, dir)

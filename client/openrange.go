@@ -59,8 +59,8 @@ func (c *Client) openVersion(ctx context.Context, name string, choose chooseRang
 	return c.downloads.NewVersion(ctx, path, file)
 }
 
-// extendTo returns a description with the chosen range, given that of the file's start. If the file
-// has changed in between, it returns all of what is at the path now.
+// extendTo returns a layout that covers the chosen range, given the layout of the file's start. If the file has
+// changed in between, it returns all of what is at the path now.
 func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.File, choose chooseRange) (protocol.File, error) {
 	offset, length := choose.within(entryOfFile(start))
 	if download.Covers(&start, offset, offset+length) {
@@ -79,7 +79,8 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 	return c.names.File(ctx, path, 0)
 }
 
-// describeObject returns the layout of an object that has not come with it. Choose may be nil.
+// describeObject fetches the layout of an object whose lookup did not include it. If choose is nil, it fetches the
+// whole layout.
 func (c *Client) describeObject(ctx context.Context, path dfs.Path, o *protocol.Object, choose chooseRange) (protocol.File, error) {
 	if choose != nil {
 		object := objectOf(o)
@@ -91,7 +92,8 @@ func (c *Client) describeObject(ctx context.Context, path dfs.Path, o *protocol.
 	return c.names.File(ctx, path, o.Inode)
 }
 
-// guessExtents returns rather too many extents for length bytes, of a file that has so many in so many bytes.
+// guessExtents estimates how many extents cover a range of the given length, from a sample of the file in which so
+// many extents cover so many bytes. It errs on the high side.
 func guessExtents(extents int, bytes, length int64) int {
 	const slack = 1.25
 	return 2 + int(min(slack*float64(extents)*float64(length)/float64(max(bytes, 1)), dfs.MaxExtents))

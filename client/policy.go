@@ -10,8 +10,8 @@ import (
 
 // Names of the settings of a storage policy.
 const (
-	// SettingRedundancy is a number of replicas, like "3", or an erasure code, like "4+2". The second
-	// number is a promise; the first shrinks to fit the cluster.
+	// SettingRedundancy is a number of replicas, like "3", or an erasure code, like "4+2". The number of parity
+	// shards is guaranteed; the number of data shards shrinks to fit the cluster.
 	SettingRedundancy = "redundancy"
 	// SettingEncodeAfter is for how long a file must be unchanged before it is coded, like "24h".
 	SettingEncodeAfter = "encode-after"
@@ -29,7 +29,7 @@ type Policy struct {
 	Settings []PolicySetting `json:"settings"`
 
 	InUse       string  `json:"in_use"`      // the redundancy as it fits this cluster
-	Cost        float64 `json:"cost"`        // of that: bytes on disk for one of a large file
+	Cost        float64 `json:"cost"`        // of InUse: bytes on disk per byte of a large file
 	Replication int     `json:"replication"` // of files; they survive the loss of one DataNode fewer
 	DataNodes   int     `json:"datanodes"`   // that count for InUse
 	Spare       int     `json:"spare"`       // of those, beyond what InUse takes
@@ -65,7 +65,7 @@ type Policy struct {
 type PolicyChoice struct {
 	Redundancy string  `json:"redundancy"`
 	Pairs      bool    `json:"pairs,omitempty"` // it needs shards-per-server 2
-	Cost       float64 `json:"cost"`            // bytes on disk for one of a large file
+	Cost       float64 `json:"cost"`            // bytes on disk per byte of a large file
 	// Files survive the loss of so many DataNodes, or of so many disks.
 	ServerLosses int `json:"server_losses"`
 	DiskLosses   int `json:"disk_losses"`

@@ -20,7 +20,7 @@ type Preflight struct {
 	ctx context.Context
 	// askInBatch is Ask of a batch.Batcher, which as a field would be compiled again by every importer.
 	askInBatch func(context.Context, dfs.Planned) (rejection error, begun bool, err error)
-	pending    []dfs.Growth // belongs to the one batch under way
+	pending    []dfs.Growth // quota use of the earlier changes; only the one batch in flight touches it
 
 	mu      sync.Mutex
 	removed map[dfs.Path]bool
@@ -62,6 +62,8 @@ func (p *Preflight) send(changes []dfs.Planned) []error {
 	return results
 }
 
+// ask checks one change at a path. It remembers accepted deletions and renames, so that a later deletion or rename
+// finds those paths gone and their directories emptier.
 func (p *Preflight) ask(name string, change dfs.Planned) error {
 	return resultOf(p.c.names.At(p.ctx, name, namenodes.KeepLast, func(path dfs.Path) error {
 		change.Path = path

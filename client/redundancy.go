@@ -25,8 +25,8 @@ func RedundancyAt(ctx context.Context, c *Client, name string) (PolicySetting, e
 	}
 }
 
-// copiedAttributes returns what a new directory at a path gets of those of its original: no weaker
-// redundancy than is set there.
+// copiedAttributes returns the attributes for the copy of a directory at the path to. They are those of the
+// original, but without its redundancy setting if that is weaker than one that is set for the destination.
 func copiedAttributes(ctx context.Context, c *Client, to string, original dfs.Attributes) (dfs.Attributes, error) {
 	own, _ := original.StoragePolicy() // what is no policy has no effect
 	if own[SettingRedundancy] == "" {
@@ -39,7 +39,8 @@ func copiedAttributes(ctx context.Context, c *Client, to string, original dfs.At
 	return original.WithStoragePolicy(own.WithRedundancyOf(nil)), nil
 }
 
-// restoredAttributes returns what a directory gets of its old attributes: no weaker redundancy than it has now.
+// restoredAttributes returns the attributes that a restore gives to a directory. They are the old ones, except that
+// the directory keeps its present redundancy setting if the old one, own or inherited, would be weaker.
 func restoredAttributes(ctx context.Context, c *Client, dir string, old, now dfs.Attributes) (dfs.Attributes, error) {
 	was, _ := old.StoragePolicy() // what is no policy has no effect
 	is, _ := now.StoragePolicy()

@@ -13,8 +13,8 @@ import (
 const removalPause = 500 * time.Millisecond
 
 // removeMember takes a NameNode out of the Raft group. The leader refuses that as dfs.Conflict while the other
-// voters could not go on, as when one of them restarts. So the call is repeated until the timeout has passed.
-// That deadline cuts no call short, which would turn the rejection into an unknown outcome.
+// voters could not go on, as when one of them restarts. So the request is repeated until the timeout has passed.
+// That deadline never cancels a request in flight, because that would turn the rejection into an unknown outcome.
 func (c *Client) removeMember(ctx context.Context, request protocol.MemberRequest) error {
 	deadline := time.Now().Add(c.session.Timeout)
 	remove := func() error {

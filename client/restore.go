@@ -30,10 +30,21 @@ type RestoreStep struct {
 	before, after Attributes
 }
 
-// rank orders the steps. A replacement needs every right that the others need, so a restore
-// that lacks one fails at its first step. What has no replacement is removed last, except for an
-// alias: a file under its plain name would displace it, and a rollback could not bring it back.
-// A directory is closed before anything comes into it, and opened after all has left it.
+// rank orders the steps, the lowest first:
+//
+// Rank -2 changes the permissions of a directory that ends up private, before anything is copied into it.
+//
+// Rank -1 removes an alias (a "~s3~" file, see Bucket). A file copied to its plain name would displace the alias,
+// and a rollback could not bring it back.
+//
+// Rank 0 replaces a path. A replacement needs every right that the other steps need, so a restore that lacks a
+// right fails at its first step.
+//
+// Rank 1 copies to a free path, or resets attributes other than permissions.
+//
+// Rank 2 removes what has no replacement.
+//
+// Rank 3 changes the permissions of a directory that does not end up private, after all removals from it.
 func (s *RestoreStep) rank() int {
 	plainName, isAlias := strings.CutPrefix(path.Base(s.Path), dfs.AliasPrefix)
 	switch {
@@ -147,7 +158,9 @@ func (c *Client) planWhole(ctx context.Context, old Entry, step RestoreStep) ([]
 	return []RestoreStep{step}, nil
 }
 
-// planTree returns the steps for a directory that stays.
+// planTree returns the steps for a directory that exists both in the snapshot and now. Each difference between the
+// two trees becomes a step, except below a directory that is copied or removed whole: differences there only add to
+// the sizes of that directory's step.
 func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]RestoreStep, error) {
 	var steps []RestoreStep
 	index := make(map[string]int) // a file and a directory of one name are two differences, and one step
@@ -238,8 +251,8 @@ func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps [
 	return steps, nil
 }
 
-// checkRestoreFits asks for each directory whether all that comes to it fits. What is replaced makes room
-// for that. What is only removed does not, since it goes last.
+// checkRestoreFits checks the quota of each directory above a copied path against the net growth of that directory.
+// A file that is replaced counts as freed space. A file that is only removed does not, because removals run last.
 func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) error {
 	growth := make(map[string]dfs.Usage)
 	for _, step := range steps {
@@ -261,7 +274,8 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 	return nil
 }
 
-// restoreTooLarge replaces the NameNode's advice: a deletion for good is wrong while files are missed. q may be nil.
+// restoreTooLarge returns the quota error of a restore. It replaces the NameNode's message, whose advice to delete
+// files permanently is wrong for a user who is trying to get files back. q may be nil.
 func restoreTooLarge(dir string, q *dfs.QuotaExcess) error {
 	const format = "it would have to be rolled back, so nothing was restored: %s; move other files to the trash first, or have the quota raised"
 	if q == nil {
@@ -270,10 +284,10 @@ func restoreTooLarge(dir string, q *dfs.QuotaExcess) error {
 	return q.Errorf(dfs.RestoreTooLarge, format, fmt.Sprintf("the quota of %s is %d %s, and the restore needs %d", q.Dir, q.Limit, q.Unit, q.Needed))
 }
 
-// RestoreSnapshot returns a directory or a file to its state in a snapshot, which FindSnapshot
-// chooses. What was created or changed since moves to the trash, and the rest is left alone. Directories
-// get their storage policies back, except for a redundancy that is weaker. Buckets keep their settings.
-// Names that were one file are one again; if that fails, all else stays restored.
+// RestoreSnapshot returns a directory or a file to its state in a snapshot, which FindSnapshot chooses. What was
+// created or changed since moves to the trash, and the rest is left alone. Directories get their storage policies
+// back, except for a redundancy that is weaker. Buckets keep their settings. Hard links are restored last; if that
+// fails, all else stays restored.
 //
 // It takes the steps of PlanRestore, up to 32 at once, and other clients see each. When a step fails or
 // ctx ends, it rolls back all that began. If that fails too, the error says so, and calling it
@@ -322,7 +336,8 @@ func (c *Client) RestoreTo(ctx context.Context, source, to string) error {
 	return c.restoreLinks(ctx, source, to)
 }
 
-// restore frees all paths of a group before it fills one, so a quota has room for what comes.
+// restore runs a group of steps. It moves all their present files to the trash before it copies any, so that the
+// copies fit the quota.
 func (c *Client) restore(ctx context.Context, group []RestoreStep) error {
 	if err := cmp.Or(eachStep(group, func(step *RestoreStep) error { return c.trashPresent(ctx, step) })...); err != nil {
 		return err

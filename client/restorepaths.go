@@ -15,9 +15,9 @@ import (
 // What comes back from a snapshot is a copy. This file has what a copy lacks: the directories above
 // it, and its hard links.
 
-// RestoreParents makes the missing directories above the path to, if from is in a snapshot. Those in
-// which from lay get the owner, mode and ACLs that they have there. Any other lets in only the owner
-// of from. Copy and CopyAll do this by themselves.
+// RestoreParents makes the missing directories above the path to, if from is in a snapshot. A directory that
+// contained from in the snapshot gets the owner, mode and ACLs that it has there. Any other directory is accessible
+// only to the owner of from. Copy and CopyAll do this by themselves.
 func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 	from, dir := path.Join("/", from), path.Dir(path.Join("/", to))
 	top, inside, inSnapshot := strings.Cut(from, "/"+dfs.SnapshotDir+"/")
@@ -50,7 +50,8 @@ func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 	return c.MkdirWith(ctx, dir, MkdirOptions{Parents: true, Attributes: Attributes{permissions}})
 }
 
-// restoreLinks makes the names below dir one file that are one below source, of which dir is a copy.
+// restoreLinks recreates hard links in dir, which is a copy of source: names that share an inode below source are
+// made to share one below dir.
 func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
 	if top, err := c.Lstat(ctx, source); err != nil || !top.IsDir() {
 		return err
@@ -80,8 +81,9 @@ func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
 	return nil
 }
 
-// join takes the names of one file from a walk of a snapshot, and makes their copies in dir one file.
-// It prefers the original, which may have names elsewhere.
+// join turns the copies in dir of one hard-linked file into hard links again. names are the file's entries from a
+// walk of the snapshot. If one of the copies is still the original inode, the others are linked to that one,
+// because it may have further names outside dir.
 func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
 	var copies []Entry
 	for _, old := range names {
@@ -109,7 +111,8 @@ func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
 	return nil
 }
 
-// replaceByLink deletes a copy only when the link is made, and only if nobody has written to it.
+// replaceByLink replaces copied with a hard link to file. It deletes the copy only after the link is made, and only
+// if nobody has written to it.
 func (c *Client) replaceByLink(ctx context.Context, file, copied Entry) error {
 	if err := ctx.Err(); err != nil {
 		return dfs.Errorf(dfs.Unavailable, "%w", err)

@@ -15,15 +15,16 @@ type Room struct {
 	Used         Amount // zero in a snapshot, and where the caller may not read
 	QuotaBytes   int64  // the least that a quota at or above the directory leaves
 	QuotaFiles   int64
-	ClusterBytes int64 // that the DataNodes have room for
+	ClusterBytes int64 // the free space on the DataNodes
 	Full         bool  // the DataNodes are up, and too full for the smallest file
 
-	// UsedBytes and FreeBytes are what df shows. The first leaves out holes. The second is the least that
-	// the quotas and the DataNodes take under the directory's storage policy, once garbage has given way.
+	// UsedBytes and FreeBytes are what df shows. UsedBytes leaves out holes. FreeBytes is how much both the quotas
+	// and the DataNodes would accept under the directory's storage policy, once garbage has been deleted.
 	UsedBytes, FreeBytes int64
 }
 
-// Room takes one request. The path has no symbolic link on the way.
+// Room returns the used and the free space of a directory, normally with one request. The path must not lead
+// through a symbolic link.
 func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 	var reply protocol.PreflightReply
 	err := c.names.At(ctx, dir, namenodes.KeepLast, func(path dfs.Path) error {
@@ -41,7 +42,7 @@ func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 	return *freeSpace, resultOf(err)
 }
 
-// freeSpaceOf returns nil for nil.
+// freeSpaceOf converts the free space of a response. It returns nil for nil.
 func freeSpaceOf(r *dfs.FreeSpace) *Room {
 	if r == nil {
 		return nil
@@ -52,7 +53,8 @@ func freeSpaceOf(r *dfs.FreeSpace) *Room {
 	}
 }
 
-// freeSpaceFromUsage puts the room in a directory together from what the caller may know of those above it.
+// freeSpaceFromUsage estimates the free space of a directory that the caller may not read. It uses the quotas at
+// and above the directory, and the free space of the cluster, as far as the caller may see them.
 func (c *Client) freeSpaceFromUsage(ctx context.Context, top dfs.Path) (dfs.FreeSpace, error) {
 	freeSpace := dfs.Unbounded()
 	var nodes protocol.NodesReply

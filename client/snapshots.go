@@ -59,7 +59,7 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 	return "", resultOf(dfs.Errorf(dfs.NotFound, "%w, and no snapshot %s of a directory above %s that this key may see", ownFailure, snapshot, resolved))
 }
 
-// Snapshot is one that holds a file or a directory.
+// Snapshot describes a snapshot that contains a file or a directory.
 type Snapshot struct {
 	Dir   string    `json:"dir"` // of which it was taken
 	Name  string    `json:"name"`
@@ -122,8 +122,8 @@ func (c *Client) snapshotsHolding(ctx context.Context, dir, inside string) ([]Sn
 	return all, nil
 }
 
-// TakeSnapshot keeps a directory as it is, at once and whatever its size. The snapshot takes room
-// only for what changes afterwards.
+// TakeSnapshot keeps a directory as it is, at once and whatever its size. The snapshot takes space only for what
+// changes afterwards.
 func (c *Client) TakeSnapshot(ctx context.Context, dir, name string) error {
 	return c.snapshot(ctx, protocol.AddSnapshot, dir, name)
 }
@@ -137,7 +137,7 @@ func (c *Client) snapshot(ctx context.Context, route protocol.Route, dir, name s
 	return c.post(ctx, route, dir, namenodes.FollowLast, nil, func(path string) any { return protocol.DirSnapshotRequest{Path: path, Name: name} })
 }
 
-// Difference is one between two trees.
+// Difference is one path at which two trees differ.
 type Difference struct {
 	Type string `json:"type"` // EventCreate, EventDelete, EventModify or EventAttributes
 	Key  string `json:"path"` // as in Walk
@@ -194,6 +194,7 @@ func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[diffe
 	}
 }
 
+// compare returns how two entries with the same key differ, or the zero Difference if they do not.
 func (c *Client) compare(ctx context.Context, old, now Entry) (Difference, error) {
 	same := old.Size == now.Size && old.Target() == now.Target()
 	if same && old.Size > 0 && old.Version != now.Version {

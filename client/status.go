@@ -12,10 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
-const probeTimeout = 3 * time.Second // of one question to one daemon
+const probeTimeout = 3 * time.Second // of one request to one daemon
 
-// checkDataNode asks a DataNode whether it is well; what it says when it is not
-// is the error.
+// checkDataNode runs the health check of a DataNode. If the DataNode is unhealthy, its status text is the error.
 func (c *Client) checkDataNode(ctx context.Context, baseURL string) error {
 	return c.probe(ctx, baseURL, protocol.Health, func(response *http.Response) error {
 		var health protocol.HealthReply

@@ -23,10 +23,10 @@ type UploadOptions struct {
 	// share a budget. It must not block, and returns nil to refuse. GiveBack is called as soon as one
 	// of the upload's chunks is stored.
 	Borrow func(bytes int64) (giveBack func())
-	// AwaitBuffer, when set, takes the place of Borrow in Upload and Create, and is asked for the memory of
-	// every chunk. It may block, and its error gives the upload up. The upload then owns only 256 KiB, and
-	// gives each buffer back within seconds, however slow its source is: the bytes of a slow source wait on
-	// DataNodes until they fill a chunk, and so are written twice. A Journal then spares nothing.
+	// AwaitBuffer, when set, takes the place of Borrow in Upload and Create, and is asked for the memory of every
+	// chunk. It may block, and its error gives the upload up. The upload then owns only 256 KiB, and gives each
+	// buffer back within seconds, however slow its source is: the bytes of a slow source wait on DataNodes until
+	// they fill a chunk, and so are written twice. A Journal then saves no work.
 	AwaitBuffer func(ctx context.Context, bytes int64) (giveBack func(), err error)
 	// BeforeSending, when set, is called by Compose before it takes memory for bytes that it cannot
 	// share. It may block. Its error gives the upload up.
@@ -34,11 +34,11 @@ type UploadOptions struct {
 	// Check, when set, is asked when all has been read, before the file appears:
 	// its error gives the upload up. See Source.
 	Check func() error
-	// Progress is told of each bytes that are durable, in the order in which
-	// they become so, from several goroutines at once. It must not block.
+	// Progress is called with the number of bytes that have just become durable, from several goroutines at once.
+	// It must not block.
 	Progress func(bytes int64)
-	// Throttle, when set, is called before a chunk is sent, and may block to limit the bandwidth.
-	// Its error ends the upload. Chunks that the Journal spares do not count.
+	// Throttle, when set, is called before a chunk is sent, and may block to limit the bandwidth. Its error ends
+	// the upload. Chunks that are skipped thanks to the Journal do not count.
 	Throttle func(ctx context.Context, bytes int64) error
 
 	// Journal names a local file in which the upload notes what is safe. When it is interrupted,
@@ -46,8 +46,8 @@ type UploadOptions struct {
 	// cluster gives the upload up (after an hour). The file is removed in the end.
 	Journal string
 
-	// Late has the path resolved by the commit, so that the last writer wins. Otherwise an
-	// upload fails when somebody changes the file meanwhile. All that follows implies Late.
+	// Late has the path resolved by the commit, so that the last writer wins. Otherwise an upload fails when
+	// somebody changes the file meanwhile. Each of the fields below implies Late.
 	Late       bool
 	If         Condition
 	Attributes Attributes
@@ -71,7 +71,7 @@ func (o *UploadOptions) editing(file Entry) {
 	}
 }
 
-// inside returns the same options in the words of the machinery.
+// inside converts the options to those of the internal package upload.
 func (o *UploadOptions) inside() upload.Options {
 	options := upload.Options{
 		Size: o.Size, ExactSize: o.ExactSize, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers, Borrow: o.Borrow,
@@ -106,7 +106,7 @@ type UploadResult struct {
 	LeastReplicas   int `json:"least_replicas,omitempty"` // of those
 
 	Version uint64 `json:"version,omitempty"`
-	Resumed int64  `json:"resumed,omitempty"` // bytes that the Journal has spared
+	Resumed int64  `json:"resumed,omitempty"` // bytes not sent again thanks to the Journal
 
 	VersionID string `json:"version_id,omitempty"` // of an object that Bucket has stored in a versioned bucket
 	// Sent is how many bytes went to DataNodes, counting one replica. Compression and dedup keep
@@ -114,12 +114,10 @@ type UploadResult struct {
 	Sent int64 `json:"sent"`
 }
 
-// Upload stores what r gives, to its end, as the file path. The file appears
-// whole when Upload returns nil, and not at all when it fails; the one
-// exception is ErrUnknownOutcome, when the response to the last request was
-// lost. Memory is bounded by the chunk size times (parallelism + 1), and 64 KiB:
-// unless more than that is announced, so much is read before anybody is asked
-// for anything, because a file of at most that size takes less work.
+// Upload stores what r gives, to its end, as the file path. The file appears whole when Upload returns nil, and not
+// at all when it fails; the one exception is ErrUnknownOutcome, when the response to the last request was lost.
+// Memory is bounded by the chunk size times (parallelism + 1), and 64 KiB: unless Size announces more, Upload reads
+// the first 64 KiB before it sends any request, because a file of at most that size takes less work.
 //
 // When ctx ends, Upload returns without waiting for a Read of r that blocks.
 func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
@@ -131,7 +129,7 @@ func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options U
 	return result, resultOf(err)
 }
 
-// upload takes one of the turns for a file that is not small.
+// upload stores a file. A file that is not small first waits for a slot in the budget large; nil means no limit.
 func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large *upload.Budget) (UploadResult, error) {
 	result, err := c.uploads.Store(ctx, path, r, options.inside(), large)
 	return UploadResult(result), err

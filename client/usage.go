@@ -32,7 +32,8 @@ type Usage struct {
 	Quota Quota  `json:"quota"`
 }
 
-// Usage takes one call, whatever the size of a directory. One in a snapshot has to be walked.
+// Usage returns the space that a file or directory uses. It takes one request, whatever the size of a directory,
+// except in a snapshot, where it has to walk the tree.
 func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
 	var reply protocol.UsageReply
 	err := c.about(ctx, protocol.GetUsage, name, namenodes.KeepLast, &reply, nil)

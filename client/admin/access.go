@@ -45,7 +45,7 @@ type UnixUser struct {
 // Anonymous is the ID of the key whose grants everybody has.
 const Anonymous = "anonymous"
 
-// Change is the outcome of a change of who may do what.
+// Change is the result of a change to keys, grants or other access settings.
 type Change struct {
 	ID        string   `json:"id,omitempty"`        // of Key
 	Key       string   `json:"key,omitempty"`       // that was made or renewed: its holder's client.Config.Credential
@@ -76,7 +76,7 @@ func (c *Client) Whoami(ctx context.Context, fresh Freshness) (who Identity, err
 	return who, err
 }
 
-// Fingerprints returns those of the secrets that the cluster has used, the current one first.
+// Fingerprints returns the fingerprints of the secrets that the cluster has used, the current one first.
 func (c *Client) Fingerprints(ctx context.Context) ([]string, error) {
 	var reply struct {
 		Fingerprints []string `json:"fingerprints"`
@@ -125,8 +125,8 @@ func (c *Client) RenewKey(ctx context.Context, id string, now bool) (Change, err
 	return c.change(ctx, protocol.RenewKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
 
-// RemoveKey ends a key, and the keys that it has made. Now and errors are as in RenewKey; and
-// client.ErrConflict if the last admin key would lock itself out, also by DisableKey and Revoke.
+// RemoveKey ends a key, and the keys that it has made. The parameter now and the errors are as in RenewKey.
+// RemoveKey, DisableKey and Revoke also fail with client.ErrConflict if the last admin key would lock itself out.
 func (c *Client) RemoveKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RemoveKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
@@ -164,7 +164,7 @@ func (c *Client) RevokeNode(ctx context.Context, id string) (Change, error) {
 	return c.change(ctx, protocol.RevokeNode, protocol.NodeKeyRequest{ID: dfs.NodeID(id)})
 }
 
-// UseSecret has another secret sign, named by its number in the secret file or by its
+// UseSecret makes the cluster sign with another secret, which is named by its number in the secret file or by its
 // fingerprint. Errors: client.ErrNotFound or client.ErrConflict until all NameNodes have it.
 func (c *Client) UseSecret(ctx context.Context, name string) (Change, error) {
 	return c.change(ctx, protocol.UseSecret, protocol.SecretRequest{Secret: name})

@@ -12,14 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// backupTimeout is how long a NameNode may take for the first byte of a backup,
-// behind others who want one, and for each part of it.
+// backupTimeout is how long a NameNode may take to send the first byte of a backup, including the wait behind other
+// backups, and then each further part.
 const backupTimeout = 90 * time.Second
 
-// Backup lets read take a backup of the namespace: that of the leader, with all
-// that was acknowledged before; or, when from is not empty, that of the NameNode
-// at this base URL, which may be a little behind. Only the first is tried again,
-// and only as long as nothing was read.
+// Backup streams a backup of the namespace to read. If from is "", the backup comes from the leader and contains
+// everything that was acknowledged before; the request is retried as long as nothing has been read. Otherwise it
+// comes from the NameNode at the base URL from, which may be a little behind, and is not retried.
 func (c *Client) Backup(ctx context.Context, from string, read func(io.Reader) error) error {
 	return c.backup(ctx, from, url.Values{}, read)
 }

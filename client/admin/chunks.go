@@ -25,7 +25,7 @@ type Report struct {
 	Draining        int64     `json:"draining"`   // enough replicas, but too few of them on DataNodes in service
 	Orphaned        int64     `json:"orphaned"`   // replicas on DataNodes that belong to no file or upload
 	KeptAside       int64     `json:"kept_aside"` // chunks of lost histories on DataNodes, which nobody deletes
-	Repairing       int64     `json:"repairing"`  // copies that have been ordered and not yet reported
+	Repairing       int64     `json:"repairing"`  // copies that have been commanded and not yet reported
 	Problems        []Problem `json:"problems"`   // the worst first, at most 1000
 	Truncated       bool      `json:"truncated,omitempty"`
 	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
@@ -71,8 +71,8 @@ type Problem struct {
 	Stuck  bool     `json:"stuck,omitempty"` // it needs another replica, and no DataNode can take one
 }
 
-// Kept is a page of the chunks of histories that were given up,
-// which DataNodes hold and nobody deletes.
+// Kept is a page of the chunks that are kept aside: they belong to a history of the cluster that a restore or a
+// recovery has abandoned. DataNodes keep them until DropKept.
 type Kept struct {
 	Total     int64       `json:"total"`
 	Droppable int64       `json:"droppable"` // how many of them can be let go
@@ -80,7 +80,7 @@ type Kept struct {
 	Cursor    string      `json:"cursor"`    // of the next page; "" when this is the last
 }
 
-// KeptChunk is one of them, and who holds it.
+// KeptChunk is a chunk that is kept aside, with the DataNodes that hold it.
 type KeptChunk struct {
 	Chunk string   `json:"chunk"`
 	Nodes []string `json:"nodes"`
@@ -90,7 +90,7 @@ type KeptChunk struct {
 // about those that are not as they should be.
 func (c *Client) Fsck(ctx context.Context) (Report, error) { return c.FsckAs(ctx, Current) }
 
-// FsckAs is Fsck with a choice of whom to believe.
+// FsckAs is Fsck with a choice between the leader's view and a possibly stale one.
 func (c *Client) FsckAs(ctx context.Context, fresh Freshness) (Report, error) {
 	var report Report
 	err := c.call(ctx, protocol.Fsck, leader.Request{Query: fresh.query(), Out: &report})
@@ -105,14 +105,15 @@ func (c *Client) Kept(ctx context.Context, cursor string) (Kept, error) {
 	return page, err
 }
 
-// DropKept lets go of all chunks that are kept aside, if lose is their number.
+// DropKept releases all chunks that are kept aside for deletion, and returns how many. As a confirmation, lose must
+// be their number.
 func (c *Client) DropKept(ctx context.Context, lose int64) (int64, error) {
 	var reply protocol.DropKeptReply
 	err := c.call(ctx, protocol.DropKept, leader.Request{Body: protocol.DropKeptRequest{Lose: lose}, Out: &reply})
 	return reply.Dropped, err
 }
 
-// ReleaseGarbage has the chunks of deleted and replaced files deleted that were held back, and
+// ReleaseGarbage deletes the chunks of deleted and replaced files that the cluster has held back so far, and
 // returns the bytes of their replicas. Earlier namespace backups then lack those files.
 func (c *Client) ReleaseGarbage(ctx context.Context) (int64, error) {
 	var reply protocol.ReleaseGarbageReply

@@ -35,19 +35,20 @@ func (c *Client) AddDisk(ctx context.Context, server, dir string) (Disk, error) 
 	return diskOf(server, reply), err
 }
 
-// RemoveDisk begins to move the chunks of a directory to the server's other disks, and does not
-// wait: the server removes the directory when it is empty. It is refused if those have no room.
+// RemoveDisk begins to move the chunks of a directory to the server's other disks, and does not wait: the server
+// removes the directory when it is empty. It is refused if those disks lack the free space.
 //
-// A directory that has failed is removed at once, but not while chunks have no live replica, or
-// only one whose disk does not respond, unless force is set: it may hold their last. If the NameNodes do not know yet what it held,
-// the state stays DiskFailed, and the call is to be repeated.
+// A directory that has failed is removed at once, unless it may hold the last replica of a chunk: that is, while
+// some chunk has no live replica, or only one on a disk that does not respond. force skips this check. If the
+// NameNodes do not know yet what the directory held, the state stays DiskFailed, and the caller must repeat the
+// call.
 func (c *Client) RemoveDisk(ctx context.Context, server, dir string, force bool) (Disk, error) {
 	return c.removeDisk(ctx, server, protocol.RemoveDiskRequest{Dir: dir, Abandon: force})
 }
 
-// RemoveDiskReducingRedundancy is RemoveDisk for a server whose other disks may lack the room. The
-// server gives up the replicas that do not fit, each after another server has read its own copy.
-// They are re-replicated when there is room. If the server restarts meanwhile, repeat the call.
+// RemoveDiskReducingRedundancy is RemoveDisk for a server whose other disks may lack the free space. The server
+// gives up the replicas that do not fit, each after another server has read its own copy. They are re-replicated
+// when there is free space. If the server restarts meanwhile, repeat the call.
 func (c *Client) RemoveDiskReducingRedundancy(ctx context.Context, server, dir string, force bool) (Disk, error) {
 	return c.removeDisk(ctx, server, protocol.RemoveDiskRequest{Dir: dir, Abandon: force, ReduceRedundancy: true})
 }

@@ -15,9 +15,10 @@ import (
 // confirmTimeout is how long a disk may take to show that it works.
 const confirmTimeout = 5 * time.Second
 
-// checkRemainingReplicas comes before something that is dead is given up for good. The leader counts
-// the replicas of a DataNode or a disk for some time after that has failed. So it asks each DataNode
-// to probe its disks, and refuses if a chunk depends on one that does not confirm them.
+// checkRemainingReplicas runs before a dead disk or DataNode, which leaving names, is given up for good. The leader
+// still counts replicas for some time after their disk or DataNode has failed, so its counts may be too high. This
+// function therefore asks each DataNode to probe its disks, and refuses if a chunk is readable only thanks to
+// DataNodes that cannot confirm theirs.
 func (c *Client) checkRemainingReplicas(ctx context.Context, status *health.Status, leaving string) error {
 	inDoubt := make([]bool, len(status.DataNodes))
 	var asking sync.WaitGroup

@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-const probeTimeout = 3 * time.Second // of one question to one daemon
+const probeTimeout = 3 * time.Second // of one request to one daemon
 
 // Address is where a daemon is. Only a NameNode has a RaftAddr.
 type Address struct {
@@ -112,7 +112,8 @@ func (c *Client) anyView(ctx context.Context) (best Group, err error) {
 	return best, nil
 }
 
-// silence makes one error of those of all NameNodes.
+// silence combines the failures of all NameNodes into one error. If a NameNode has responded with a rejection, it
+// returns that instead.
 func silence(known []string, failures []error) error {
 	reasons := make([]string, len(known))
 	for i, err := range failures {

@@ -113,15 +113,15 @@ func (c *Client) replicas(ctx context.Context, query url.Values, fresh Freshness
 	return page, err
 }
 
-// nodeLocations is a question to one DataNode, and its response.
+// nodeLocations is a request to one DataNode, and its response.
 type nodeLocations struct {
 	protocol.PlacesRequest
 	found map[dfs.ChunkID]protocol.ReplicaLocation
 	err   error
 }
 
-// place asks the DataNodes where their replicas lie. Those that do not answer are noted in
-// silent, so that nobody waits for them again on the next page.
+// place asks the DataNodes where their replicas lie. Those that do not respond are noted in unresponsive, so that
+// nobody waits for them again on the next page.
 func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, unresponsive map[dfs.NodeID]error) []Chunk {
 	nodes := make(map[dfs.NodeID]*nodeLocations)
 	for _, chunk := range page {

@@ -9,9 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// StartMaintenance has repair wait for a server or DataNode while that is down, for a period of up
-// to 7 days from now, and returns until when. Chunks with no margin left are repaired all the same.
-// The error is client.ErrNotFound for an unknown name, and client.ErrConflict for one that is drained.
+// StartMaintenance postpones the re-replication of a server's or DataNode's chunks while it is down, for a period
+// of up to 7 days from now, and returns the end of that period. Chunks that could not survive another loss are
+// repaired all the same. The error is client.ErrNotFound for an unknown name, and client.ErrConflict for one that
+// is drained.
 func (c *Client) StartMaintenance(ctx context.Context, name string, period time.Duration) (until time.Time, err error) {
 	if period < time.Second || period > dfs.MaxMaintenance {
 		return until, c.session.Result(dfs.Errorf(dfs.Invalid, "maintenance lasts from 1s to 7d, not %s", period))
@@ -28,7 +29,7 @@ func (c *Client) ExpectRestart(ctx context.Context, name string, period time.Dur
 	return c.setMaintenance(ctx, name, period, true)
 }
 
-// EndMaintenance has repair wait for a server no longer, also after a graceful stop.
+// EndMaintenance stops postponing re-replication for a server. It also ends the wait that follows a graceful stop.
 func (c *Client) EndMaintenance(ctx context.Context, name string) error {
 	_, err := c.setMaintenance(ctx, name, 0, false)
 	return err

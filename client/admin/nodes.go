@@ -17,7 +17,7 @@ const (
 	StateDown     = "down"
 	StateDraining = "draining"
 	StateDrained  = "drained"
-	StateHealed   = "healed" // shown for one that is down and Healed
+	StateHealed   = "healed" // down, and all its chunks have their replicas elsewhere
 	InService     = "in_service"
 )
 
@@ -26,8 +26,8 @@ type Node struct {
 	ID            string    `json:"id"`
 	URL           string    `json:"url"`
 	Rack          string    `json:"rack"`
-	State         string    `json:"state"`   // what is wrong, or else what is wanted of it
-	Service       string    `json:"service"` // what is wanted of it
+	State         string    `json:"state"`   // suspect, down and the like; for a healthy node, up or its Service
+	Service       string    `json:"service"` // what the operator has asked for: in service, draining or drained
 	Writable      bool      `json:"writable"`
 	Reason        string    `json:"reason,omitempty"` // why it is not: full, inodes, quota, read_only, silent, broken or reading; known to the leader
 	Capacity      int64     `json:"capacity"`
@@ -42,13 +42,13 @@ type Node struct {
 	Problem       string    `json:"problem,omitempty"` // a sentence: it cannot be reached, or its clock is wrong
 }
 
-// Freshness says whose word a response may be.
+// Freshness says which NameNodes may respond to a request.
 type Freshness int
 
 const (
-	// Current is the word of the leader: the truth.
+	// Current requires the leader, so the response is up to date.
 	Current Freshness = iota
-	// Stale is that of any NameNode, which may be behind. It needs no leader.
+	// Stale accepts any NameNode, which may be behind. It needs no leader.
 	Stale
 )
 
@@ -62,7 +62,7 @@ func (f Freshness) query() url.Values {
 // Nodes returns the DataNodes.
 func (c *Client) Nodes(ctx context.Context) ([]Node, error) { return c.NodesAs(ctx, Current) }
 
-// NodesAs is Nodes with a choice of whom to believe.
+// NodesAs is Nodes with a choice between the leader's view and a possibly stale one.
 func (c *Client) NodesAs(ctx context.Context, fresh Freshness) ([]Node, error) {
 	var reply struct {
 		Nodes []Node `json:"nodes"`
@@ -84,8 +84,8 @@ func (c *Client) Metrics(ctx context.Context, baseURL string) (string, error) {
 	return text, c.session.Result(err)
 }
 
-// Drain has a DataNode emptied, for as long as it takes, and returns how it
-// stands. The error is client.ErrNotFound when there is none of this ID.
+// Drain begins to move all chunks off a DataNode, and returns the node's present state. The drain has no time
+// limit. The error is client.ErrNotFound when there is none of this ID.
 func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 	var node Node
 	err := c.call(ctx, protocol.DrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id)}, Out: &node})

@@ -68,7 +68,7 @@ func (c *Client) RemoveProvider(ctx context.Context, name string) (Change, error
 	return c.change(ctx, protocol.RemoveProvider, protocol.NameRequest{Name: name})
 }
 
-// Providers returns all by name.
+// Providers returns all providers, sorted by name.
 func (c *Client) Providers(ctx context.Context) ([]Provider, error) {
 	var reply protocol.ProvidersReply
 	if err := c.call(ctx, protocol.ListProviders, leader.Request{Out: &reply}); err != nil {
@@ -121,7 +121,7 @@ type LoginOptions struct {
 	Providers    []string `json:"providers"`               // the names of those with a client ID
 }
 
-// LoginOptions needs no credential.
+// LoginOptions returns where people can sign in. It needs no credential.
 func (c *Client) LoginOptions(ctx context.Context) (options LoginOptions, err error) {
 	err = c.call(ctx, protocol.GetLoginOptions, leader.Request{Out: &options})
 	return options, err

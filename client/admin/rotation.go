@@ -22,7 +22,7 @@ const (
 type RotateOptions struct {
 	// NewCA breaks the chain of CAs: every ca.pem and every key from before stops verifying the cluster.
 	NewCA bool
-	// ExpireOldest accepts that this happens to those from before the last seven rotations.
+	// ExpireOldest accepts that a ca.pem or a key from before the last seven rotations stops verifying the cluster.
 	ExpireOldest bool
 	// Progress, when set, is told each step, and again when it waits for other servers.
 	Progress func(step string, waiting []string)
@@ -83,7 +83,8 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 	}
 }
 
-// explainRotation adds what an error means after the last response.
+// explainRotation adds to an error how far the rotation had come by the last response. An error from before the
+// switch to the new secret is returned as it is.
 func explainRotation(err error, last protocol.RotateReply) error {
 	switch code := dfs.CodeOf(err); {
 	case last.InUse == last.Old:

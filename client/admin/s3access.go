@@ -13,8 +13,8 @@ import (
 // KeyImport changes what S3 attaches to a key, in one step.
 type KeyImport struct {
 	ID     string
-	Create bool     // the key, if there is none,
-	Grants []string // with these
+	Create bool     // create the key if it does not exist
+	Grants []string // of a key that is created
 	// Buckets is the directory of the buckets that the policies name; "" means the cluster's s3-root.
 	Buckets     string
 	Policy      *string            // unless nil, it replaces that of the key; "" removes it
@@ -28,7 +28,7 @@ type SecretCredential struct {
 	Expires       time.Time // zero for never
 }
 
-// ImportKey can be repeated. Errors: client.ErrInvalid; client.ErrNotFound without Create;
+// ImportKey applies a KeyImport. It is idempotent. Errors: client.ErrInvalid; client.ErrNotFound without Create;
 // client.ErrExists for a credential of another key.
 func (c *Client) ImportKey(ctx context.Context, key KeyImport) (Change, error) {
 	request := protocol.ImportRequest{ID: dfs.KeyID(key.ID), Create: key.Create, Grants: key.Grants, Buckets: key.Buckets, Policy: key.Policy}
@@ -54,7 +54,7 @@ type Credential struct {
 	Lost          bool      `json:"lost,omitempty"` // the secret of the cluster was lost: it has to be imported again
 }
 
-// Credentials returns all by ID.
+// Credentials returns all access key pairs, sorted by ID.
 func (c *Client) Credentials(ctx context.Context) ([]Credential, error) {
 	var reply struct {
 		Credentials []Credential `json:"credentials"`
@@ -63,7 +63,7 @@ func (c *Client) Credentials(ctx context.Context) ([]Credential, error) {
 	return reply.Credentials, err
 }
 
-// RemoveCredential ends one at once. Errors: client.ErrNotFound.
+// RemoveCredential revokes an access key pair at once. Errors: client.ErrNotFound.
 func (c *Client) RemoveCredential(ctx context.Context, id string) (Change, error) {
 	return c.change(ctx, protocol.RemoveCredential, protocol.NameRequest{Name: id})
 }
@@ -117,7 +117,7 @@ type WebhookEvent struct {
 	VersionID string    `json:"version_id,omitempty"`
 }
 
-// Webhooks returns all by name.
+// Webhooks returns all webhooks, sorted by name.
 func (c *Client) Webhooks(ctx context.Context) ([]Webhook, error) {
 	var reply struct {
 		Webhooks []Webhook `json:"webhooks"`
@@ -126,7 +126,7 @@ func (c *Client) Webhooks(ctx context.Context) ([]Webhook, error) {
 	return reply.Webhooks, err
 }
 
-// AddWebhook adds one, or changes one that exists and keeps its queue. The token may be "".
+// AddWebhook adds a webhook, or changes one that exists and keeps its queue. The token may be "".
 func (c *Client) AddWebhook(ctx context.Context, name, url, token string) (added Webhook, err error) {
 	err = c.call(ctx, protocol.SetWebhook, leader.Request{Body: protocol.WebhookRequest{Name: name, URL: url, Token: token}, Out: &added})
 	return added, err
@@ -138,7 +138,7 @@ func (c *Client) SkipEvent(ctx context.Context, name string, sequence uint64) er
 	return c.call(ctx, protocol.SkipEvent, leader.Request{Body: protocol.SkipEventRequest{Name: name, Sequence: sequence}})
 }
 
-// RemoveWebhook ends one with its queue. Errors: client.ErrNotFound.
+// RemoveWebhook deletes a webhook and its queue. Errors: client.ErrNotFound.
 func (c *Client) RemoveWebhook(ctx context.Context, name string) error {
 	return c.call(ctx, protocol.RemoveWebhook, leader.Request{Body: protocol.NameRequest{Name: name}})
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Between two looks at a scrub: short for that of a file, long for one that takes hours.
+// The pause between two polls of a scrub doubles from the first to the longest, so that the scrub of one file
+// returns quickly and one that takes hours costs few requests.
 const (
 	firstScrubPause   = 50 * time.Millisecond
 	longestScrubPause = 2 * time.Second
@@ -25,7 +26,7 @@ type ScrubCounts struct {
 	Good      int64 `json:"good"`
 	Damaged   int64 `json:"damaged"`   // and put into quarantine
 	Unchecked int64 `json:"unchecked"` // the disk failed, or the DataNode
-	Gone      int64 `json:"gone"`      // deleted or moved before their turn
+	Gone      int64 `json:"gone"`      // deleted or moved before the scrub reached them
 	Bytes     int64 `json:"bytes"`     // that were read
 }
 
@@ -58,15 +59,15 @@ type Finding struct {
 	Files   []string `json:"files,omitempty"` // that use the chunk: of the first 512 findings, at the end, if a leader answers
 }
 
-// Scrub is one that was begun. The DataNodes carry it out, whoever leads and whether anybody
-// waits or not. Its methods are for one goroutine.
+// Scrub is a running verification of replicas. The DataNodes carry it out, whoever leads and whether anybody waits
+// or not. Its methods are for one goroutine.
 type Scrub struct {
 	client *Client
 	nodes  []*nodeScrub
 	bare   []string // chunks without a replica
 }
 
-// nodeScrub is what one DataNode was asked for, in parts that fit into a call.
+// nodeScrub is what one DataNode was asked for, in parts that fit into a request.
 type nodeScrub struct {
 	id                string
 	parts             []*scrubPart
@@ -227,6 +228,8 @@ func (s *Scrub) Wait(ctx context.Context, progress func(ScrubReport)) (ScrubRepo
 	}
 }
 
+// look polls one part of a scrub. It gives the DataNode up if that has forgotten the scrub, or has not responded
+// for the timeout of the client.
 func (s *Scrub) look(ctx context.Context, n *nodeScrub, part *scrubPart) error {
 	requestedAt := time.Now()
 	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Request{Args: []string{string(part.Name)}, Out: &part.state})

@@ -44,7 +44,8 @@ func (c *Client) Servers(ctx context.Context) ([]Server, error) {
 	return all, err
 }
 
-// askDaemon calls the route own of a NameNode, or relayed for a DataNode.
+// askDaemon sends a request to one daemon: to a NameNode directly, on the route own, and to a DataNode through a
+// NameNode, on the route relayed.
 func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.Route, request leader.Request) error {
 	if d.DataNode {
 		return c.askDataNode(ctx, d.ID, relayed, request)
@@ -55,8 +56,8 @@ func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.
 	return c.session.Result(c.session.NameNodes.DoAt(ctx, d.URL, own, request))
 }
 
-// askDataNode has a NameNode pass a call on. The TryTimeout of the call is the time that the
-// DataNode works on it.
+// askDataNode sends a request to a DataNode through a NameNode. request.TryTimeout is how long the DataNode may
+// work on it; the time for relaying is added here.
 func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Route, request leader.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()

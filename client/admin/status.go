@@ -51,7 +51,7 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 			if a.err == nil && a.status.Leader != "" {
 				return a.status, nil
 			}
-			if best == nil || worth(&a.status, a.err) > worth(&best.status, best.err) {
+			if best == nil || rankResponse(&a.status, a.err) > rankResponse(&best.status, best.err) {
 				best = &a
 			}
 			heard++
@@ -61,8 +61,9 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	return best.status, c.session.Result(best.err)
 }
 
-// worth ranks answers without a leader: that of who reaches most, then a rejection, then silence.
-func worth(s *health.Status, err error) (rank int) {
+// rankResponse ranks responses that name no leader; higher is better. A status ranks by how many NameNodes its sender
+// reaches. Below any status comes a rejection, and last no response at all.
+func rankResponse(s *health.Status, err error) (rank int) {
 	if err != nil {
 		if slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout}, dfs.CodeOf(err)) {
 			return -2

@@ -23,7 +23,8 @@ func (s Session) request() protocol.Session {
 	return protocol.Session{TTLSeconds: wholeSeconds(s.TTL), Policy: s.Policy, Buckets: s.Buckets, Name: s.Name}
 }
 
-// wholeSeconds never returns 0, which means the default, for another duration.
+// wholeSeconds rounds up to seconds, and returns -1 for a negative duration. So only a zero duration becomes 0,
+// which selects the default.
 func wholeSeconds(d time.Duration) int64 {
 	if d < 0 {
 		return -1
@@ -101,7 +102,7 @@ func (c *Client) TemporaryCredentials(ctx context.Context, key string) ([]Tempor
 	return reply.Credentials, err
 }
 
-// EndTemporaryCredential ends one at once. Errors: client.ErrNotFound.
+// EndTemporaryCredential revokes a temporary credential at once. Errors: client.ErrNotFound.
 func (c *Client) EndTemporaryCredential(ctx context.Context, id string) (Change, error) {
 	return c.change(ctx, protocol.EndTemporary, protocol.NameRequest{Name: id})
 }

@@ -20,8 +20,8 @@ const (
 	successorWait = 10 * time.Second
 )
 
-// Removal takes a server out of the cluster. Each step follows from what the cluster says, so that
-// a removal can be taken up at any point.
+// Removal takes a server out of the cluster. Each step is derived from the cluster's current status, so an
+// interrupted removal can be resumed at any point.
 type Removal struct {
 	Client  *admin.Client
 	Name    string
@@ -44,13 +44,13 @@ type Removal struct {
 func (r *Removal) Run(ctx context.Context) (voters []string, _ error) {
 	for progressed := time.Now(); ; {
 		done, err := r.step(ctx)
-		passing := slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.NotLeader, dfs.UnknownOutcome}, dfs.CodeOf(err))
+		transient := slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.NotLeader, dfs.UnknownOutcome}, dfs.CodeOf(err))
 		switch {
 		case done:
 			return r.remaining, err
 		case err == nil:
 			progressed = time.Now()
-		case !passing || time.Since(progressed) > r.Timeout:
+		case !transient || time.Since(progressed) > r.Timeout:
 			return nil, err
 		}
 		if dfs.Sleep(ctx, poll) != nil {
@@ -66,6 +66,8 @@ func (r *Removal) tell(text string) {
 	}
 }
 
+// step takes the next step that the status calls for. A live server is drained, removed from the Raft group, and
+// locked out; it is forgotten once it counts as down. A dead server skips the drain.
 func (r *Removal) step(ctx context.Context) (done bool, err error) {
 	status, err := r.Client.Status(ctx)
 	if err != nil {
@@ -91,7 +93,7 @@ func (r *Removal) step(ctx context.Context) (done bool, err error) {
 	case node == nil:
 		return false, r.takeVote(ctx, s, servers)
 	case node.State == admin.StateDown && s.NameNode != nil && s.NameNode.ID != s.Name:
-		return false, r.takeVote(ctx, s, servers) // once the DataNode is forgotten, the name would not lead to it
+		return false, r.takeVote(ctx, s, servers) // first: only the DataNode links the server's name to this NameNode
 	case node.State == admin.StateDown:
 		return false, r.forget(ctx) // first, as the leader may refuse it
 	case node.State == admin.StateSuspect && node.Service != admin.StateDrained:
@@ -196,6 +198,8 @@ func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus, vot
 	return true, nil
 }
 
+// expectsSuccessor tells whether to keep waiting for another server to take the vacant vote. A server that is
+// invited or catching up gets longer than one that is merely up.
 func (r *Removal) expectsSuccessor(servers []health.ServerStatus, votes *health.Votes) bool {
 	waited := time.Since(r.vacated)
 	return slices.ContainsFunc(servers, func(s health.ServerStatus) bool {

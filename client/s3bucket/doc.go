@@ -1,5 +1,5 @@
-// Package s3bucket does to buckets what takes more than one call of the client library, or a check
-// before it. The S3 gateway, the dashboard and 'dfs bucket' share it, so that they agree.
+// Package s3bucket has the bucket operations that take more than one call of the client library, or a check before
+// the call. The S3 gateway, the dashboard and 'dfs bucket' share it, so that they agree.
 //
 //   - bucket.go: create and remove
 //   - lifecycle.go, policy.go: settings

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Policy returns that of a bucket as it was given, "" for none.
+// Policy returns the policy of a bucket as it was given, "" for none.
 func Policy(ctx context.Context, c *client.Client, dir string) (string, error) {
 	access, err := admin.New(c).BucketAccess(ctx, dir, string(iam.SettingPolicy))
 	return access.Value, err
@@ -94,7 +94,9 @@ func WithoutPublic(policy string) (string, error) {
 	return with(statements...), nil
 }
 
-// WithPublicRead adds or removes the statement PublicRead, and keeps the others.
+// WithPublicRead adds the statement PublicRead to a policy if public is set, and otherwise removes it. It keeps the
+// other statements. A removal fails if another statement keeps the prefix public, or if the statement is missing
+// and ifExists is not set.
 func WithPublicRead(policy, bucket, prefix string, public, ifExists bool) (string, error) {
 	document, statements, err := statementsOf(policy)
 	if err != nil {

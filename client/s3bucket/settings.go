@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Settings are those of a cluster. They are nil, and so the defaults, if the caller may not read them.
+// Settings are the settings of a cluster. They are nil, and so the defaults, if the caller may not read them.
 type Settings []health.Setting
 
 // ReadSettings asks the leader.
@@ -33,7 +33,7 @@ func (s Settings) value(key *clusterconfig.Key) string {
 // Root returns the directory of the buckets.
 func (s Settings) Root() string { return s.value(clusterconfig.S3Root) }
 
-// CORSOrigins returns those that may use a bucket without CORS rules; "" for none.
+// CORSOrigins returns the origins that may use a bucket without CORS rules; "" for none.
 func (s Settings) CORSOrigins() string {
 	if origins := s.value(clusterconfig.S3CORSOrigins); origins != clusterconfig.None {
 		return origins
@@ -41,7 +41,7 @@ func (s Settings) CORSOrigins() string {
 	return ""
 }
 
-// Region returns the one to sign for, "" for any. The node is a server that may have its own, or nil.
+// Region returns the region to sign for, "" for any. If node is not nil, that server's own setting counts too.
 func (s Settings) Region(node *health.DataNode) string {
 	region := s.value(clusterconfig.S3Region)
 	if node != nil {

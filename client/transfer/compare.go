@@ -37,7 +37,7 @@ type CompareOptions struct {
 	Metadata, NoOwner, NoXattrs, HardLinks bool
 }
 
-// Comparison counts the outcome of Compare.
+// Comparison counts the results of Compare.
 type Comparison struct {
 	Same    int64 `json:"same"` // files and links; the other counts include directories
 	Differ  int64 `json:"differ"`

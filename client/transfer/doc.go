@@ -21,5 +21,5 @@ package transfer
 //   - tree.go, local.go, remote.go: the two kinds of trees; predict.go: what a dry run checks
 //   - locations.go: the stored entries from which a user's upload takes permissions
 //   - limiter.go: the bandwidth limit
-//   - quota.go: how a file gets room under a quota
+//   - quota.go: how a file is replaced when a quota is nearly full
 //   - notes.go: state that is kept for the next try

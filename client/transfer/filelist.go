@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// reach is how much a line of a file list stands for.
+// reach is how much a line of a file list selects: only the path itself, also the entries of that directory, or its
+// whole subtree. A path that is not listed has the reach nothing.
 type reach int
 
 const (

@@ -83,6 +83,9 @@ func newMatcher(f Filter) (*matcher, error) {
 			return nil, err
 		}
 	}
+	// Choose between the two uses of includes (see Filter). If a later exclude covers any include, the first
+	// matching rule decides. Otherwise the includes select, and it is an error if earlier excludes cover all of
+	// them.
 	var useless error
 	for i, r := range m.rules {
 		if !r.Include {
@@ -104,8 +107,9 @@ func newMatcher(f Filter) (*matcher, error) {
 	return m, nil
 }
 
-// coveredBy returns an exclude that leaves out whatever r matches, or nil. The text of r serves as
-// a sample of that, with each * made too long for a ? to match.
+// coveredBy returns an exclude among rules that leaves out whatever r matches, or nil. As an approximation, it
+// matches the excludes against the text of r's pattern as if that were a path: "*.log" covers "keep.log". Each * in
+// that text is lengthened first, so that a ? in an exclude does not match it.
 func (r *rule) coveredBy(rules []*rule) *rule {
 	sample := strings.ReplaceAll(r.body, "*", "****************")
 	for key, isDir := sample, r.dirsOnly || r.subtree; key != top; key, isDir = path.Dir(key), true {
@@ -164,8 +168,9 @@ func (m *matcher) excludes(key string, isDir bool) bool {
 	return true
 }
 
-// suspect prepares to detect patterns that start with the path of a tree, or that have
-// backslashes for slashes or stray spaces. Each root is a way to write such a path.
+// suspect guesses a corrected form for each pattern that starts with the path of a tree, or has backslashes for
+// slashes or stray spaces. For example, with the root /data, "/data/tmp" becomes "/tmp". roots are the ways to
+// write the paths of the trees. After the scan, mistake reports a pattern if only its correction has matched.
 func (m *matcher) suspect(roots []string) {
 	home, _ := os.UserHomeDir() // without one, ~ stays undetected
 	for _, r := range m.rules {

@@ -19,8 +19,9 @@ type hardLinks struct{ source, target map[fileID]*item }
 
 func newHardLinks() hardLinks { return hardLinks{make(map[fileID]*item), make(map[fileID]*item)} }
 
-// add takes a file of the source and its counterpart, which may be nil. It returns the earlier name of
-// the file, or nil, and tells whether the counterpart is one with that of another file.
+// add records a file of the source and its counterpart in the target, which may be nil. leader is the first name
+// that was seen for the same source file, or nil if this is the first. joined says that the counterpart shares its
+// inode with the counterpart of a different source file, so the two must be separated.
 func (h hardLinks) add(it, old *item) (leader *item, joined bool) {
 	if it.linked {
 		if leader = h.source[it.id]; leader == nil {
@@ -51,8 +52,9 @@ func refusesLinks(err error) bool {
 		slices.Contains([]client.Code{client.ErrCrossDevice, client.ErrForbidden, client.ErrTooLarge}, client.CodeOf(err))
 }
 
-// follow makes a name one more of the file that its leader has become. If that is not a copy of the
-// source, or what has the name must stay, the item is treated like any other file.
+// follow makes an item a hard link to the copy of its leader (the first name of the same source file). If the
+// leader was not brought up to date, or existing files may not be overwritten, the item is treated like any other
+// file.
 func (r *run) follow(ctx context.Context, it *item) error {
 	oldLeader, leaderKey := r.counterpart(it.leader)
 	old, key := r.counterpart(it)
@@ -101,7 +103,7 @@ func (r *run) follow(ctx context.Context, it *item) error {
 	return nil
 }
 
-// linkedAlready tells whether old, which may be nil, is the file that the leader is at its key.
+// linkedAlready tells whether old, which may be nil, is already a hard link to the leader's copy at key.
 func (r *run) linkedAlready(ctx context.Context, leader *item, key string, old *item) (bool, error) {
 	if old == nil || !old.linked {
 		return false, nil

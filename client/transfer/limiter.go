@@ -13,7 +13,7 @@ type limiter struct {
 	bytesPerSecond float64
 
 	mu   sync.Mutex
-	paid time.Time // when the bytes so far will have had their time
+	paid time.Time // when the bytes reserved so far will have been sent, at the allowed rate
 }
 
 func newLimiter(bytesPerSecond int64) *limiter {

@@ -33,7 +33,8 @@ type local struct {
 	opening sync.Mutex // held while remove has made a directory writable
 }
 
-// fileID has, in a cluster, the version as its device: two snapshots may have one inode with different content.
+// fileID identifies a file, to recognize hard links and replaced files. In a cluster, device holds the file's
+// version, because two snapshots may have the same inode with different content.
 type fileID struct{ device, inode uint64 }
 
 func idOf(info fs.FileInfo) fileID {
@@ -211,7 +212,8 @@ func (t *local) sha256(ctx context.Context, key string) (string, error) {
 	return f.sha256, err
 }
 
-// accepts no device: whoever may write to the cluster would get at a disk of this machine.
+// accepts refuses device nodes. Otherwise whoever may write to the cluster could gain access to a disk of this
+// machine.
 func (t *local) accepts(it *item) error {
 	if it.mode&fs.ModeDevice == 0 {
 		return nil
@@ -219,8 +221,8 @@ func (t *local) accepts(it *item) error {
 	return dfs.Errorf(dfs.Invalid, "%s is a device (%s), which no download makes or changes; exclude it, or use cp -a from a mount", t.path(it.key), it.node)
 }
 
-// enter leaves a directory open to its owner, whatever it is to be in the end. To others it is no more open
-// than its source, also before leave.
+// enter creates a directory, or prepares an existing one, for the files that follow. The owner gets full access
+// until leave sets the final mode. Others get no more access than the source gives them, even before leave.
 func (t *local) enter(_ context.Context, key string, it, old *item) error {
 	source := it.metadata()
 	permissions := fs.ModePerm
@@ -329,7 +331,8 @@ func (t *local) give(key string, it *item, inode uint64) (err error) {
 	return err
 }
 
-// giveOpened makes sure that root gives away nothing that the owner of a directory has put in the place of a file.
+// giveOpened sets the metadata through an open descriptor, after checking its inode and type. Otherwise the owner
+// of the directory could swap in another file, and have root change that file's owner or mode.
 func (t *local) giveOpened(name string, it *item, inode uint64) error {
 	const flags = os.O_RDONLY | unix.O_NOFOLLOW | unix.O_NONBLOCK
 	f, err := os.OpenFile(name, flags, 0)

@@ -14,15 +14,19 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// location is what a user's upload of an item finds in the cluster; see posix.Location.
+// location is what already exists in the cluster where an unprivileged user (not root) uploads an item. It decides
+// which owner, group and permissions are stored; see posix.Location.
 type location struct {
 	origin *item // the stored entry at its key, or under the name that it had before; nil for none
-	owned  bool  // by the key
-	claims bool  // the key would become the owner of a new file, and origin has another
+	owned  bool  // the caller's key owns origin
+	claims bool  // the caller's key would own a new file, but origin has another owner
 	shared *posix.Metadata
 }
 
-// place tells each item of a user's upload its place. It names the first whose permissions are not stored.
+// place fills in the location of each item of an unprivileged upload with Preserve. An item's origin is the first
+// stored entry of the same type among these: the entry at its key, the entry of its name in the origin of its
+// directory, and the entry that it seems to be renamed from. place also reports a notice for the first item whose
+// permissions cannot be stored in full.
 func (s *scanner) place(ctx context.Context) error {
 	t, isRemote := s.target.(*remote)
 	if !isRemote || !t.scope.Unprivileged || !s.Preserve || s.wanted[top] == nil {
@@ -68,8 +72,9 @@ func (s *scanner) place(ctx context.Context) error {
 	return nil
 }
 
-// keepingOwner runs the upload of a job. A key with a user ID owns the files that it makes, but not those that
-// it copies or overwrites. So a staged successor of a colleague's file begins as a copy of that.
+// keepingOwner runs the upload of a job. A key with a user ID owns the files that it makes, but not those that it
+// copies or overwrites. So to keep the owner of another user's file, the old file is first copied to the staging
+// key, and the upload then overwrites that copy.
 func (t *remote) keepingOwner(ctx context.Context, j job, upload func() (int64, error)) (sent int64, err error) {
 	if !j.claims || !j.staged() {
 		return upload()
@@ -96,8 +101,9 @@ func owns(key *admin.Key, stored client.Attributes) bool {
 	return key.Unix != nil && uid == dfs.FormatID(key.Unix.UID)
 }
 
-// moved returns, for the sorted keys of new items, the stored entries that were renamed to them. It knows a file
-// by its size and time, and a directory by its time or by what is in it.
+// moved detects renames. It maps keys that only the source has to the stored entries that only the target has and
+// that they were probably renamed from. A file is recognized by its size and time, and a directory by its time or
+// by its content. keys must be sorted.
 func (l *listing) moved(keys []string) map[string]*item {
 	type likeness struct {
 		kind              fs.FileMode

@@ -17,8 +17,8 @@ import (
 type plan struct {
 	directories  [][]*item // by depth
 	small, large []*item
-	lookalikes   []*item // come last: a local file system may take one for its twin
-	followers    []*item // hard links to those
+	lookalikes   []*item // names that differ from another only in Unicode form; copied one by one, after the others
+	followers    []*item // further names of hard-linked files; linked after all files are copied
 	links        hardLinks
 	bytes        int64
 
@@ -27,6 +27,8 @@ type plan struct {
 	files        map[string]int64 // how many files and links go with each of those two
 }
 
+// plan sorts the scanned items into the phases of the run. It refuses to delete on behalf of an empty source, and
+// plans no deletion if there would be more than MaxDelete.
 func (r *run) plan(ctx context.Context) (*plan, error) {
 	p := &plan{files: make(map[string]int64), links: newHardLinks()}
 	if r.Delete {
@@ -76,7 +78,8 @@ func (l *listing) changesType(key string) bool {
 	return it != nil && old != nil && it.mode.IsDir() != old.mode.IsDir()
 }
 
-// planDeletion fills in surplus and files.
+// planDeletion finds what Delete removes from the target. It puts the topmost entry of each subtree that the source
+// lacks into p.surplus, and counts in p.files the files of each subtree that is removed or replaced.
 func (r *run) planDeletion(p *plan) {
 	goes := func(key string) bool {
 		return key != top && !r.protected[key] && (r.wanted[key] == nil || r.changesType(key) && r.Existing == Overwrite)

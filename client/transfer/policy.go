@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// directoryAttributes returns those that a directory gets from its source. They lower neither the
+// directoryAttributes returns the attributes that a directory gets from its source. They lower neither the
 // redundancy of old, if it exists, nor one that is set above a new directory.
 func (t *remote) directoryAttributes(ctx context.Context, it, old *item) (client.Attributes, error) {
 	attributes, err := it.attributes(old, t.preserve, t.scope)

@@ -16,6 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// predictRead and the other predict methods serve dry runs: they return the error that the real run would meet, and
+// change nothing.
 func (t *local) predictRead(key string) error {
 	if err := unix.Access(t.path(key), unix.R_OK); err != nil {
 		return &fs.PathError{Op: "open", Path: t.path(key), Err: err}

@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// allWriters is the weight of a write that runs alone. The others have 1.
+// allWriters is the weight in remote.writers of a write that must run alone. Other writes have the weight 1.
 const allWriters = 1 << 30
 
 func overQuota(err error) bool { return client.CodeOf(err) == client.ErrOverQuota }
@@ -32,8 +32,10 @@ func (r *run) put(ctx context.Context, j job) (moved int64, err error) {
 	return moved, err
 }
 
-// putWithinQuota is put for a cluster, whose quotas count a staged file and the one that it is
-// to replace. A file that they refuse waits until no other is staged. Then it needs room only for itself.
+// putWithinQuota is put with a fallback for a nearly full quota, which counts both a staged file and the file that
+// it is to replace. If the quota refuses the write, it waits until no other write runs, and tries again alone. If
+// there is still no space for both versions, it moves the old file to the trash first and writes straight to its
+// path.
 func (r *run) putWithinQuota(ctx context.Context, j job) (moved int64, err error) {
 	t, isRemote := r.target.(*remote)
 	if !isRemote || r.DryRun || r.Permanent {
@@ -63,14 +65,14 @@ func (r *run) putWithinQuota(ctx context.Context, j job) (moved int64, err error
 		return r.put(ctx, j)
 	}
 	j.to, j.overwrite = j.key, false
-	var lacks error
+	var notKept error
 	err = undelete.Displace(ctx, t.c, name, func() (err error) {
 		if moved, err = r.put(ctx, j); errors.Is(err, posix.ErrNotKept) {
-			lacks, err = err, nil
+			notKept, err = err, nil
 		}
 		return err
 	})
-	return moved, cmp.Or(err, lacks)
+	return moved, cmp.Or(err, notKept)
 }
 
 func (t *remote) amountOf(it *item) client.Amount {

@@ -194,8 +194,8 @@ func (t *remote) enter(ctx context.Context, key string, it, old *item) error {
 	return t.c.MkdirWith(ctx, t.path(key), client.MkdirOptions{Parents: true, Attributes: attributes})
 }
 
-// close gives a private directory its permissions before its files arrive. A key that may only add fails
-// here if they would be open.
+// close restricts an existing directory whose source is private, before its files arrive. A key that may only add
+// files cannot do that, and fails here rather than expose them.
 func (t *remote) close(ctx context.Context, it, old *item) error {
 	if !t.preserve || it.unlisted || !it.metadata().Private() {
 		return nil
@@ -245,7 +245,7 @@ func (t *remote) stamped(it, old *item) bool {
 	return it.mtime.Equal(old.mtime) && t.differences(it, old) == 0
 }
 
-// surplus returns the ACLs and extended attributes that old loses when it gets the attributes of it.
+// surplus returns the ACLs and extended attributes that old loses when it gets the attributes of the source item.
 func (t *remote) surplus(it, old *item) (names []string) {
 	want := it.replacing(old, t.scope).Over(old.metadata(), t.scope)
 	for name := range old.stored.All() {
@@ -266,7 +266,8 @@ func (t *remote) stamp(ctx context.Context, it, old *item) error {
 	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.surplus(it, old)})
 }
 
-// overwrites holds only without the trash: the cluster deletes for good what a commit replaces.
+// overwrites is true only if the trash is not wanted, because the cluster permanently deletes a file that an upload
+// overwrites.
 func (t *remote) overwrites(_, _ *item) bool { return t.permanent }
 
 // swap is atomic.

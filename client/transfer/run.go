@@ -49,6 +49,8 @@ func newRun(o Options, source tree, target destination, copy func(context.Contex
 	return &run{Options: o, callback: o.Report, source: source, target: target, copy: copy}
 }
 
+// do runs the transfer: it scans both trees, plans, creates directories from the top down, copies files, makes hard
+// links, deletes, and finally sets the metadata of directories from the bottom up.
 func (r *run) do(ctx context.Context) (_ Summary, err error) {
 	ctx, r.stop = context.WithCancelCause(ctx)
 	defer r.stop(nil)
@@ -166,7 +168,7 @@ func (r *run) leave(ctx context.Context, it *item) error {
 	return nil
 }
 
-// mayBeSame compares what costs nothing.
+// mayBeSame compares what the scan already knows: type, size, link target and device.
 func mayBeSame(it, old *item) bool {
 	return old != nil && it.mode.Type() == old.mode.Type() && it.size == old.size && it.target == old.target && it.node == old.node
 }
@@ -180,6 +182,8 @@ func (r *run) looksSame(it, old *item) bool {
 	return mayBeSame(it, old) && !r.forced(it) && (it.size == 0 || !r.Checksum && it.mtime.Equal(old.mtime))
 }
 
+// same tells whether a file and its counterpart have the same content. It tries the cheap tests first: size and
+// time, then the CRC, then the chunk IDs, and only then the SHA-256.
 func (r *run) same(ctx context.Context, it, old *item) (bool, error) {
 	if same := r.looksSame(it, old); same || !mayBeSame(it, old) || r.forced(it) {
 		return same, nil
@@ -213,7 +217,7 @@ func (r *run) unlessReplaceable(err error) error {
 	return err
 }
 
-// meter returns what tells the progress of an item. All calls together tell its size at most.
+// meter returns the progress callback for an item. Its calls together report at most the item's size.
 func (r *run) meter(it *item) func(int64) {
 	left := it.size
 	if r.Progress == nil || r.looksSame(it, r.found[it.key]) {
@@ -248,6 +252,8 @@ func cannotStage(target destination, key string) bool {
 	return target.denied(toStage, stagingKey(target, key)) != nil || target.denied(toStage, key) != nil
 }
 
+// update skips, restamps or copies one file or link. A file that cannot simply be overwritten is written to a
+// staging key and then swapped in.
 func (r *run) update(ctx context.Context, it *item, progress func(int64)) error {
 	old, key := r.counterpart(it)
 	if old != nil && (r.Existing == Skip || r.Existing == IfNewer && !it.mtime.After(old.mtime)) {
@@ -270,9 +276,9 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 		}
 	}
 	moved, err := r.putWithinQuota(ctx, job{it, key, r.found[it.key] != nil, old, progress})
-	var lacks error
+	var notKept error
 	if errors.Is(err, posix.ErrNotKept) {
-		lacks, err = err, nil
+		notKept, err = err, nil
 	}
 	if old == nil && client.CodeOf(err) == client.ErrExists && r.target.denied(toStage, key) != nil {
 		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
@@ -280,7 +286,7 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	if it.copied = err == nil; it.copied {
 		r.done(it, Copied, moved)
 	}
-	return cmp.Or(err, lacks)
+	return cmp.Or(err, notKept)
 }
 
 // restamp gives a file whose content is up to date its metadata and time.

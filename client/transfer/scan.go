@@ -46,7 +46,7 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	roots := source.spellings()
 	name := path.Base(roots[0]) // rsync has it in every path, unless SRC ends in a slash
 	targets := target.spellings()
-	if !o.Delete { // the relative one is often a name within the tree too; suspect it only if files are at stake
+	if !o.Delete { // the third, relative spelling is often a name in the tree too; suspect it only with Delete
 		targets = targets[:2]
 	}
 	rules.suspect(slices.Concat(roots, targets, []string{name, "/" + name}))
@@ -155,6 +155,8 @@ func (s *scanner) scanTarget(ctx context.Context) error {
 	return err
 }
 
+// visitTarget records an entry of the target. An entry that the filter leaves out, or whose source could not be
+// read, is protected from deletion, together with the directories above it.
 func (s *scanner) visitTarget(old *item) (descend bool) {
 	it := s.wanted[old.key]
 	switch {

@@ -16,7 +16,8 @@ import (
 // top is the key of the tree itself.
 const top = "."
 
-// item is a file, a link or a directory in a tree.
+// item is a file, a link or a directory in a tree. Throughout the package, a variable named "it" is an item of the
+// source, and "old" is its counterpart: the item with the same key in the target.
 type item struct {
 	key    string // its path within the tree, with the names that it has on a local disk
 	mode   fs.FileMode
@@ -31,8 +32,8 @@ type item struct {
 	id     fileID
 	linked bool  // it has other names
 	copied bool  // by this run
-	parted bool  // it is copied anew: its counterpart is one with a file that it is not
-	leader *item // the first of those in the source, if this is to be a link to it
+	parted bool  // it is copied anew, because its counterpart is hard-linked to a different file
+	leader *item // the first name of the same source file, if this item is to be a hard link to it
 
 	// Of a local item.
 	parent  fileID
@@ -68,7 +69,8 @@ func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
 	return it.metadata().At(p, scope)
 }
 
-// attributes returns those of that copy. Without preserve, that is only the long forms of its names.
+// attributes returns the attributes to store on the item's copy in a cluster. Without preserve, that is only the
+// long forms of its names.
 func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ client.Attributes, err error) {
 	all := make(map[string]string)
 	if preserve && !it.unlisted {
@@ -96,8 +98,8 @@ func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ clien
 	return client.NewAttributes(all)
 }
 
-// isOpaque tells whether a copy within a cluster takes an attribute as it is. It has no lifecycle rules:
-// from a snapshot, a removed one would delete again.
+// isOpaque tells whether a copy within a cluster takes an attribute as it is. Lifecycle rules are not copied: a
+// rule that was removed would come back from a snapshot, and delete objects again.
 func isOpaque(attribute string) bool {
 	_, extended := posix.XattrOf(attribute)
 	return !extended && (!dfs.IsPermission(attribute) || attribute == dfs.AttrOwnerKey) && attribute != dfs.AttrTarget && attribute != dfs.AttrLifecycle
@@ -128,7 +130,7 @@ type tree interface {
 	vanished(ctx context.Context, key string, err error) bool
 	fingerprint(ctx context.Context, key string) (fingerprint, error)
 	sha256(ctx context.Context, key string) (string, error)
-	// differences returns in which metadata old, an item of this tree, differs from a copy of it.
+	// differences returns in which metadata old, an item of this tree, differs from a copy of the source item.
 	differences(it, old *item) posix.Difference
 	// predictRead returns the error that reading a file would meet, as far as it can be foreseen.
 	predictRead(key string) error
@@ -156,14 +158,15 @@ type destination interface {
 	// hardLink gives the file at existing a key that is free, and identify tells which file a key is.
 	hardLink(ctx context.Context, existing, key string) error
 	identify(ctx context.Context, key string) (fileID, error)
-	// name gives the new hard link at a key what it needs to have the name of it.
+	// name stores the long form of the item's name (see posix.LongName), if it has one, on the new hard link at
+	// key.
 	name(ctx context.Context, key string, it *item) error
-	// stamped tells whether old has the metadata and time of it, and stamp gives it those.
+	// stamped tells whether old has the metadata and time of the source item, and stamp gives them to old.
 	stamped(it, old *item) bool
 	stamp(ctx context.Context, it, old *item) error
 
-	// overwrites tells whether it can be written straight over old. If not, it is written to a
-	// staging key, and swap puts it in the place of old. If that fails, old stays.
+	// overwrites tells whether the source item can be written straight over old. If not, it is written to a staging
+	// key, and swap puts it in the place of old. If that fails, old stays.
 	overwrites(it, old *item) bool
 	swap(ctx context.Context, staged string, it, old *item) error
 	// remove deletes an entry with all below it, and discard does so without using the trash.

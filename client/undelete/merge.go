@@ -13,15 +13,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// merger restores a directory that was deleted in one piece, and whose name is a directory again. An item
-// leaves the trash only whole, so it comes back inside that directory, and its names then move up.
+// merger restores a directory that was deleted in one piece, and whose name is a directory again. An item can leave
+// the trash only as a whole, so the merger restores it to a staging directory inside the existing one, and then
+// moves its entries up.
 type merger struct {
 	*folderRun
 	item        client.Trashed
 	to, staging string
 }
 
-// merge puts what cannot move back into the trash, under the path of the staging directory.
+// merge restores item into the existing directory to. Entries that cannot be moved there return to the trash, under
+// the path of the staging directory.
 func (r *folderRun) merge(ctx context.Context, item client.Trashed, to string) error {
 	ctx = context.WithoutCancel(ctx) // another run would not find the item again
 	m := merger{r, item, to, path.Join(to, "restored-"+strings.TrimLeft(item.ID, "0"))}
@@ -50,8 +52,8 @@ func (r *folderRun) merge(ctx context.Context, item client.Trashed, to string) e
 	return nil
 }
 
-// moveContent moves the names of one directory, whose path below the top is rest, like "/sub". It
-// returns the paths that are taken.
+// moveContent moves the entries of one staged directory to the existing one. rest is the directory's path below the
+// top, like "/sub". It returns the paths that exist on both sides, which the caller merges in turn.
 func (m merger) moveContent(ctx context.Context, rest string) (taken []string, _ error) {
 	deleted, err := m.client.Lstat(ctx, m.staging+rest)
 	present, failure := m.client.Lstat(ctx, m.to+rest)
@@ -142,7 +144,7 @@ func (m merger) report(rest string, files int64, err error) {
 	m.Report(part, m.to+rest, err)
 }
 
-// dropStaging destroys only empty directories.
+// dropStaging deletes the staging directory: permanently if only empty directories are left, else into the trash.
 func (m merger) dropStaging(ctx context.Context) error {
 	left, err := m.client.Usage(ctx, m.staging)
 	if err != nil {

@@ -65,9 +65,9 @@ func Newest(items []client.Trashed) []client.Trashed {
 type Folder struct {
 	From, To string           // what lay at From is restored at To, which has no symbolic link on the way
 	Items    []client.Trashed // as Newest returns them
-	// Report gets each item that was restored, or that stays in the trash for the reason err. It
-	// does not get an item whose place is rightly taken. Of a directory that is merged into one that
-	// exists, it gets the parts. Calls do not overlap.
+	// Report gets each item that was restored, or that stays in the trash for the reason err. It does not get an
+	// item that need not come back, such as an earlier version of a path that has been restored. Of a directory
+	// that is merged into one that exists, it gets the parts. Calls do not overlap.
 	Report func(item client.Trashed, to string, err error)
 }
 
@@ -76,8 +76,8 @@ func (f *Folder) Target(item client.Trashed) string {
 	return path.Join(f.To, strings.TrimPrefix(item.Path, f.From))
 }
 
-// Restore goes down level by level, so that each directory comes back itself, with its attributes and
-// its quota, before a file would have it made. It returns only an error that has stopped it.
+// Restore goes down level by level, so that each directory comes back itself, with its attributes and its quota,
+// before the restore of a file would create it as a plain parent. It returns only an error that has stopped it.
 func (f *Folder) Restore(ctx context.Context, c *client.Client) error {
 	ctx = client.WithoutLinks(ctx) // a link that has taken a name must not lead an admin's restore elsewhere
 	levels := make(map[int][]client.Trashed)
@@ -118,6 +118,9 @@ type folderRun struct {
 	blocked map[string]bool   // the paths of directories that were refused
 }
 
+// restore brings back one item. If its path is taken, the item is skipped when it is an earlier version or an empty
+// directory, replaces an older copy that this run has restored, or is merged into the existing directory. Any other
+// conflict is reported, and the item stays in the trash.
 func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 	blocked, superseded, inOlderTree := r.evaluate(item)
 	if blocked { // it would make a plain directory in the place of the one that is in the trash
@@ -165,9 +168,10 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 	return nil
 }
 
-// evaluate tells whether a directory above an item was refused, and whether one has come back that was
-// deleted later. If that one has the name of the item, the item is an earlier version. inOlderTree tells
-// whether a directory above has come back that was deleted earlier.
+// evaluate looks at what has already happened to the directories at and above an item. blocked says that one of
+// them was refused. superseded says that one has come back that was deleted later than the item: if the item's path
+// is now taken, the item is an earlier version. inOlderTree says that one has come back that was deleted earlier
+// than the item. Trash IDs sort by the time of deletion.
 func (r *folderRun) evaluate(item client.Trashed) (blocked, superseded, inOlderTree bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -181,8 +185,8 @@ func (r *folderRun) evaluate(item client.Trashed) (blocked, superseded, inOlderT
 	return blocked, superseded, inOlderTree
 }
 
-// Displace replaces a file under a quota that has no room for both versions, and so for no staged copy. It
-// moves the file to the trash, which no quota counts, and calls write. If that fails, it brings the file back.
+// Displace replaces a file under a quota that has no space for both versions, and so for no staged copy. It moves
+// the file to the trash, which no quota counts, and calls write. If that fails, it brings the file back.
 func Displace(ctx context.Context, c *client.Client, name string, write func() error) error {
 	steady := context.WithoutCancel(ctx) // a canceled request could still take effect
 	file, err := c.Lstat(ctx, name)

@@ -26,9 +26,9 @@ type marker struct {
 	version uint64
 }
 
-// Objects yields those that were deleted at or after a time. It takes a listing of versions, and
-// yields a key only when the listing has left it: the caller may change the key then. It leaves out
-// the temporary names under which a transfer has written files.
+// Objects yields the objects that were deleted at or after a time. It takes a listing of versions, and yields a key
+// only when the listing has left it: the caller may change the key then. It leaves out the temporary names under
+// which a transfer has written files.
 func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		var key Object
@@ -62,9 +62,8 @@ func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq
 	}
 }
 
-// Unmark removes the delete markers of objects. That copies nothing, so it needs no room in a
-// quota. Report gets each object with its rejection or nil; calls do not overlap. Unmark returns only
-// an error that has stopped it.
+// Unmark removes the delete markers of objects. That copies nothing, so it needs no space in a quota. Report gets
+// each object with its rejection or nil; calls do not overlap. Unmark returns only an error that has stopped it.
 func Unmark(ctx context.Context, bucket client.Bucket, objects iter.Seq2[Object, error], report func(Object, error)) error {
 	var reporting sync.Mutex
 	group, stopped := errgroup.WithContext(ctx)
