@@ -12,14 +12,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// What callers need of the packages below.
+// Aliases for the types of the internal packages that callers need.
 type (
 	Peer        = member.Peer        // one of the NameNodes that form a group together
 	PeerInfo    = member.Info        // what a NameNode says of itself
 	Incarnation = member.Incarnation // one process among all that were started from a meta-dir
 	Known       = member.Known       // what the replicated state says of a member
 	Levels      = member.Levels      // that a binary reads and writes
-	Remains     = raftdir.Remains    // what the directory of a member holds that does not run
+	Remains     = raftdir.Remains    // what the directory of a stopped member holds
 	Image       = raftdir.Image      // the state that a group of one begins with
 )
 
@@ -41,12 +41,11 @@ func Seed(dir string, image Image) error { return raftdir.Seed(dir, image) }
 // a member that does not run. The directory stays as it is.
 func Salvage(dir string, machine raft.FSM) (Remains, error) { return raftdir.Salvage(dir, machine) }
 
-// Look returns what dir, of a member that does not run, holds, without a look at
-// the state itself.
+// Look describes the directory of a stopped member, without loading the state.
 func Look(dir string) (Remains, error) { return raftdir.Look(dir) }
 
-// Ask asks who answers at the Raft port addr, on behalf of id, which does not
-// run. Unavailable means that nobody does; a rejection, too, is a response.
+// Ask probes the Raft port at addr, on behalf of the stopped member id, and returns who responds. Unavailable means
+// that nobody does; any rejection means that somebody is there.
 func Ask(ctx context.Context, id dfs.NodeID, addr string) (PeerInfo, error) {
 	return raftport.Ask(ctx, id, addr)
 }

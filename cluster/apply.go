@@ -82,8 +82,8 @@ func applyError(err error) error {
 	return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); retry with the same request ID", err)
 }
 
-// leaderError says what an error of raft means for a call that only the leader
-// can answer and that changes nothing.
+// leaderError says what an error of raft means for a request that only the leader can serve and that changes
+// nothing.
 func leaderError(err error) error {
 	var known *dfs.Error
 	switch {

@@ -93,9 +93,9 @@ type Config struct {
 	// ClusterID tells what this node knows, "" while nothing is known. It is
 	// asked at every handshake and must be quick.
 	ClusterID func() dfs.ClusterID
-	// Generation and Level tell of which history of the cluster the state is, and
-	// what may be written to it; default 0 and 1. Known tells what it says of a
-	// member; default nothing. All three are asked at handshakes and must be quick.
+	// Generation and Level tell of which history of the cluster the state is, and what may be written to it;
+	// default 0 and 1. Known tells what the state says of a member; default nothing. All three are asked at
+	// handshakes and must be quick.
 	Generation func() uint64
 	Level      func() uint64
 	Known      func(id dfs.NodeID) (member.Known, bool)
@@ -106,9 +106,9 @@ type Config struct {
 	// that the newest snapshot does not contain, in order. It is not known then
 	// which of them are committed. Optional.
 	Foresee func(index uint64, data []byte)
-	// Refused is called when another member says that this process may not act as
-	// ID, or contradicts a committed entry: with dfs.Conflict, at most once a second. It must not block. That may be
-	// wrong, or out of date; the leader knows. Optional.
+	// Refused is called with a dfs.Conflict, at most once a second, when another member says that this process may
+	// not act as ID, or contradicts a committed entry. That member may be wrong or out of date; only the leader's
+	// verdict is final. It must not block. Optional.
 	Refused func(error)
 	// NewLeader is told of the last committed entry before this member takes a message of another leader,
 	// or of another term. Raft does not notice if that leader has used the entry's index and term for
@@ -140,8 +140,8 @@ type Config struct {
 	// asked every second, and before each snapshot; an error, or no response within DiskTimeout, is reported
 	// to Fatal. Optional.
 	Check func() error
-	// Moved is told of each piece of a snapshot that was received, verified or written: what is
-	// received of one keeps raft's main loop from anything else. It must be quick. Optional.
+	// Moved reports progress: it is called for each piece of a snapshot that was received, verified or written.
+	// Raft's main loop does nothing else while it receives a snapshot. It must be quick. Optional.
 	Moved func()
 	// Loading is told how many bytes of a snapshot Open has read so far. An error ends Open, and nothing
 	// is changed. It must be quick. Optional.
@@ -310,7 +310,7 @@ func (c Config) advertised(listening net.Addr) (string, error) {
 	return dfs.ParseHostPort(net.JoinHostPort(host, port))
 }
 
-// addressSaid tells whether the address for peers was said explicitly.
+// addressSaid tells whether the address for peers was configured, not guessed.
 func (c Config) addressSaid() bool {
 	_, listed := member.FindPeer(c.Peers, c.ID)
 	return c.Advertise != "" || listed

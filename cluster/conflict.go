@@ -53,8 +53,9 @@ func (c *conflict) Preserve(reason string) error {
 // Preserved tells whether Preserve was ever called for this log.
 func (c *conflict) Preserved() bool { return c.found.Load() }
 
-// provenCommitted returns the last entry that is known to be committed. Raft forgets that at a restart,
-// but what a snapshot holds was committed, and so was what leaders have noted of the members' progress.
+// provenCommitted returns the index of the last entry that is known to be committed. Raft forgets its commit index
+// at a restart, so two more sources count: the applied index, which includes the snapshot, and the members'
+// progress that leaders have recorded in the state.
 func (g *Group) provenCommitted() (index uint64) {
 	r := g.running.Load()
 	if r == nil {
@@ -82,7 +83,7 @@ func (g *Group) entryID(index uint64) (_ EntryID, ok bool) {
 	return EntryID{Index: index, Term: entry.Term, Checksum: wire.Checksum(&entry)}, true
 }
 
-// checksum returns that of an entry; 0 if the log has none with that index and term.
+// checksum returns the checksum of an entry; 0 if the log has none with that index and term.
 func (g *Group) checksum(index, term uint64) uint32 {
 	if id, _ := g.entryID(index); id.Term == term {
 		return id.Checksum

@@ -24,6 +24,10 @@
 //
 // # Who owns what
 //
+// A reign is one uninterrupted period in which this node leads. A member's seat is the right to act under its ID,
+// which only one process has at a time. A member is fit, or eligible, if it meets the needs that package
+// internal/eligibility defines.
+//
 // A Group is composed of parts that have their own state and do not refer back to it:
 //
 //	lifecycle          goroutines, shutdown, fatal errors             lifecycle.go
@@ -31,7 +35,7 @@
 //	identity           which process acts as each member              identity.go
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
 //	memoryLimits       how much memory the voters have                limits.go
-//	eligibilityWatch       whether each member could lead                 eligibility.go
+//	eligibilityWatch   whether each member could lead                 eligibility.go
 //	lostLink           followers replace a leader that is cut off     takeover.go
 //	leadership         the current reign, leadership transfer         lead.go, transfer.go, successors.go, writegate.go
 //	leaderLease        when a leader steps down                       silence.go
@@ -45,7 +49,7 @@
 //	membershipChanges.changes  held while waiting for raft and for other members; then any below
 //	readRounds.mu              then lifecycle.mu
 //	electionTimeouts.mu        taken by raft's main loop; then raftdir's statistics
-//	graceTransport.lock      held during a grace period; then raftport's contacts
+//	graceTransport.lock        held during a grace period; then raftport's contacts
 //
 // All other locks of this package are leaves. No callback of Config is called under
 // a lock, with these exceptions. ClusterID, Generation, Level and Known may be called
@@ -54,7 +58,7 @@
 // and Fatal may be called from within a write of the log: they must not wait for
 // the log or call Close.
 //
-// # What stands on what
+// # Layers
 //
 //	raft ─┬─ raftport.Transport ─ raftport.Port ─ TCP     other members
 //	      ├─ raftdir.Log ─ LogCache ─ raftdir.Store       entries, terms and votes
@@ -64,10 +68,10 @@
 // The packages below this one know nothing of a Group:
 //
 //	raftport  connections to other members, and what is believed of them
-//	raftdir   the directory: log, journal, snapshots, and room for them
+//	raftdir   the directory: log, journal, snapshots, and free space for them
 //	seat      which process may act as each member
 //	wire      the bytes on the Raft port
-//	member    the words for who is in a group
+//	member    the types that describe the members of a group
 //
 // # Where to change what
 //

@@ -37,10 +37,11 @@ func (t Timing) stretched(terms int, syncTime, limit time.Duration) (heartbeat, 
 	stretch := func(configured, needed time.Duration, doublings int) time.Duration {
 		return max(configured, min(min(needed, limit)<<min(doublings, maxDoublings), limit))
 	}
-	// A candidate reads its timeout before it enters a term, so all of terms have failed.
+	// A candidate reads its timeout before it enters a term, so every term counted so far is a failed election.
 	election = stretch(t.ElectionTimeout, max(t.ElectionTimeout, syncsPerElection*syncTime), terms)
-	// A voter waits for the result of the last of them for one heartbeat timeout. That does
-	// not follow the disk, because it is also how long a dead leader goes unnoticed.
+	// A voter waits one heartbeat timeout for the result of the latest term, so that term does not count as failed
+	// yet. The heartbeat timeout is not adapted to the fsync time, because it is also how long a dead leader goes
+	// unnoticed.
 	return stretch(t.HeartbeatTimeout, t.HeartbeatTimeout, max(terms-1, 0)), election
 }
 

@@ -21,11 +21,11 @@ const (
 	linkInterval = 500 * time.Millisecond // between probes of a member that was not reached
 	linkLife     = 4 * time.Second        // after which a member that was reached is probed again
 	followsFor   = time.Second            // after its last response, a voter counts as following this leader
-	settleMarks  = 3                      // one for each second: what was applied before them, all members should have
+	settleMarks  = 3                      // seconds after which all members should have what this one has applied
 )
 
-// eligibilityWatch owns the facts of this member, and what it has last heard of the others. Package
-// fitness has the rule.
+// eligibilityWatch collects the facts that decide whether a member may vote or lead: this member's own, and those
+// that the others reported when they were last probed. Package eligibility has the rule.
 type eligibilityWatch struct {
 	state     *raftState
 	dir       *raftdir.Dir
@@ -61,7 +61,8 @@ func (w *eligibilityWatch) Facts() *eligibility.Facts {
 	return f
 }
 
-// mark is called once a second.
+// mark records the applied index, and is called once a second. Facts reports the oldest of these records as
+// Settled.
 func (w *eligibilityWatch) mark() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,7 +93,8 @@ func (w *eligibilityWatch) RetryLinks(ctx context.Context) {
 	w.probe(ctx, w.notReachedSince(time.Time{}))
 }
 
-// notReachedSince returns other members. It also forgets those that have left the group.
+// notReachedSince returns the other members without a successful probe after since. It also forgets those that have
+// left the group.
 func (w *eligibilityWatch) notReachedSince(since time.Time) (due []raft.Server) {
 	group := membership{servers: w.state.servers()}
 	w.mu.Lock()
@@ -155,7 +157,8 @@ func (w *eligibilityWatch) needs() eligibility.Needs {
 	return needs
 }
 
-// ownLack says why this leader is not eligible; "" if it is. It reaches those that follow it.
+// ownLack says why this leader is not eligible; "" if it is. Its links are not checked, because a leader evidently
+// reaches the voters that follow it.
 func (w *eligibilityWatch) ownLack() string {
 	needs := w.needs()
 	needs.Voters = nil
@@ -169,8 +172,8 @@ func (w *eligibilityWatch) itself() eligibility.Member {
 // ownGrade says how well this leader serves.
 func (w *eligibilityWatch) ownGrade() eligibility.Grade { return w.needs().Grade(w.itself()) }
 
-// hasSuccessor tells whether another voter had a higher grade than this leader when it last responded.
-// What it said of its progress may be outdated.
+// hasSuccessor tells whether another voter had a higher grade than this leader when it last responded. The applied
+// index is ignored, because the voter's last report of it may be outdated.
 func (w *eligibilityWatch) hasSuccessor() bool {
 	own := w.ownGrade()
 	needs, followers := w.needs(), w.followers()

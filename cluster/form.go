@@ -58,9 +58,9 @@ func (f *formation) run(ctx context.Context) error {
 	return f.formWithPeers(ctx)
 }
 
-// waitForGroup waits until the right group wants to talk raft. Anyone can dial
-// the port, so a call from another cluster than that of -join changes nothing. Nor does
-// a call that is meant for an earlier member at this address.
+// waitForGroup waits until the right group wants to talk raft. Anyone can dial the port, so a connection from
+// another cluster than that of -join changes nothing. Nor does one that is meant for an earlier member at this
+// address.
 func (f *formation) waitForGroup(ctx context.Context) error {
 	for {
 		select {
@@ -108,7 +108,7 @@ func (f *formation) formWithPeers(ctx context.Context) error {
 	}
 }
 
-// roll is what a node with an empty directory learned from its peers.
+// roll is the result of a roll call: what a node with an empty directory learned from its peers.
 type roll struct {
 	cluster      dfs.ClusterID // to which at least one of them belongs
 	empty        int           // have nothing but, at most, the first log entry that all of them bootstrap
@@ -202,7 +202,6 @@ func (f *formation) recordContact(id dfs.ClusterID) {
 	}
 }
 
-// learn takes note of the cluster that a member says to be of, while the entry that
-// says so is not applied here: other members refuse to talk to one that does not
-// know its cluster.
+// learn adopts the cluster ID that another member reports, for the time until the log entry with that ID is applied
+// here. Other members refuse to talk to a node that does not know its cluster.
 func (f *formation) learn(id dfs.ClusterID) { f.cluster.CompareAndSwap(nil, &id) }

@@ -24,8 +24,8 @@ type stateMachine struct {
 	verified atomic.Int64                 // nanoseconds that the last snapshot of a leader took to verify
 
 	configIndex atomic.Uint64 // of the last configuration committed
-	lastCommand atomic.Uint64 // the index of the last one that was applied
-	restored    atomic.Uint64 // the index of the last snapshot that was
+	lastCommand atomic.Uint64 // the index of the last command that was applied
+	restored    atomic.Uint64 // the index of the last snapshot that was restored
 	growth      logGrowth
 	configured  chan struct{} // has a token after a configuration was committed
 }

@@ -136,7 +136,8 @@ func (g *Group) dirConfig(hook testhook.LogSync) raftdir.Config {
 	return c
 }
 
-// verifySnapshot counts its time for the load, since FSM may restore the state that was read here.
+// verifySnapshot calls Config.VerifySnapshot, and records how long it took. That counts toward the snapshot's load
+// time, because the FSM may restore the state that was decoded during the verification.
 func (g *Group) verifySnapshot(r io.Reader) error {
 	began := time.Now()
 	err := g.cfg.VerifySnapshot(r)
@@ -239,7 +240,7 @@ func (g *Group) start(notify <-chan bool) {
 	})
 }
 
-// prepareToLead is part of tasks.
+// prepareToLead is part of leaderTasks.
 func (g *Group) prepareToLead(ctx context.Context) error {
 	if err := g.Barrier(ctx); err != nil {
 		return err
@@ -247,7 +248,7 @@ func (g *Group) prepareToLead(ctx context.Context) error {
 	return g.checkGeneration(ctx)
 }
 
-// lead is part of tasks. It runs Config.Lead and the group's own tasks side by side.
+// lead is part of leaderTasks. It runs Config.Lead and the group's own tasks side by side.
 func (g *Group) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var own sync.WaitGroup
@@ -288,7 +289,7 @@ func (g *Group) Probe(ctx context.Context, raftAddr string) (member.Info, error)
 // was let into a group has not, nor one that was started again.
 func (g *Group) Founded() bool { return g.formation.founded.Load() }
 
-// CheckPeers hangs up on those whom Config.TLSIdentity does not believe any more.
+// CheckPeers closes the connections to peers that Config.TLSIdentity no longer trusts.
 func (g *Group) CheckPeers() { g.port.CheckPeers() }
 
 // HasState tells whether this node has ever been a member of a group from this

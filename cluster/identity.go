@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	meetInterval   = time.Second // between looks at members of which it is not known who they are
+	meetInterval   = time.Second // between probes of members whose process is not known yet
 	refusedEvery   = time.Second // at most
 	generationWait = time.Second // of a new leader, for members that it has never met
 )
 
-// identity answers which process acts as each member, this one included, and at
-// which address. The claims themselves are kept in the port's seat.Table.
+// identity answers which process acts as each member, this one included, and at which address. A member's seat is
+// the right to act under its ID. Only one process has it at a time, which keeps out copies of a directory and old
+// processes. The claims to seats are kept in the port's seat.Table.
 type identity struct {
 	life  *lifecycle
 	state *raftState
@@ -67,8 +68,8 @@ func (n *identity) RaftAddr() string { return n.address }
 // Incarnation returns which process this node is.
 func (n *identity) Incarnation() member.Incarnation { return n.incarnation }
 
-// meetMembers asks members of which it is not known which process they are, so
-// that an election need not wait for that.
+// meetMembers keeps probing the members whose process is not known yet, so that an election need not wait for those
+// probes.
 func (n *identity) meetMembers() {
 	for dfs.Sleep(n.life.ctx, meetInterval) == nil {
 		n.port.ProbeAll(n.life.ctx, n.unmet())
@@ -107,19 +108,17 @@ func (n *identity) checkGeneration(ctx context.Context) error {
 	return nil
 }
 
-// CheckSeat tells whether a process may act as the member id, or, when there is
-// none of that ID, could become one, and whether it can be reached at raftAddr.
-// It returns dfs.Conflict, and how to come back, when it is a copy, an old
-// process or one that has forgotten something, and dfs.Unavailable when that
-// cannot be found out now. A process that may has the seat from then on. Only
-// what the leader says is final.
+// CheckSeat tells whether a process may act as the member id, or, when there is none of that ID, could become one,
+// and whether it can be reached at raftAddr. It returns dfs.Conflict, and how to come back, when it is a copy, an
+// old process or one that has forgotten something, and dfs.Unavailable when that cannot be found out now. A process
+// that passes the check has the seat from then on. Only what the leader says is final.
 func (n *identity) CheckSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
 	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc}, raftAddr)
 }
 
-// TakeSeat is CheckSeat by an operator's order: the process may take the seat
-// although another one acts as id and lives. That one keeps it when the process
-// lacks what id has acknowledged, or is not there. Only this node is told.
+// TakeSeat is CheckSeat on an operator's command: the process may take the seat even from a live process that acts
+// as id. The present holder keeps the seat if the new process lacks entries that id has acknowledged, or cannot be
+// reached. Only this node learns of the change.
 func (n *identity) TakeSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
 	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc, Ordered: true}, raftAddr)
 }
@@ -137,7 +136,7 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 	if err == nil && found.Instance == instance && found.Incarnation.Nonce == inc.Nonce {
 		return n.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
 	}
-	// It cannot be reached; it may have to end all the same.
+	// The claimant was not found at that address. Evaluate its claim anyway: it may have to be told to stop.
 	c.Blind = true
 	verdict, reason := n.port.Seats.Decide(ctx, c, false)
 	switch {

@@ -132,9 +132,9 @@ func (l *leadership) rule(r *reign, d leaderTasks) {
 	}
 }
 
-// giveWay tells whether it has ended the reign. A leader that has not passed its barrier
-// serves nobody, and its heartbeats keep the others from electing. So it steps down even
-// if no successor can be found.
+// giveWay tries to transfer the leadership, and tells whether the reign has ended. A leader that has not passed its
+// barrier serves nobody, and its heartbeats keep the others from electing. So it steps down even if no successor
+// can be found.
 func (l *leadership) giveWay(r *reign) bool {
 	term := termLed(l.raft)
 	err := l.Yield(r.ctx)
@@ -170,9 +170,8 @@ func (l *leadership) takeOver(r *reign, d leaderTasks) error {
 	return nil
 }
 
-// LeaderTerm returns the term in which this node leads, 0 when it does not.
-// Unlike Term it does not rise when the node hears of its successor, so it is
-// what orders of this leader are to be fenced with.
+// LeaderTerm returns the term in which this node leads, 0 when it does not. Unlike Term it does not rise when the
+// node hears of its successor, so it is what commands of this leader are to be fenced with.
 func (l *leadership) LeaderTerm() uint64 {
 	if r := l.reign.Load(); r != nil {
 		return r.term.Load()

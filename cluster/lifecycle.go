@@ -106,8 +106,8 @@ func (l *lifecycle) isLost() bool {
 	}
 }
 
-// stopRaft tells raft to stop and returns what to wait for. Raft itself only
-// waits for those who come first.
+// stopRaft tells raft to stop and returns what to wait for. The future is kept, because only the first call of
+// raft's Shutdown returns one that waits.
 func (l *lifecycle) stopRaft() raft.Future {
 	l.stopOnce.Do(func() { l.stopped = l.raft.Shutdown() })
 	return l.stopped
@@ -147,7 +147,7 @@ func (l *lifecycle) spawn(f func()) bool {
 	return true
 }
 
-// errShuttingDown sends the caller on: by the time it asks again, another leads.
+// errShuttingDown has the code NotLeader, so that the caller retries at another NameNode, which leads by then.
 func errShuttingDown() error {
 	return dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
 }

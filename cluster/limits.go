@@ -26,11 +26,11 @@ const (
 	limitsInterval = time.Second   // between two looks whether the file is outdated
 )
 
-// memoryLimits owns how much memory for the state each other member has reported last.
+// memoryLimits remembers how much memory each other member has for the state, as it last reported.
 //
-// The limit of the group must not change while a voter is down, also not at a restart of the others.
-// A voter that was never heard counts as the smallest. So equal voters need no record, and unequal
-// ones are written to a file.
+// The limit of the group must not change while a voter is down, also not at a restart of the others. A voter that
+// was never heard counts as the smallest. So nothing has to be stored while all voters have the same limit. Limits
+// that differ are written to a file.
 type memoryLimits struct {
 	state  *raftState
 	memory func() (used, limit int64) // Config.Memory
@@ -43,7 +43,7 @@ type memoryLimits struct {
 	reported map[string]int64
 }
 
-// loadLimits goes on without a file that it cannot read: the members report again.
+// loadLimits reads the stored limits. An unreadable file is only logged, because the members will report again.
 func loadLimits(state *raftState, c *Config) *memoryLimits {
 	l := &memoryLimits{state: state, memory: c.Memory, file: filepath.Join(c.Dir, limitsFile), logger: c.Logger, reported: make(map[string]int64)}
 	content, err := owner.ReadFile(l.file, maxLimitsFile)

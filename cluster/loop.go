@@ -4,10 +4,9 @@ import (
 	"context"
 )
 
-// AskLoop returns when raft's main loop has taken a request and answered it, or
-// when ctx ends, or when this node has left the group. Whether this node leads,
-// follows or looks for votes, a loop that goes on answers at once, or, as a
-// leader whom nobody hears, when it steps down.
+// AskLoop is a liveness check of raft's main loop. It returns when the loop has responded to a request, when ctx
+// ends, or when this node has left the group. A working loop responds at once in any role, except that a leader
+// which is cut off responds only when it steps down.
 func (g *Group) AskLoop(ctx context.Context) {
 	responded := make(chan struct{})
 	requested := g.spawn(func() {

@@ -195,7 +195,7 @@ func (m *membershipChanges) change(ctx context.Context, plan func(membership) (b
 	case <-ctx.Done():
 		return leaderError(ctx.Err())
 	}
-	// What cannot be stored costs this leader a new start.
+	// A change that cannot be written to the log would force this leader to restart.
 	if err := m.space.CheckSpace(); err != nil {
 		return err
 	}
@@ -268,9 +268,8 @@ func (m *membershipChanges) checkRemaining(ctx context.Context, id dfs.NodeID) e
 // MembersChanged returns a channel for one receiver. It has a token after a change of the members.
 func (m *membershipChanges) MembersChanged() <-chan struct{} { return m.machine.configured }
 
-// Steady calls f while nobody joins, leaves or moves, and with the latest list of
-// members known to this node. Only the leader can. What f finds out about all
-// members then still holds of all of them when it acts on it.
+// Steady calls f while nobody joins, leaves or moves, and with the latest list of members known to this node. Only
+// the leader can. So what f finds out about all members is still true of all members when f acts on it.
 func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 	if !m.leader.IsLeader() {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
@@ -288,8 +287,8 @@ func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// correctOwnAddress is a task of the leader, which has nobody to tell that it has
-// moved.
+// correctOwnAddress records the leader's own new address in the configuration. Other members report a move to the
+// leader; the leader has to do this for itself.
 func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
 	reported := ""
 	for ok := m.identity.AddressSaid(); ok; ok = dfs.Sleep(ctx, addressInterval) == nil {

@@ -32,8 +32,8 @@ func (m *membershipChanges) promoteNonvoters(ctx context.Context) {
 	}
 }
 
-// mayVote tells whether the node follows this leader and is fit. One that does not take part yet has
-// another term, and a vote would raise the quorum by somebody who never answers.
+// mayVote tells whether the node follows this leader and is fit. A node that does not take part yet has another
+// term. Giving it a vote would raise the quorum without adding a voter that responds.
 func (m *membershipChanges) mayVote(ctx context.Context, s raft.Server, applied uint64) bool {
 	info, err := m.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
 	if err != nil || info.Term != m.raft.CurrentTerm() || info.LastIndex == 0 {

@@ -16,8 +16,8 @@ const (
 	maxRememberedLogs = 256
 )
 
-// peerTrouble is what raft calls an error and is none of this node: another one
-// does not answer, which is said as a warning.
+// peerTrouble lists the messages that raft logs as errors although the fault is a peer's, not this node's. They are
+// logged as warnings.
 var peerTrouble = []string{
 	"failed to accept connection",
 	"failed to appendEntries to",
@@ -31,10 +31,9 @@ var peerTrouble = []string{
 	"peer has newer term, stopping replication",
 }
 
-// quiet returns a logger for raft, which writes a line for each of its several
-// attempts a second to reach a peer that is down. The same warning or error
-// about the same peer passes once in repeatLogEvery. When closing is set, what
-// raft complains of comes of that, and nobody needs to read it.
+// quiet returns a logger for raft, which writes a line for each of its several attempts a second to reach a peer
+// that is down. The same warning or error about the same peer passes once in repeatLogEvery. Once closing is set,
+// raft's complaints are caused by the shutdown, and are logged at the debug level.
 func quiet(logger hclog.Logger, closing *atomic.Bool) hclog.Logger {
 	return &quietLogger{Logger: logger, closing: closing, seen: &repeats{last: make(map[string]time.Time)}}
 }

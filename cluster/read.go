@@ -55,10 +55,9 @@ func (x *readIndex) ReadIndex(ctx context.Context) error {
 // confirmLeadership returns nil when a majority has confirmed, after the call
 // began, that this node leads in the term of an effective reign.
 //
-// VerifyLeader makes heartbeats go out at once, and that is what it is called
-// for: what it waits for may be the responses to earlier ones. To call it again
-// until it waited for the right ones would send more of them each time, so the
-// answers are looked at as they come.
+// VerifyLeader is called only because it sends heartbeats at once. Its success is no proof, since it may count
+// responses to earlier heartbeats, and calling it repeatedly would send more heartbeats each time. So the loop
+// below checks the followers' responses itself as they arrive.
 func (x *readIndex) confirmLeadership() error {
 	since := x.transport.Now()
 	r := x.leader.reign.Load()

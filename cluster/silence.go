@@ -46,8 +46,8 @@ type leaderLease struct {
 	logger    hclog.Logger
 }
 
-// keepLease is part of tasks. It steps down when no majority has responded for the lease
-// and the grace period.
+// keepLease is part of leaderTasks. It steps down when no majority has responded for the lease and the grace
+// period.
 func (l *leaderLease) keepLease(ctx context.Context) {
 	contact := func() time.Time { return l.transport.QuorumContact(l.state.otherVoters("")) }
 	for wait := l.length; dfs.Sleep(ctx, wait) == nil; {
@@ -87,8 +87,9 @@ func (t *graceTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddr
 	return t.Transport.RequestPreVote(id, target, args, resp)
 }
 
-// leaderIsGone waits once for each silence, because raft may have given up on an attempt
-// by then. A leader whose connection has ended gets no grace.
+// leaderIsGone waits out the grace period, and tells whether the leader has stayed silent. It waits only once for
+// each silence, because raft may have abandoned the pre-vote by the end of the wait, and the next must not wait
+// again. A leader whose connection has ended gets no grace.
 func (t *graceTransport) leaderIsGone() bool {
 	last := t.LeaderContact()
 	t.lock <- struct{}{}

@@ -29,7 +29,7 @@ const (
 
 // Disk is how the directory of a member is doing.
 type Disk struct {
-	Free            int64  // bytes, as of the last look for room
+	Free            int64  // bytes, as of the last check of free space
 	Unsaved         uint64 // log entries since the last snapshot
 	SnapshotOverdue bool
 
@@ -70,10 +70,10 @@ type backlog struct {
 	snapshotTime time.Duration // that the last snapshot took to load, or else to write
 }
 
-// due tells whether it is time for a snapshot. Without a threshold, that is when the log
-// would take as long to replay as the last snapshot took. So a restart at the worst moment
-// takes about twice as long as one at the best, for a state of any size. Entries that cost
-// next to no time are bounded by their room on the disk.
+// due tells whether it is time for a snapshot. Without a threshold, that is when the log would take as long to
+// replay as the last snapshot took. So a restart at the worst moment takes about twice as long as one at the best,
+// for a state of any size. Entries that cost next to no time are bounded by their size: a snapshot is also due when
+// they take as many bytes as the last snapshot.
 func (b backlog) due(threshold uint64) bool {
 	if threshold > 0 {
 		return b.entries >= threshold
@@ -127,8 +127,8 @@ func (s *snapshotter) replaceLostSnapshots(ctx context.Context) {
 	}
 }
 
-// Disk tells how the directory is doing. It never waits for the disk. That a snapshot is overdue
-// it can only tell a caller who asks now and then.
+// Disk tells how the directory is doing. It never waits for the disk. It detects an overdue snapshot only if it is
+// called regularly, because it measures from the first call that found the snapshot due.
 func (s *snapshotter) Disk() Disk {
 	b, stats := s.backlog(), s.dir.Stats()
 	d := Disk{

@@ -17,7 +17,7 @@ type raftState struct {
 	running atomic.Pointer[raft.Raft]
 }
 
-// leads tells whether raft leads, whatever it has to do before that is effective.
+// leads tells whether raft is the leader, even if the barrier of the new reign has not passed yet.
 func (s *raftState) leads() bool {
 	r := s.running.Load()
 	return r != nil && r.State() == raft.Leader

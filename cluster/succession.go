@@ -28,9 +28,8 @@ type succession struct {
 	beforeHandOver func() error // for tests; may be nil
 }
 
-// CheckSpace returns nil while this member has room for more log. Otherwise it says
-// what to do: Unavailable while another member is about to take over the
-// leadership, NoSpace when there is no other.
+// CheckSpace returns nil while this member has disk space for more log. Otherwise it says what to do: Unavailable
+// while another member is about to take over the leadership, NoSpace when there is no other.
 func (s *succession) CheckSpace() error {
 	switch {
 	case !s.dir.Full():
@@ -44,13 +43,14 @@ func (s *succession) CheckSpace() error {
 // HandsOver tells whether another voter would serve better than this leader, and will lead in a moment.
 func (s *succession) HandsOver() bool { return s.eligibility.hasSuccessor() }
 
-// watchSelf runs until ctx ends.
+// watchSelf checks this member every second until ctx ends. If it leads, is not eligible, and a better voter
+// exists, it transfers the leadership.
 func (s *succession) watchSelf(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
 	for dfs.Sleep(ctx, spaceInterval) == nil {
 		s.eligibility.mark()
 		if s.lookForSpace() {
-			next = time.Time{} // a disk that fills up anew is another matter
+			next = time.Time{} // if the disk fills up again, hand over without waiting
 		}
 		// It does not wait for the barrier: a leader that still replays its log serves nobody.
 		if !s.state.leads() {
@@ -73,7 +73,7 @@ func (s *succession) watchSelf(ctx context.Context) {
 	}
 }
 
-// lookForSpace tells whether a full disk has got free space.
+// lookForSpace checks the free space, logs a change, and tells whether a full disk has free space again.
 func (s *succession) lookForSpace() (freed bool) {
 	before := s.dir.Full()
 	now := s.dir.LookForSpace()

@@ -20,7 +20,7 @@ const eligibilityPoll = 100 * time.Millisecond
 type successor struct {
 	server    raft.Server
 	grade     eligibility.Grade
-	unreached int // voters that run
+	unreached int // how many running voters it cannot reach
 	applied   uint64
 }
 
@@ -66,8 +66,9 @@ func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidate
 	}
 }
 
-// evaluate asks the candidates once. Behind says that one lacks only progress. Rejection says what those
-// lack that are no successors.
+// evaluate probes the candidates once, and returns those with at least the grade least, the best first. behind says
+// that some candidate only has to catch up with the log. rejection explains why the others were left out; it is
+// never nil, and matters only if there is no successor.
 func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, least eligibility.Grade) (successors []successor, behind bool, rejection error) {
 	responses := l.eligibility.probe(ctx, candidates)
 	needs := l.eligibility.needs()

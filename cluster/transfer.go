@@ -17,8 +17,9 @@ const (
 	transferPoll   = 2 * time.Millisecond
 )
 
-// Transfer hands the leadership to another voter, which must be fit but for its links. When id is
-// empty, it tries all such voters in turn, the best first. It returns nil when this node no longer leads.
+// Transfer hands the leadership to another voter, which must be eligible, except that it need not reach all other
+// voters. When id is empty, it tries all such voters in turn, the best first. It returns nil when this node no
+// longer leads.
 //
 // Writes are paused only once the target has responded and caught up, and then for about
 // two election timeouts at most.
@@ -131,7 +132,7 @@ func (l *leadership) waitInTerm(ctx context.Context, term uint64, timeout time.D
 	return false
 }
 
-// resign makes the change of leadership quick for everybody else.
+// resign transfers the leadership before a shutdown, so that the others need not wait for an election timeout.
 func (l *leadership) resign(ctx context.Context, timeout time.Duration) {
 	if l.raft.State() != raft.Leader || len(l.state.otherVoters("")) == 0 {
 		return

@@ -21,7 +21,7 @@ func (g *Group) newView() *raftport.View {
 	}
 }
 
-// askRaft returns a request whose response is 0 until raft runs.
+// askRaft returns a function that reads a number from raft, and returns 0 until raft runs.
 func (g *Group) askRaft(number func(*raft.Raft) uint64) func() uint64 {
 	return func() uint64 {
 		if r := g.running.Load(); r != nil {
