@@ -22,9 +22,10 @@ const (
 	restPoll = time.Millisecond
 )
 
-// writesDirectly tells whether a handle with these flags of open(2) bypasses the kernel's pages. One for synchronous
-// writes does too: the bytes of one that fails could not be taken out of a page that a mapping has changed. Before
-// Linux 6.6 such a handle cannot be mapped, and its writes leave the old bytes in the cache.
+// writesDirectly tells whether a handle with these flags of open(2) bypasses the page cache. Handles for appends do.
+// So do handles for synchronous writes, because the bytes of a failed write could not be taken out of a page that a
+// mapping has changed. Before Linux 6.6 a direct handle cannot be mapped, and its writes leave the old bytes in the
+// cache, so there only write-only append handles are direct.
 func (fs *fileSystem) writesDirectly(flags uint32) bool {
 	if fs.mapsUncached {
 		return flags&(syscall.O_APPEND|syscall.O_DSYNC) != 0
@@ -32,8 +33,9 @@ func (fs *fileSystem) writesDirectly(flags uint32) bool {
 	return flags&syscall.O_APPEND != 0 && flags&syscall.O_ACCMODE == syscall.O_WRONLY
 }
 
-// recordAppend records whether the kernel may have more of the same write. It tells whether the append may be a
-// part of a write, which must not be committed by itself. The caller has the turn.
+// recordAppend tells whether an append may be one part of a write that the kernel has split, and so must not be
+// committed by itself. A first part begins inside a page and ends exactly at the end of that page. The next append
+// within restWait counts as the rest. The caller holds the file's lock.
 func (h *handle) recordAppend(w *pendingWrite) (part bool) {
 	start, follows := w.Offset%pageSize, time.Since(h.splitAt) < restWait
 	h.splitAt = time.Time{}
@@ -43,7 +45,8 @@ func (h *handle) recordAppend(w *pendingWrite) (part bool) {
 	return follows || !h.splitAt.IsZero()
 }
 
-// commitBetweenAppends is the commit of the timer. The kernel itself keeps close and fsync out of a write.
+// commitBetweenAppends is the periodic commit. It waits while only the first part of a split append has arrived.
+// Close and fsync need no such care, because the kernel does not let them run during a write.
 func (f *file) commitBetweenAppends(ctx context.Context) error {
 	for {
 		if err := f.Take(ctx); err != nil {

@@ -25,8 +25,8 @@ import (
 
 const modeBits = 0o7777
 
-// inodeOf is st_ino. What lies in a snapshot has the inode of its origin, and cp and diff would
-// take the two for one file.
+// inodeOf returns st_ino. A file in a snapshot has the inode of its origin, and cp and diff would take the two for
+// one file. So a hash of the snapshot's name is mixed in.
 func inodeOf(entry client.Entry) uint64 {
 	return entry.Inode ^ uint64(crc32.ChecksumIEEE([]byte(inodes.SnapshotOf(entry.Path))))<<31
 }
@@ -89,7 +89,7 @@ func octal(mode uint32) string { return strconv.FormatUint(uint64(mode&modeBits)
 
 func fileMode(mode uint32) os.FileMode { return dfs.ParseMode(octal(mode)) }
 
-// firstAttributes are those of something new under a name.
+// firstAttributes returns the attributes of a file, directory or link that is about to be created under a name.
 func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (client.Attributes, error) {
 	dir, kind := fs.nodes.Info(at.Dir), what.mode&syscall.S_IFMT
 	owner = fs.ids.stored(owner)
@@ -117,9 +117,9 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	return client.NewAttributes(all)
 }
 
-// catchUp returns the view of a node after its write buffer has followed the newest version, unless the
-// write buffer is busy, and after the kernel has dropped outdated pages. With the new size and the old last
-// page, it would read zeros. The caller has no turn.
+// catchUp returns the view of a node to report to the kernel. First it moves the write buffer to the newest version
+// of the file, unless the file's lock is taken, and has the kernel drop outdated pages. Otherwise the kernel would
+// combine the new size with the old last page, and read zeros. The caller must not hold the file's lock.
 func (fs *fileSystem) catchUp(n *node) inodes.View {
 	v := fs.nodes.View(n)
 	if v.Behind {
@@ -133,7 +133,8 @@ func (fs *fileSystem) catchUp(n *node) inodes.View {
 	return v
 }
 
-// hideHoles has st_blocks count the holes that a mapping may have filled, or cp and tar would skip them. The caller has no turn.
+// hideHoles has st_blocks count the holes that a mapping may have filled, or cp and tar would skip them. The caller
+// must not hold the file's lock.
 func (fs *fileSystem) hideHoles(n *node, v inodes.View) inodes.View {
 	if v.Holes == 0 || !fs.nodes.IsOpen(n) {
 		return v
@@ -149,7 +150,8 @@ func (fs *fileSystem) hideHoles(n *node, v inodes.View) inodes.View {
 	return v
 }
 
-// tellEntry describes a node whose name is valid for so long. The kernel caches only that of a directory: see paths.go.
+// tellEntry fills in the kernel's entry for a node. The kernel may cache the name for the duration valid, but only
+// if the node is a directory: see paths.go.
 func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut) {
 	v := fs.hideHoles(n, fs.catchUp(n))
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
@@ -187,8 +189,8 @@ func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	return fuse.OK
 }
 
-// restat asks the cluster for a node, and says ESTALE if it does not find it. A root that was deleted
-// gives way to the directory that has its path now.
+// restat refreshes a node from the cluster, and returns ESTALE if the cluster does not find it. If the root of the
+// mount was deleted, the directory that now has its path becomes the root.
 func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 	at, requestedAt := fs.nodes.LocationOf(n), time.Now()
 	info, err := fs.cluster.Stat(ctx, at)
@@ -295,7 +297,8 @@ func (fs *fileSystem) changesOf(in *fuse.SetAttrIn, of inodes.View) map[string]s
 
 func formatTime(t time.Time) string { return dfs.FormatTime(posix.StorableTime(t)) }
 
-// keepATime adds the atime to a change of the mtime, which it would otherwise follow.
+// keepATime adds the present atime to a change of the mtime. A file without a stored atime shows its mtime in that
+// place, so its atime would otherwise change too.
 func keepATime(set map[string]string, info inodes.Inode) {
 	if _, moves := set[dfs.AttrMTime]; moves && set[dfs.AttrATime] == "" {
 		if _, stored := info.Attributes.Get(dfs.AttrATime); !stored {
@@ -304,7 +307,8 @@ func keepATime(set map[string]string, info inodes.Inode) {
 	}
 }
 
-// setAttributes changes some at once, whatever else is not committed. The caller has the turn.
+// setAttributes sets and removes attributes now, without waiting for the commit of the file's other changes. The
+// caller holds the file's lock.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	n := f.Node
 	at, info, requestedAt := fs.nodes.LocationOf(n), fs.nodes.Info(n), time.Now()

@@ -16,7 +16,7 @@ import (
 const (
 	defaultRound    = 250 * time.Millisecond
 	defaultMaxNodes = 1 << 17
-	appendInterval  = 750 * time.Millisecond // with a round, a second
+	appendInterval  = 750 * time.Millisecond // plus one round, this commits an append within a second
 	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
 	ownerRounds     = 40                     // after which the directories above the root are asked for their owners again
 	maxTending      = 64                     // files that are committed or refreshed at once
@@ -61,6 +61,7 @@ func (fs *fileSystem) background() {
 	}
 }
 
+// every starts a goroutine that calls task once in each round (Config.round) until the mount ends.
 func (fs *fileSystem) every(task func(round int)) {
 	fs.running.Go(func() {
 		ticker := time.NewTicker(fs.config.round)
@@ -76,8 +77,8 @@ func (fs *fileSystem) every(task func(round int)) {
 	})
 }
 
-// pinReaders pins the files that have been open for some time. To pin each at its open would cost an entry
-// in the log of the cluster.
+// pinReaders pins the files that have been open for at least openFor. Pinning each file at its open would cost an
+// entry in the cluster's Raft log.
 func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	var refs []dfs.Ref
 	for _, n := range fs.nodes.OpenNodes() {
@@ -87,7 +88,7 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 		if requested || age < openFor || at.InSnapshot() {
 			continue
 		}
-		// Its use ends after the request, so that no unpinning overtakes that.
+		// Done is deferred until the pin request has returned, so that no unpin request can overtake it.
 		if fs.session.Use(fs.ctx, at.Inode) == nil {
 			defer fs.session.Done(at.Inode)
 			refs = append(refs, at.Ref)
@@ -101,8 +102,9 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	}
 }
 
-// tend commits the open files whose changes have waited long enough, and has the others follow what
-// other machines write.
+// tend does the periodic work on open files. For each file it retries a refused commit, commits changes that have
+// waited long enough, or fetches what other machines have written. slots bounds how many files are worked on at
+// once. With rest, it also frees idle read-ahead memory.
 func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 	for _, n := range fs.nodes.OpenNodes() {
 		f := fs.nodes.FileOf(n)

@@ -10,15 +10,15 @@ import (
 )
 
 // A program cannot be killed while the kernel writes back its mapped pages, and the kernel forgets those pages after
-// an error. So that wait must be short and must not fail, also when a commit keeps the turn of the file through an
+// an error. So that wait must be short and must not fail, also when a commit holds the file's lock through an
 // outage. The pages therefore pass through a backlog, which has three states:
 //
 //   - empty;
 //   - waiting: the kernel waits until the write buffer has each write;
-//   - overdue: a write has waited for patience. Writes are acknowledged at once, and reads need the turn.
+//   - overdue: a write has waited for slowRequest. Writes are acknowledged at once, and reads need the file's lock.
 //     This lasts until the backlog is empty.
 //
-// The first write of an overdue backlog is in line for the turn. So all later requests find the pages in the
+// The first write of an overdue backlog is in line for the file's lock. So all later requests find the pages in the
 // write buffer, and it is the fsync or flush after them that waits for the cluster, times out or is interrupted.
 
 // maxBacklog is how many bytes all backlogs of a mount hold before the kernel has to wait for the cluster.
@@ -28,17 +28,18 @@ const maxBacklog = 128 << 20
 type mappedWrite struct {
 	pendingWrite
 	through *handle
-	err     error // of the write buffer; the turn guards it
+	err     error // of the write buffer; the file's lock guards it
 }
 
-// backlog is the mapped writes of one file that its write buffer has yet to take, oldest first. It needs no turn.
+// backlog is the mapped writes of one file that its write buffer has yet to take, oldest first. It does not need the
+// file's lock.
 type backlog struct {
 	mu      sync.Mutex
 	writes  []*mappedWrite
 	overdue bool
 }
 
-// add tells whether the backlog is overdue.
+// add appends a write, and tells whether the backlog is overdue.
 func (b *backlog) add(w *mappedWrite) (overdue bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -82,12 +83,12 @@ func (b *backlog) isWaiting() bool {
 	return len(b.writes) > 0 && !b.overdue
 }
 
-// writeMapped takes pages that the kernel writes back. It takes over data.
+// writeMapped accepts mapped pages that the kernel writes back. It takes ownership of data.
 func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	h.everMapped.Store(true)
 	done := h.refills.request(pagesOf(offset, len(data)))
 	defer done()
-	h.refills.overlay(offset, data) // that write may have ended when these pages have their turn
+	h.refills.overlay(offset, data) // now, since the write under way may end before these pages get the lock
 	w := &mappedWrite{Data: data, Offset: offset, Mapped: true, Forced: true, Since: *h.cleanAt.Load(), through: h}
 	fits := fs.backlogged.Add(int64(len(data))) <= maxBacklog
 	if overdue := h.backlog.add(w); overdue && fits {
@@ -98,7 +99,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	ctx := fs.ctx
 	if fits {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		ctx, cancel = context.WithTimeout(ctx, slowRequest)
 		defer cancel()
 	}
 	err := h.Eventually(ctx, func() error {
@@ -112,7 +113,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	return nil
 }
 
-// writeBacklog empties the backlog of a file into its write buffer. The caller has the turn.
+// writeBacklog empties the backlog of a file into its write buffer. The caller holds the file's lock.
 func (fs *fileSystem) writeBacklog(f *file) {
 	for w := f.backlog.oldest(); w != nil; w = f.backlog.oldest() {
 		f.refills.overlay(w.Offset, w.Data)

@@ -14,10 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Before Linux 6.16 the kernel writes back a copy of a page, and calls the page clean at once. No drop waits for that
-// WRITE, so an unlock can overtake it. But the kernel counts its unanswered requests: when the mount is serving as
-// many, no WRITE is on its way. Not counted is a page that the kernel keeps back while another thread closes, syncs or
-// truncates the file.
+// Before an unlock, the mount must have received all dirty mapped pages of the file. Before Linux 6.16 the kernel
+// writes back a copy of a page, and marks the page clean at once. Dropping the pages does not wait for that WRITE,
+// so an unlock can overtake it. The barrier closes the gap with the kernel's count of unanswered requests: when the
+// mount is serving that many requests, no WRITE is still on its way. The count misses a page that the kernel keeps
+// back while another thread closes, syncs or truncates the file.
 //
 // An fsync through the mount point would wait for that page too. But a process that is killed during a call to its own
 // mount cannot exit, rename and link hold the lock that fsync needs, and a deleted file or a detached mount has no path.
@@ -46,7 +47,7 @@ type barrier struct {
 	responses     sync.RWMutex // locked to hold them, so that busy programs send no further requests
 }
 
-// open comes before the first request.
+// open opens the mount's directory in fusectl, which has the kernel's count. Call it before the first request.
 func (b *barrier) open(m mounted, log hclog.Logger) {
 	name := strings.TrimPrefix(m.device, "0:")
 	dir, err := os.OpenRoot("/sys/fs/fuse/connections/" + name)
@@ -95,8 +96,9 @@ func (b *barrier) respond() {
 	b.leave()
 }
 
-// await returns when the pages that the kernel has sent are in the write buffer of a backlog, or in line for its turn.
-// It gives up after about a second, since the mount may have stopped reading requests. The caller has no turn.
+// await returns when all pages that the kernel has sent are in the write buffer, or in an overdue backlog. It gives
+// up after about a second, since the mount may have stopped reading requests. The caller must not hold the file's
+// lock.
 func (b *barrier) await(pages *backlog) {
 	if b.connection == nil || b.isClear(pages) {
 		return
@@ -122,7 +124,8 @@ func (b *barrier) clearsWhileHeld(pages *backlog) bool {
 	return false
 }
 
-// isClear counts only the requests that were being served both before and after it has asked the kernel.
+// isClear tells whether the mount has received every request that the kernel has sent, and no page is waiting in the
+// backlog. It counts only the requests that were being served both before and after it read the kernel's count.
 func (b *barrier) isClear(pages *backlog) bool {
 	entered := b.entered.Load()
 	unanswered, err := b.unanswered()

@@ -54,7 +54,7 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 }
 
 // Fsync implements fuse.RawFileSystem. As on Linux, each handle hears of a loss that happens while it is open,
-// and a later one if no fsync has reported it. It also waits for all that a delegation has put off.
+// and a later one if no fsync has reported it. It also waits for all that a delegation has queued.
 func (fs *fileSystem) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	h := fs.handles.get(in.Fh)
 	if h == nil {
@@ -88,8 +88,9 @@ func (fs *fileSystem) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status 
 	})
 }
 
-// settle stores the queue and a node, which may be nil or closed, and fails if the node has lost changes.
-// It comes before a node gets another name. The caller does not have the turn.
+// settle prepares a node, which may be nil or closed, for getting another name. It stores the delegations' queued
+// operations and the node's changes, and fails if the node has lost changes. The caller must not hold the file's
+// lock.
 func (fs *fileSystem) settle(ctx context.Context, n *node, how openfile.Naming) error {
 	if err := fs.cluster.Drain(ctx); err != nil || n == nil {
 		return err
@@ -114,8 +115,8 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 	return errors.Join(err, suspended)
 }
 
-// end calls store until it times out, ends all work of the mount, and saves what is not stored then. It
-// returns what no program was told.
+// end shuts the mount down. It calls store to commit what it can before the timeout, cancels all work of the mount,
+// and saves the writes that are still not stored in local files. It returns the errors that no program was told of.
 func (fs *fileSystem) end(store func(context.Context) error) error {
 	err := fs.await(nil, store)
 	if err == errTimedOut {

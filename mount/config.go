@@ -61,7 +61,7 @@ type Config struct {
 	savedDir   string        // takes the lost changes
 	round      time.Duration // of the background tasks; 0 means defaultRound
 	sessionTTL time.Duration // 0 means defaultSessionTTL
-	queueDelay time.Duration // see delegation.Config, also for the next and the last two
+	queueDelay time.Duration // see delegation.Config, also for askAfter, delegationTime and spaceWait
 	askAfter   int
 	probe      *atomic.Value // unless nil, gets the fileSystem
 	maxNodes   int           // 0 means defaultMaxNodes
@@ -77,5 +77,5 @@ type Config struct {
 // DefaultSpoolSize is in bytes.
 const DefaultSpoolSize = 8 << 30
 
-// DefaultCommitInterval is that of a Config that names none.
+// DefaultCommitInterval applies when Config.CommitInterval is 0.
 const DefaultCommitInterval = 5 * time.Second

@@ -44,8 +44,9 @@ func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, 
 	return status
 }
 
-// openInstead opens the file that has taken the name of a new one: the kernel may have no try left. It takes the
-// file for new, and checks no permission. So all but the plain cases are left to it, with ESTALE.
+// openInstead opens the existing file when another client has created the name first, because the kernel may have no
+// retry left (see paths.go). The kernel takes the result for a new file, and checks no permission. So unless access
+// is plainly allowed, openInstead returns ESTALE and leaves the open to the kernel.
 func (fs *fileSystem) openInstead(ctx context.Context, in *fuse.CreateIn, at name, out *fuse.CreateOut) error {
 	n, opened, err := fs.lookupToOpen(ctx, at, writes(in.Flags))
 	if err != nil {

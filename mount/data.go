@@ -27,9 +27,11 @@ type pendingWrite struct {
 	openfile.Write
 	dropsSetID bool
 	by         fuse.Caller
-	// decided is set by whoever comes first: the write buffer that takes the bytes, or the caller that gives up.
+	// decided settles the race between the write and a request that gives up waiting for it. If fileSystem.write
+	// sets it first, the bytes go to the write buffer. If submit sets it first, the write is dropped.
 	decided atomic.Bool
-	// responded is set by whoever comes first then: the write buffer that has its result, or the caller that reports a success.
+	// responded settles the race that follows. If the write sets it first, the program gets the real result. If
+	// submit sets it first, the program is told of a success, and a later failure is recorded as a lost write.
 	responded atomic.Bool
 	ended     atomic.Bool // the write buffer has taken the bytes, or refused them
 }
@@ -48,8 +50,9 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	if !appends {
 		h.refills.beginWrite(offset, data)
 	}
-	// When a write fails, its pages are dropped, also what was stored in them through a mapping. A synchronous one
-	// would fail all the same, with the fsync that the kernel sends after it.
+	// When a write fails, its pages are dropped, together with what a program has stored in them through a mapping.
+	// So a write to pages that may be mapped is forced into the write buffer. A synchronous write is not, since it
+	// would fail anyway with the fsync that the kernel sends after it.
 	mustNotFail := func() bool {
 		return cached && in.Flags&syscall.O_DSYNC == 0 && offset/pageSize*pageSize < fs.nodes.Info(h.Node).Size && fs.mayBeMappedByAny(h.file)
 	}
@@ -78,7 +81,8 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	return uint32(n), status
 }
 
-// submit has the write buffer take a copy of a write, and returns how many bytes are accepted.
+// submit passes a copy of a write to the write buffer, and returns how many bytes are accepted. If ctx ends first,
+// the write may go on in the background; see pendingWrite for what the program is told then.
 func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, data []byte, forced bool) (int, error) {
 	buffer := buffers.Get().(*[maxRequest]byte)
 	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
@@ -112,7 +116,7 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	return len(data), nil // the write buffer waits for the cluster, and is going to have the bytes
 }
 
-// write returns how many bytes the write buffer has taken. The caller has the turn.
+// write returns how many bytes the write buffer has taken. The caller holds the file's lock.
 func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (int, error) {
 	if fs.stopped.Load() && !w.Mapped {
 		return 0, syscall.ENOTCONN // as after the end of the process
@@ -262,8 +266,8 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 	return written, status
 }
 
-// dropPages has the kernel forget the pages and the size of a node, if they are outdated. The caller
-// has no turn, and the kernel holds no page for its request.
+// dropPages has the kernel forget the pages and the size of a node, if they are outdated. The caller must not hold
+// the file's lock, and the kernel holds no page for its request.
 func (fs *fileSystem) dropPages(n *node) { fs.dropPagesOf(n, fs.nodes.View(n)) }
 
 func (fs *fileSystem) dropPagesOf(n *node, v inodes.View) {

@@ -15,12 +15,12 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// takesDelegations tells whether a mount does, where the cluster grants them.
+// takesDelegations tells whether the mount asks the cluster for delegations; see Config.Delegations.
 func (c *Config) takesDelegations() bool {
 	return c.Delegations || c.Writeback || !c.NoDelegations && c.AttrTimeout > 0
 }
 
-// newDelegator returns the namespace of a mount.
+// newDelegator returns the delegator, through which the mount's requests about names and attributes go.
 func newDelegator(fs *fileSystem) *delegation.Delegator {
 	c, requests := &fs.config, fs.requests
 	if !c.Delegations && !c.Writeback {

@@ -5,13 +5,18 @@
 // has one writebuffer.Buffer, whose changed bytes close, fsync, unlocking and a timer merge into the file.
 // When somebody else has written to it, the kernel's pages are dropped before it learns the new size.
 //
+// Some terms recur. To commit is to store a write buffer's changes in the cluster. "The file's lock" is the mutex of
+// an openfile.File (Take and Give), not a lock of flock or fcntl. The session is the mount's lease in the cluster.
+// It pins open files, which keeps them usable after they are moved or deleted. A delegation lets the mount serve a
+// subtree without asking the cluster. A key is the identity with which the mount calls the cluster.
+//
 // fileSystem answers the kernel, and these parts own the state:
 //
 //   - inodes.Table (internal/inodes): nodes, their names and attributes, and whether those are current
 //   - openfile.File (internal/openfile): the write buffer, the locks and the state of an open file, with the rules for writes
-//     that are not stored yet. One request at a time has its turn; reads pass it by (read.go)
+//     that are not stored yet. One request at a time holds the file's lock; reads do without it (read.go)
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
-//   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
+//   - backlog (backlog.go): mapped pages that the kernel has written back while the file's lock was taken
 //   - barrier (barrier.go): whether such pages are still on their way, before Linux 6.16
 //   - session (session.go): the lease, and the files that it pins
 //   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
@@ -29,10 +34,10 @@
 //
 // Start reading at internal/inodes, paths.go (names), open.go (close-to-open), read.go, data.go (writing) and internal/openfile.
 // background.go does what no request asks for, and interrupt.go ends waits for fatal signals and timeouts.
-// Commits and unlocks have no timeout: they keep the turn of their file until the cluster responds.
+// Commits and unlocks have no timeout: they hold the file's lock until the cluster responds.
 //
-// Locks are taken in this order: the turn of a file (two only by the ID of their nodes) or listing.mu,
-// session.calls, the mutex of the delegator, and then the mutex of one other part.
-// No mutex of a part is held during a request to the cluster. Nobody holds a turn while
-// the kernel is told to drop pages of a file in use: it waits for the reads of those pages.
+// Locks are taken in this order: a file's lock (those of two files in the order of their node IDs) or listing.mu,
+// session.calls, the mutex of the delegator, and then the mutex of one other part. No mutex of a part is held during
+// a request to the cluster. Nobody holds a file's lock while the kernel is told to drop pages of a file in use,
+// because the kernel then waits for the reads of those pages.
 package mount

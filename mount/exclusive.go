@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// handover is how long a root that is held is asked for. A mount ends its lease after umount has returned.
+	// handover is how long a new exclusive mount retries while another holds the root. The previous mount ends its
+	// lease only after umount has returned.
 	handover     = 2 * time.Second
 	handoverPoll = 250 * time.Millisecond
 )
@@ -31,7 +32,7 @@ func (s *session) open(ctx context.Context, config *Config) error {
 		held, err := s.requests.NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
 		if err == nil {
 			s.set(held.Token, requestedAt)
-			s.Renew(ctx) // likewise
+			s.Renew(ctx) // for the time of the cluster, as above
 			return nil
 		}
 		if !errors.Is(err, client.ErrLocked) || requestedAt.After(deadline) {

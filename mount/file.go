@@ -22,16 +22,16 @@ type (
 // file is an openfile.File with what concerns the kernel's pages.
 type file struct {
 	*openfile.File[file]
-	tending    atomic.Bool                  // a background task is at it
+	tending    atomic.Bool                  // fileSystem.tend is working on it
 	everMapped atomic.Bool                  // the kernel has written back a mapped page since it was opened
 	inherited  atomic.Bool                  // a process has filled pages through a mappable handle that another has opened
 	collected  atomic.Bool                  // its pages were dropped since then, to have them written back
-	overdue    atomic.Pointer[pendingWrite] // the last whose caller has not waited for the write buffer; may be nil
+	overdue    atomic.Pointer[pendingWrite] // the last write that outlasted its request; may be nil
 	cleanAt    atomic.Pointer[time.Time]    // the kernel has no mapped page that was changed before; not nil while it has handles
 	refills    refills
 	backlog    backlog
 
-	// The turn guards these.
+	// The file's lock guards these.
 	splitAt     time.Time // of the last append, if that may be the first part of a write; else zero
 	openedEmpty bool      // by O_TRUNC, and not written since
 }
@@ -42,7 +42,7 @@ type handle struct {
 	*openfile.Handle
 }
 
-// newHandle follows File.Enter. The caller has the turn.
+// newHandle adds a handle. Call it after File.Enter. The caller holds the file's lock.
 func (f *file) newHandle(thread, flags uint32, direct bool) *handle {
 	if len(f.Handles()) == 0 {
 		f.everMapped.Store(false)

@@ -36,7 +36,7 @@ func streamsFor(memory int64) int {
 
 // fileSystem answers the kernel. Its parts own the state that changes.
 type fileSystem struct {
-	fuse.RawFileSystem // says ENOSYS, for which the kernel has its own ways
+	fuse.RawFileSystem // returns ENOSYS for the other requests, for which the kernel has fallbacks
 
 	c        *client.Client
 	requests inodes.Client
@@ -81,7 +81,8 @@ type fileSystem struct {
 	backlogged atomic.Int64 // bytes in the backlogs of all files
 }
 
-// newFileSystem asks the cluster until ctx ends. The result works until life ends, which cancel brings about.
+// newFileSystem sets up the mount's state and its session. ctx bounds only the setup. The file system works until
+// life ends, and cancel must end life.
 func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *client.Client, config Config) (*fileSystem, error) {
 	fenced := clientcore.Of(c).NameNodes.BindToGeneration() // before the first response, on which all else builds
 	entry, err := c.Stat(ctx, config.Root)
@@ -156,7 +157,7 @@ func (fs *fileSystem) close() {
 	fs.session.close(fs.ctx)
 }
 
-// status is what a program is told of an error. Where that says too little, the log has the rest.
+// status converts an error to the errno for the program, and logs the error if the errno says too little.
 func (fs *fileSystem) status(err error) fuse.Status {
 	if err == nil {
 		return fuse.OK
@@ -171,7 +172,7 @@ func (fs *fileSystem) status(err error) fuse.Status {
 	return fuse.Status(errno)
 }
 
-// errnoOf also tells whether the number says all there is to say.
+// errnoOf maps an error code to an errno. plain is true if the errno says it all, so that no log line is needed.
 func errnoOf(code client.Code) (errno syscall.Errno, plain bool) {
 	switch code {
 	case client.ErrNotFound:

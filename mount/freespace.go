@@ -27,7 +27,8 @@ func (fs *fileSystem) StatFs(_ <-chan struct{}, in *fuse.InHeader, out *fuse.Sta
 	return fs.serve(in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
 }
 
-// freeSpaceAt returns that of a node's directory. One that is gone, hidden or in a snapshot has that of the root.
+// freeSpaceAt returns the free and used space of a directory, or of a file's directory. For a directory that is
+// gone, hidden or in a snapshot, it returns that of the root.
 func (fs *fileSystem) freeSpaceAt(ctx context.Context, n *node) (client.Room, error) {
 	root := fs.nodes.Info(fs.nodes.Root()).Path
 	whole, err := fs.c.Room(ctx, root)
@@ -73,7 +74,8 @@ func (fs *fileSystem) statFs(ctx context.Context, n *node, out *fuse.StatfsOut) 
 	return nil
 }
 
-// mayWrite refuses at the open what the cluster would refuse at the close, where a shell does not look.
+// mayWrite checks at the open that the file may be written. The cluster would refuse only at the close, whose error
+// a shell ignores.
 func (fs *fileSystem) mayWrite(ctx context.Context, n *node) error {
 	info := fs.nodes.Info(n)
 	if inodes.SnapshotOf(info.Path) != "" {

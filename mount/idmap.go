@@ -57,7 +57,8 @@ func (m *idMap) swapUser(uid uint32) uint32 {
 	return uid
 }
 
-// shownGroup shows a group of the key that the local user lacks as her primary one.
+// shownGroup maps a stored group ID to the one that programs see. A group of the key that the local user is not in
+// shows as the local user's primary group.
 func (m *idMap) shownGroup(gid uint32) uint32 {
 	switch {
 	case m.key == nil:
@@ -65,7 +66,7 @@ func (m *idMap) shownGroup(gid uint32) uint32 {
 		if !slices.Contains(m.localGroups, int(gid)) {
 			return m.local.Gid
 		}
-	case gid == m.local.Gid: // another group has her number
+	case gid == m.local.Gid: // an unrelated group has the ID of the local primary group
 		return m.key.Groups[0]
 	}
 	return gid
@@ -107,8 +108,9 @@ func (m *idMap) shownACL(stored dfs.PosixACL) (shown dfs.PosixACL) {
 	return sortedACL(shown)
 }
 
-// storedACL undoes shownACL for an ACL that replaces old. Programs write back all that they have read, so an entry
-// stands for the groups of old that showed as it.
+// storedACL undoes shownACL for an ACL that replaces old. Several stored groups may show as one entry, and programs
+// write back all that they have read. So such an entry is expanded to those groups of old again. They keep their own
+// permissions, unless the program has changed the entry.
 func (m *idMap) storedACL(shown, old dfs.PosixACL) (stored dfs.PosixACL) {
 	if m.key == nil {
 		return shown

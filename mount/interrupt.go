@@ -16,12 +16,12 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// The kernel reports every signal to a thread that waits for the mount. Programs expect no EINTR from a
-// file system, and a database takes it for a failed disk. So a request is given up only for a signal
-// that kills, whose program never sees the error. The mount looks for one after it has waited for patience.
+// The kernel reports every signal to a thread that waits for the mount. Programs expect no EINTR from a file system,
+// and a database takes it for a failed disk. So a request is given up only for a fatal signal, whose program never
+// sees the error. Once a request has taken slowRequest, the mount checks for such a signal every signalPoll.
 const (
-	timeout    = time.Second
-	signalPoll = 100 * time.Millisecond
+	slowRequest = time.Second
+	signalPoll  = 100 * time.Millisecond
 )
 
 var errTimedOut = dfs.Errorf(dfs.Timeout, "the cluster has been unavailable for --timeout; accepted writes are kept, and committed when it is back")
@@ -40,7 +40,8 @@ func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) f
 	}))
 }
 
-// isHidden tells whether the key has no right at a path. The cluster then calls its inode stale, as if that were deleted.
+// isHidden tells whether the key has no right at a path. The cluster then reports the inode as stale, as if it were
+// deleted.
 func isHidden(ctx context.Context, c *client.Client, path string) bool {
 	if _, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !waiting.IsRejection(err) {
 		return false
@@ -48,8 +49,8 @@ func isHidden(ctx context.Context, c *client.Client, path string) bool {
 	return errors.Is(c.Preflight(ctx).Put(path, client.Amount{}, true), client.ErrForbidden) // a key that may only add sees no file either
 }
 
-// await calls do with a context that ends when the thread of a request gives up, or when it has waited through an outage
-// for the timeout. The request is nil for the mount's own work.
+// await calls do with a context that ends when the request's thread is being killed, or when the request has waited
+// through an outage for --timeout. in is nil for the mount's own work.
 func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) error {
 	var thread uint32 // 0 if no program waits
 	if in != nil {
@@ -60,7 +61,7 @@ func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) e
 	ctx, cancel := context.WithCancelCause(fs.ctx)
 	defer cancel(nil)
 	began := time.Now()
-	timer := time.AfterFunc(timeout, func() {
+	timer := time.AfterFunc(slowRequest, func() {
 		for !givesUp(thread) {
 			if fs.outages.TimedOut(began) {
 				cancel(errTimedOut)
@@ -81,7 +82,8 @@ func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) e
 	return err
 }
 
-// givesUp does not wait to be told of a signal: when many requests wait, the mount reads no more from the kernel.
+// givesUp tells whether a thread is being killed. It reads /proc and does not rely on the kernel's INTERRUPT
+// request, because the mount stops reading requests when many are waiting.
 func givesUp(thread uint32) bool { return hasFatalSignal(thread) || dying(thread) }
 
 func isClosed(c <-chan struct{}) bool {

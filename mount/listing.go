@@ -27,11 +27,11 @@ type listing struct {
 	mu      sync.Mutex // held during calls; guards what follows
 	offsets *offsets
 	pager   inodes.Pager // nil until it has begun
-	more    bool         // the pager has
+	more    bool         // the pager has further pages
 	count   int          // of the names that the pager has given
 	at      uint64       // the offset that kept follows
-	kept    []listed     // since the last request, which the kernel may take only in part
-	failure error        // that the next request is told
+	kept    []listed     // fetched entries after at; the kernel may take only a part of a response
+	failure error        // to be returned by the next request
 	// When OpenDir has asked for the first page, and until when the first read may use that.
 	opened, fresh time.Time
 }
@@ -168,7 +168,7 @@ func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error
 	return nil
 }
 
-// fetch reads pages until l.kept has an index, or the directory ends.
+// fetch reads pages until l.kept[index] exists, or the directory ends.
 func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
 	for index >= len(l.kept) && l.more {
 		requestedAt := time.Now()

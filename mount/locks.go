@@ -18,8 +18,8 @@ import (
 
 const (
 	lockPoll = 250 * time.Millisecond // how long a wait for a lock takes to notice a signal
-	// closeGrace is how long a request that must not block waits all the same. The kernel reports the
-	// close that ends a lock of flock or F_OFD_SETLK only after that close has returned.
+	// closeGrace is how long even a non-blocking lock request waits for a conflicting lock to go. The kernel reports
+	// the close that ends a lock of flock or F_OFD_SETLK only after that close has returned to its program.
 	closeGrace = 50 * time.Millisecond
 )
 
@@ -78,6 +78,9 @@ func (fs *fileSystem) SetLkw(interrupted <-chan struct{}, in *fuse.LkIn) fuse.St
 	return fs.setLock(interrupted, in, true)
 }
 
+// setLock takes or releases a lock of flock or fcntl in the cluster. An unlock first collects the mapped pages, so
+// that the next holder sees them. A new lock is followed by a refresh of the cached names and attributes. If blocks
+// is true, setLock repeats the request until the lock is granted or a signal arrives.
 func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks bool) fuse.Status {
 	h, wanted := fs.handles.get(in.Fh), lockOf(in)
 	if h == nil {
@@ -132,8 +135,8 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 }
 
-// beforeLock stores what a new lock must not overtake. It tells whether its holder has locks on the file,
-// and whether others on this mount have.
+// beforeLock stores the changes that must reach the cluster before a new lock. holds tells whether the lock's owner
+// already has locks on the file, and contended whether others on this mount have.
 func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.FileLock, thread uint32) (holds, contended bool, _ error) {
 	if err := fs.cluster.Drain(ctx); err != nil {
 		return false, false, err
@@ -152,7 +155,7 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.File
 	return holds, contended, h.WithLock(ctx, func() error { return h.PrepareLock(h.Handle, wanted) })
 }
 
-// lock asks for a lock once. When it returns, the kernel has nothing that is older than the lock.
+// lock requests a lock once. When it succeeds, the kernel caches nothing of the file from before the lock.
 func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, wait time.Duration) error {
 	at, requestedAt := fs.nodes.LocationOf(h.Node), time.Now()
 	var result inodes.Touched
@@ -182,7 +185,8 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 	case err != nil && !unanswered(err) && ctx.Err() == nil:
 		return err
 	}
-	// Also a lock that may have been granted ends with the close.
+	// From here on the lock was granted, or may have been. It is recorded in both cases, so that the close releases
+	// it.
 	fs.session.record(wanted.Session, at.Inode, err == nil)
 	fs.nodes.Touched(result, requestedAt)
 	if err == nil && len(result.Inodes) == 0 {

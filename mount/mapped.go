@@ -18,8 +18,8 @@ import (
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
 // So a page may be as old as file.cleanAt when it arrives, and its commit is late by that time.
 
-// collectMapped has the kernel write the dirty pages of a file into its write buffer. The only way to ask for that is
-// to drop all its pages. The caller has no turn.
+// collectMapped has the kernel write the dirty pages of a file into its write buffer. The only way to ask for that
+// is to drop all its pages. The caller must not hold the file's lock.
 func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
 	return fs.nodes.FileOf(n).collect(ctx, fs, allPages)
 }
@@ -55,8 +55,9 @@ func (h *handle) collectForUnlock(ctx context.Context, fs *fileSystem, caller ui
 	return nil
 }
 
-// mayBeMapped spares the cache of a database that maps nothing. It looks at the processes that have opened the
-// file, and at the caller. In doubt it says yes.
+// mayBeMapped tells whether the file may have a shared mapping, and says yes in doubt. It looks in /proc at the
+// caller and at the processes that have opened the file. A no spares a database that maps nothing the loss of its
+// cache.
 func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 	threads := f.mappers()
 	if len(threads) == 0 {
@@ -68,21 +69,22 @@ func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 	})
 }
 
-// mayBeMappedByAny is mayBeMapped that also finds a child of a process that has opened the file. The caller has no turn.
+// mayBeMappedByAny is mayBeMapped that also finds a child of a process that has opened the file. The caller must not
+// hold the file's lock.
 func (fs *fileSystem) mayBeMappedByAny(f *file) bool {
 	threads := f.mappers()
 	return len(threads) > 0 && (f.inherited.Load() || fs.mayBeMapped(f, threads[0]))
 }
 
-// recordFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
-// a child that maps an inherited descriptor.
+// recordFiller sets file.inherited if a process other than the handle's opener reads pages into the cache. A page of
+// a hole is read before a mapping can dirty it, so this finds a child that maps an inherited descriptor.
 func (h *handle) recordFiller(thread uint32) {
 	if h.Mappable && thread != h.Opener && !h.inherited.Load() && !sameProcess(h.Opener, thread) {
 		h.inherited.Store(true)
 	}
 }
 
-// mayHaveDirtyPages also spares a mapping that is only read.
+// mayHaveDirtyPages is like mayBeMapped, but also says no for a mapping that has only been read.
 func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 	threads := f.mappers()
 	if len(threads) == 0 {

@@ -22,7 +22,8 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
-// failedIn notes what an error of a request in a directory says of that directory.
+// failedIn records what the error of a request in a directory says about that directory, and returns the error for
+// the kernel. If the root is stale, failedIn refreshes it for the kernel's retry.
 func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error {
 	if err = fs.nodes.Failed(dir, err); err == syscall.ESTALE && dir.ID == inodes.RootID {
 		_ = fs.restat(ctx, dir) // the kernel tries again, and is told then
@@ -33,7 +34,8 @@ func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error 
 // Forget implements fuse.RawFileSystem.
 func (fs *fileSystem) Forget(id, lookups uint64) { fs.nodes.Forget(id, lookups) }
 
-// writableLocation is placeIn for a name that is to change.
+// writableLocation returns the cluster's location of a name that is about to change, with the path that a first try
+// must check (see paths.go). It fails with EROFS in a snapshot.
 func (fs *fileSystem) writableLocation(t try, at name) (location, error) {
 	p, err := fs.nodes.LocationIn(at)
 	if err != nil {
@@ -53,7 +55,7 @@ type newNode struct {
 	pinned              bool
 }
 
-// add has something made under a name, and tells the kernel of its node.
+// add creates a file, directory, link or special file under a name, and tells the kernel of its node.
 func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) (*node, error) {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	attributes, err := fs.firstAttributes(at, in.Owner, what)
@@ -81,7 +83,7 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 	})
 }
 
-// arrive has do give a name to something, and tells the kernel of its node.
+// arrive calls do, which creates or links something under a name. It then records the node, and fills in out.
 func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(location) (inodes.Touched, error)) (*node, error) {
 	p, err := fs.writableLocation(t, at)
 	if err != nil {
@@ -163,7 +165,8 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 	})
 }
 
-// displace has free take a name from what has it, and keeps that for those who have it open, or may open it again.
+// displace calls free, which removes or replaces the name at. If the file with that name is open, or may be opened
+// again (see orphans), displace has the cluster keep it pinned, through the protocol.Keeping that it passes to free.
 func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.Keeping) (inodes.Touched, error)) error {
 	n := fs.nodes.Child(at)
 	var f *file
@@ -253,8 +256,8 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 		if err := fs.prepareMove(ctx, from, to, how); err != nil {
 			return err
 		}
-		// An open under a delegation fetches no layout, so moveUnder must find it and pin the file. So no more
-		// of them begin, and one that is under way ends first.
+		// An open under a delegation does not fetch the file's layout, so moveUnder must see that open and pin the
+		// file. BeginRename stops new such opens, and taking the file's lock waits for one that is under way.
 		end := fs.cluster.BeginRename(fs.nodes.Info(from.Dir).Inode)
 		defer end()
 		if n := fs.nodes.Child(from); n != nil {
@@ -288,7 +291,8 @@ func (fs *fileSystem) prepareMove(ctx context.Context, from, to name, how openfi
 	return fs.storeLongName(ctx, moved, to.Name)
 }
 
-// storeLongName comes before a node, which may be nil, gets a name. Those that it no longer has are dropped then.
+// storeLongName stores the attribute that a long name needs (see posix.LongName), before a node gets that name. The
+// node may be nil. Unless it has hard links, the attributes of its former long names are removed.
 func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) error {
 	attribute, value := posix.LongName(text)
 	if attribute == "" {
@@ -331,7 +335,8 @@ func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bo
 	return result, nil
 }
 
-// moveUnder calls move for a node, which may be nil, when a delegation allows that.
+// moveUnder calls move for a node, which may be nil, with the precautions that delegations need: a directory is
+// moved while no delegation is held, and an open file is pinned first.
 func (fs *fileSystem) moveUnder(ctx context.Context, n *node, move func() error) error {
 	switch {
 	case !fs.config.takesDelegations() || n == nil:

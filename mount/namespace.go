@@ -15,7 +15,8 @@ import (
 // byInode is the inodes.Namespace of a cluster.
 type byInode struct{ requests inodes.Client }
 
-// readRef goes by the path in a snapshot, whose directories have the inodes of their origins.
+// readRef returns the reference by which to read a location. In a snapshot it uses the path, because directories
+// there have the inodes of their origins.
 func readRef(at location) dfs.Ref {
 	if at.InSnapshot() {
 		return dfs.Ref{Name: at.Path, Inode: at.Inode}

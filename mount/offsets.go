@@ -18,8 +18,8 @@ const (
 	maxDeadNames = 1 << 16
 )
 
-// offsets numbers the names of a directory in the order in which they were first listed. An offset
-// means "after this name", whatever has been added or deleted since.
+// offsets assigns the readdir offsets of a directory. It numbers the names in the order in which they were first
+// listed. An offset means "after this name", whatever has been added or deleted since.
 type offsets struct {
 	dir uint64 // the ID of its node
 
@@ -52,7 +52,7 @@ func (o *offsets) of(name string, count int) uint64 {
 	return dotOffsets + 1 + uint64(index)
 }
 
-// name reverses of. It returns "" for any other offset.
+// name returns the name with an offset, or "" for an offset that the method of has not assigned.
 func (o *offsets) name(offset uint64) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

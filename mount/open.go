@@ -20,8 +20,9 @@ const openTries = 16 // for a name that leads to another file each time it is as
 // openPath opens what is at a path for as long as the mount lasts, but waits only until ctx ends.
 // It returns neither a file nor an error when something else is there, or nothing.
 //
-// Of a long layout it takes only the start if it can pin the file. The rest is then found by the
-// inode, also after the file is replaced or deleted. If pinned is true, it pins whatever has the path in the same step.
+// The layout is the list of a file's chunks. If the file can be pinned, openPath fetches only the start of a long
+// layout. The rest is then found by the inode, even after the file is replaced or deleted. If pinned is true, the
+// same request pins whichever file has the path.
 func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned bool) (*client.File, error) {
 	if err := fs.cluster.Flush(ctx); err != nil {
 		return nil, err
@@ -109,7 +110,7 @@ func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut
 	return status
 }
 
-// openNode opens a file that exists. It takes over the retry, which may be nil.
+// openNode opens a file that exists. It takes ownership of the retry, which may be nil.
 func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how opening, out *fuse.OpenOut) error {
 	defer r.drop()
 	f := fs.nodes.FileOf(n)
@@ -161,8 +162,8 @@ func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error)
 	return editable{}, fs.mayWrite(ctx, n)
 }
 
-// completeOpen truncates the file of a new handle, or brings the kernel up to date. The handle ends if that
-// fails. The caller has no turn.
+// completeOpen truncates the file of a new handle, or brings the kernel up to date. The handle ends if that fails.
+// The caller must not hold the file's lock.
 func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32, grown bool) (err error) {
 	h := fs.handles.get(id)
 	if flags&syscall.O_TRUNC != 0 {
@@ -181,8 +182,9 @@ func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32,
 
 func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
 
-// openCurrent brings the node of a file up to date. Its result is nil if that has not taken an open in the cluster.
-// It takes over granted, which is nil or the result of askToWrite. The caller calls done once the file is open.
+// openCurrent brings the node of a file up to date for an open. It returns the file as opened in the cluster, or nil
+// if no such open was needed. It takes ownership of granted, which is nil or the result of askToWrite. The caller
+// calls done once the file is open.
 func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.File, r *retry) (_ *client.File, done func(), _ error) {
 	if granted != nil && fs.nodes.Matches(f.Node, granted.Entry()) {
 		return granted, func() {}, nil
@@ -196,7 +198,8 @@ func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.
 	return opened, func() {}, err
 }
 
-// openAgain is current, unless a retry has opened the file already. The result may then be nil.
+// openAgain is fileSystem.current, except in the second try of an open (see retry), whose lookup may have opened the
+// file already. The result may then be nil.
 func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client.File, error) {
 	second := r != nil && r.node == f.Node
 	if second && (r.opened != nil || f.State() != openfile.Closed) { // without a lookup it comes through /proc/PID/fd
@@ -235,7 +238,7 @@ type opening struct {
 	dropsSetID bool // its O_TRUNC does
 }
 
-// open makes a handle. It takes over opened, which may be nil. The caller has the turn.
+// open makes a handle. It takes ownership of opened, which may be nil. The caller holds the file's lock.
 func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, how opening, out *fuse.OpenOut) (err error) {
 	if err := f.Enter(ctx, opened); err != nil {
 		return err
@@ -265,9 +268,8 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	return nil
 }
 
-// pin keeps the file of an open node, if that can be done. Without a pin it is only lost sooner
-// when it is moved or deleted, so the only errors are that the cluster does not respond, and that
-// the file is gone already.
+// pin pins the file of an open node, if possible. An unpinned file works too, and is only lost sooner when it is
+// moved or deleted. So pin fails only if the cluster does not respond, or if the file is gone already.
 func (fs *fileSystem) pin(ctx context.Context, f *file) error {
 	at := fs.nodes.LocationOf(f.Node)
 	if _, held := fs.session.state(at.Inode); held || !at.Attached || at.InSnapshot() {

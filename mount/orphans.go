@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// maxPinsForOrphans is how many pins a session may have for another orphan to get one. The rest are for open files.
+// maxPinsForOrphans is the number of pins beyond which no further orphan is pinned. The session's remaining pins are
+// left for open files.
 const maxPinsForOrphans = 4096
 
 // orphans are the files that this mount has deleted or replaced, and that the kernel still knows. A bind
@@ -20,7 +21,7 @@ type orphans struct {
 	session *session
 
 	mu     sync.Mutex
-	pinned map[uint64]uint64 // by the ID of the node; each is one use of its pin
+	pinned map[uint64]uint64 // inodes by node ID; each counts as one session.Use
 }
 
 func (o *orphans) has(n *node) bool {
@@ -29,7 +30,7 @@ func (o *orphans) has(n *node) bool {
 	return o.pinned[n.ID] != 0
 }
 
-// keep holds the pin of a file until the kernel forgets its node. The caller has the turn.
+// keep holds the pin of a file until the kernel forgets its node. The caller holds the file's lock.
 func (o *orphans) keep(ctx context.Context, n *node) (kept bool) {
 	info := o.nodes.Info(n)
 	if o.has(n) || o.session.pinCount() >= maxPinsForOrphans {

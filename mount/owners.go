@@ -16,9 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// An upload has no owner. With Config.InheritOwner it shows that of the directory above it, which would change
-// with its place. So the mount stores what it has shown as soon as a program relies on it: when the program
-// changes the mode, the owner or the group, or gives the upload a name in another directory.
+// A file that was uploaded, and not created through a mount, has no owner. With Config.InheritOwner it shows the
+// owner of the directory above it, which would change when the file moves. So the mount stores the owner that it has
+// shown as soon as a program relies on it: when the program changes the mode, the owner or the group, or gives the
+// file a name in another directory.
 
 // ownershipAbove returns what the root of a mount inherits from the directories above it that its key can see.
 func (fs *fileSystem) ownershipAbove(ctx context.Context, root string) (above inodes.Ownership, _ error) {
@@ -85,7 +86,8 @@ func (fs *fileSystem) withInherited(n *node, set map[string]string) map[string]s
 	return all
 }
 
-// storeInherited comes before a node, which may be nil, gets a name in a directory.
+// storeInherited stores the owner and mode that a node has inherited, before the node gets a name in another
+// directory, dir. The node may be nil.
 func (fs *fileSystem) storeInherited(ctx context.Context, n, dir *node) error {
 	if n == nil || fs.nodes.LastName(n).Dir == dir || len(fs.withInherited(n, nil)) == 0 {
 		return nil

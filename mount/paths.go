@@ -23,10 +23,10 @@ import (
 //  1. The first checks the path from the root of the mount, and says ESTALE if that leads elsewhere.
 //  2. The kernel then resolves the path of the call again, without any cache. The second try checks nothing.
 //
-// No path of inodes shows a symbolic link on the way, so the lookup of a link always asks the cluster, or a
-// delegation. A call that the kernel does not repeat has only a second try.
+// The path check cannot see a symbolic link that the call has passed through. So the lookup of a link always asks
+// the cluster, or a delegation. A call that the kernel does not repeat is treated as a second try.
 
-// try is one of those two.
+// try is the first or the second try of a system call. The zero value checks nothing, like a second try.
 type try struct {
 	trail
 	first    bool
@@ -130,9 +130,10 @@ func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
 	return fs.nodes.Learn(at, info, requestedAt), nil
 }
 
-// lookupFirst is lookup that has a call start over if it may just have found the same node under its former name.
-// The kernel lets a rename between two names of one node succeed without a request, so two machines could
-// claim one job with the same rename.
+// lookupFirst is lookup for a first try. It returns ESTALE, which restarts the call, if the thread may be renaming
+// and may just have found the same node under its former, cached name. The kernel lets a rename between two names of
+// one node succeed without a request. So if two machines claim a job by renaming it from todo to taken, both could
+// succeed.
 func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (*node, error) {
 	info, requestedAt, err := fs.statName(ctx, at)
 	if err == syscall.ESTALE && fs.missingByPath(ctx, at) {
@@ -157,8 +158,9 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 	return nil, syscall.ESTALE
 }
 
-// missingByPath tells whether a name in a directory that is gone is also missing at the path of that directory. After
-// ESTALE for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
+// missingByPath tells whether a name in a directory that is gone is also missing at that directory's path. The
+// lookup then returns ENOENT in place of ESTALE. That matters for mkdir, mknod, symlink and link: the kernel repeats
+// them after ESTALE from their own request, but not after ESTALE from the lookup of the new name.
 func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
 	dir, err := fs.requests.Stat(ctx, dfs.Ref{Name: fs.nodes.Info(at.Dir).Path})
 	if errors.Is(err, client.ErrNotFound) {
@@ -171,7 +173,7 @@ func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
 	return missing(err)
 }
 
-// lookupAgain is lookup between the two tries of a call. It takes over the retry.
+// lookupAgain is lookup between the two tries of a call. It takes ownership of the retry.
 func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, at name) (n *node, err error) {
 	last, began := at.Name == r.name, time.Now()
 	if last && r.opens {
@@ -195,7 +197,8 @@ func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, 
 	return n, err
 }
 
-// catchUpWithLock follows a new lock. Afterwards no name or attribute is cached that its last holder has changed.
+// catchUpWithLock is called after a lock is granted. It drops the cached names and attributes that the lock's
+// previous holder may have changed.
 func (fs *fileSystem) catchUpWithLock(ctx context.Context) error {
 	if since := fs.watched.Load(); since == 0 {
 		fs.expireAll()

@@ -37,7 +37,7 @@ type doubts struct {
 	until    time.Time
 }
 
-// add comes before the mount serves.
+// add doubts the session of a lock. It is called only before the mount serves, and so takes no mutex.
 func (d *doubts) add(l protocol.Lock) {
 	if l.Renewals != nil {
 		d.renewals[l.Token] = *l.Renewals
@@ -76,7 +76,8 @@ func hostLabel() string {
 	return fmt.Sprintf("%.64s:", host)
 }
 
-// meetPredecessors comes before the first session of the mount.
+// meetPredecessors ends or doubts the sessions that hold locks below the root, as described above. Call it before
+// the mount opens its own session.
 func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
 	locks, err := s.requests.Locks(ctx, config.Root)
 	if unanswered(err) || ctx.Err() != nil {
@@ -132,8 +133,8 @@ func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool
 	return nil
 }
 
-// awaitDoubts returns when no lock of a doubted session below the root is in the way.
-// To ask for a lock takes it from a silent session.
+// awaitDoubts waits until no lock of a doubted session conflicts with wanted. Its TestLock requests also make the
+// cluster take the lock from a session that has been silent for too long.
 func (s *session) awaitDoubts(ctx context.Context, root string, at dfs.Ref, wanted dfs.FileLock) error {
 	for s.doubts.any() {
 		locks, err := s.requests.Locks(ctx, root)

@@ -87,7 +87,9 @@ func (p *prefetcher) listed(dir *node, page []inodes.Inode) {
 	}
 }
 
-// advance notes that a file is being read. It returns the files to fetch, by path.
+// advance notes that a file is being read, and returns the files to fetch, by path. The window opens with the second
+// file that is read in order, and grows by four files with each further one, up to prefetchWindow. It is refilled
+// when half of it has been read.
 func (p *prefetcher) advance(dir *node, at location) map[string]*prefetched {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -53,7 +53,7 @@ func withoutSetID(attr fuse.Attr, by fuse.Caller) uint32 {
 	return mode
 }
 
-// dropSetID comes before an unprivileged caller changes a file. It needs the turn.
+// dropSetID comes before an unprivileged caller changes a file. The caller holds the file's lock.
 func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) error {
 	info := fs.nodes.Info(f.Node)
 	attr := fs.attrOf(f.Node)
@@ -65,7 +65,8 @@ func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) er
 	return fs.setAttributes(ctx, f, chmod(info.Entry, mode))
 }
 
-// dropCapabilities comes before a write: the kernel removes them only for those through its cache. It needs the turn.
+// dropCapabilities comes before a write: the kernel removes them only for those through its cache. The caller holds
+// the file's lock.
 func (fs *fileSystem) dropCapabilities(ctx context.Context, f *file) error {
 	if _, has := fs.nodes.Info(f.Node).Attributes.Get(xattrCapability); !has {
 		return nil

@@ -110,7 +110,7 @@ func mayBeInPageFault(thread uint32, inode uint64) bool {
 	select {
 	case mapped := <-maps:
 		return mapped
-	case <-time.After(timeout):
+	case <-time.After(slowRequest):
 		return true
 	}
 }

@@ -20,7 +20,8 @@ import (
 //
 //   - A handle has a writebuffer.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - A version, an overdue write or an overdue backlog that the write buffer has yet to take, and locks that are lost, send the read to the file's lock.
+//   - A version, an overdue write or an overdue backlog that the write buffer has yet to take, and locks that are
+//     lost, send the read to readLocked.
 //   - The node is marked as cached before the write buffer is looked at, and the kernel keeps a page locked
 //     until its read is answered. So dropping the pages also drops what a read under way will put there.
 //   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
@@ -54,7 +55,9 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		if err == nil {
 			return result, fuse.OK
 		}
-		// An error would be SIGBUS, for a page that collectMapped has taken from the program, or while a login has ended.
+		// In a page fault, an error would kill the program with SIGBUS. So such a read retries in two cases: the
+		// cluster refuses it, as when a login has ended, or the cluster is unavailable and collectMapped has dropped
+		// the program's pages.
 		refused := waiting.IsRejection(err) && h.Reader() != nil
 		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
 		// Of a thread in another PID namespace, only that it has some signal is known.

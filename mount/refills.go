@@ -22,9 +22,9 @@ import (
 
 const (
 	maxRefills = 1 << 16 // pages in the record of one file; beyond that, every page counts as refilled
-	// heldPageWait is how long a write waits for a drop that no request holds up. The kernel keeps the last page
-	// of a write locked if it was not cached, and does not say so. That page is not stale, and no drop
-	// of it ends before the write does. A recorded page is rarely uncached.
+	// heldPageWait bounds how long a write waits for a drop that no other request is blocking. The drop may be
+	// waiting for the write itself: the kernel keeps the last page of a write locked if it was not cached, and does
+	// not say so. Such a page is not stale, so the write can go on. That is rare for a recorded page.
 	heldPageWait = 250 * time.Millisecond
 	refillPoll   = 5 * time.Millisecond
 )
@@ -40,12 +40,12 @@ func pagesOf(offset int64, size int) pageRange {
 	return pageRange{offset / pageSize, (offset + int64(size) - 1) / pageSize}
 }
 
-// refills is the record of one file. The zero value is empty. It needs no turn.
+// refills is the record of one file. The zero value is empty. It does not need the file's lock.
 type refills struct {
 	mu       sync.Mutex
-	drops    uint64           // that have begun
-	dropping int              // that have not ended
-	dropped  bool             // one has been under way since the last write
+	drops    uint64           // how many drops of pages have begun
+	dropping int              // how many of them have not ended
+	dropped  bool             // a drop has been under way since the last write
 	pages    map[int64]uint64 // that were read since then, each with the value of drops at that time
 	overflow bool
 	requests map[*pageRange]bool // for which the kernel holds pages
@@ -81,7 +81,8 @@ func (r *refills) drop(pages pageRange, notify func()) {
 	})
 }
 
-// read records pages that are about to be filled, if they may have been dropped under a write.
+// read records pages that are about to be filled, if a drop may have happened since the last write. unseenDrops says
+// that pages may have been dropped without a call of drop, so that they are recorded in any case.
 func (r *refills) read(pages pageRange, unseenDrops bool) (recorded bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,7 +126,7 @@ func (r *refills) requested(pages pageRange) bool {
 	return false
 }
 
-// among returns the shortest range that has all recorded pages of another.
+// among returns the shortest range that covers all recorded pages within pages.
 func (r *refills) among(pages pageRange) (refilled pageRange, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,7 +189,8 @@ func (r *refills) reset() {
 	r.data, r.hole = nil, nil
 }
 
-// recordRefill comes before a read that fills pages looks at the write buffer. The caller calls done after the read.
+// recordRefill records the pages that a read is about to fill. Call it before reading the write buffer, and call
+// done after the read.
 func (f *file) recordRefill(pages pageRange) (done func()) {
 	written := f.AnyHandle(func(h *openfile.Handle) bool { return h.Writable })
 	// The kernel drops all pages by itself when a direct handle is mapped, and those of a direct write before it.
@@ -213,7 +215,8 @@ func (fs *fileSystem) invalidate(f *file, pages pageRange) (known bool) {
 	return known
 }
 
-// dropRefills drops the pages of a write that were refilled before the write buffer had it. The caller has no turn.
+// dropRefills drops the pages of a write that were refilled before the write buffer had it. The caller must not hold
+// the file's lock.
 func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRange) error {
 	refilled, found := f.refills.among(written)
 	if !found {
@@ -243,7 +246,8 @@ func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRang
 	return nil
 }
 
-// dropFailed drops the pages of a write that has failed: Linux 7.3 keeps its bytes there. The caller has no turn.
+// dropFailed drops the pages of a write that has failed: Linux 7.3 keeps its bytes there. The caller must not hold
+// the file's lock.
 func (fs *fileSystem) dropFailed(f *file, offset int64, size int) {
 	f.refills.beginWrite(0, nil)
 	pages := pagesOf(offset, size)
@@ -255,7 +259,7 @@ func (fs *fileSystem) dropFailed(f *file, offset int64, size int) {
 		return
 	}
 	f.refills.read(pages, true)
-	ctx, cancel := context.WithTimeout(fs.ctx, timeout)
+	ctx, cancel := context.WithTimeout(fs.ctx, slowRequest)
 	defer cancel()
 	_ = fs.dropRefills(ctx, f, pages) // the drop goes on
 }

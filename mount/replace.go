@@ -51,7 +51,8 @@ func beginReplacement(config *Config) (*replacement, error) {
 	return r, nil
 }
 
-// clone follows the mount at the staging directory. It returns the ID that the mount will have in its final place.
+// clone clones the new mount, which must be at the staging directory by now. It returns the mount ID that the clone
+// will have in its final place.
 func (r *replacement) clone() (id string, _ error) {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, r.staging, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {

@@ -50,8 +50,8 @@ type trail struct {
 	since   time.Time
 }
 
-// retries are those under way, and the trails of all threads. Thread 0 stands for all threads that have no number
-// in this PID namespace, so it has neither. The zero value is empty.
+// retries holds the retry and the trail of each thread; paths.go explains the two tries. The kernel reports all
+// threads outside this PID namespace as thread 0, so neither is kept for thread 0. The zero value is empty.
 type retries struct {
 	mu         sync.Mutex
 	byThread   map[uint32]*retry
@@ -135,7 +135,7 @@ func (s *retries) trailOf(thread uint32) trail {
 	return s.trails[thread]
 }
 
-// takeTrail begins a new one.
+// takeTrail returns the trail of a thread, and forgets it.
 func (s *retries) takeTrail(thread uint32) trail {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -146,8 +146,8 @@ func (fs *fileSystem) awaitEnd(ended <-chan error) error {
 	return fs.end(fs.files.CommitAll)
 }
 
-// tryDevice finds what the library does not tell: of a failed mount it has only the exit code of fusermount3,
-// which opens the device with the rights of its user.
+// tryDevice opens /dev/fuse to diagnose a failed mount. go-fuse reports only the exit code of fusermount3, which
+// opens the device with the rights of its user.
 func tryDevice() error {
 	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
@@ -242,7 +242,7 @@ func mountPlainly(calls fuse.RawFileSystem, dir string, options *fuse.MountOptio
 	return fuse.NewServer(calls, dir, options)
 }
 
-// options leave locks to the kernel unless the cluster can keep them.
+// options returns the FUSE options. Unless locks is true, the kernel handles flock and fcntl locks locally.
 func (c *Config) options(locks bool) *fuse.MountOptions {
 	options := []string{"default_permissions"}
 	if c.ReadOnly {
@@ -267,8 +267,8 @@ func (c *Config) options(locks bool) *fuse.MountOptions {
 		EnableLocks:              locks,
 		EnableSymlinkCaching:     true, // the target of a link never changes
 		DisableSplice:            true, // nothing is read from a descriptor
-		// With the first, O_TRUNC comes with the open. The
-		// second spares a request before each write; the mount then drops set-ID bits itself.
+		// With CAP_ATOMIC_O_TRUNC, O_TRUNC comes with the open.
+		// CAP_HANDLE_KILLPRIV_V2 spares a request before each write; the mount then drops set-ID bits itself.
 		// CAP_DONT_MASK leaves the umask to the mount, because a default ACL overrides it.
 		// CAP_ASYNC_DIO must stay off. With it the kernel sends the parts of a long append side by side, and
 		// nothing tells which is the first: their offsets start at a size that other machines may have outdated.

@@ -24,11 +24,12 @@ const (
 	defaultSessionTTL = 30 * time.Second // after which a mount that is silent loses a lock to whoever asks for it
 	renewalsPerTTL    = 6
 	pinLinger         = time.Second // so that a file which is opened again and again is pinned once
-	farewell          = 2 * time.Second
+	releaseTimeout    = 2 * time.Second
 )
 
-// session is the lease of the mount, and the files that it pins. Without one, as for a key that may
-// open none, files are only lost sooner when they are moved or deleted.
+// session is the mount's lease in the cluster, which owns its locks and pins. A pin keeps an open file usable after
+// it is moved or deleted. A mount also works without a session, as with a key that may not open one. Its open files
+// are then lost sooner when they are moved or deleted.
 type session struct {
 	c        *client.Client
 	requests inodes.Client
@@ -48,19 +49,19 @@ type session struct {
 	token     uint64   // 0 while there is none
 	file      *os.File // of the token; nil if it has none
 	renewed   time.Time
-	denial    error         // of the last request for one; nil if that has succeeded
-	rejection error         // of the last renewal, for the sake of the key; may be nil
+	denial    error         // of the last request for a new session; nil after a success
+	rejection error         // why the last renewal was refused, if the key was the cause; else nil
 	awake     time.Duration // on the clock, when the process was last seen running
 	sleeps    int
 	pins      map[uint64]*pin // by inode
-	revoked   []uint64        // the inodes that it has lost, as of the last renewal; sorted
+	revoked   []uint64        // the inodes whose locks it has lost, as of the last renewal; sorted
 }
 
-// pin is a file that is open, or was until lately.
+// pin is the state of the pin of a file that is open, or was until lately.
 type pin struct {
 	users     int
-	requested uint64        // the session that may have pinned it
-	held      uint64        // the session that has
+	requested uint64        // token of the session that may have pinned it
+	held      uint64        // token of the session that is known to have pinned it
 	idle      time.Time     // since when it has no users
 	leaving   chan struct{} // not nil while it is being unpinned; closed then
 }
@@ -76,7 +77,8 @@ func (s *session) current() uint64 {
 	return s.token
 }
 
-// Term implements openfile.Session. A background task calls it in each round, so a long pause is a sleep.
+// Term implements openfile.Session. A background task calls it in each round, so a gap longer than the TTL means
+// that the process or the machine was suspended. That is counted in sleeps.
 func (s *session) Term() openfile.Term {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -237,7 +239,8 @@ func (s *session) closeFile(ended bool) {
 	s.file = nil
 }
 
-// with calls do with the token, and once more if the session was over or has lost locks.
+// with calls do with the session's token. After client.ErrConflict it renews the session, and calls do once more if
+// the session was replaced or has lost locks.
 func (s *session) with(ctx context.Context, do func(token uint64) error) error {
 	token := s.current()
 	err := do(token)
@@ -287,7 +290,7 @@ func (s *session) Done(inode uint64) {
 	}
 }
 
-// record says that a request has asked a session to pin a file, and whether it is known to have.
+// record notes that a request has asked to pin a file in a session. held says that it is known to have succeeded.
 func (s *session) record(token, inode uint64, held bool) {
 	if token == 0 {
 		return
@@ -328,7 +331,7 @@ func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error
 	return all, err
 }
 
-// editable is a file that is pinned and may be written, with the room of its directory if that is known.
+// editable is a file that is pinned and may be written, with the free space of its directory if that is known.
 type editable struct {
 	File      *client.File
 	FreeSpace *client.Room
@@ -348,7 +351,8 @@ func (s *session) openToEdit(ctx context.Context, at location) (granted editable
 	return granted, err
 }
 
-// hold tells whether a file that is about to be used is pinned, or could be. It stays so for pinLinger at least.
+// hold pins a file that is about to be used, unless it is pinned already, and tells whether it is pinned now. The
+// pin lasts for pinLinger at least.
 func (s *session) hold(ctx context.Context, ref dfs.Ref) bool {
 	if s.Use(ctx, ref.Inode) != nil {
 		return false
@@ -416,7 +420,7 @@ func (s *session) close(ctx context.Context) {
 	if token == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	err := s.c.Release(ctx, token) // else it expires, or the next mount ends it
 	s.mu.Lock()

@@ -18,7 +18,8 @@ func (f *file) truncate(ctx context.Context, through *openfile.Handle, size int6
 }
 
 // truncateAtOpen is O_TRUNC. Unlike during ftruncate, the kernel goes on writing back mapped pages until it has the
-// response. So those that are changed already come first, and later ones find the file empty. The caller has no turn.
+// response. So those that are changed already come first, and later ones find the file empty. The caller must not
+// hold the file's lock.
 func (h *handle) truncateAtOpen(ctx context.Context, fs *fileSystem) error {
 	if len(h.Handles()) > 1 { // a mapping keeps its handle
 		if err := fs.collectMapped(ctx, h.Node); err != nil {
@@ -50,10 +51,11 @@ func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) er
 	return f.truncate(ctx, nil, size)
 }
 
-// tellSize has the kernel ask for the size of a file that was just opened. A mapping never asks, and
-// the kernel ignores a response that an invalidation overtakes. So the size is also raised at once,
-// in the only way there is: by caching a last byte, which is dropped again. That needs a file which
-// nobody else has open: with the caller's turn, no request can then see that byte or hold its page.
+// tellSize updates the kernel's size of a file that was just opened. Invalidating the attributes is not enough: a
+// mapping never asks for them, and the kernel ignores a response that an invalidation overtakes. The only way to
+// raise the size at once is to store a dummy last byte in the page cache, and drop it again. That is done only if
+// nobody else has the file open. The caller holds the file's lock, so no request can then see that byte or hold its
+// page.
 func (fs *fileSystem) tellSize(f *file) {
 	id, last := f.Node.ID, f.Size()-1
 	if f.HasOneUser() && last >= 0 && fs.invalidate(f, pagesOf(last, 1)) { // a pipe may still hold the old page
@@ -63,11 +65,12 @@ func (fs *fileSystem) tellSize(f *file) {
 	fs.dropAttributes(id)
 }
 
-// sizeUntold tells whether the kernel may take a file for shorter than it is. The caller has the turn.
+// sizeUntold tells whether the kernel may take a file for shorter than it is. The caller holds the file's lock.
 func (f *file) sizeUntold() bool { return f.Size() > f.Shown }
 
 // raiseSize is tellSize for a file that others have open: copy_file_range, sendfile and mappings stop at the size
-// that the kernel knows. The cached byte can be seen, so it must be the real one. The caller has no turn.
+// that the kernel knows. The cached byte can be seen, so it must be the real one. The caller must not hold the
+// file's lock.
 func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) error {
 	if fs.mayBeMapped(h.file, thread) { // the byte could overwrite a store
 		return nil

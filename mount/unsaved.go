@@ -86,7 +86,8 @@ func stateDirs(uid int) []string {
 	return []string{own, fmt.Sprint("/var/tmp/dfs-saved-", uid)}
 }
 
-// spaceForCopies returns how much of the spool's disk the copies of chunks may take, with which those can be saved without the cluster.
+// spaceForCopies returns how many bytes of the spool's disk may hold copies of chunks that were sent before their
+// commit. With the copies, those bytes can be saved locally even if the cluster cannot be reached.
 func (c *Config) spaceForCopies() int64 {
 	const share = 4
 	var disk unix.Statfs_t

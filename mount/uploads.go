@@ -31,7 +31,7 @@ type uploader struct {
 	spooled atomic.Int64 // bytes in all spool files
 }
 
-// upload is one such file. The turn of the file guards size, sent and err.
+// upload is one such file. The file's lock guards size, sent and err.
 type upload struct {
 	file      *file
 	at        name
@@ -94,7 +94,7 @@ func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *f
 	return nil
 }
 
-// locally calls do, which does not ask the cluster, with the turn of an upload that has not failed.
+// locally calls do, which does not ask the cluster, holding the file's lock of an upload that has not failed.
 func (u *uploader) locally(in *fuse.InHeader, up *upload, do func() error) fuse.Status {
 	return u.serve(in, func(ctx context.Context) error {
 		if err := up.file.Take(ctx); err != nil {
@@ -249,7 +249,8 @@ func (u *uploader) serveSend(in *fuse.InHeader, up *upload) fuse.Status {
 	})
 }
 
-// send uploads a file, unless that was done. Its name then stands for what the cluster has. The caller has the turn.
+// send uploads a file, unless that was done. Its name then stands for what the cluster has. The caller holds the
+// file's lock.
 func (u *uploader) send(up *upload) error {
 	defer u.nodes.DropQueued(up.file.Node)
 	if up.sent || up.err != nil {

@@ -55,8 +55,9 @@ func (p *pacer) pause(ctx context.Context, length time.Duration) {
 	}
 }
 
-// watch takes in what changes below the root. A response confirms the moment of its request, so three
-// polls fit into the timeout. While that fails, attributes expire and the cluster is asked for each.
+// watch long-polls the cluster for changes below the root, and invalidates the cached nodes. A response proves the
+// cache current only as of the moment of its request, so a poll waits a third of AttrTimeout at most. While polls
+// fail, attributes expire, and the cluster is asked for each.
 func (fs *fileSystem) watch() {
 	var top, since uint64
 	for fs.ctx.Err() == nil {

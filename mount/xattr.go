@@ -22,7 +22,8 @@ func attributeOf(name string) (string, fuse.Status) {
 	return attribute, fuse.Status(rejection)
 }
 
-// fill returns the size also when there is no room: that is how programs ask for it.
+// fill copies data to dest. It returns the size of data even if dest is too short, since programs ask for it that
+// way.
 func fill(dest, data []byte) (uint32, fuse.Status) {
 	if copy(dest, data) < len(data) {
 		return uint32(len(data)), fuse.ERANGE

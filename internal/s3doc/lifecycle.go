@@ -16,8 +16,8 @@ import (
 
 const maxRetained = 100 // noncurrent versions that a rule can keep, as at Amazon
 
-// Lifecycle is as much of S3's as the leader carries out. Anything else is refused: a
-// filter that is overlooked would delete too much.
+// Lifecycle is S3's lifecycle configuration, limited to what the leader carries out. The Other fields collect
+// unknown elements so that Parse can refuse them: a rule with an overlooked filter would delete too much.
 type Lifecycle struct {
 	XMLName xml.Name        `xml:"LifecycleConfiguration"`
 	Rules   []lifecycleRule `xml:"Rule"`
@@ -120,6 +120,8 @@ func (r *lifecycleRule) parse() (dfs.LifecycleRule, error) {
 	return rule, err
 }
 
+// readFilter copies the conditions into rule. They may stand directly in the Filter (outer) or in its And (inner),
+// and the prefix also in the rule itself.
 func (r *lifecycleRule) readFilter(rule *dfs.LifecycleRule) (err error) {
 	outer := cmp.Or(r.Filter, new(lifecycleFilter))
 	inner := cmp.Or(outer.And, new(lifecycleFilter))
@@ -146,7 +148,7 @@ func (r *lifecycleRule) readFilter(rule *dfs.LifecycleRule) (err error) {
 	return err
 }
 
-// readActions comes after readFilter.
+// readActions copies the actions into rule. Call it after readFilter, because it checks them against the filter.
 func (r *lifecycleRule) readActions(rule *dfs.LifecycleRule) error {
 	expires, noncurrent, aborts := cmp.Or(r.Expiration, new(expiration)), cmp.Or(r.Noncurrent, new(noncurrentExpiration)), cmp.Or(r.Abort, new(abortion))
 	if other := slices.Concat(r.Other, expires.Other, noncurrent.Other, aborts.Other); len(other) > 0 {

@@ -18,7 +18,7 @@ import (
 // S3 has ten checksum algorithms, and writes their values in base64. ParseAlgorithm finds one; Concat
 // and Composite make the checksum of an object from those of its parts.
 
-// Algorithm is the name of one, in upper case.
+// Algorithm is the name of a checksum algorithm, in upper case.
 type Algorithm string
 
 // CRC64NVME is the algorithm for an object that comes without a checksum.
@@ -69,7 +69,7 @@ func ParseAlgorithm(name string) (Algorithm, bool) {
 	return a, ok
 }
 
-// byName spares Parse an allocation for each entry of a listing.
+// byName spares ParseAlgorithm an allocation for each entry of a listing.
 var byName = func() map[string]Algorithm {
 	names := make(map[string]Algorithm)
 	for a := range algorithms {
@@ -81,7 +81,7 @@ var byName = func() map[string]Algorithm {
 // Lower returns the name as headers have it.
 func (a Algorithm) Lower() string { return algorithms[a].lower }
 
-// New returns a hash. The algorithm must come from Parse.
+// New returns a hash. The algorithm must come from ParseAlgorithm.
 func (a Algorithm) New() hash.Hash { return algorithms[a].new() }
 
 // IsCRC tells whether Concat works.

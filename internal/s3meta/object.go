@@ -94,8 +94,9 @@ func UserHeader(attribute, stored string) (name, value string, ok bool) {
 	return attribute, stored, strings.HasPrefix(attribute, UserPrefix)
 }
 
-// ContentType returns that of a file. For one that did not come through S3 it goes by the name,
-// also when a restore has kept its former ETag as an attribute.
+// ContentType returns the content type of a file. If none is stored and the file was not written through S3, the
+// type is guessed from the extension of its name. Such a file has no ETag attribute, or only the version ETag that a
+// restore has kept.
 func ContentType(name string, attributes Attributes) string {
 	stored, _ := attributes.Get(AttrType)
 	if tag, has := attributes.Get(dfs.AttrETag); stored == "" && (!has || dfs.IsVersionETag(tag)) {

@@ -85,6 +85,8 @@ func readFile(archive *zip.Reader, name string, into any) error {
 	return nil
 }
 
+// readMinIO turns each user of an archive into a User, and each service account (access key) into a further
+// credential of its parent. For root, see Read.
 func readMinIO(data []byte, root string) (users []User, skipped []Skipped, _ error) {
 	var e export
 	if err := e.read(data); err != nil {
@@ -130,6 +132,8 @@ func readMinIO(data []byte, root string) (users []User, skipped []Skipped, _ err
 	return slices.DeleteFunc(users, func(u User) bool { return len(u.Credentials) == 0 }), skipped, nil
 }
 
+// allUsers converts the users of the archive. If two names map to the same key name, a user whose name needs no
+// change gets that key, or else the first in sorted order. The other user is skipped.
 func (e *export) allUsers() (users []User, skipped []Skipped) {
 	taken := map[string]string{rootKey: "root"}
 	for name := range e.users {
@@ -155,8 +159,8 @@ func (e *export) allUsers() (users []User, skipped []Skipped) {
 	return users, skipped
 }
 
-// The access keys of MinIO's root user stand for one key. It has no grants, so that they can do nothing
-// that their own policies do not allow. It is not named like that user, who is often called admin.
+// All access keys of MinIO's root user become credentials of one key, rootKey. That key has no grants, so they can
+// do only what their policies allow. It is not named after the root user, who is often called admin.
 const (
 	rootKey    = "minio-root-keys"
 	rootPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
@@ -175,7 +179,7 @@ func (a serviceAccount) signsInElsewhere() bool {
 	return strings.Contains(a.Parent, "=") // as in a distinguished name
 }
 
-// keyName makes the name of a key of that of a user, like "ann_example.com" of "ann@example.com".
+// keyName derives a valid key name from a user name: "ann@example.com" becomes "ann_example.com".
 func keyName(user string) string {
 	name := strings.Map(func(r rune) rune {
 		if _, err := dfs.ParseKeyID("a" + string(r)); err != nil {
@@ -211,7 +215,7 @@ func (e *export) user(name string) (User, error) {
 	return user, err
 }
 
-// policiesOf returns the names of those that apply to a user.
+// policiesOf returns the names of the policies that apply to a user, directly or through groups.
 func (e *export) policiesOf(user string) []string {
 	names := strings.Split(e.userPolicies[user].Policy, ",")
 	for group, about := range e.groups {
@@ -282,7 +286,8 @@ func (u *User) add(id string, a serviceAccount) error {
 	return nil
 }
 
-// translate is translatePolicy for a user who gets a key.
+// translate is translatePolicy for the policy of a user who becomes key. Here ${aws:username} and ${aws:userid}
+// expand to the name of the key. So if the two names differ, translate writes the user's name in their place.
 func translate(policy json.RawMessage, user, key string) ([]Statement, error) {
 	text := string(policy)
 	if key != user { // the variable would be the name of the key

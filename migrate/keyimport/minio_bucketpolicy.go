@@ -7,8 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// MinIOBucketPolicy returns the policy that means for the bucket to what a policy means for the bucket from
-// at MinIO; "" if that has no effect. The warnings say what a plain copy would change, and what is lost.
+// MinIOBucketPolicy translates the policy of the MinIO bucket named from into an equivalent policy for the bucket
+// named to. MinIO applies a bucket policy only to anonymous callers, so each statement gets that condition. The
+// result is "" if the policy has no effect at MinIO. The warnings say what an untranslated copy would change, and
+// what the translation loses.
 func MinIOBucketPolicy(policy, from, to string) (same string, warnings []string, _ error) {
 	statements, err := translatePolicy(policy)
 	if err != nil {
@@ -47,7 +49,8 @@ func (s Statement) allowsChanges() bool {
 	})
 }
 
-// limitToAnonymous replaces no condition, because MinIO writes this key only in lower case.
+// limitToAnonymous adds the condition that the caller is anonymous. That cannot overwrite an existing condition,
+// because MinIO writes this condition key only in lower case.
 func (s Statement) limitToAnonymous() {
 	childOf(childOf(s, "Condition"), "StringEquals")["aws:PrincipalType"] = "Anonymous"
 }

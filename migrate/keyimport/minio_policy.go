@@ -10,10 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Statement is one of a policy, as JSON has it.
+// Statement is a statement of a policy, as decoded from JSON.
 type Statement map[string]any
 
-// translatePolicy returns the statements of a policy that are about S3.
+// translatePolicy returns the statements of a MinIO policy that are about S3, with their actions and resources
+// rewritten to mean the same here. An element "restricts" if a longer list takes rights away: Action and Resource in
+// a Deny, and NotAction and NotResource in an Allow.
 func translatePolicy(policy string) (kept []Statement, _ error) {
 	var document struct{ Statement []Statement }
 	if json.Unmarshal([]byte(policy), &document) != nil {
@@ -67,11 +69,11 @@ func withBuckets(resources []any, restricts bool) []any {
 	return resources
 }
 
-// idleAllows allow nothing at MinIO, which asks for the same action with and without a version.
+// idleAllows are actions whose Allow has no effect at MinIO, which checks the unversioned action for versions too.
 var idleAllows = []string{iam.DeleteObjectVersion, "s3:GetObjectVersionTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectVersionTagging"}
 
-// actionsHere leaves out the actions for which there is no operation here, like admin:*, and adds to
-// each action Amazon's form for a version. Restricts says that more actions take more rights away.
+// actionsHere translates a list of actions. It drops those that have no operation here, like admin:*, and adds the
+// versioned form of each action. For restricts, see translatePolicy.
 func actionsHere(given []any, restricts bool) (actions []string) {
 	for _, value := range given {
 		action, _ := value.(string)

@@ -16,13 +16,13 @@ import (
 // MaxInput bounds the input, and each file in an archive, in bytes.
 const MaxInput = 64 << 20
 
-// User is a key with what it is to get.
+// User is a key to create or update, with the policy and the credentials to give it.
 type User struct {
 	Key         string
 	Policy      *string // nil leaves that of the key alone
 	Credentials []admin.SecretCredential
-	// Own is the access key ID of a user from MinIO. A key that exists and does not have it is
-	// somebody else's.
+	// Own is the access key ID of the MinIO user itself, or "" for other input. If the key exists already and lacks
+	// that credential, it belongs to somebody else.
 	Own string
 	// Root marks the key for the access keys of MinIO's root user. It gets no grants, and no credential Own.
 	Root bool
@@ -31,10 +31,10 @@ type User struct {
 // Skipped is a user or a credential that is not imported.
 type Skipped struct {
 	Name, Reason string
-	Fault        bool     // it works where it comes from, and will not here
+	Fault        bool     // it works at the source, but will not work here
 	Disabled     Disabled // at MinIO, so it must not work here either
-	Key          string   // that an import has given it before it was Disabled
-	Secret       string   // of what is Disabled, which tells it from a namesake
+	Key          string   // with Disabled: the key that an earlier import would have given it
+	Secret       string   // with Disabled: tells it from another credential with the same ID
 }
 
 // Disabled says what is disabled. The zero value is nothing.
@@ -51,8 +51,9 @@ func IsArchive(data []byte) bool {
 	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("PK\x05\x06"))
 }
 
-// Read takes either kind of input. root is the name of MinIO's root user, or "": an archive shows it only
-// as the parent of access keys, like a former root user, whose access keys MinIO refuses. Errors: dfs.Invalid.
+// Read parses a list of pairs or a MinIO archive. root is the name of MinIO's root user, or "". The archive cannot
+// tell that name: the root user appears only as the parent of access keys, and so does a former root user, whose
+// access keys MinIO refuses. Errors: dfs.Invalid.
 func Read(data []byte, root string) ([]User, []Skipped, error) {
 	switch {
 	case len(data) > MaxInput:

@@ -8,6 +8,7 @@ import (
 )
 
 const (
+	// vendor and titleWord help to recognize a header row in a list of pairs, such as a spreadsheet exports.
 	vendor    = `(aws|s3|minio)?`
 	titleWord = `aws|s3|minio|access|secrets?|keys?|ids?|users?|name|login|password|credentials|console|link|list|pairs`
 )

@@ -64,8 +64,9 @@ func checksumIn(result middleware.Metadata) s3meta.Checksum {
 	return s3meta.Checksum{}
 }
 
-// body is the content of one version, as it is stored: the SDK decodes no Content-Encoding. It
-// reaches its end only if all of it was right. It is released by its end, or by that of its context.
+// body reads the content of one version as it is stored: the SDK decodes no Content-Encoding. Read returns io.EOF
+// only if the size and all digests were right. There is no Close: the response is released at the end of the
+// content, or when the context ends.
 type body struct {
 	*bucket
 	version  s3client.Version
@@ -76,8 +77,8 @@ type body struct {
 	offset   int64
 }
 
-// get returns a response with the listed version as it is stored. If-Match would not do: SeaweedFS applies
-// it to the current version.
+// get downloads a version, and checks that its ETag and size are those of the listing. It does not use If-Match,
+// because SeaweedFS applies that to the current version.
 func (b *bucket) get(ctx context.Context, v s3client.Version) (*s3.GetObjectOutput, error) {
 	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), ChecksumMode: types.ChecksumModeEnabled}
 	hasETag := func(o *s3.GetObjectOutput) bool { return strings.Trim(aws.ToString(o.ETag), `"`) == v.ETag }

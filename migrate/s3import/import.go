@@ -69,12 +69,12 @@ type importer struct {
 	result Result
 }
 
-// bucket is one whose objects are being imported.
+// bucket is the state of the import of one bucket.
 type bucket struct {
 	*importer
 	name, dir        string
 	to               client.Bucket
-	before           client.BucketConfig // here, when the import began
+	before           client.BucketConfig // of the target bucket, when the import began
 	versioned, locks bool                // versions and locks are imported
 
 	left                          sync.Map // the texts that are in Result.LeftBehind
@@ -84,7 +84,8 @@ type bucket struct {
 	unchecked                     atomic.Int64 // versions that were copied without a digest
 }
 
-// Import goes on after an object or a bucket that cannot be imported, and stops at any other error.
+// Import copies or verifies the buckets that options select. It reports an object or a bucket that cannot be
+// imported to Options.Failed and goes on, and stops at any other error.
 func Import(ctx context.Context, cluster *client.Client, options Options) (Result, error) {
 	options.Source.Bulk = true
 	source, err := options.Source.New(ctx)
@@ -108,8 +109,9 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 	return m.result, err
 }
 
-// refuseItself keeps files from being compared with themselves, which would pass for a good
-// migration. A server's env file points the AWS_ variables at its own cluster.
+// refuseItself fails if the source is the target directory of this very cluster. The files would be compared with
+// themselves, which would pass for a good migration. That mistake is easy to make, because a server's env file
+// points the AWS_ variables at its own cluster.
 func (m *importer) refuseItself(ctx context.Context) error {
 	source, err := s3client.Identify(ctx, m.s3, m.Bucket)
 	m.result.FromMinIO = source.MinIO
@@ -260,7 +262,9 @@ func concernsOneItem(err error) bool {
 	}, dfs.CodeOf(err))
 }
 
-// fatalError reports an error that concerns only one object, and returns any other.
+// fatalError returns the error of a version if it must stop the import. An error that concerns only this object is
+// reported to Options.Failed instead, and the result is nil. Failures of the source stop the import once there are
+// maxSourceFailures in a row. A nil err resets that count.
 func (b *bucket) fatalError(v s3client.Version, err error) error {
 	if err == nil {
 		b.sourceFailures.Store(0)

@@ -45,8 +45,9 @@ func same(v s3client.Version, o client.Object) bool {
 	return o.Size == v.Size && etag == v.ETag && (o.MTime.Unix() == v.Modified.Unix() || o.IsDir()) // whose time follows its entries
 }
 
-// match returns the copies of as many of the oldest versions as are there in their order. The
-// newest counts only as the current version.
+// match finds the source's versions, oldest first, among the versions here. It returns their copies up to the first
+// version that has none. The source's newest version matches only the current version here. For example, with A B C
+// at the source and A X B here, it returns the copies of A and B.
 func match(versions []s3client.Version, there []client.Object) (copies []client.Object) {
 	for i, o := range there {
 		if n := len(copies); n < len(versions) && same(versions[n], o) && (n < len(versions)-1 || i == len(there)-1) {
@@ -58,9 +59,10 @@ func match(versions []s3client.Version, there []client.Object) (copies []client.
 
 var errWrittenHere = differs("it was written or deleted here since, and stays as it is; --overwrite replaces it")
 
-// writtenHere tells whether the current version of a key, which the source does not have, is more
-// than an outdated copy. Only a copy has both an ETag and a time among its attributes: S3 stores
-// no time, other protocols no ETag, and an edit removes both.
+// writtenHere tells whether the current version here, which matches none at the source, was written by a client and
+// is not just an outdated copy. Only an imported copy has both an ETag and a time among its attributes: S3 stores no
+// time, other protocols no ETag, and an edit removes both. A copy that is newer than the source's newest version
+// counts as written here too.
 func writtenHere(current client.Object, newest s3client.Version) bool {
 	if current.IsDir() {
 		return false
@@ -70,8 +72,8 @@ func writtenHere(current client.Object, newest s3client.Version) bool {
 	return !hasETag || !hasTime || current.MTime.After(newest.Modified)
 }
 
-// importKey brings the missing versions of a key. It stops at the first that fails, because no
-// later one may come before it.
+// importKey copies the missing versions of a key, oldest first, or verifies them with Options.Verify. It stops at
+// the first version that fails, because copying a later one would break the order.
 func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) error {
 	b.Progress.Items.Add(int64(len(versions)))
 	for i := range versions {
@@ -124,8 +126,8 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 	return b.fatalError(versions[0], nil)
 }
 
-// confirmVanished asks the listing, in which a key comes before those that begin with it. A proxy
-// that has lost its backend also responds with 404.
+// confirmVanished checks in a listing that a version is really gone after a 404, which a proxy that has lost its
+// backend also sends. The first entry is enough, because a key is listed before all keys that begin with it.
 func (b *bucket) confirmVanished(ctx context.Context, v s3client.Version) error {
 	for versions, err := range b.list(ctx, v.Key, b.versioned) {
 		if slices.ContainsFunc(versions, func(listed s3client.Version) bool { return listed.Key == v.Key && listed.ID == v.ID }) {

@@ -57,8 +57,9 @@ func blocksPublicAccess(block element) bool {
 	return slices.ContainsFunc(block.Children, func(e element) bool { return strings.TrimSpace(e.Text) == "true" })
 }
 
-// unimported has the settings of a bucket, at Amazon or MinIO, that an import only names. Rows with the same
-// subresource follow each other. TestImportNamesWhatItLeavesBehind holds them to the model of the AWS SDK.
+// unimported lists the bucket settings of Amazon and MinIO that an import reports but does not copy. Rows with the
+// same subresource must be adjacent, so that its document is fetched once. TestImportNamesWhatItLeavesBehind checks
+// the rows against the model of the AWS SDK.
 var unimported = []struct {
 	subresource string
 	isSet       func(element) bool
@@ -90,6 +91,7 @@ var unimported = []struct {
 	{"lifecycle", has("DelMarkerExpiration"), "the expiry of deleted objects with all their versions in its lifecycle rules"},
 }
 
+// leave adds a note to Result.LeftBehind, once for each text and bucket.
 func (b *bucket) leave(format string, args ...any) {
 	text := "s3://" + b.name + ": " + fmt.Sprintf(format, args...)
 	if _, repeated := b.left.LoadOrStore(text, true); !repeated {
@@ -97,8 +99,8 @@ func (b *bucket) leave(format string, args ...any) {
 	}
 }
 
-// nameUnimported names the settings that stay at the source. One that cannot be read is named as
-// that, and does not fail the import.
+// nameUnimported reports the bucket's settings that are not imported. A setting that cannot be read is reported as
+// unreadable, and does not fail the import.
 func (b *bucket) nameUnimported(ctx context.Context) {
 	var document element
 	var reasons []string
@@ -153,8 +155,8 @@ func (m *importer) readDocument(ctx context.Context, bucket, subresource string)
 	return document, err
 }
 
-// nameQuota asks as MinIO's admin API does, since S3 knows no quotas. It also asks an endpoint that is
-// not known to be MinIO, since a proxy may hide that.
+// nameQuota reports the bucket's quota as left behind. S3 has no quotas, so it uses MinIO's admin API. It also tries
+// that at an endpoint that is not known to be MinIO, since a proxy may hide that, but then ignores errors.
 func (b *bucket) nameQuota(ctx context.Context) error {
 	if b.s3.Options().BaseEndpoint == nil { // it is Amazon
 		return nil

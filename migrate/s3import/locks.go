@@ -35,8 +35,9 @@ func (b *bucket) sourceLock(ctx context.Context, v s3client.Version) (lock clien
 	return lock, b.lockError(v, err)
 }
 
-// lockError drops the errors that say that there is no lock. A denial fails the run, and lets the
-// version be copied: a later import brings its lock.
+// lockError returns nil for the errors that only say that there is no lock. It also returns nil if the key may not
+// read locks, but then counts one failure for the bucket. So the version is copied, and a later import adds its
+// lock.
 func (b *bucket) lockError(v s3client.Version, err error) error {
 	code := s3client.Code(err)
 	fromStore := code != "" && code != "NotFound" // the SDK makes up the latter, as for the page of a proxy
@@ -52,9 +53,10 @@ func (b *bucket) lockError(v s3client.Version, err error) error {
 	return objectError(err)
 }
 
-// put stores a version with exactly the given lock. A retention that has long ended keeps off the
-// bucket's default one, which in compliance mode nobody could remove.
-func (b *bucket) put(ctx context.Context, key string, content remembering, options client.PutObjectOptions) error {
+// put stores a version with exactly the lock in options. A version without a retention would get the bucket's
+// default one, which nobody could remove in compliance mode. To prevent that, put gives it a retention that expired
+// in 1970, and removes that afterwards.
+func (b *bucket) put(ctx context.Context, key string, content failureRecorder, options client.PutObjectOptions) error {
 	exempt := b.locks && b.before.DefaultRetention.Mode != "" && options.Lock.Mode == ""
 	if exempt {
 		options.Lock.Mode = client.Governance
@@ -71,7 +73,7 @@ func (b *bucket) put(ctx context.Context, key string, content remembering, optio
 	return err
 }
 
-// weaker tells whether a lock lacks what another has in force.
+// weaker tells whether have lacks the unexpired retention, or the legal hold, of want.
 func weaker(have, want client.ObjectLock) (retention, hold bool) {
 	shorter := have.Until.Unix() < want.Until.Unix()
 	laxer := want.Mode == client.Compliance && have.Mode != want.Mode

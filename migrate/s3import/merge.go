@@ -18,7 +18,7 @@ const attrImported = "imported-settings"
 // wasSuspended is a pair in attrImported while an import has enabled versioning that was suspended.
 const wasSuspended = "was-suspended"
 
-// setting is one of a bucket, on both sides. The empty text stands for none.
+// setting is a bucket setting with its values at the source and here. The empty text means that it is not set.
 type setting struct {
 	name         string
 	source, here string
@@ -39,7 +39,7 @@ func retentionText(r client.DefaultRetention) string {
 	return fmt.Sprintf("%s for %d years and %d days", r.Mode, r.Years, r.Days)
 }
 
-// pairSettings returns those that the source has, with the value that each has here.
+// pairSettings returns the settings that the source has, each with its value here.
 func (b *bucket) pairSettings(ctx context.Context, s *settings, dir client.Entry) (all []setting) {
 	attribute := func(name, attribute, value string) {
 		here, _ := dir.Attributes.Get(attribute)
@@ -107,7 +107,8 @@ func (b *bucket) recordSuspension(ctx context.Context) error {
 	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode()})
 }
 
-// mergeSettings brings the settings that have changed at the source, unless they have here too.
+// mergeSettings gives the bucket the source's settings. Without Options.Overwrite it skips and reports a setting
+// that was changed here, which is one that differs both from the source and from what was last imported.
 func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 	dir, imported, err := b.importRecord(ctx)
 	if err != nil {
@@ -141,8 +142,9 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode(), s3meta.AttrCreated: created})
 }
 
-// settleVersioning suspends versioning again, which prepare has enabled, and updates imported. Only
-// the import of a whole bucket follows a change at the source.
+// settleVersioning suspends versioning where prepare has enabled it only for the import, and updates imported. If a
+// whole bucket is imported and the source's versioning state has changed since the last import, or Options.Overwrite
+// is set, the source's state decides instead.
 func (b *bucket) settleVersioning(ctx context.Context, s *settings, imported url.Values) error {
 	suspend := b.before.Versioning == client.VersioningSuspended || imported.Has(wasSuspended)
 	if suspend && (s.locked || b.before.ObjectLock) {

@@ -47,8 +47,8 @@ func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
 	return all, err
 }
 
-// tags asks for those of a version that has any. S3 hides their number from a key that may not
-// read them, so one version of each bucket is asked about in any case.
+// tags returns the encoded tags of the version. It requests them only if the response has a tag count. S3 hides that
+// count from a key that may not read tags, so one version of each bucket is probed anyway, to report that.
 func (r *body) tags(ctx context.Context) (string, error) {
 	request := &s3.GetObjectTaggingInput{Bucket: &r.name, Key: &r.version.Key, VersionId: optional(r.version.ID)}
 	if aws.ToInt32(r.response.TagCount) == 0 {
@@ -90,13 +90,14 @@ func (b *bucket) copyCurrent(ctx context.Context, v s3client.Version, how client
 	}
 }
 
-// remembering keeps the failure of a source, which an upload would only tell in other words.
-type remembering struct {
+// failureRecorder passes a read error of the source to fail, so that copy can return that error and not the upload's
+// rewording of it.
+type failureRecorder struct {
 	io.Reader
 	fail context.CancelCauseFunc
 }
 
-func (r remembering) Read(p []byte) (int, error) {
+func (r failureRecorder) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if err != nil && err != io.EOF {
 		r.fail(err)
@@ -129,7 +130,7 @@ func (b *bucket) copy(ctx context.Context, v s3client.Version, how client.PutObj
 	how.Size, how.ExactSize = v.Size, true
 	how.Replication = b.Replication
 	how.Implicit = true
-	err = b.put(ctx, b.key(v), remembering{r, fail}, how)
+	err = b.put(ctx, b.key(v), failureRecorder{r, fail}, how)
 	if err != nil && reading.Err() != nil {
 		return context.Cause(reading)
 	}

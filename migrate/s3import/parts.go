@@ -17,7 +17,7 @@ import (
 
 const partsAtOnce = 8
 
-// parts describes those of a multipart object.
+// parts describes the parts of a multipart object.
 type parts struct {
 	sizes     []int64
 	checksums []string
@@ -28,7 +28,8 @@ type part struct {
 	checksum string
 }
 
-// readParts returns none where the source does not tell them, and the object then reads as one part.
+// readParts asks the source for the size and checksum of each part of a multipart object. The result is empty if the
+// source does not tell them, and the copy then reads as one part.
 func (b *bucket) readParts(ctx context.Context, v s3client.Version) (found parts, _ error) {
 	_, suffix, _ := strings.Cut(v.ETag, "-")
 	count, err := strconv.Atoi(suffix)

@@ -32,7 +32,8 @@ type settings struct {
 	lifecycle  []dfs.LifecycleRule
 }
 
-// readSettings also makes sure that there is something to import, before anything is made here.
+// readSettings reads the bucket's settings at the source. It also checks that the bucket can be listed and that the
+// prefix has a key, before anything is created here.
 func (b *bucket) readSettings(ctx context.Context, created string) (*settings, error) {
 	s := &settings{attributes: make(s3meta.Metadata)}
 	if created != "" {
@@ -41,7 +42,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	for _, reader := range []struct {
 		what     string
 		needed   bool
-		ofBucket bool // and of no prefix
+		ofBucket bool // skipped when only a prefix is imported
 		read     func(context.Context, *settings) error
 	}{
 		{"versioning", !b.CurrentOnly, false, b.readVersioning}, {"object lock", !b.CurrentOnly, false, b.readLock},
@@ -149,7 +150,8 @@ func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
 	return nil
 }
 
-// lifecycleRule is not ok unless the rule has an action, and deletes no more than at the source.
+// lifecycleRule converts a rule of the source. ok is false if the rule has no action, or has a number that does not
+// fit here, with which it could delete more than at the source.
 func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
 	filter := cmp.Or(r.Filter, new(types.LifecycleRuleFilter))
 	and, expiration := cmp.Or(filter.And, new(types.LifecycleRuleAndOperator)), cmp.Or(r.Expiration, new(types.LifecycleExpiration))
@@ -194,7 +196,7 @@ func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
 	return err
 }
 
-// translatePolicy names the policy that means here what one of MinIO's means there.
+// translatePolicy reports a MinIO bucket policy as left behind, with its equivalent for this cluster. It sets none.
 func (b *bucket) translatePolicy(ctx context.Context, policy string) {
 	same, warnings, err := keyimport.MinIOBucketPolicy(policy, b.name, path.Base(b.dir))
 	why := strings.Join(append([]string{minioPolicies}, warnings...), "; ")

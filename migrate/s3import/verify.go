@@ -69,7 +69,8 @@ func (b *bucket) verify(ctx context.Context, s *settings) error {
 	return nil
 }
 
-// nameSkipped lists the source in another way than the copy does, so that the two share no blind spot.
+// nameSkipped reports the keys that the import's listing has missed. It lists the source with another operation, so
+// that the two listings share no blind spot.
 func (b *bucket) nameSkipped(ctx context.Context, seen *keySet) error {
 	for v, err := range s3client.ObjectsByMarker(ctx, b.s3, b.name, b.Prefix) {
 		if err != nil {
@@ -83,7 +84,7 @@ func (b *bucket) nameSkipped(ctx context.Context, seen *keySet) error {
 	return nil
 }
 
-// nameOtherBuckets finds those that were imported, and that the source no longer lists.
+// nameOtherBuckets warns of buckets that were imported earlier, and that the source no longer lists.
 func (m *importer) nameOtherBuckets(ctx context.Context, listed map[string]string) error {
 	for entry, err := range m.cluster.List(ctx, m.Dir) {
 		if absent(err) { // each bucket has been named as missing

@@ -17,10 +17,10 @@ import (
 // further tries are those of Caller.Do, so there is one way to follow a leader and to fail.
 // It is an interface so that its users' importers do not compile it again; see fsm/internal/ordered.
 type Batched[Q, A any] interface {
-	// Do is Caller.Do for a request. Alone returns the same as a plain call, without Out, and
-	// with the request ID of the question if that has one.
+	// Do is Caller.Do for a request that may join a batch. If the batch gives no final result, Do calls alone for
+	// the same request in its unbatched form. That Request has no Out, and keeps the request ID, if there is one.
 	Do(ctx context.Context, request Q, alone func() Request) (A, error)
-	// Carry is that of batch.Lane.
+	// Carry sends the requests as one batch, without queueing or retries; see batch.Lane.Carry.
 	Carry(ctx context.Context, requests []Q) []frame.Result[A]
 }
 
@@ -30,7 +30,7 @@ type batched[Q, A any] struct {
 	kind   *frame.Kind[Q, A]
 }
 
-// item is a request, and on whose behalf it is asked.
+// item is a request, and the user on whose behalf it is made ("" for the caller itself).
 type item[Q any] struct {
 	request Q
 	behalf  string
@@ -76,7 +76,7 @@ func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A,
 	return *out, err
 }
 
-// settled tells whether the result of an item is final: the state has accepted or refused it.
+// settled tells whether the result of an item is final, because the state machine has accepted or refused it.
 func settled(result error) bool {
 	switch dfs.CodeOf(result) {
 	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict,
@@ -106,7 +106,8 @@ type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
 
-// sendAll makes one request for each user, all at once: a NameNode judges a batch as one caller's.
+// sendAll splits the items by user, and sends one batch for each user concurrently, because a NameNode authorizes a
+// whole batch as the request of one user.
 func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Result[A] {
 	of := func(behalf string) []Q {
 		requests := make([]Q, 0, len(items))
@@ -140,6 +141,8 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Re
 	return results
 }
 
+// send makes one try of one user's batch at the last known leader. It returns nil if the batch was refused as a
+// whole, which makes the batch.Lane pause batching. A result of frame.ErrAlone has the item retried without a batch.
 func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (results []frame.Result[A]) {
 	c, route := b.caller, b.kind.Route
 	leader := c.known.lastLeader()
@@ -159,7 +162,7 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 	case v.err == nil:
 		c.leads(ctx, leader)
 		return results
-	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
+	case dfs.CodeOf(v.err) == dfs.OverLimit: // overload is no reason to pause batching
 	case v.spoken && !v.maybe && behalf != "": // nor is one user's rejection
 		return frame.Failed[A](len(requests), frame.ErrAlone)
 	case (v.spoken || v.stranger) && !v.maybe:

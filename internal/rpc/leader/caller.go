@@ -24,11 +24,11 @@ const (
 	firstPause     = 25 * time.Millisecond
 	longestPause   = 150 * time.Millisecond // while an election may be under way
 	outagePause    = time.Second            // the longest of all; see Caller.pauseAfter
-	outageShare    = 16                     // a pause is at most this part of the outage so far
+	outageShare    = 16                     // in an outage, the pause grows to 1/16 of its length so far
 
 	defaultSetting    = "the addresses of the NameNodes"
 	defaultTryTimeout = 3 * time.Second
-	slowTryTimeout    = 30 * time.Second // also the limit that impatience grows to
+	slowTryTimeout    = 30 * time.Second // also the limit of the doubling in attemptTimeout
 	noticeAfter       = 2 * time.Second
 	learnTimeout      = 500 * time.Millisecond
 	learnInterval     = 10 * time.Second
@@ -37,8 +37,8 @@ const (
 // Config says which NameNodes to call.
 type Config struct {
 	Endpoints []string // base URLs of some NameNodes of one cluster; at least one
-	// Remembered, when set, returns base URLs at which NameNodes of the cluster were seen. They count
-	// like learnt ones, and are asked for again when nobody has responded. It must not block.
+	// Remembered, when set, returns base URLs at which NameNodes of the cluster were seen. They are treated like
+	// learnt addresses. Remembered is called again after each failed round, and must not block.
 	Remembered  func() []string
 	ClusterID   dfs.ClusterID                  // what the caller knows already; "" to learn it from the first response
 	Logger      hclog.Logger                   // nil logs nothing
@@ -47,15 +47,14 @@ type Config struct {
 	// tried; 0 means 3 s. Routes that work for long get at least 30 s.
 	// A try ends earlier when another NameNode has become the leader.
 	TryTimeout time.Duration
-	// Setting is what the one who gave the Endpoints knows them by, for sentences
-	// that ask to correct them, like a flag.
+	// Setting names where the operator has put the Endpoints, such as a flag. Error messages cite it.
 	Setting string
-	// Notice, when set, is told why when a call of Do has waited for 2 s; at most
-	// once in each call, from several goroutines at once. It must not block.
+	// Notice, when set, is called with the reason for the delay when a call of Do has waited for 2 s. It is called
+	// at most once for each call, possibly from several goroutines at once, and must not block.
 	Notice func(reason string)
 	// NoNameNodeAdvice is added to that reason if no known address has a NameNode.
 	NoNameNodeAdvice string
-	// Relayed says that the calls are those of users elsewhere.
+	// Relayed says that the calls are made for remote users. It sends protocol.HeaderRelayed.
 	Relayed bool
 	Network network.Network // nil is TCP
 }
@@ -66,20 +65,20 @@ type Request struct {
 	Query url.Values // may be nil
 	Body  any        // sent as JSON; nil sends no body
 	Out   any        // pointer that the response's JSON goes to; nil drops it
-	// Read, when set, takes the response, which is no JSON and may be long, to its
-	// end, once in each try that is answered.
+	// Read, when set, replaces Out for a response that is not JSON and may be long. It must read the body to its
+	// end. It is called once for each try that gets a successful response.
 	Read       func(io.Reader) error
 	RequestID  dfs.RequestID // of a mutation; "" makes a new one
 	TryTimeout time.Duration // 0 means that of the route
 	Setting    string        // where the operator has put the address; "" means that of the Caller
-	// UnavailableTimeout is how long a NameNode may go on refusing with dfs.Unavailable
-	// before the call ends with its last rejection. Such a call has changed nothing:
-	// one with a try that may have been carried out goes on. 0 means that there
-	// is no end but that of the context.
+	// UnavailableTimeout is how long NameNodes may keep refusing with dfs.Unavailable before the call ends with the
+	// last such rejection, having changed nothing. A call does not end this way if one of its tries may have been
+	// carried out. 0 means that only the context ends the call.
 	UnavailableTimeout time.Duration
 	// Revise, unless nil, is called when a call that may have been carried out has been refused for
-	// UnavailableTimeout. It corrects Body in place, which is then sent under a new request ID. So it is only
-	// for a request that takes effect once under any IDs, and it must fail once that has happened.
+	// UnavailableTimeout. It corrects Body in place, which is then sent under a new request ID. The NameNodes cannot
+	// recognize that as a retry. So use Revise only for a request that takes effect at most once whatever its ID,
+	// and have Revise fail once the request has taken effect.
 	Revise func(context.Context) error
 	// Early sends protocol.HeaderEarly. Such a call goes into no batch.
 	Early bool
@@ -101,7 +100,7 @@ type Caller struct {
 	pins       atomic.Bool  // see PinsOpenFiles
 	chunkSize  atomic.Int64 // see ChunkSize
 	probes     probes
-	// failing is since when no call has got its response; nil while they do.
+	// failing is the time since which calls for the leader have been failing; nil while they get responses.
 	failing atomic.Pointer[time.Time]
 }
 
@@ -151,13 +150,12 @@ func (c *Caller) Endpoints() []string {
 // ClusterID returns the ID of the cluster, "" as long as nobody has answered.
 func (c *Caller) ClusterID() dfs.ClusterID { return c.known.clusterID() }
 
-// Do makes a call and follows the leader until somebody answers or ctx ends. A
-// rejection keeps the code and the sentence of the NameNode; what does not show
-// that it comes from one is not believed. Other errors: dfs.Unavailable at once
-// when something else answers at every address,
-// dfs.WrongCluster when the endpoints belong to two clusters; when ctx ends,
-// dfs.UnknownOutcome for a mutation that may have happened, and otherwise
-// dfs.Unavailable or dfs.Timeout.
+// Do makes a call, and follows the leader until it has a final response or ctx ends. A NameNode's rejection keeps
+// its error code and message. A response without the headers of a NameNode is not trusted.
+//
+// Other errors: dfs.Unavailable at once when another program responds at every address, and dfs.WrongCluster when
+// the endpoints belong to two clusters. When ctx ends, the error is dfs.UnknownOutcome for a mutation that may have
+// happened, and otherwise dfs.Unavailable or dfs.Timeout.
 func (c *Caller) Do(ctx context.Context, route protocol.Route, request Request) error {
 	t, err := c.newTask(ctx, route, request)
 	if err != nil {
@@ -171,14 +169,14 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 	defer c.watch(t)()
 	for backoff := firstPause; ; backoff = min(2*backoff, longestPause) {
 		if v := c.round(ctx, t); v.final {
-			if t.respondedByLeader() && c.failing.Load() != nil {
+			if t.needsLeader() && c.failing.Load() != nil {
 				c.failing.Store(nil)
 			}
 			return v.err
 		}
 		pause := c.pauseAfter(t, backoff)
 		c.known.recall()
-		if t.refusedFor() > t.endurance {
+		if t.refusedFor() > t.unavailableTimeout {
 			if v := c.endRejections(ctx, t); v.final {
 				return v.err
 			}
@@ -198,7 +196,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 // responded for longer than an election takes, all calls slow down, new ones too: their retries may
 // be what keeps the NameNodes from electing one.
 func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
-	if !t.respondedByLeader() {
+	if !t.needsLeader() {
 		return max(backoff, min(time.Since(t.begun)/outageShare, outagePause))
 	}
 	now := time.Now()
@@ -210,7 +208,9 @@ func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
 	return max(backoff, min(now.Sub(*since)/outageShare, outagePause))
 }
 
-// endRejections tries to end a call that has been refused for its UnavailableTimeout.
+// endRejections handles a call that has been refused for its UnavailableTimeout. If no try can have been carried
+// out, the call ends with the last rejection. Otherwise the revised request is sent, if there is a Request.Revise. A
+// verdict that is not final has the original call go on.
 func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
 	if !t.maybe {
 		return verdict{err: t.rejection, final: true}
@@ -227,7 +227,8 @@ func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
 	case dfs.Unavailable, dfs.Timeout:
 		return verdict{}
 	}
-	// An earlier try may have come first, and be the reason. Then a retry gets its result.
+	// The revised request may have been rejected because an earlier try has taken effect after all. Revise fails in
+	// that case, and the original call goes on to fetch the result of that try.
 	return verdict{err: err, final: c.revise(ctx, t)}
 }
 
@@ -239,8 +240,7 @@ func (c *Caller) revise(ctx context.Context, t *task) (succeeded bool) {
 	return err == nil
 }
 
-// watch gives notice of a call that takes long, until the returned function is
-// called. When that has returned, no notice is under way any more.
+// watch calls Config.Notice if the call takes long. After stop has returned, no call of Notice is under way.
 func (c *Caller) watch(t *task) (stop func()) {
 	if c.notice == nil {
 		return func() {}
@@ -278,8 +278,8 @@ func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route,
 	return t.givenUp(ctx)
 }
 
-// Leader returns what the NameNode that answers first knows of the group. Its
-// Leader is nil when that one knows none.
+// Leader returns the leader and the members as the first NameNode to respond knows them. The reply's Leader is nil
+// if that NameNode knows of no leader.
 func (c *Caller) Leader(ctx context.Context) (protocol.LeaderReply, error) {
 	var reply protocol.LeaderReply
 	err := c.Do(ctx, protocol.GetLeader, Request{Out: &reply})
@@ -313,7 +313,7 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 		v = c.try(ctx, t, baseURL)
 		v.final = v.final && !(v.spoken && t.inDoubt(v.err))
 		if v.final {
-			if (v.err == nil || v.spoken) && t.respondedByLeader() {
+			if (v.err == nil || v.spoken) && t.needsLeader() {
 				c.leads(ctx, baseURL)
 			}
 			return v
@@ -331,10 +331,9 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 	return v
 }
 
-// confirmed tells whether a hint may be followed: whoever gets a call gets all that
-// goes with it. An address that nobody has named before must be one that the
-// NameNode which gave the hint knows for one of the group; what is no NameNode
-// points to nobody new.
+// confirmed tells whether a hint may be followed. That needs care, because the hinted address gets the whole
+// request. A known address is always accepted. A new address is accepted only from a NameNode, and only if TLS will
+// verify the address or that NameNode lists it as a member.
 func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool {
 	if c.known.has(v.hint) {
 		return true
@@ -343,8 +342,8 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 		return false
 	}
 	if c.peers.Verifies() {
-		// The hint gets nothing before it has proved to be a NameNode, and a follower tells
-		// no members to a caller whom it does not know yet.
+		// The hinted address gets nothing before TLS has proved it to be a NameNode. Asking for the members could
+		// fail here: a follower does not list them to a caller whom it does not know yet.
 		return true
 	}
 	reply, err := c.group(ctx, baseURL)
@@ -373,9 +372,9 @@ func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.
 	return c.try(ctx, t, baseURL)
 }
 
-// leads notes who leads, and from time to time asks it for the members of the
-// group, so that those are known when it dies. That is done in line, because
-// one small request every 10 s is cheaper than a goroutine with an owner.
+// leads records baseURL as the leader. Every learnInterval it also asks the leader for the members, so that they are
+// known when the leader dies. It does so synchronously, because one small request every 10 s is cheaper than
+// managing a goroutine.
 func (c *Caller) leads(ctx context.Context, baseURL string) {
 	if !c.known.leads(baseURL, time.Now()) {
 		return

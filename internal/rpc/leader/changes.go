@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
-// Changes sends concurrent requests to Short routes in batches. A request that meets no other
-// is sent as it is. So is every retry, and every request to a NameNode that has no such batches.
-// It is an interface for the same reason as Batched.
+// Changes batches concurrent requests to routes with the trait protocol.Short. These go out unbatched: a request
+// with no concurrent one, every retry, and every request to a NameNode that does not support such batches. Changes
+// is an interface for the same reason as Batched.
 type Changes interface {
 	// Do is Caller.Do, for any route.
 	Do(ctx context.Context, route protocol.Route, request Request) error
@@ -21,7 +21,7 @@ type changes struct {
 	lane *batched[frame.Change, []byte]
 }
 
-// NewChanges returns Changes whose batches the crew carries.
+// NewChanges returns Changes whose batches are sent by the goroutines of crew.
 func NewChanges(c *Caller, crew *batch.Crew) Changes {
 	return changes{newBatched(c, crew, &frame.Changes)}
 }

@@ -15,25 +15,24 @@ const (
 	maxEndpoints = 64 // configured at most
 	maxLearnt    = 32 // learnt at most; a group is much smaller
 
-	// suspicion is how long an endpoint that let a call wait in vain is passed
-	// over. It is a little longer than an election, so that the others no longer
-	// point to a dead leader when it is over.
+	// suspicion is how long an endpoint is skipped after a try at it has timed out. It is a little longer than an
+	// election, so that by its end the other NameNodes no longer point to a dead leader.
 	suspicion = 2 * time.Second
 )
 
-// endpoints is what is known of the NameNodes. The configured ones are kept for
-// ever; whatever is learnt comes from them or from those they named.
+// endpoints holds the addresses of the NameNodes, and which of them leads. Configured addresses are kept for ever.
+// Learnt addresses come from hints, member lists and Config.Remembered, and can be dropped.
 type endpoints struct {
 	configured []string
 	setting    string                       // where the operator has put the configured ones
-	parse      func(string) (string, error) // of an address that can be called
+	parse      func(string) (string, error) // validates an address, and returns its base URL
 	remembered func() []string              // may be nil
 
 	mu          sync.Mutex
 	learnt      []string             // guarded by mu
 	leader      string               // who led last, or ""; guarded by mu
 	led         time.Time            // when it last showed that; guarded by mu
-	suspects    map[string]time.Time // until when; guarded by mu
+	suspects    map[string]time.Time // until when each is skipped; guarded by mu
 	cluster     dfs.ClusterID        // guarded by mu
 	told        string               // who told the cluster ID; guarded by mu
 	requestedAt time.Time            // when the members were asked for; guarded by mu
@@ -57,7 +56,7 @@ func newEndpoints(config Config, parse func(string) (string, error)) (*endpoints
 	return e, nil
 }
 
-// recall adds the NameNodes that the caller remembers.
+// recall adds the addresses from Config.Remembered.
 func (e *endpoints) recall() {
 	if e.remembered == nil {
 		return
@@ -72,8 +71,7 @@ func (e *endpoints) recall() {
 	}
 }
 
-// parseEndpoint is parse with a plain word on what is left out most
-// often.
+// parseEndpoint is parse with a clearer error for the most common mistake, a missing "http://".
 func (e *endpoints) parseEndpoint(text string) (string, error) {
 	baseURL, err := e.parse(text)
 	if err != nil && strings.Contains(text, ":") && !strings.Contains(text, "://") {
@@ -142,7 +140,7 @@ func (e *endpoints) add(baseURL string) {
 	e.learnt = append(e.learnt, baseURL)
 }
 
-// unresponsive notes that baseURL let a call wait in vain.
+// unresponsive notes that a try at baseURL has timed out, and makes baseURL a suspect; see suspicion.
 func (e *endpoints) unresponsive(baseURL string, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -223,9 +221,8 @@ func (e *endpoints) has(baseURL string) bool {
 	return slices.Contains(e.configured, baseURL) || slices.Contains(e.learnt, baseURL)
 }
 
-// learn takes over the members of the group, and whom the one who answers takes
-// for the leader. The leader's own word replaces what was learnt before; that of
-// others, who may be behind, only adds.
+// learn adds the addresses of the leader and the members in a reply. A reply from the leader itself replaces all
+// learnt addresses. A reply from a follower, which may be outdated, only adds to them.
 func (e *endpoints) learn(reply protocol.LeaderReply) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -26,7 +26,8 @@ func (e stillFreeing) Unwrap() error { return e.error }
 // StillFreeing tells whether a call has run out of time while the leader was freeing space for it.
 func StillFreeing(err error) bool { return errors.As(err, new(stillFreeing)) }
 
-// withReason gives the error of a call that has failed everywhere the reason that its failures show, if any.
+// withReason attaches a dfs reason to the error of a failed call: Throttled if any NameNode was over its limit, or
+// NoNameNode if no address has one.
 func (t *task) withReason(err error) error {
 	switch {
 	case slices.ContainsFunc(t.failures, func(f failure) bool { return dfs.CodeOf(f.err) == dfs.OverLimit }):
@@ -39,7 +40,7 @@ func (t *task) withReason(err error) error {
 
 // foundNoNameNode tells whether each address that was tried refuses connections, or has another program.
 func (t *task) foundNoNameNode() bool {
-	return len(t.failures) > 0 && !slices.ContainsFunc(t.failures, func(f failure) bool { return !f.vacant })
+	return len(t.failures) > 0 && !slices.ContainsFunc(t.failures, func(f failure) bool { return !f.noNameNode })
 }
 
 // unanswered words the error of givenUp.
@@ -57,7 +58,7 @@ func (t *task) unanswered(ctx context.Context) error {
 		return &dfs.Error{
 			Code:    dfs.UnknownOutcome,
 			Message: "it may have happened, but no NameNode confirmed it; look before you try again (" + tried + ")",
-			Cause:   errors.New(tried), // for those who know better than that
+			Cause:   errors.New(tried), // for callers that word the error themselves
 		}
 	case cause == nil: // a single try
 		return dfs.Errorf(dfs.Unavailable, "the NameNode did not respond (%s)", tried)
@@ -77,7 +78,7 @@ func (t *task) unanswered(ctx context.Context) error {
 	}
 }
 
-// reasons tells of each NameNode why it did not do.
+// reasons lists the last failure of each address, for an error message.
 func (t *task) reasons() string {
 	var reasons []string
 	for _, f := range t.failures {
@@ -86,8 +87,8 @@ func (t *task) reasons() string {
 	return strings.Join(reasons, "; ")
 }
 
-// onlyStrangers tells whether something else than a NameNode answered at every
-// address known. Then waiting does not help, unless it is a proxy (maybe).
+// onlyStrangers tells whether a program other than a NameNode has responded at every known address, so that waiting
+// cannot help. It is false after a 5xx response, which may come from a proxy whose NameNode will be back.
 func (t *task) onlyStrangers(known []string) bool {
 	return !t.maybe && len(t.failures) >= len(known) &&
 		!slices.ContainsFunc(t.failures, func(f failure) bool { return !f.stranger || f.maybe })

@@ -11,9 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
-// A leader that hangs or has lost power closes no connection, and a try's timeout must be long
-// enough for a leader that is only slow. So an overdue try probes its NameNode, and ends as soon as
-// that does not lead and another one does. The retry has the same request ID, as after a timeout.
+// A leader that hangs or has lost power closes no connection, and a try's timeout must be long enough for a leader
+// that is only slow. To fail over sooner, a try that is overdue asks its NameNode whether it still leads (a probe).
+// The try ends as soon as that NameNode does not confirm it and another one leads. The retry has the same request
+// ID, as after a timeout.
 
 const (
 	// overdueAfter is how long a try waits before the first probe. No election is shorter.
@@ -68,7 +69,9 @@ func (w *failoverWatch) stop() {
 	}
 }
 
-// awaitSuccessor returns the NameNode for which a try at baseURL should be given up, or "" once ctx has ended.
+// awaitSuccessor probes until another NameNode has replaced the one at baseURL, and returns the new leader, or ""
+// once ctx has ended. A former leader that is silent is given up at once. One that still responds gets
+// stepDownGrace, and is not given up at all if its response has begun or the route needs no leader.
 func (c *Caller) awaitSuccessor(ctx context.Context, t *task, baseURL string, w *failoverWatch) string {
 	target := probeTarget{baseURL: baseURL, anonymous: t.route.Permission == protocol.Public || t.route.Permission == protocol.Joining}
 	var steppedDown time.Time
@@ -78,7 +81,7 @@ func (c *Caller) awaitSuccessor(ctx context.Context, t *task, baseURL string, w 
 			steppedDown = time.Time{}
 		case !found.responds:
 			return found.successor
-		case w.responding.Load() || !t.respondedByLeader(): // a follower can finish that
+		case w.responding.Load() || !t.needsLeader(): // a follower can finish that
 		case steppedDown.IsZero():
 			steppedDown = time.Now()
 		case time.Since(steppedDown) >= stepDownGrace:
@@ -152,8 +155,8 @@ func (c *Caller) probeShared(ctx context.Context, target probeTarget) probeResul
 	return result
 }
 
-// probe asks a NameNode whether it leads, and the others only if it does not say so. Its own word
-// counts first, because it may have several addresses.
+// probe asks the target whether it leads, and asks the other addresses only if the target does not confirm that. The
+// target comes first because one of the other addresses may belong to the same NameNode.
 func (c *Caller) probe(ctx context.Context, target probeTarget) probeResult {
 	responds, leads := c.askRole(ctx, target, target.baseURL)
 	if leads {

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	maxElement = 128 << 10 // bytes of one element of a long list, and of what is beside the list
+	maxElement = 128 << 10 // bytes of one list element, and of all other fields together
 	readAtOnce = 64 << 10  // bytes of a response that are decoded in one piece
 
-	firstElements = 256 // that a long list has room for at first
+	firstElements = 256 // initial capacity of a long list
 )
 
-// decodeResponse reads a response of so many bytes, -1 when that is not known, into
-// what out points to. Lists that are long are decoded as they come, so that one which
-// is too long ends where it is.
+// decodeResponse decodes a JSON response into out. Its length is in bytes, or -1 if unknown. If the route's response
+// has a list (bound.List) and may be long, the list is decoded element by element, so that decoding stops as soon as
+// the list exceeds its limit.
 func decodeResponse(body io.Reader, length int64, bound protocol.ResponseLimit, out any) error {
 	if bound.List == "" || length >= 0 && length <= readAtOnce {
 		return protocol.DecodeJSON(body, bound.Bytes, false, out)
@@ -36,7 +36,7 @@ func decodeResponse(body io.Reader, length int64, bound protocol.ResponseLimit, 
 	return d.decode()
 }
 
-// measured is a response of which only so much is read: in all, and at a time.
+// measured is a reader with two limits: left bounds the whole response, and atOnce the next JSON value or token.
 type measured struct {
 	r      io.Reader
 	left   int64
@@ -55,8 +55,8 @@ func (m *measured) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// longDecoder decodes an object with one long list, whose elements are made one
-// by one.
+// longDecoder decodes a JSON object that has one long list. It decodes the list's elements one by one into made, and
+// collects the other fields in others, which it decodes at the end.
 type longDecoder struct {
 	protocol.ResponseLimit
 	source *measured
@@ -94,7 +94,7 @@ func (d *longDecoder) decode() error {
 	return nil
 }
 
-// field reads a name and what belongs to it.
+// field reads one name and value of the object.
 func (d *longDecoder) field() error {
 	name, err := d.token()
 	if err != nil {
@@ -110,6 +110,7 @@ func (d *longDecoder) field() error {
 	return d.other(name, value)
 }
 
+// other appends a field to d.others.
 func (d *longDecoder) other(name any, value []byte) error {
 	key, err := json.Marshal(name)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// ownSession is the session and the generation that all calls of a Caller name.
+// ownSession holds the two values that a mount's Caller sends with each request, so that the NameNodes can fence it:
+// its session (a lease), and the generation of the namespace, which changes with a restore or a recovery.
 type ownSession struct {
 	mu         sync.Mutex
 	named      dfs.Session
@@ -31,7 +32,7 @@ func (c *Caller) BindToGeneration() (fenced <-chan struct{}) {
 	return s.fenced
 }
 
-// recordGeneration takes the header of a leader's response.
+// recordGeneration keeps the first generation that a leader reports after BindToGeneration.
 func (s *ownSession) recordGeneration(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,8 +52,8 @@ func (s *ownSession) setHeaders(header http.Header) {
 	}
 }
 
-// SetSession has all later tries name a session. An exclusive one stays for good: after that one,
-// SetSession does nothing and ok is false.
+// SetSession has all later tries name a session. An exclusive session cannot be replaced: once one is set,
+// SetSession does nothing and returns false.
 func (c *Caller) SetSession(session dfs.Session) (ok bool) {
 	s := &c.session
 	s.mu.Lock()

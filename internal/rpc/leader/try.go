@@ -31,17 +31,17 @@ const (
 type verdict struct {
 	err    error
 	final  bool   // the call is over: done when err is nil, refused otherwise
-	spoken bool   // a NameNode gave err, with a code of its own
+	spoken bool   // err is a NameNode's own rejection, with its error code
 	maybe  bool   // a mutation may have been carried out all the same
 	hint   string // base URL of the leader, or ""
 
 	stranger   bool // what answered is not a NameNode
-	vacant     bool // the connection was refused, or another program has responded
-	over       bool // the caller's time ended the try
+	noNameNode bool // the connection was refused, or another program has responded
+	over       bool // the caller's context ended the try
 	failedOver bool // the try was ended because hint has taken over
 }
 
-// try sends the task to one NameNode and judges the response.
+// try sends the task to one NameNode and evaluates the response.
 func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	x, err := t.begin(ctx, c.peers, baseURL)
 	if err != nil {
@@ -79,7 +79,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		return v
 	}
 	c.recordChunkSize(response.Header.Get(protocol.HeaderChunkSize))
-	if t.respondedByLeader() {
+	if t.needsLeader() {
 		c.session.recordGeneration(response.Header.Get(protocol.HeaderGeneration))
 	}
 	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
@@ -95,27 +95,26 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	return verdict{err: t.notUnderstood(baseURL, err), final: true}
 }
 
-// fromNameNode tells whether a NameNode answered. All say who they are, and no
-// DataNode says what it has applied. The cluster ID may be missing: not until
-// it is let in does a NameNode know it.
+// fromNameNode tells whether a response comes from a NameNode. Every daemon sends its node ID, and only a NameNode
+// sends an applied index. The cluster ID is not required, because a NameNode knows it only after it has joined.
 func fromNameNode(response *http.Response) bool {
 	return response.Header.Get(protocol.HeaderNodeID) != "" && response.Header.Get(protocol.HeaderAppliedIndex) != ""
 }
 
-// stranger judges the response of something that is not a NameNode: a proxy that
-// cannot reach one, or a server that the address names by mistake. Whatever it
-// says, it does not know; only where it points to may be looked at.
+// stranger evaluates the response of a program that is not a NameNode: a proxy that cannot reach one, or a server
+// that the address names by mistake. Its status is never taken for the result of the call. Only a redirect is used,
+// as a hint.
 func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
 	c.known.down(baseURL)
-	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true, vacant: true}
+	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true, noNameNode: true}
 	if response.StatusCode/100 == 3 {
 		v.hint = c.hintOf(response.Header)
 	}
-	v.maybe = response.StatusCode >= 500 // a proxy's word; what it stands before may have done it
+	v.maybe = response.StatusCode >= 500 // the NameNode behind a proxy may have carried it out
 	return v
 }
 
-// noResponse judges a try that ended without a whole response.
+// noResponse evaluates a try that ended without a whole response.
 func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
 	var failover *failedOver
 	switch {
@@ -127,7 +126,7 @@ func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *pee
 	case x.Stalled():
 		c.known.unresponsive(baseURL, time.Now())
 		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.attemptTimeout())
-		t.impatience++
+		t.timedOutTries++
 		return verdict{err: err}
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		c.known.down(baseURL)
@@ -137,10 +136,10 @@ func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *pee
 	default:
 		c.known.down(baseURL)
 	}
-	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), vacant: errors.Is(err, syscall.ECONNREFUSED)}
+	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), noNameNode: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
-// rejection judges a response that is not 2xx.
+// rejection evaluates a response that is not 2xx.
 func (c *Caller) rejection(response *http.Response) verdict {
 	err, spoken := readRejection(response)
 	v := verdict{err: err, spoken: spoken}
@@ -149,7 +148,7 @@ func (c *Caller) rejection(response *http.Response) verdict {
 	case dfs.NotLeader:
 		v.hint = c.hintOf(response.Header)
 	case dfs.UnknownOutcome:
-		v.final = spoken && !retryLater // it is forgotten what became of an earlier try
+		v.final = spoken && !retryLater // the cluster has forgotten the result of an earlier try
 		v.maybe = true
 	case dfs.Timeout:
 		v.maybe = true
@@ -170,7 +169,8 @@ func (c *Caller) rejection(response *http.Response) verdict {
 	return v
 }
 
-// readRejection also tells whether the response had an error body, as all of ours.
+// readRejection returns the error of a response, and whether the response had the JSON error body that every
+// rejection of a NameNode has.
 func readRejection(response *http.Response) (err error, spoken bool) {
 	var reply protocol.ErrorReply
 	if protocol.DecodeJSON(response.Body, maxErrorResponse, false, &reply) != nil || reply.Error.Code == "" {
@@ -213,34 +213,34 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 
 // task is a call under way, through all its tries.
 type task struct {
-	route      protocol.Route
-	target     string // path and query
-	body       []byte // nil: none
-	out        any
-	read       func(body io.Reader, length int64) error // instead of out
-	requestID  dfs.RequestID
-	begun      time.Time     // nothing was carried out before
-	timeout    time.Duration // of one try
-	longPoll   time.Duration // how long the NameNode may wait for news before it responds
-	failsOver  bool          // a try ends when another NameNode has taken over
-	setting    string        // where the address comes from
-	stale      bool
-	behalf     string // for whom it is made; "" for the caller itself
-	relayed    bool
-	early      bool
-	fileSize   int64
-	batch      bool
-	impatience int // tries that ended because nobody answered in time
+	route         protocol.Route
+	target        string // path and query
+	body          []byte // nil: none
+	out           any
+	read          func(body io.Reader, length int64) error // instead of out
+	requestID     dfs.RequestID
+	begun         time.Time     // when the call began; no try is older
+	timeout       time.Duration // of one try
+	longPoll      time.Duration // how long the NameNode may wait for news before it responds
+	failsOver     bool          // a try ends when another NameNode has taken over
+	setting       string        // where the address comes from
+	stale         bool
+	behalf        string // for whom it is made; "" for the caller itself
+	relayed       bool
+	early         bool
+	fileSize      int64
+	batch         bool
+	timedOutTries int // how many tries have timed out; see attemptTimeout
 
 	failures []failure // the last one of each endpoint
 	maybe    bool      // some try may have been carried out
 
 	freeing bool // some try was told dfs.Freeing
 
-	endurance time.Duration // of rejections
-	rejection error         // the last dfs.Unavailable that a NameNode gave
-	refusedAt time.Time     // when the first one came
-	revisable *Request      // nil unless it has Revise
+	unavailableTimeout time.Duration // from the Request; math.MaxInt64 for none
+	rejection          error         // the last dfs.Unavailable that a NameNode gave
+	refusedAt          time.Time     // when the first one came
+	revisable          *Request      // nil unless it has Revise
 
 	mu sync.Mutex // is held to change failures, and by the notice to read them
 }
@@ -250,7 +250,7 @@ type failure struct {
 	verdict
 }
 
-// reason tells why this NameNode did not do.
+// reason describes the failure, with its address.
 func (f failure) reason() string {
 	if f.stranger {
 		return f.baseURL + " " + f.err.Error()
@@ -306,9 +306,9 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Requ
 		t.revisable = new(request)
 		t.revisable.RequestID = ""
 	}
-	t.endurance = request.UnavailableTimeout
-	if t.endurance <= 0 {
-		t.endurance = math.MaxInt64
+	t.unavailableTimeout = request.UnavailableTimeout
+	if t.unavailableTimeout <= 0 {
+		t.unavailableTimeout = math.MaxInt64
 	}
 	return t, nil
 }
@@ -324,10 +324,10 @@ func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	return c.tryTimeout
 }
 
-// attemptTimeout doubles with each silence, so that a leader that is slow but alive
+// attemptTimeout doubles with each try that has timed out, so that a leader that is slow but alive
 // gets to answer.
 func (t *task) attemptTimeout() time.Duration {
-	return max(t.timeout, min(t.timeout<<min(t.impatience, 10), slowTryTimeout))
+	return max(t.timeout, min(t.timeout<<min(t.timedOutTries, 10), slowTryTimeout))
 }
 
 // begin makes the request of one try.
@@ -373,8 +373,8 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	return x, nil
 }
 
-// decode reads the response into a fresh value first: what a cut answer left
-// behind must not mix with the next one.
+// decode reads a successful response into t.out. It decodes into a fresh value first, so that the remains of a
+// truncated response do not mix with the response to the retry.
 func (t *task) decode(body io.Reader, length int64) error {
 	if t.read != nil {
 		return t.read(body, length)
@@ -403,9 +403,9 @@ func (t *task) notUnderstood(baseURL string, err error) error {
 	return dfs.Errorf(dfs.Internal, "%s sent a response that this version does not understand: %w", baseURL, err)
 }
 
-// inDoubt tells whether an earlier try may be carried out in spite of a rejection.
-// What the state refuses it remembers under the request ID; want of room or of
-// nodes is found before it is asked.
+// inDoubt tells whether an earlier try may still take effect although this try was rejected. The state machine
+// remembers its rejections under the request ID, so those hold for all tries. But a lack of free space or of
+// DataNodes is found before the request reaches the state machine, and says nothing about an earlier try.
 func (t *task) inDoubt(rejection error) bool {
 	if !t.maybe || t.route.Is(protocol.Harmless) {
 		return false
@@ -414,8 +414,8 @@ func (t *task) inDoubt(rejection error) bool {
 	return code == dfs.NoSpace || code == dfs.Unavailable
 }
 
-// respondedByLeader tells whether a response shows who leads.
-func (t *task) respondedByLeader() bool {
+// needsLeader tells whether only the leader serves this request, so that a response shows who leads.
+func (t *task) needsLeader() bool {
 	return t.route.Rule == protocol.LeaderOnly || t.route.Rule == protocol.Linearizable && !t.stale
 }
 
@@ -427,6 +427,7 @@ func (t *task) refusedFor() time.Duration {
 	return time.Since(t.refusedAt)
 }
 
+// failed records the verdict of a try that has not ended the call.
 func (t *task) failed(baseURL string, v verdict) {
 	t.maybe = t.maybe || v.maybe && t.route.Mutates()
 	if v.spoken && dfs.CodeOf(v.err) == dfs.Unavailable {
@@ -441,7 +442,7 @@ func (t *task) failed(baseURL string, v verdict) {
 		if t.failures[i].baseURL != baseURL {
 			continue
 		}
-		if !v.over { // or what it said before tells more
+		if !v.over { // else keep the earlier failure, which says more
 			t.failures[i].verdict = v
 		}
 		return

@@ -10,10 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Ask makes a call whose body and answer are JSON; request and answer may be nil.
-// Only the daemon that is meant is believed. A rejection keeps its code and sentence;
-// other errors are those of Exchange.Failure, dfs.Conflict when another daemon
-// answered, and dfs.Unavailable when it cannot be understood.
+// Ask sends req as JSON, and decodes the JSON response into resp. Both may be nil. A rejection keeps its error code
+// and message. Other errors: those of Exchange.Failure, dfs.Conflict when a daemon other than request.To has
+// responded, and dfs.Unavailable when the response cannot be decoded.
 func (c *Client) Ask(ctx context.Context, request Request, req, resp any) error {
 	x, err := c.Begin(ctx, request)
 	if err != nil {

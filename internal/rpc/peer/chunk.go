@@ -20,7 +20,7 @@ const PieceSize = 128 << 10
 type ChunkClient struct {
 	Peers   *Client
 	Timeout time.Duration
-	Allowed func(bytes int64) time.Duration // for so many bytes in all
+	Allowed func(bytes int64) time.Duration // the longest total wait for so many bytes
 }
 
 // ChunkDownload is a successful response whose body has yet to be read.

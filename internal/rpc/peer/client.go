@@ -24,18 +24,17 @@ type Config struct {
 	DialTimeout time.Duration   // 0: no other end than that of the context
 	IdlePerHost int             // connections kept for each daemon; 0 means 64
 	MaxHead     int             // bytes of the head of a response; 0 means 64 KiB
-	// ClusterID says whose daemons are meant, "" as long as that is not known. nil
-	// says nothing.
+	// ClusterID returns the cluster that the called daemons must belong to, or "" while that is unknown. It may be
+	// nil.
 	ClusterID func() dfs.ClusterID
-	// TLSIdentity returns what the caller shows and whom it believes. nil is a caller without
+	// TLSIdentity returns the caller's credentials, and which certificates it trusts. nil is a caller without
 	// credentials.
 	TLSIdentity func() *credential.TLSIdentity
 	// Mint, of a NameNode, makes the access tokens for its own calls to DataNodes.
 	Mint func() *accesstoken.Mint
 	// RefuseLinkLocal never dials the addresses at which clouds hand out credentials.
 	RefuseLinkLocal bool
-	// Wrap, when set, is put around what carries the requests, and so sees what
-	// becomes of each.
+	// Wrap, when set, wraps the RoundTripper of every connection pool, and so sees the result of each request.
 	Wrap func(http.RoundTripper) http.RoundTripper
 }
 
@@ -48,7 +47,7 @@ type Client struct {
 
 	mu          sync.Mutex
 	tlsIdentity *credential.TLSIdentity      // that the ways with TLS were made for; guarded by mu
-	secured     map[credential.Identity]*way // by who must answer; guarded by mu
+	secured     map[credential.Identity]*way // by the identity that the server must prove; guarded by mu
 }
 
 // New makes a Client. It connects to nobody yet.
@@ -80,7 +79,7 @@ func (c *Client) Close() {
 	c.hangUpSecured()
 }
 
-// ParseURL is dfs.ParseBaseURL with a memory.
+// ParseURL is dfs.ParseBaseURL with a cache.
 func (c *Client) ParseURL(text string) (string, error) {
 	if baseURL, known := c.parsed.get(text); known {
 		return baseURL, nil
@@ -96,7 +95,7 @@ func (c *Client) ParseURL(text string) (string, error) {
 // maxParsed is more than a cluster has daemons.
 const maxParsed = 1024
 
-// addresses are those that were parsed before: the same few are called again and again.
+// addresses caches the results of ParseURL, since the same few addresses are called again and again.
 type addresses struct {
 	mu    sync.RWMutex
 	known map[string]string // base URLs by what they were parsed from; guarded by mu

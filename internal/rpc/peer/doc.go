@@ -1,10 +1,8 @@
-// Package peer is the one way out: every HTTP request to a daemon is made and sent
-// here, by clients, NameNodes and DataNodes alike.
+// Package peer builds and sends every HTTP request to a daemon, for clients, NameNodes and DataNodes alike.
 //
-// A Client is made once by each who calls others. Begin makes a request of a
-// protocol.Route and of who is meant: address, identity headers, and a limit for
-// standstill. The caller adds what is particular, and Send sends it. Ask is all of
-// that for requests whose body and answer are JSON.
+// Each component that calls daemons makes one Client. Begin builds a request for a protocol.Route and a target
+// daemon, with the address, the identity headers and a stall timeout. The caller adds its own headers and body, and
+// Send sends the request. Ask does all of that for a request and a response in JSON.
 //
 // Requests go over package transport. way.go
 // decides when that is inside TLS, and whom the certificate must name. Exchange.Send signs

@@ -23,14 +23,13 @@ type Request struct {
 	To    protocol.Target // with no ID, any daemon of the cluster at the URL is meant
 	// Target is path and query; "" for a route without wildcards and parameters.
 	Target string
-	// Timeout is how long nothing may move; 0 leaves that to the context.
+	// Timeout is how long the transfer may make no progress; 0 leaves that to the context.
 	Timeout time.Duration
 	// MaxResponse is how many bytes the response has at most, when the caller knows
 	// better than the route.
 	MaxResponse int64
-	// Anybody asks whoever answers who they are: nobody is named as meant, and the
-	// connection is a new one, as one that is kept says nothing of whether others
-	// can connect.
+	// Anybody is for probes, which ask whichever daemon is at the URL for its identity. The request names no node or
+	// cluster ID. It uses a new connection, because a pooled one would not show that others can connect.
 	Anybody bool
 	// InProcess says that the daemon is on this machine. After ConnectInProcess, a long body
 	// is handed to it without a socket.
@@ -45,8 +44,8 @@ type Request struct {
 // to Header, and give it a body.
 type Exchange struct {
 	Header http.Header
-	// Guard ends the exchange when nothing has moved for the Timeout of the Request:
-	// whoever moves bytes tells it. It is nil without Timeout.
+	// Guard ends the exchange when there was no progress for Request.Timeout. Code that transfers bytes must call
+	// Guard.Moved. Guard is nil if there is no Timeout.
 	Guard *StallGuard
 
 	client  *Client
@@ -104,7 +103,7 @@ func (c *Client) address(request *Request) (u url.URL, err error) {
 	return u, nil
 }
 
-// identify says who is meant.
+// identify sets the headers that name the node and the cluster for which the request is meant.
 func (x *Exchange) identify() {
 	if x.req.Anybody {
 		return
@@ -123,8 +122,8 @@ func (x *Exchange) SetBody(body io.ReadCloser, length int64) {
 	x.request.Body, x.request.ContentLength = body, length
 }
 
-// SetBodies is SetBody for a body that can be had again, of a request that may be
-// repeated: then it is, when the daemon has just closed a kept connection.
+// SetBodies is SetBody for an idempotent request whose body can be produced again. The request is then resent if the
+// daemon has just closed the pooled connection.
 func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
 	x.SetBody(body(), length)
 	x.request.GetBody = func() (io.ReadCloser, error) { return body(), nil }
@@ -148,7 +147,7 @@ func (x *Exchange) SetBytes(contentType string, text []byte) {
 }
 
 // Send signs the request, sends it and returns the response when its head is there; its body
-// must be closed. Errors are those of carrier.Transport (see NotSent, TimedOut and
+// must be closed. Errors are those of transport.Transport (see NotSent, TimedOut and
 // Failure), and dfs.Unauthenticated when somebody else has answered.
 func (x *Exchange) Send() (*http.Response, error) {
 	request := &x.req
@@ -160,8 +159,8 @@ func (x *Exchange) Send() (*http.Response, error) {
 	return proven(response, signature, cmp.Or(request.MaxResponse, request.Route.ResponseLimit.Bytes))
 }
 
-// way chooses the connections. Those in the process have no buffer, so they carry only requests that
-// are sent while the response is read, one each.
+// way chooses the connection pool. An in-process connection has no buffer, so it is used only for a body above
+// transport.PromptBody, for which the response is read while the body is sent. It carries one request.
 func (x *Exchange) way() *way {
 	if x.req.InProcess && x.client.own != nil && x.request.ContentLength > transport.PromptBody {
 		x.request.URL.Scheme, x.request.Close = "http", true

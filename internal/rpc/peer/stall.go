@@ -41,8 +41,8 @@ func (g *StallGuard) Stop() {
 	g.timer.Stop()
 }
 
-// Paced returns r with every so many bytes read counted as movement: who sends one
-// at a time, to be thought at work, stalls.
+// Paced returns a reader that calls Moved each time it has read the given number of bytes from r. So a sender that
+// only trickles single bytes counts as stalled.
 func (g *StallGuard) Paced(r io.Reader, bytes int) io.Reader {
 	return &pacedReader{r: r, g: g, pace: bytes}
 }

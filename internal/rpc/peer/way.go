@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
-// way is connections that all lead to the same kind of daemon, with the same checks.
+// way is a pool of connections that share their security: plain, in-process, or TLS with one expected identity.
 type way struct {
 	carrier *transport.Transport
 	single  http.RoundTripper // follows no redirects
@@ -44,9 +44,9 @@ func (c *Client) newWay(under *transport.Transport, single http.RoundTripper) *w
 	return &way{carrier: under, single: single}
 }
 
-// wayTo chooses the way to a daemon. The scheme decides, except that a caller with
-// credentials always tries TLS with a NameNode: a cluster that was secured while it ran
-// still knows its NameNodes by http://.
+// wayTo returns the pool for a daemon. The scheme decides between plain HTTP and TLS, except that a caller with
+// credentials always tries TLS with a NameNode: a cluster that was secured while it ran still knows its NameNodes by
+// http://.
 func (c *Client) wayTo(scheme string, want credential.Identity) *way {
 	tlsIdentity := c.config.TLSIdentity()
 	if scheme == "http" && (want.Role != dfs.RoleNameNode || tlsIdentity.Anonymous()) {
@@ -89,7 +89,7 @@ func (c *Client) Verifies() bool {
 	return !tlsIdentity.Anonymous() && tlsIdentity.Mode != dfs.ModeMixed
 }
 
-// hangUpSecured is called with mu held.
+// hangUpSecured closes the idle TLS connections. The caller holds mu.
 func (c *Client) hangUpSecured() {
 	for _, w := range c.secured {
 		w.carrier.CloseIdleConnections()
@@ -121,7 +121,7 @@ func (s *secured) mayGoPlain(to *url.URL) bool {
 	return to.Scheme == "http" && (s.tlsIdentity.Mode == dfs.ModeMixed || s.tlsIdentity.Mode == "" && dfs.IsLoopback(to.Host))
 }
 
-// RefuseLinkLocal is a Control of a net.Dialer. It judges an address after its name was resolved,
+// RefuseLinkLocal is a Control of a net.Dialer. It checks an address after its name was resolved,
 // so that no name can hide it.
 func RefuseLinkLocal(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)

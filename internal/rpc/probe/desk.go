@@ -10,9 +10,8 @@ import (
 // atATime bounds what one daemon dials for others.
 const atATime = 16
 
-// Desk is where a daemon is asked to dial somebody. It says whether it reached
-// the one that was meant, and nothing of what it met: nobody can use it to look
-// into a network.
+// Desk serves requests to probe another daemon's address. Its reply says only whether the wanted daemon was reached,
+// and nothing of what else responded, so that nobody can use it to scan a network.
 type Desk struct {
 	dialer  *Dialer
 	cluster func() dfs.ClusterID

@@ -69,8 +69,8 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Response,
 	case http.StatusOK:
 	case http.StatusUnauthorized:
 		named := want.refusesWith(response.Header)
-		// A DataNode has no access token to ask another one with. As a witness it only has to
-		// see who refuses.
+		// A DataNode has no access token for another DataNode. So when it probes as a witness, a 401 response that
+		// names the wanted node counts as success.
 		if named && response.Request.Header.Get(protocol.HeaderGrant) == "" {
 			return resp, ""
 		}
@@ -109,8 +109,7 @@ func (d *Dialer) now() time.Time {
 	return d.Now()
 }
 
-// is tells whether somebody is the one that is wanted. A daemon that belongs to
-// no cluster yet may be.
+// is tells whether an identity matches w. A daemon that belongs to no cluster yet matches any cluster ID.
 func (w *Want) is(who *protocol.IdentityReply) bool {
 	return (w.ID == "" || w.ID == who.ID) &&
 		(w.Role == "" || w.Role == who.Role) &&
@@ -127,8 +126,8 @@ func (w *Want) refusesWith(header http.Header) bool {
 		(w.ClusterID == "" || cluster == "" || w.ClusterID == cluster)
 }
 
-// Skew tells how far a clock that was read between asked and answered is ahead
-// for certain.
+// Skew returns how far a remote clock is certainly ahead of ours, or behind if negative. The remote clock showed
+// theirs at some moment between requestedAt and responded, so any time in that interval gives 0.
 func Skew(theirs, requestedAt, responded time.Time) time.Duration {
 	switch asked, answered := requestedAt.Truncate(time.Millisecond), responded; {
 	case theirs.Before(asked):
@@ -139,8 +138,9 @@ func Skew(theirs, requestedAt, responded time.Time) time.Duration {
 	return 0
 }
 
-// isSlow is Response.Slow. The kernel makes a connection, however busy a process is. A dialler gives that
-// less time than the whole attempt, so if both have run out, the dialler was late itself.
+// isSlow computes Response.Slow. A timeout while connecting does not count, because the kernel accepts connections
+// however busy the daemon is. The exception is when the deadline of the whole attempt has passed too: the dial
+// timeout is shorter than that, so the dialler itself must have been delayed.
 func isSlow(ctx context.Context, err error) bool {
 	var failed *net.OpError
 	notConnected := errors.As(err, &failed) && failed.Op == "dial"
@@ -165,8 +165,8 @@ type Witness struct {
 	Role dfs.Role
 }
 
-// Ask has a witness dial somebody. It returns false when nothing is to be had
-// from it: it cannot be reached, is busy, or is not who it is taken for.
+// Ask has a witness probe an address. ok is false if the witness gave no result: it cannot be reached, is busy, or
+// is another daemon than expected.
 func (d *Dialer) Ask(ctx context.Context, witness Witness, request protocol.ReachRequest) (reached, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

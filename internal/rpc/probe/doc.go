@@ -1,8 +1,6 @@
-// Package probe dials daemons back: it finds out whether the daemon that is
-// meant answers at the address that others are to use, and has others find out.
-// Nothing that a daemon says of its own address is believed before that.
+// Package probe checks that a daemon really responds at the address that it advertises. No advertised address is
+// trusted before that check.
 //
-// Dial is one attempt, Ask is the request to a witness, and Desk is how a
-// daemon answers such a request. All of it is bounded: in time, in the length
-// of responses, and in how much goes on at once.
+// Dialer.Dial probes an address directly. Dialer.Ask has another daemon, the witness, probe it, and Desk is the
+// witness's side of that request. All three are bounded in time, in response size and in concurrency.
 package probe

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	maxDocument = 1 << 20 // bytes that are read of one
-	// documentAttempts is low since callers go on without a document, and some stores fail on one that they do not know.
+	maxDocument = 1 << 20 // bytes that are read of a document
+	// documentAttempts is low because callers can go on without a document, and some stores fail on every request
+	// for a subresource that they do not know.
 	documentAttempts = 3
 )
 

@@ -41,7 +41,7 @@ func Get(ctx context.Context, c *s3.Client, request *s3.GetObjectInput) (*s3.Get
 	return response, nil
 }
 
-// unknownEnd is that of a response without Content-Length.
+// unknownEnd is download.end for a response without Content-Length.
 const unknownEnd = math.MaxInt64
 
 // download reads the bytes of one version from next up to end.

@@ -12,10 +12,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Identity says whose S3 gateway an endpoint is. It has no Cluster for any other store.
+// Identity says what kind of store an S3 endpoint is. Cluster and Buckets are empty unless it is a DFS-Go gateway.
 type Identity struct {
 	Cluster string // its ID
-	Buckets string // the directory that holds them
+	Buckets string // the cluster's directory that holds the buckets
 	MinIO   bool
 }
 

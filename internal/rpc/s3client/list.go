@@ -55,7 +55,8 @@ func Objects(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2
 	}
 }
 
-// otherPageSize is for checking a copy: its pages end elsewhere than those that the copy went by.
+// otherPageSize is for the listings that verify a copy. Their pages end at other keys than those of the copy's own
+// listing, which reveals objects that a store loses at a page boundary.
 const otherPageSize = 997
 
 // ObjectsByMarker is Objects by the older operation, and continues after the last key of each page. So it
@@ -89,11 +90,12 @@ func Versions(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq
 	return byKey(versions(ctx, c, bucket, prefix, nil))
 }
 
-// VersionsInOtherPages is Versions that shows what a store has lost between two pages of that.
+// VersionsInOtherPages is Versions with otherPageSize, to reveal versions that a store loses between two pages.
 func VersionsInOtherPages(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[[]Version, error] {
 	return byKey(versions(ctx, c, bucket, prefix, new(int32(otherPageSize))))
 }
 
+// byKey groups a listing by key, and reverses each group so that its oldest version comes first.
 func byKey(listing iter.Seq2[Version, error]) iter.Seq2[[]Version, error] {
 	return func(yield func([]Version, error) bool) {
 		var key []Version
@@ -142,8 +144,9 @@ func versions(ctx context.Context, c *s3.Client, bucket, prefix string, pageSize
 	}
 }
 
-// continuation returns the markers for the page after one. Amazon encodes NextKeyMarker like the keys,
-// and Ceph does not. Taken the wrong way it skips objects, so the last key of the page decides.
+// continuation returns the markers that request the next page. Amazon URL-encodes NextKeyMarker like the keys, and
+// Ceph does not. The wrong reading would skip objects, so where the two readings differ, the one that matches the
+// last key of the page is used. If neither matches, that key itself is the marker.
 func continuation(page *s3.ListObjectVersionsOutput, found []Version) (key string, id *string, _ error) {
 	sent := aws.ToString(page.NextKeyMarker)
 	decoded, err := decode(sent, page.EncodingType)
@@ -174,6 +177,8 @@ func merge(versions, markers []Version) (all []Version) {
 	return slices.Concat(all, versions, markers)
 }
 
+// pages calls fetch for page after page, and yields the entries. It fails with errEndless if the listing does not
+// advance: the next marker is empty or repeats, or too many pages in a row are empty.
 func pages(yield func(Version, error) bool, fetch func() (found []Version, next string, more bool, err error)) {
 	seen := make(map[string]bool)
 	for empty := 0; ; {
@@ -199,8 +204,8 @@ func pages(yield func(Version, error) bool, fetch func() (found []Version, next 
 	}
 }
 
-// tidy decodes the keys of a page, and refuses what is no listing of the prefix. The SDK takes any
-// XML, such as a proxy's page, for an empty one.
+// tidy decodes the keys of a page and unquotes its ETags, in place. It refuses a response that is not a listing of
+// the prefix. A nil truncated reveals other XML, such as a proxy's page, which the SDK takes for an empty listing.
 func tidy(page []Version, prefix string, encoding types.EncodingType, truncated *bool) (err error) {
 	if truncated == nil {
 		return errors.New("the response is not a listing")

@@ -9,8 +9,8 @@ import (
 
 type acceptsGzip struct{}
 
-// AcceptGzip has the requests with a context accept that encoding. Otherwise Google and Cloudflare R2
-// decompress an object that is stored in it. It is not the default, since proxies then compress others.
+// AcceptGzip returns a context whose requests send Accept-Encoding: gzip. Without that, Google and Cloudflare R2
+// decompress an object that is stored with gzip. It is not the default, since proxies then compress other objects.
 func AcceptGzip(ctx context.Context) context.Context {
 	return context.WithValue(ctx, acceptsGzip{}, true)
 }

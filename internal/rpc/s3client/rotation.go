@@ -12,8 +12,9 @@ import (
 // rereadAfter is for how long a key from a file is used.
 const rereadAfter = time.Second
 
-// rotating reads the files of AWS again whenever its credentials have expired, and lets those from such
-// a file expire. The SDK reads them once. An aws.CredentialsCache makes its calls, one at a time.
+// rotating is a credentials provider that picks up a rotated key; the SDK reads the AWS files only once. It rereads
+// the files whenever its credentials have expired, and lets credentials from a file expire after rereadAfter. It
+// needs no lock, because an aws.CredentialsCache calls it one call at a time.
 type rotating struct {
 	settings []func(*config.LoadOptions) error
 	first    aws.CredentialsProvider // nil once it has been asked
@@ -25,7 +26,7 @@ func fromFile(c aws.Credentials) bool { return strings.HasPrefix(c.Source, "Shar
 // Retrieve is aws.CredentialsProvider.
 func (r *rotating) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	found, err := r.read(ctx)
-	if err != nil && !fromFile(r.last) { // else the file may be half written
+	if err != nil && !fromFile(r.last) { // a file may be half written, so its last key stays in use
 		return aws.Credentials{}, err
 	}
 	if err == nil {

@@ -48,8 +48,8 @@ type Options struct {
 	RetryDelay time.Duration
 }
 
-// New calls nobody yet. Settings count before the environment, and after the Options.
-// Errors: dfs.Invalid.
+// New returns a client without contacting the store. The settings override the environment, and the Options override
+// the settings. Errors: dfs.Invalid.
 func (o Options) New(ctx context.Context, settings ...func(*config.LoadOptions) error) (*s3.Client, error) {
 	settings = slices.Concat(settings, o.settings(ctx))
 	found, err := config.LoadDefaultConfig(ctx, settings...)
@@ -141,7 +141,7 @@ func (noMetadata) GetMetadata(context.Context, *imds.GetMetadataInput, ...func(*
 	return nil, errNoKey
 }
 
-// Code returns that of a store's rejection, like "NoSuchKey"; "" for any other error.
+// Code returns the error code of a store's rejection, like "NoSuchKey"; "" for any other error.
 func Code(err error) string {
 	if rejection, ok := errors.AsType[smithy.APIError](err); ok {
 		return rejection.ErrorCode()

@@ -2,7 +2,7 @@
 //
 // The Transport of net/http hands each request to two goroutines of its
 // connection and waits for both; for calls of some hundred bytes that costs more
-// than the call. A carrier.Transport is an http.RoundTripper, too: it writes the
+// than the call. This package's Transport is an http.RoundTripper, too: it writes the
 // request, reads the response, and puts the connection away until the next one,
 // without handing anything to anybody. Only a body that is too large for the
 // buffers of a socket has a goroutine beside it, which reads the response: a server

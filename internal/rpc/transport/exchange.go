@@ -12,9 +12,8 @@ import (
 	"time"
 )
 
-// PromptBody is the largest body, in bytes, that is sent before anybody looks for
-// a response. The buffers of a socket have room for it, so that a server that does
-// not read it cannot hold up the one who sends it.
+// PromptBody is the largest body, in bytes, that is sent completely before the response is read. It fits into the
+// buffers of a socket, so a server that does not read it cannot block the sender.
 const PromptBody = 64 << 10
 
 const (
@@ -23,9 +22,9 @@ const (
 	gatherTime   = 500 * time.Millisecond // that a long read waits for as much as it wants
 )
 
-// exchange is one request and its response on one connection, and in the end the body
-// of that answer. All of it happens on the goroutines of the caller, but for the
-// watch on the context and, beside a large body, for the head of the response.
+// exchange is one request and its response on one connection. Once the response header has arrived, the exchange
+// also serves as the response's Body. All work runs on the caller's goroutine, with two exceptions: the
+// context.AfterFunc that interrupts the connection (the "watch"), and reading the header during a large upload.
 type exchange struct {
 	t       *Transport
 	c       *conn
@@ -44,8 +43,7 @@ type exchange struct {
 	err      error     // what further reads return
 }
 
-// run sends the request with this body and returns the response when its head is
-// there. From then on the exchange is the body of that.
+// run sends the request with this body, and returns the response as soon as its header has arrived.
 func (x *exchange) run(body io.ReadCloser) (*http.Response, error) {
 	if body == http.NoBody {
 		body = nil
@@ -70,7 +68,7 @@ func (x *exchange) run(body io.ReadCloser) (*http.Response, error) {
 	return &x.response, nil
 }
 
-// blame says that it was the context, if it was.
+// blame returns the context's cause in place of err if the context has ended.
 func (x *exchange) blame(err error) error {
 	if ctx := x.request.Context(); ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -78,6 +76,7 @@ func (x *exchange) blame(err error) error {
 	return err
 }
 
+// converse sends the request, and reads the header of the response.
 func (x *exchange) converse(body io.Reader) (*head, error) {
 	if x.request.ContentLength > PromptBody {
 		return x.converseBoth(body)
@@ -166,14 +165,14 @@ func (x *exchange) readHead() (*head, error) {
 		case head.status >= 200:
 			return head, nil
 		}
-		// It only says that it is at work; the budget bounds how often.
+		// Skip an informational (1xx) response. The budget bounds how many there can be.
 		if _, err := head.framing(x.request.Method); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// begin makes the response of its head.
+// begin builds x.response from the parsed header.
 func (x *exchange) begin(head *head) (err error) {
 	if x.frame, err = head.framing(x.request.Method); err != nil {
 		return err
@@ -243,9 +242,8 @@ func (x *exchange) readCounted(p []byte) (int, error) {
 	return n, err
 }
 
-// readMany reads when the kernel wakes only for many bytes. After a while whatever
-// has come will do: a slow sender is at work, and one that waits for a response to
-// what it has sent waits for us.
+// readMany reads while conn.wakeAt has raised the socket's low-water mark. After gatherTime it resets the mark and
+// takes whatever has arrived: the sender may be slow, or may be waiting for a reaction to what it has sent.
 func (x *exchange) readMany(p []byte) (int, error) {
 	if err := x.readUntil(time.Now().Add(gatherTime)); err != nil {
 		return 0, err
@@ -261,8 +259,8 @@ func (x *exchange) readMany(p []byte) (int, error) {
 	return x.reader.Read(p)
 }
 
-// readUntil sets a deadline, unless the context has ended: then the one that ends
-// the exchange must stay.
+// readUntil sets the read deadline. It fails if the context has ended, because the new deadline may then have
+// overwritten the past one with which the watch interrupts the exchange.
 func (x *exchange) readUntil(deadline time.Time) error {
 	x.limited = true
 	if err := x.c.tcp.SetReadDeadline(deadline); err != nil {
@@ -304,8 +302,8 @@ func (x *exchange) Close() error {
 	return nil
 }
 
-// end gives everything back. The connection is kept when reuse says that it is at
-// the end of a response, and everything else is in order, too.
+// end releases the reader and the connection. reuse says that the response was read to its end. The connection
+// returns to the pool only then, and only if it is fit for another request. Otherwise it is closed.
 func (x *exchange) end(reuse bool) {
 	if x.reader == nil {
 		return

@@ -25,7 +25,7 @@ func (t *Transport) secure(ctx context.Context, dialed net.Conn) (net.Conn, erro
 	return gathering{secured, under}, err
 }
 
-// gathering is TLS that sends the records of each Write together.
+// gathering is a TLS connection that sends all TLS records of one Write to the socket together.
 type gathering struct {
 	net.Conn
 	under *network.Gatherer

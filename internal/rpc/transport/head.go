@@ -21,11 +21,11 @@ func unexpected(err error) error {
 	return err
 }
 
-// readBlock reads lines until an empty one, and returns them without that. It
-// takes what it reads from budget.
+// readBlock reads header lines up to an empty line, and returns them without the empty line. It subtracts the bytes
+// read from budget, and fails when budget is used up.
 func readBlock(r *bufio.Reader, budget *int) (string, error) {
-	var freeSpace [1024]byte
-	block := freeSpace[:0]
+	var scratch [1024]byte
+	block := scratch[:0]
 	for line := 0; ; {
 		part, err := r.ReadSlice('\n')
 		if *budget -= len(part); *budget < 0 {
@@ -54,8 +54,7 @@ type head struct {
 	fields http.Header
 }
 
-// parseHead is strict: a response of our own servers needs no leniency, and what is
-// understood in two ways is a way in for somebody.
+// parseHead is strict: our own servers need no leniency, and a header that can be read in two ways invites attacks.
 func parseHead(block string) (*head, error) {
 	line, rest := cutLine(block)
 	h, err := parseStatus(line)

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// pool keeps connections between requests. No goroutine waits for any of them:
-// whether one is still open is looked at when it is wanted again, and one timer
-// closes those that nobody has wanted for long.
+// pool keeps idle connections between requests. No goroutine watches them. Transport.connect checks that a
+// connection is still open when it takes one, and a single timer closes those that have been idle for too long.
 type pool struct {
 	timeout time.Duration
 	perHost int

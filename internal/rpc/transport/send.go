@@ -13,13 +13,13 @@ import (
 	"syscall"
 )
 
-// bodyError is the failure of a request's body, as opposed to that of the
-// connection. It hides what it wraps until it has been told apart.
+// bodyError marks a failure to read the request's body, as opposed to a failure of the connection. It has no Unwrap,
+// so that errors.Is cannot mistake the one for the other.
 type bodyError struct{ err error }
 
 func (e *bodyError) Error() string { return e.err.Error() }
 
-// reveal takes off what send put on.
+// reveal turns a bodyError into an error that wraps its cause, and returns any other error unchanged.
 func reveal(err error) error {
 	if b, ok := err.(*bodyError); ok {
 		return fmt.Errorf("the body of the request: %w", b.err)
@@ -79,8 +79,8 @@ type outgoing struct {
 	err     error // of the connection
 }
 
-// Write implements io.Writer for bodies that write themselves. What is short is
-// gathered, what is long is not copied.
+// Write implements io.Writer for bodies that are an io.WriterTo. A last piece that fits is appended to pending. Any
+// other piece is sent at once, together with pending and without a copy.
 func (o *outgoing) Write(p []byte) (int, error) {
 	if int64(len(p)) > o.left {
 		return 0, errTooLong
@@ -103,8 +103,9 @@ func (o *outgoing) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// ReadFrom implements io.ReaderFrom: a file, or a piece of one in an
-// io.LimitedReader, goes out without coming into this process.
+// ReadFrom implements io.ReaderFrom, so that the kernel sends a file, or a piece of one in an io.LimitedReader. Of a
+// whole file the last byte goes through copy, which checks that the file ends there. So the server never gets a
+// complete request from a file that is longer than announced.
 func (o *outgoing) ReadFrom(source io.Reader) (int64, error) {
 	piece, ok := source.(*io.LimitedReader)
 	if !ok { // keep the last byte back until this is known to be all
@@ -135,8 +136,8 @@ func (o *outgoing) ReadFrom(source io.Reader) (int64, error) {
 	return n + before - o.left, err
 }
 
-// copy passes on what the body gives to be read, up to its end. A short body is
-// gathered, a long one may be coming just now and is passed on as it comes.
+// copy reads the body to its end through the pending buffer. A short body is collected into as few writes as
+// possible. A long body may still be being produced, so each piece is sent as soon as it is read.
 func (o *outgoing) copy(body io.Reader) error {
 	gather := o.left <= PromptBody
 	for o.left > 0 {
@@ -178,7 +179,7 @@ func (o *outgoing) wrote(n int64, err error) error {
 	return err
 }
 
-// isOurs names what is written here, whatever the caller's headers say.
+// isOurs tells whether this package controls a header, and so ignores the caller's value for it.
 func isOurs(key string) bool {
 	switch textproto.CanonicalMIMEHeaderKey(key) {
 	case "Host", "Content-Length", "Transfer-Encoding", "Trailer", "Connection":
@@ -229,7 +230,7 @@ func hostOf(r *http.Request) string {
 	return r.URL.Host
 }
 
-// checkHead refuses what would say something else on the wire than here.
+// checkHead refuses characters that would change the meaning of the request on the wire, such as a line break.
 func checkHead(r *http.Request) error {
 	// The rest of the path is escaped when it is sent.
 	if strings.ContainsFunc(hostOf(r), notPrintable) || strings.ContainsFunc(r.URL.RawQuery, notPrintable) || strings.ContainsFunc(r.URL.Opaque, notPrintable) {

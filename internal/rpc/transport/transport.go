@@ -24,7 +24,7 @@ const (
 	defaultMaxHead     = 64 << 10
 	readBuffer         = 16 << 10 // bytes; what a caller wants beyond goes straight to its own
 	writeBuffer        = 32 << 10 // bytes
-	minLow             = 64 << 10 // bytes; to wait for fewer costs more than it saves
+	minLow             = 64 << 10 // bounds of conn.wakeAt; to wait for fewer bytes costs more than it saves
 	maxLow             = 256 << 10
 )
 
@@ -209,7 +209,7 @@ type conn struct {
 	since     time.Time // when it was put away; guarded by the pool
 	interrupt func()
 
-	low int // bytes that must have come before who waits is woken; 0 when the kernel's default holds
+	low int // the socket's SO_RCVLOWAT, see wakeAt; 0 for the kernel's default
 
 	raw  syscall.RawConn       // nil for a network.Conn
 	peek func(fd uintptr) bool // sets open
@@ -242,8 +242,7 @@ func newConn(tcp net.Conn, address string) (*conn, error) {
 // past is a deadline that ends what is under way.
 var past = time.Unix(1, 0)
 
-// quiet tells whether the connection is open and the server has sent nothing
-// that nobody asked for. One that is not quiet is of no use.
+// quiet tells whether an idle connection can be reused: it is still open, and has no unread bytes.
 func (c *conn) quiet() bool {
 	if c.raw == nil {
 		other, ok := c.tcp.(network.Conn)
@@ -253,11 +252,12 @@ func (c *conn) quiet() bool {
 	return c.raw.Read(c.peek) == nil && c.open
 }
 
-// wakeAt lets the kernel wake who reads, when nothing is there, only for as many
-// bytes as a long read wants: otherwise it is for each packet, and the reader and
-// the server get in each other's way. The kernel makes room for that many, and
-// wakes at the end of the connection, too. It returns false when it cannot be
-// known for how many bytes it wakes.
+// wakeAt sets the socket's low-water mark (SO_RCVLOWAT), so that the kernel wakes a blocked reader only when want
+// bytes have arrived or the connection ends. Otherwise a long read wakes for each packet, and the reader and the
+// server slow each other down. The kernel enlarges its buffer to fit the mark.
+//
+// The default mark is used for a want below minLow, with TLS, and on other systems than Linux. wakeAt returns false
+// if setting the mark has failed, so that its value is unknown.
 func (c *conn) wakeAt(want int) bool {
 	want = min(want, maxLow)
 	if want < minLow || runtime.GOOS != "linux" || !c.plain() || c.raw == nil {

@@ -28,8 +28,9 @@ type gatherer struct {
 	greeted bool             // the first Read has been made
 }
 
-// Read implements net.Conn. It spares a caller who has left its handshake, which takes more of the
-// processor than most requests: an overloaded daemon would otherwise serve nobody else.
+// Read implements net.Conn. The first Read returns io.EOF if the client has already hung up. That skips the TLS
+// handshake, which costs more CPU than most requests: an overloaded daemon would otherwise do nothing but handshakes
+// for clients that have given up.
 func (g *gatherer) Read(p []byte) (int, error) {
 	if !g.greeted {
 		g.greeted = true
@@ -40,10 +41,10 @@ func (g *gatherer) Read(p []byte) (int, error) {
 	return g.TCPConn.Read(p)
 }
 
-// Gather has the next bytes that are written to a connection of Listen go out together, and
-// returns how many: n, or fewer in TLS. The caller writes that many without a pause, so one
-// deadline covers them. Whoever gives up early calls it again with 0: the next write or Close
-// then sends what was kept back. For nil, or a connection without TLS, it only returns n.
+// Gather makes a TLS connection from Listen collect the records of the next bytes written, and send them together.
+// It returns how many bytes that covers: n, but at most gatherBytes. The caller must write that many without a
+// pause, so that one deadline covers them. A caller that stops early calls Gather with 0, and the next write or
+// Close sends what was collected. For nil, or a connection without TLS, Gather only returns n.
 func Gather(conn net.Conn, n int64) int64 {
 	if g := gathererOf(conn); g != nil {
 		n = min(n, gatherBytes)

@@ -47,9 +47,9 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 	return first[0] == handshakeRecord, err
 }
 
-// Listen returns a listener whose connections are a *tls.Conn when the caller begins a
-// handshake, and else as they are. Callers who are silent hold up nobody: when there are
-// too many, the oldest has to go. Close waits for all that the listener has started.
+// Listen returns a listener that serves TLS and plain connections on one port. Accept returns a *tls.Conn if the
+// client's first byte begins a handshake, and the plain connection otherwise. A client that sends nothing delays no
+// other: beyond maxSilent such connections, the oldest is closed. Close waits for the listener's goroutines.
 func Listen(inner net.Listener, config *tls.Config) net.Listener {
 	l := &listener{Listener: inner, config: config, sorted: make(chan accepted), gathering: admission.NewSlots("buffered downloads", MaxGathering)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -93,7 +93,7 @@ func (l *listener) run() {
 				_ = conn.Close() // nobody has used it
 			}
 		})
-		runtime.Gosched() // a caller who has spoken is not to be pushed out by a burst
+		runtime.Gosched() // let sort run, so that a burst does not evict a client that has sent its first byte
 	}
 }
 
@@ -107,7 +107,8 @@ func (l *listener) closeOldest(atLeast int) {
 	}
 }
 
-// sort hands a connection on when its first byte is there, and tells whether it has.
+// sort waits for the first byte of a connection, adds TLS if that byte asks for it, and passes the connection to
+// Accept. It returns false if it could not, and the caller must then close the connection.
 func (l *listener) sort(conn net.Conn) bool {
 	stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
 	early := conn.SetReadDeadline(time.Now().Add(firstByteTimeout))
@@ -127,7 +128,7 @@ func (l *listener) sort(conn net.Conn) bool {
 
 // secure puts TLS on a connection.
 func (l *listener) secure(conn net.Conn) *tls.Conn {
-	if corked, ok := conn.(*CorkedConn); ok { // nobody holds it beneath TLS
+	if corked, ok := conn.(*CorkedConn); ok { // Hold is not used beneath TLS
 		conn = corked.TCPConn
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {

@@ -39,8 +39,9 @@ func CheckLocal(r *http.Request, hosts []string) error {
 	return nil
 }
 
-// isKnown tells whether no stranger can have pointed the name at this machine (DNS
-// rebinding). Nobody can register an address, or a name without a dot.
+// isKnown tells whether a Host header is safe from DNS rebinding, in which an attacker points a domain at this
+// machine. The daemon's own names are safe, and so is what nobody can register: an IP address, a name without a dot,
+// and a name below .localhost.
 func isKnown(host string, hosts []string) bool {
 	if !strings.Contains(host, ".") || slices.Contains(hosts, host) || strings.HasSuffix(host, ".localhost") {
 		return true

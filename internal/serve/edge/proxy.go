@@ -96,7 +96,8 @@ func (t TrustedProxies) Apply(w http.ResponseWriter, r *http.Request) (*http.Req
 		return r, nil // a program on the proxy's machine calls for itself
 	}
 	resolved := *r // the headers stay, so that nobody takes it for a local request
-	// Each proxy appends its client. What stands before the first stranger, that stranger has written.
+	// Each proxy appends the address of its client. So the real client is the last address that is not a trusted
+	// proxy. That client may have forged all addresses before its own.
 	for _, hop := range slices.Backward(hops) {
 		address, ok := parseHop(hop)
 		if !ok {

@@ -16,15 +16,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Watch knows whether its connection is between two requests, as it is from the
-// beginning.
+// Watch records whether a handler has been given the current request of a connection. The zero value says no.
 type Watch struct{ inside atomic.Bool }
 
 // Watched is a connection that has a Watch, and asks it what to write.
 type Watched interface{ Watch() *Watch }
 
-// Instead returns what is to be written in the place of p: p itself, unless it is
-// the server's response to what is no request.
+// Instead returns the bytes to write in place of p. That is p itself, unless p is net/http's own error response.
 func (w *Watch) Instead(p []byte) []byte {
 	if w.inside.Load() {
 		return p
@@ -80,7 +78,7 @@ func State(c net.Conn, state http.ConnState) {
 	}
 }
 
-// Handler has next serve the requests, and the connections know of it.
+// Handler wraps next, and tells the connection's Watch when a request has reached a handler.
 func Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if watch, ok := r.Context().Value(key{}).(*Watch); ok {
@@ -90,9 +88,8 @@ func Handler(next http.Handler) http.Handler {
 	})
 }
 
-// Paths has next serve what has a plain path, and nothing what has none: "*", the
-// address of a CONNECT, and paths that say the same as another. A mux of net/http
-// would send the caller to that one, or answer in plain text.
+// Paths passes requests with a clean absolute path to next, and all others to nothing: "*", the address of a
+// CONNECT, and paths such as /a/../b. An http.ServeMux would redirect those, or respond in plain text.
 func Paths(next http.Handler, nothing http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := r.URL.EscapedPath(); r.Method == http.MethodConnect || !strings.HasPrefix(p, "/") || path.Clean(p) != p {
@@ -103,8 +100,7 @@ func Paths(next http.Handler, nothing http.HandlerFunc) http.Handler {
 	})
 }
 
-// responseFor turns the server's line of text into a response of ours. What is no
-// such line stays as it is.
+// responseFor turns a plain-text error response of net/http into a JSON one. It returns other text unchanged.
 func responseFor(text []byte) []byte {
 	line, _, _ := bytes.Cut(text, []byte("\r\n"))
 	version, said, _ := strings.Cut(string(line), " ")
