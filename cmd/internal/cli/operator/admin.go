@@ -40,7 +40,7 @@ func adminLeader(run *subcommand.Run) *cobra.Command {
 		Example: "  dfs admin leader",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return untilLed(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
+			return printLeaderWhen(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 		}),
 	}
 }
@@ -78,13 +78,14 @@ waits for them up to --timeout.`,
 	}
 }
 
-// isSpare tells whether the leader is known to count a server as one that waits for a vote.
+// isSpare tells whether the server is a spare: it runs no NameNode now, but takes the next vacant Raft vote. It
+// returns false if the status cannot be read.
 func isSpare(ctx context.Context, c *admin.Client, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, listedTimeout)
 	defer cancel()
 	status, err := c.Status(ctx)
 	if err != nil {
-		return false // the removal meets the same fault, and reports it
+		return false // the removal will meet the same error, and report it
 	}
 	server := serverNamed(&status, name)
 	return server != nil && server.NameNode == nil && server.Report.NameNode == "" && server.Report.Voters > 0
@@ -123,24 +124,24 @@ to a voter that is fit to lead; a refusal says what the others lack.`,
 				}
 				return group.Leader.ID != before.Leader.ID
 			}
-			return untilLed(ctx, run, c, moved, fmt.Sprintf("%s is still the leader", before.Leader.ID))
+			return printLeaderWhen(ctx, run, c, moved, fmt.Sprintf("%s is still the leader", before.Leader.ID))
 		}),
 	}
 }
 
 func awaitLeader(ctx context.Context, run *subcommand.Run, c *admin.Client) (admin.Group, error) {
-	return waitLed(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
+	return awaitGroup(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 }
 
-// changeMember adds or removes a NameNode, waits until the group is as wanted, and prints that it is
-// and who leads it.
+// changeMember runs change, which adds or removes a NameNode, and waits until wanted accepts the Raft group. It
+// then prints done, followed by the ID of the leader. On a timeout, otherwise is the error message.
 func changeMember(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, change func() error, wanted func(admin.Group) bool, done, otherwise string) error {
 	var group admin.Group
 	changed, err := run.Changes(addressState(ctx, c, id), func() (err error) {
 		if err := change(); err != nil {
 			return err
 		}
-		group, err = waitLed(ctx, run, c, wanted, otherwise)
+		group, err = awaitGroup(ctx, run, c, wanted, otherwise)
 		return err
 	})
 	if err != nil {
@@ -152,9 +153,9 @@ func changeMember(ctx context.Context, run *subcommand.Run, c *admin.Client, id 
 	return run.Say("%s%s", done, group.Leader.ID)
 }
 
-// untilLed waits until the group is as wanted, and prints who leads it.
-func untilLed(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) error {
-	group, err := waitLed(ctx, run, c, wanted, otherwise)
+// printLeaderWhen waits like awaitGroup, and then prints the ID of the leader.
+func printLeaderWhen(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) error {
+	group, err := awaitGroup(ctx, run, c, wanted, otherwise)
 	if err != nil {
 		return err
 	}
@@ -164,8 +165,9 @@ func untilLed(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted 
 	return run.Say("%s", group.Leader.ID)
 }
 
-// waitLed asks until a NameNode that leads describes the group as wanted.
-func waitLed(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
+// awaitGroup polls until the leader itself describes a Raft group that wanted accepts. After --timeout it fails
+// with the message otherwise.
+func awaitGroup(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for {

@@ -89,7 +89,8 @@ that requires encryption at rest gives a plain backup only to an encrypted direc
 	return command
 }
 
-// backupKey returns nil for a plain backup. A restore knows an encrypted one by its name.
+// backupKey returns the key that encrypts the backup at path, or nil for a plain backup. A restore recognizes an
+// encrypted backup by the suffix of its name, so the key and the suffix must go together, unless path is "-".
 func backupKey(file, path string) (*agekey.Key, error) {
 	named := strings.HasSuffix(path, backup.EncryptedSuffix)
 	if named {
@@ -108,7 +109,8 @@ func backupKey(file, path string) (*agekey.Key, error) {
 	return keyring.Master(), err
 }
 
-// refusePlain keeps the names in a cluster that requires encryption off plain disks.
+// refusePlain returns an error if the cluster requires encryption at rest and path is not in an encrypted
+// directory. A plain backup there would expose the names of all files.
 func refusePlain(ctx context.Context, c *admin.Client, path string) error {
 	group, err := c.Leader(ctx)
 	if err != nil || !group.EncryptionRequired || path != "-" && encryption.Protects(filepath.Dir(path)) {
@@ -117,7 +119,8 @@ func refusePlain(ctx context.Context, c *admin.Client, path string) error {
 	return dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and the backup would have all its names in plain; give --master-key and a name that ends in %s, or --unencrypted", backup.EncryptedSuffix)
 }
 
-// takeBackup encrypts with a key that is not nil.
+// takeBackup writes the backup that fetch delivers to path, verifies it on the way, and prints a summary. It
+// encrypts the backup unless key is nil.
 func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(io.Reader) error) error, path string, key *agekey.Key) error {
 	row := backupRow{Path: path}
 	take := func(w io.Writer) error {
@@ -125,7 +128,7 @@ func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(i
 			counted := &countingWriter{w: w}
 			header, err := backup.Verify(io.TeeReader(r, counted))
 			if counted.err != nil {
-				err = counted.err // and nothing is wrong with the backup
+				err = counted.err // the write has failed; the backup itself is not at fault
 			}
 			row.ClusterID, row.Generation, row.Index = header.ClusterID, header.Generation, header.Index
 			row.Files, row.Chunks, row.Bytes = header.Files, header.Chunks, counted.count
@@ -145,7 +148,7 @@ func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(i
 	if err := checkBackupFile(path); err != nil {
 		return err
 	}
-	if err := client.WriteLocal(ctx, path, 0o600, take); err != nil { // the names in it are nobody's business
+	if err := client.WriteLocal(ctx, path, 0o600, take); err != nil { // private: it names all files
 		return err
 	}
 	if run.JSON {
@@ -170,13 +173,13 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// checkBackupFile refuses what a backup is not written into.
+// checkBackupFile refuses a path that exists and is not a regular file.
 func checkBackupFile(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case err == nil && info.IsDir():
 		return arguments.Errorf("%s is a directory: name a file in it", path)
-	case err == nil && !info.Mode().IsRegular(): // what was not verified to its end is no backup
+	case err == nil && !info.Mode().IsRegular(): // a pipe or device would get unverified bytes
 		return arguments.Errorf("%s is not a regular file: name one, or - for standard output", path)
 	}
 	return nil

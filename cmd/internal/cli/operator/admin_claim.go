@@ -14,8 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Servers take turns to reboot by the mark that a graceful stop leaves in the replicated state: "expected
-// back until". It outlasts a change of leader, and ends with the server's next start or with its time.
+// This file implements 'dfs admin reboot-check --claim', with which servers reboot one at a time. The turn
+// to reboot is a cluster-wide lock. It is recorded as a mark on a DataNode in the replicated state: the time
+// until which the server is expected back (MaintenanceUntil), which a graceful stop sets too. A mark survives
+// a change of leader, and ends with the server's next start or when its time is over.
 //
 // A claim goes through these steps:
 //
@@ -23,16 +25,16 @@ import (
 //  2. Mark the server.
 //  3. Read a status that has this mark, and therefore all earlier ones. If no other server is marked, the
 //     turn is won. Of two servers that claim at once, the later one thus always sees the other.
-//  4. Otherwise the server with the first name waits for the others to give way, and those remove their marks.
+//  4. Otherwise the server whose name sorts first waits, and its rivals give way by removing their marks.
 //  5. With the turn, check again: the first check may be older than another server's reboot.
 
 const (
 	defaultTurn = 10 * time.Minute // as long as repair waits after a graceful stop
-	// rivalTimeout is how long the others get to give way. One that had won before never does.
+	// rivalTimeout is how long a claim waits for rivals to remove their marks. One that has the turn never does.
 	rivalTimeout = 10 * time.Second
 )
 
-// markedOthers returns the other DataNodes that have the turn or are in maintenance.
+// markedOthers returns the other DataNodes that carry a mark: they have the turn or are in maintenance.
 func (v *stopVerdict) markedOthers(status *health.Status) (others []health.DataNode) {
 	for _, n := range status.DataNodes {
 		if !n.MaintenanceUntil.IsZero() && !slices.Contains(v.DataNodes, n.ID) {
@@ -78,7 +80,8 @@ func (v *stopVerdict) checkClaimable(status *health.Status) error {
 	return nil
 }
 
-// claim follows a check that has passed. It gets the turn, or adds the reasons why not to the verdict.
+// claim tries to get the turn, after the check of step 1 has passed on the status checked. If it fails, it adds
+// the reasons to the verdict and removes the marks that it has set.
 func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
 	if err := v.checkClaimable(checked); err != nil {
 		return err
@@ -104,7 +107,8 @@ func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.C
 	return err
 }
 
-// contend takes the steps 2 to 5, and returns when the mark ends.
+// contend performs steps 2 to 5 of a claim, and returns the time at which the mark expires. A lost claim is not an
+// error: its reason is added to the verdict.
 func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.Duration) (until time.Time, err error) {
 	for _, id := range v.DataNodes {
 		if until, err = c.ExpectRestart(ctx, id, period); err != nil {

@@ -60,7 +60,8 @@ stand in its config file.`,
 	}
 }
 
-// inEffect says which values apply: a change may still be in its grace period, and servers may have their own.
+// inEffect describes the value of a setting that applies now. There may be several: each server may have its own,
+// and during the grace period after a change, the earlier value still applies to data that was stored before.
 func inEffect(s *health.Setting) string {
 	value := s.Value
 	if s.PerServer && s.Differs {
@@ -155,7 +156,7 @@ func configArguments(count int) cobra.PositionalArgs {
 	})
 }
 
-// settingIn returns one setting from the result of a call.
+// settingIn picks one setting from the response to a config request. It passes on err, the error of that request.
 func settingIn(config admin.ClusterConfig, key string, err error) (*health.Setting, error) {
 	if err != nil {
 		return nil, err
@@ -167,7 +168,8 @@ func settingIn(config admin.ClusterConfig, key string, err error) (*health.Setti
 	return &config.Settings[i], nil
 }
 
-// noteDifference says so if a setting has several values, and how to make one of them apply.
+// noteDifference prints a notice if the cluster and the config files disagree on a setting. The notice includes
+// the command that makes the value wanted apply everywhere.
 func noteDifference(run *subcommand.Run, s *health.Setting, wanted string) {
 	if !s.Differs {
 		return

@@ -28,7 +28,7 @@ type settingChange struct {
 	override, yes bool
 }
 
-// changedSetting is its result as JSON.
+// changedSetting is the result of a settingChange, as JSON.
 type changedSetting struct {
 	*health.Setting
 	Meaning string `json:"meaning"`
@@ -68,8 +68,9 @@ func (s *settingChange) apply(ctx context.Context) error {
 	return s.print(result, changed)
 }
 
-// ask lets a person confirm a change that deletes or cuts off something. It assumes that no config
-// file keeps the present value in force.
+// ask lets a person confirm a change that deletes or cuts off something. It reports whether it has asked, in which
+// case the meaning and the loss have been printed already. It assumes that no config file keeps the present value
+// in force.
 func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (requested bool, err error) {
 	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" {
 		return false, nil
@@ -118,7 +119,8 @@ func (s *settingChange) print(result changedSetting, changed bool) error {
 	return nil
 }
 
-// loss is clusterconfig.Key.Loss, with how much is concerned where that can be counted in a moment.
+// loss describes what a change from before to after deletes or cuts off, or returns "" for nothing. It adds the
+// amount where that can be counted. If the count fails or reaches countTimeout, the amount is given as "at least".
 func (s *settingChange) loss(ctx context.Context, key *clusterconfig.Key, before, after string) string {
 	loss := key.Loss(before, after)
 	if loss == "" {
@@ -145,7 +147,7 @@ func (s *settingChange) loss(ctx context.Context, key *clusterconfig.Key, before
 	return loss + " (" + amount + ")"
 }
 
-// countTrash counts what is too old for an expiry once it is spared no more.
+// countTrash counts the files in the trash that the new expiry deletes when the grace period of the change ends.
 func (s *settingChange) countTrash(ctx context.Context, expiry time.Duration) (amount string, _ error) {
 	var files, size int64
 	for item, err := range s.client.Trash(ctx, "/", true) {
@@ -175,7 +177,7 @@ func (s *settingChange) countBuckets(ctx context.Context, root string) (amount s
 	return amount, nil
 }
 
-// countPaired counts what is coded in pairs with shards-per-server 2.
+// countPaired returns the size of the erasure-coded data that has two shards on a server (shards-per-server 2).
 func (s *settingChange) countPaired(ctx context.Context) (amount string, _ error) {
 	policy, err := s.client.Policy(ctx, "/")
 	if err != nil {

@@ -179,10 +179,11 @@ the command refuses, because this disk may hold the last one; --force removes it
 	return command
 }
 
-// awaitRemoved follows a removal. It gives up when something has been in the way for --timeout.
+// awaitRemoved polls until the disk is removed, and prints the progress of its drain. It gives up when an obstacle
+// has been reported for --timeout and no chunk has moved in that time.
 func awaitRemoved(ctx context.Context, run *subcommand.Run, c *admin.Client, disk admin.Disk, force bool) (admin.Disk, error) {
 	var told time.Time
-	for lastWell := time.Now(); disk.State != admin.DiskRemoved; {
+	for lastProgress := time.Now(); disk.State != admin.DiskRemoved; {
 		if err := dfs.Sleep(ctx, drainPoll); err != nil {
 			return disk, err
 		}
@@ -202,12 +203,12 @@ func awaitRemoved(ctx context.Context, run *subcommand.Run, c *admin.Client, dis
 			obstacle = "the NameNodes do not know yet which chunks were lost with it"
 		}
 		if obstacle == "" || now.Chunks < disk.Chunks {
-			lastWell = time.Now()
+			lastProgress = time.Now()
 		}
-		if disk = now; time.Since(lastWell) > run.Timeout {
+		if disk = now; time.Since(lastProgress) > run.Timeout {
 			return disk, dfs.Errorf(dfs.Conflict, "%s is not removed yet: %s; a drain goes on by itself, and this command can be repeated", disk.Dir, obstacle)
 		}
-		if disk.State == admin.DiskDraining && time.Since(told) >= drainTell {
+		if disk.State == admin.DiskDraining && time.Since(told) >= drainNoticeInterval {
 			told = time.Now()
 			run.Notice(drainProgress(disk, obstacle))
 		}
@@ -223,7 +224,8 @@ func drainProgress(disk admin.Disk, obstacle string) string {
 	return progress
 }
 
-// awaitListed gives the next command a status that has the change. The change is made even if it does not.
+// awaitListed waits until the cluster's status lists an added disk, or no longer lists a removed one, so that the
+// next command sees the change. It gives up silently, because the change has been made in any case.
 func awaitListed(ctx context.Context, c *admin.Client, disk admin.Disk) {
 	ctx, cancel := context.WithTimeout(ctx, listedTimeout)
 	defer cancel()

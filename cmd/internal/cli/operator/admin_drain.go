@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	drainPoll    = 500 * time.Millisecond
-	drainTell    = 2 * time.Second // between two lines on how many chunks are left
-	drainStalled = 5 * time.Second // without a chunk less, it is asked why
+	drainPoll           = 500 * time.Millisecond
+	drainNoticeInterval = 2 * time.Second // between two lines on how many chunks are left
+	drainStalled        = 5 * time.Second // without progress, after which fsck is asked for the cause
 )
 
 func adminDrain(run *subcommand.Run) *cobra.Command {
@@ -95,8 +95,8 @@ func printNode(run *subcommand.Run, node admin.Node, changed bool, sentence stri
 	return run.Say("%s", sentence)
 }
 
-// waitDrained returns when the DataNode is empty, or when what it held is safe
-// without it. Meanwhile it tells how it goes.
+// waitDrained prints the progress of a drain. It returns when the DataNode is empty, or when the DataNode is down
+// and its chunks are fully replicated elsewhere.
 func waitDrained(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, changed bool) error {
 	w := &drainWatch{Run: run, client: c, id: id, left: -1}
 	for {
@@ -116,18 +116,19 @@ func waitDrained(ctx context.Context, run *subcommand.Run, c *admin.Client, id s
 	}
 }
 
-// drainWatch looks again and again how a DataNode is being emptied.
+// drainWatch follows the drain of one DataNode, and prints its progress or why it has stalled.
 type drainWatch struct {
 	*subcommand.Run
 	client *admin.Client
 	id     string
-	left   int64     // chunks; -1 before the first look
-	since  time.Time // when there were as many for the first time
-	told   time.Time
-	reason string // told last
+	left   int64     // chunks on the DataNode; -1 before the first poll
+	since  time.Time // when left last changed
+	told   time.Time // of the last notice or fsck request
+	reason string    // the cause of a stall that was printed last
 }
 
-// look tells with a sentence when there is nothing more to wait for.
+// look polls the DataNode once. When there is nothing more to wait for, done is the sentence to print. If the
+// drain has stalled or the DataNode is down, look asks for the cause, at most once per drainNoticeInterval.
 func (w *drainWatch) look(ctx context.Context) (node admin.Node, done string, err error) {
 	nodes, err := w.client.Nodes(ctx)
 	if err != nil {
@@ -149,18 +150,19 @@ func (w *drainWatch) look(ctx context.Context) (node admin.Node, done string, er
 	if moved {
 		w.left, w.since = node.Chunks, now
 	}
-	if moved && node.Chunks > 0 && now.Sub(w.told) >= drainTell && node.State != admin.StateDown {
+	if moved && node.Chunks > 0 && now.Sub(w.told) >= drainNoticeInterval && node.State != admin.StateDown {
 		w.tell(now, fmt.Sprintf("%s left", chunks(node.Chunks)))
 		return node, "", nil
 	}
-	if now.Sub(w.told) < drainTell || now.Sub(w.since) < drainStalled && node.State != admin.StateDown {
+	if now.Sub(w.told) < drainNoticeInterval || now.Sub(w.since) < drainStalled && node.State != admin.StateDown {
 		return node, "", nil
 	}
 	done, err = w.ask(ctx, now, &node)
 	return node, done, err
 }
 
-// ask finds out why nothing moves.
+// ask runs fsck to find out why no chunks move, and prints the cause if it is new. It sets done if the DataNode is
+// down and no longer needed.
 func (w *drainWatch) ask(ctx context.Context, now time.Time, node *admin.Node) (done string, err error) {
 	report, err := w.client.Fsck(ctx)
 	if err != nil {
@@ -173,7 +175,7 @@ func (w *drainWatch) ask(ctx context.Context, now time.Time, node *admin.Node) (
 		w.reason = reason
 		w.tell(now, reason)
 	}
-	w.told = now // it is not asked again at once: every response takes a look at all chunks
+	w.told = now // delays the next fsck, which scans all chunks
 	return "", nil
 }
 
@@ -182,7 +184,8 @@ func (w *drainWatch) tell(now time.Time, text string) {
 	w.Notice(fmt.Sprintf("%s: %s", w.id, text))
 }
 
-// needs tells whether a chunk lacks the replica that is lost with the node.
+// needs tells whether the cluster may still need a DataNode that is down: an under-replicated chunk has a replica
+// there, or the report is truncated and so cannot rule that out.
 func needs(report *admin.Report, id string) bool {
 	return report.Truncated || slices.ContainsFunc(report.Problems, func(p admin.Problem) bool {
 		return len(p.Live) < p.Wanted && slices.Contains(p.Lost, id)

@@ -22,14 +22,14 @@ import (
 	"github.com/dfs-go/dfs-go/migrate/keyimport"
 )
 
-// credentialsAtOnce is how many one request may bring.
+// credentialsAtOnce is how many credentials one ImportKey request may carry.
 const credentialsAtOnce = 4
 
 func bucketsFlag(command *cobra.Command, dir *string) {
 	command.Flags().StringVar(dir, "buckets", "", "`DIRECTORY` of the buckets that policies name (default: the cluster's s3-root)")
 }
 
-// bucketsDir returns the directory that the flag means.
+// bucketsDir returns the directory given with --buckets, or else the cluster's s3-root.
 func bucketsDir(ctx context.Context, c *admin.Client, flag string) (string, error) {
 	if flag != "" {
 		_, err := arguments.Named("--buckets", dfs.ParsePath, flag)
@@ -39,7 +39,10 @@ func bucketsDir(ctx context.Context, c *admin.Client, flag string) (string, erro
 	return settings.Root(), err
 }
 
-// keyImporter is one run of 'dfs admin key import'.
+// keyImporter is one run of 'dfs admin key import'. A key is an identity in this cluster, with grants and a
+// policy. A credential is an S3 access key pair that signs requests as a key. The input is either a list of pairs
+// or an archive of MinIO's users. In the latter, each user becomes a key, and User.Own is the user's own access
+// key ID; for pairs, Own is "".
 type keyImporter struct {
 	run     *subcommand.Run
 	grants  []string
@@ -53,7 +56,7 @@ type keyImporter struct {
 	keys        map[string]admin.Key        // of the cluster, by ID
 	credentials map[string]admin.Credential // likewise
 	listed      map[string]bool             // the access key IDs that the input has
-	stored      map[string]bool             // the keys that it has created or updated
+	stored      map[string]bool             // the keys that this import has created or updated
 }
 
 func keyImport(run *subcommand.Run) *cobra.Command {
@@ -110,7 +113,7 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 	if err != nil {
 		return err
 	}
-	for _, s := range skipped { // first, so that an import that fails later has still shut them out
+	for _, s := range skipped { // first, so that disabled users lose access even if the import fails later
 		if err := m.skip(ctx, c, s); err != nil {
 			return fmt.Errorf("%s: %w", display.Line(s.Name), err)
 		}
@@ -121,7 +124,7 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 		}
 	}
 	if keyimport.IsArchive(data) {
-		if err := m.nameUnlisted(); err != nil {
+		if err := m.reportUnlisted(); err != nil {
 			return err
 		}
 	}
@@ -149,7 +152,8 @@ func (m *keyImporter) load(ctx context.Context, c *admin.Client) error {
 	m.listed = make(map[string]bool)
 	m.stored = make(map[string]bool)
 	for _, key := range keys {
-		key.Grants = without(key.Grants, []string{dfs.AllUsers.String()}) // an upgrade has given that, and it reaches no path
+		// Ignore the grant all-users: an upgrade has added it, and by itself it gives access to no path.
+		key.Grants = without(key.Grants, []string{dfs.AllUsers.String()})
 		m.keys[key.ID] = key
 	}
 	for _, credential := range credentials {
@@ -158,8 +162,8 @@ func (m *keyImporter) load(ctx context.Context, c *admin.Client) error {
 	return nil
 }
 
-// works tells whether the cluster has a credential with an ID that can sign requests, or can as soon as
-// the admin enables a key that this import has updated.
+// works tells whether the cluster has an unexpired credential with this ID whose key is enabled. A disabled key
+// counts too if this import has updated it, because the credential works as soon as the admin enables the key.
 func (m *keyImporter) works(id string) bool {
 	c, found := m.credentials[id]
 	expired := !c.Expires.IsZero() && c.Expires.Before(time.Now())
@@ -182,8 +186,8 @@ func (m *keyImporter) onlyOwner() string {
 	return owners[0]
 }
 
-// hasSecret tells whether the credential with an ID has a secret. Nothing else that the cluster keeps
-// tells a user of MinIO from a namesake.
+// hasSecret tells whether the cluster's credential with this ID has exactly this secret. The secret is the only
+// way to tell a user of MinIO from somebody else with the same name.
 func hasSecret(ctx context.Context, c *admin.Client, id, secret string) (bool, error) {
 	signers, err := c.Signers(ctx, id)
 	if errors.Is(err, client.ErrNotFound) { // its secret is lost
@@ -198,7 +202,9 @@ func (m *keyImporter) report(action, name, reason string, changed bool) error {
 	return m.run.Show(subcommand.WithChanged(line, changed && !m.dryRun), "%s %s: %s", action, display.Line(name), display.Line(reason))
 }
 
-// skip also ends what an earlier import has made of a user or an access key that is disabled now.
+// skip reports a user or an access key that is not imported. If MinIO has disabled it and an earlier import has
+// brought it here, skip also disables the user's key or removes the credential. Any other skipped credential that
+// still works here fails the import.
 func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Skipped) (err error) {
 	m.listed[s.Name] = true
 	action, key := "skip", m.credentials[s.Name].Key
@@ -235,9 +241,10 @@ func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Ski
 	return m.report(action, s.Name, s.Reason, action != "skip")
 }
 
-// nameUnlisted fails the import for each credential that works here and is not in an archive. It ends
-// none, because nothing tells one that MinIO has removed from one of another origin.
-func (m *keyImporter) nameUnlisted() error {
+// reportUnlisted reports each credential that works here but is not in the archive, and fails the import unless
+// that is the root user's or is named by --keep. It removes no credential, because one that MinIO has removed
+// cannot be told from one that came from elsewhere.
+func (m *keyImporter) reportUnlisted() error {
 	for _, id := range slices.Sorted(maps.Keys(m.credentials)) {
 		if m.listed[id] || !m.works(id) || slices.Contains(m.keep, id) {
 			continue
@@ -255,11 +262,12 @@ func (m *keyImporter) nameUnlisted() error {
 	return nil
 }
 
-// keyObstacle says why a user would get a key that is somebody else's, or "".
+// keyObstacle says why the user cannot be imported, or returns "". An import must not take over a key or a
+// credential that belongs to somebody else.
 func (m *keyImporter) keyObstacle(user keyimport.User) string {
 	key, exists := m.keys[user.Key]
 	switch {
-	case user.Own == "": // pairs
+	case user.Own == "": // from a list of pairs, not from MinIO
 		for _, credential := range user.Credentials {
 			if reason := m.credentialObstacle(user, credential.ID); reason != "" {
 				return reason
@@ -288,7 +296,8 @@ func (m *keyImporter) credentialObstacle(user keyimport.User, id string) string 
 	return ""
 }
 
-// importUser skips an access key of MinIO that has an obstacle, and still gives its user the new policy.
+// importUser imports one user, and reports what it has to skip. An obstacle of the user skips all its credentials.
+// An obstacle of one MinIO access key skips only that one, so the user still gets the new policy.
 func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User) (err error) {
 	obstacle := m.keyObstacle(user)
 	if obstacle == "" {
@@ -322,8 +331,9 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 	return m.store(ctx, c, user)
 }
 
-// secretObstacle says why a user of MinIO may not replace the secret of its name, or "". That user has
-// changed its password, or is a namesake, who would lock the holder out and gain the holder's rights.
+// secretObstacle refuses a user of MinIO whose name has another secret here, unless --replace-secret names it; ""
+// means no obstacle. The user may just have changed the password. But it may also be another person, who would
+// lock out the present holder and gain the holder's rights.
 func (m *keyImporter) secretObstacle(ctx context.Context, c *admin.Client, user keyimport.User) (string, error) {
 	old, exists := m.credentials[user.Own]
 	if !exists || old.Lost || user.Root || slices.Contains(m.replace, user.Own) {
@@ -335,6 +345,7 @@ func (m *keyImporter) secretObstacle(ctx context.Context, c *admin.Client, user 
 	return fmt.Sprintf("the user %s has another secret at MinIO, and may be somebody else; if it is the same person, give --replace-secret %s", user.Own, dfs.ShellQuote(user.Own)), nil
 }
 
+// store creates or updates the user's key with its credentials, and prints a line about it.
 func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport.User) error {
 	m.stored[user.Key] = true
 	grants := m.grants

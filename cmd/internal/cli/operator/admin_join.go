@@ -84,14 +84,14 @@ func joinNameNode(ctx context.Context, run *subcommand.Run, c *admin.Client, mem
 	return err
 }
 
-// lacks tells what keeps a NameNode that was let in from being a voter that is
-// reached, as the leader knows it; "" for nothing.
+// lacks says why a NameNode that was added is not yet a voter that the leader can reach, or returns "" if it is.
 func lacks(group admin.Group, id string) string {
 	i := slices.IndexFunc(group.Members, func(m admin.Member) bool { return m.ID == id })
 	switch {
 	case i < 0:
 		return "it is no longer in the Raft group"
-	case group.Members[i].Problem != "" && group.Members[i].Version == "": // with one it was reached, and it is its clock
+	// A member with a known version has been reached. Its problem is then its clock, which does not count here.
+	case group.Members[i].Problem != "" && group.Members[i].Version == "":
 		return group.Members[i].Problem
 	case group.Members[i].Role == admin.RoleNonvoter:
 		return "it is still catching up and is not a voter yet, or `dfs status` says what it lacks"
@@ -99,6 +99,8 @@ func lacks(group admin.Group, id string) string {
 	return ""
 }
 
+// serverNamed returns the 'dfs server' with this name, or nil if there is none. A separate DataNode is not a
+// server.
 func serverNamed(status *health.Status, name string) *health.ServerStatus {
 	servers := status.ServerList()
 	at := slices.IndexFunc(servers, func(s health.ServerStatus) bool { return s.Name == name && s.DataNode != nil })
@@ -108,7 +110,8 @@ func serverNamed(status *health.Status, name string) *health.ServerStatus {
 	return &servers[at]
 }
 
-// joinServer lets a server vote again. It repeats the order, which a leader keeps only in memory.
+// joinServer lets a server vote again, and waits until it votes or is a spare, which waits for a vacant vote. It
+// repeats the join request, because a leader keeps that only in memory.
 func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name string) error {
 	waiting, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
@@ -119,7 +122,7 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 		switch {
 		case err != nil && waiting.Err() == nil && !dfs.Unanswered(err):
 			return err
-		case err != nil || status.Leader == "":
+		case err != nil || status.Leader == "": // poll again
 		case server == nil:
 			return dfs.Errorf(dfs.NotFound, "there is no server %s; a separate NameNode needs its RAFT_ADDR and HTTP_URL", name)
 		case server.Votes():
@@ -127,7 +130,7 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 		case server.DataNode.Server == nil: // this leader has not heard of it yet
 		case server.Report.KeptOut:
 			changed = true
-			// Invalid says that it has just become a spare.
+			// The error Invalid means that the server has just become a spare.
 			if err := c.Join(waiting, admin.Address{ID: name}); err != nil && dfs.CodeOf(err) != dfs.Invalid && !dfs.Unanswered(err) {
 				return err
 			}

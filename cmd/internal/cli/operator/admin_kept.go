@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxKeptListed is how many chunks are listed at most, in memory with --json.
+// maxKeptListed bounds how many chunks are listed, because --json collects them all in memory.
 const maxKeptListed = 4 << 20
 
 func adminKept(run *subcommand.Run) *cobra.Command {
@@ -54,7 +54,7 @@ automatically.
 	return command
 }
 
-// listKept prints all of them, a page at a time.
+// listKept prints all retained chunks, a page at a time. It fails if the pages do not advance or do not end.
 func listKept(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
 	whole := admin.Kept{Chunks: []admin.KeptChunk{}}
 	last, count := "", 0

@@ -201,7 +201,7 @@ func userCells(user *admin.User) []any {
 	return []any{cmp.Or(who, user.Subject), login}
 }
 
-// checkKey reads the name of a key from the command line, and the grants behind it.
+// checkKey validates command-line arguments: args[0] as the name of a key, and the others as grants.
 func checkKey(args []string) error {
 	_, err := arguments.Named("NAME", dfs.ParseKeyID, args[0])
 	for i := 1; i < len(args) && err == nil; i++ {
@@ -218,7 +218,8 @@ func checkSeparate(grants []string) error {
 	return nil
 }
 
-// printChange says who does not know of a change yet, and then what came of it.
+// printChange prints the result of a change of access: its warnings, the daemons that it has not reached yet, and
+// then the message or the JSON. If err, the error of the change, is not nil, printChange only returns it.
 func printChange(run *subcommand.Run, change admin.Change, err error, format string, args ...any) error {
 	if err != nil {
 		return err
@@ -304,8 +305,8 @@ func keyRenew(run *subcommand.Run) *cobra.Command {
 	return nowFlag(command, &now)
 }
 
-// renewAll prints each key as soon as it is renewed. The caller's own comes last: it is
-// needed until then.
+// renewAll renews every key, and prints each as soon as it is renewed. The caller's own key comes last, because
+// the requests before it still need the old secret.
 func renewAll(ctx context.Context, run *subcommand.Run, c *admin.Client, now bool) error {
 	who, err := c.Whoami(ctx, admin.Current)
 	if err != nil {

@@ -78,7 +78,8 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 	return access, err
 }
 
-// statusWithGateways waits for the heartbeats from which a new leader learns of the gateways.
+// statusWithGateways returns the cluster's status once it names a working S3 gateway, or all servers that are up
+// have reported. A new leader learns of the gateways only from the next heartbeats.
 func statusWithGateways(ctx context.Context, c *admin.Client) (health.Status, error) {
 	const pause, timeout = 250 * time.Millisecond, 30 * time.Second
 	unheard := func(n health.DataNode) bool { return n.State == admin.StateUp && n.Version == "" }
@@ -94,7 +95,8 @@ func statusWithGateways(ctx context.Context, c *admin.Client) (health.Status, er
 	return health.Status{}, dfs.Errorf(dfs.Unavailable, "the servers have not reported their gateways to the leader; see 'dfs status', and try again")
 }
 
-// script is for a POSIX shell to source. S3 tools read a CA only from a file, so it writes one.
+// script returns the variables as a file for a POSIX shell to source. S3 tools read a CA only from a file, so the
+// script writes one.
 func (a userAccess) script() string {
 	var text strings.Builder
 	export := func(name, value string) { fmt.Fprintf(&text, "export %s=%s\n", name, dfs.ShellQuote(value)) }

@@ -25,7 +25,8 @@ func (f *unixFlags) add(command *cobra.Command, uidHelp string) {
 	command.Flags().StringSliceVar(&f.groups, "groups", nil, "group `IDS` of that user, the primary one first (default: the user ID)")
 }
 
-// user returns nil if there is to be none.
+// user returns the Unix user that the flags describe, or nil if --uid is missing or "none". Without --groups, the
+// only group has the ID of the user.
 func (f *unixFlags) user() (*admin.UnixUser, error) {
 	if f.uid == "" || f.uid == "none" {
 		if len(f.groups) > 0 {
@@ -70,7 +71,7 @@ creates has that owner. Its mounts must be started again.`,
 				if err != nil {
 					return err
 				}
-				if key.Unix != nil && key.Unix.UID == user.UID { // or it would lose its groups unasked
+				if key.Unix != nil && key.Unix.UID == user.UID { // same user and no --groups: keep its groups
 					user = key.Unix
 				}
 			}

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	maxLag       = 10_000          // log entries that a NameNode may be behind
-	standstill   = 3 * time.Second // for a NameNode that is behind to apply something
-	standstillAt = 100 * time.Millisecond
+	maxLag         = 10_000          // log entries that a NameNode may be behind
+	standstill     = 3 * time.Second // a lagging NameNode that applies nothing for this long is stuck
+	standstillPoll = 100 * time.Millisecond
 )
 
 // memberRow is a member and what it says, as JSON.
@@ -41,7 +41,7 @@ type membersReply struct {
 	Problems []string    `json:"problems"` // sentences
 	Voters   int         `json:"voters"`
 	Well     int         `json:"well"`     // voters that answer and follow the leader
-	MayFail  int         `json:"may_fail"` // voters that may fail besides, -1 when too few are well already
+	MayFail  int         `json:"may_fail"` // further voters that may fail; -1 if the majority is lost
 }
 
 func adminMembers(run *subcommand.Run) *cobra.Command {
@@ -63,7 +63,7 @@ be reached by the others at its address.
 				return err
 			}
 			reply := describe(group, views)
-			reply.lookAgain(ctx, c)
+			reply.findStuck(ctx, c)
 			reply.evaluate()
 			if err := printMembers(run, reply); err != nil {
 				return err
@@ -77,7 +77,7 @@ be reached by the others at its address.
 	return command
 }
 
-// members asks until a NameNode answers, for a short time.
+// askMembers asks for the Raft group and each member's view of it. It retries briefly while no NameNode responds.
 func askMembers(ctx context.Context, run *subcommand.Run, c *admin.Client) (admin.Group, []admin.MemberView, error) {
 	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
@@ -100,7 +100,7 @@ func describe(group admin.Group, views []admin.MemberView) membersReply {
 	reply := membersReply{Group: group, Members: []memberRow{}, Problems: []string{}}
 	for _, v := range views {
 		row := memberRow{Member: v.Member, Reachable: v.Err == nil, Term: v.View.Term, AppliedIndex: v.View.AppliedIndex}
-		for _, m := range group.Members { // the leader's word on all of them is the newest
+		for _, m := range group.Members { // the leader's record of a member is the newest
 			if m.ID == v.ID {
 				row.Member = m
 			}
@@ -118,8 +118,8 @@ func describe(group admin.Group, views []admin.MemberView) membersReply {
 	return reply
 }
 
-// lookAgain finds out whether those that are behind move.
-func (r *membersReply) lookAgain(ctx context.Context, c *admin.Client) {
+// findStuck watches the members that lag, and flags those that apply no log entry within standstill.
+func (r *membersReply) findStuck(ctx context.Context, c *admin.Client) {
 	ctx, cancel := context.WithTimeout(ctx, standstill)
 	defer cancel()
 	var looking sync.WaitGroup
@@ -140,12 +140,12 @@ func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(standstillAt):
+		case <-time.After(standstillPoll):
 		}
 	}
 }
 
-// evaluate says what somebody has to look after.
+// evaluate lists the problems, and counts the voters and how many more of them may fail.
 func (r *membersReply) evaluate() {
 	if !r.Leads() {
 		r.Problems = append(r.Problems, "There is no leader: an election is under way, or a majority is down.")

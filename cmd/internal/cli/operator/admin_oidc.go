@@ -82,7 +82,7 @@ See docs/sign-in.md.`,
 	return command
 }
 
-// ruleCommand completes a command that changes a rule of a provider.
+// ruleCommand adds the flags, the argument checks and RunE to a command that changes a rule of a provider.
 func ruleCommand(run *subcommand.Run, command *cobra.Command, change func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error) *cobra.Command {
 	var rule admin.Rule
 	command.Flags().StringVar(&rule.Group, "group", "", "the `GROUP`, exactly as the provider names it")

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// scrubNews is how often --wait says how far a scrub has come.
-const scrubNews = 5 * time.Second
+// scrubNoticeInterval is how often --wait says how far a scrub has come.
+const scrubNoticeInterval = 5 * time.Second
 
 func adminScrub(run *subcommand.Run) *cobra.Command {
 	var wait, stop bool
@@ -92,7 +92,7 @@ func beginScrub(ctx context.Context, c *admin.Client, args []string) (*admin.Scr
 func scrubProgress(run *subcommand.Run) func(admin.ScrubReport) {
 	var last time.Time
 	return func(r admin.ScrubReport) {
-		if time.Since(last) >= scrubNews {
+		if time.Since(last) >= scrubNoticeInterval {
 			last = time.Now()
 			run.Notice(fmt.Sprintf("%d of %d replicas verified (%s), %d damaged", r.Good+r.Damaged, r.Total, health.Size(r.Bytes), r.Damaged))
 		}

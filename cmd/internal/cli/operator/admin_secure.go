@@ -17,8 +17,8 @@ import (
 
 const openWarning = "This cluster is OPEN: anyone who can reach it can read, change and delete everything. See docs/security.md."
 
-// warnIfOpen returns a line for the end of a status, or none. A cluster that does not say
-// does not spoil the status.
+// warnIfOpen returns a warning line for the end of a status if the cluster is open to everybody. If the cluster
+// does not respond, it returns no line and no error.
 func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 	defer cancel()
@@ -28,7 +28,8 @@ func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 	return nil
 }
 
-// changing runs a change that has one argument, which done has a subcommand for.
+// changing returns the RunE of a security command with one argument. It calls change with the argument, and prints
+// done, a format whose %s is that argument.
 func changing(run *subcommand.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
 	return operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		changed, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return change(c, ctx, args[0]) })
@@ -69,7 +70,8 @@ re-replicates its chunks. If its DataNode token was stolen too, rotate the secre
 	})
 }
 
-// checkApproved returns rejection unless a DataNode is enrolled with a key that begins with these digits.
+// checkApproved returns nil if the DataNode is enrolled with a key whose fingerprint begins with digits, and
+// otherwise the error rejection.
 func checkApproved(ctx context.Context, c *admin.Client, id, digits string, rejection error) error {
 	security, err := c.Security(ctx)
 	if err != nil {

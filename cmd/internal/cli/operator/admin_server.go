@@ -93,7 +93,7 @@ func describeServer(s *health.ServerStatus) serverRow {
 		problem(" is in maintenance until %s", display.Time(row.MaintenanceUntil))
 	}
 	if row.State == admin.StateDown {
-		for i := range row.Gateways { // what it said last
+		for i := range row.Gateways { // these are from its last report
 			row.Gateways[i].Problem = "the server is down"
 		}
 		problem(" is down: start it, or remove it with 'dfs admin server remove %s'", s.Name)

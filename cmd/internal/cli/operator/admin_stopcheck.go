@@ -20,16 +20,17 @@ import (
 
 const probeTimeout = 3 * time.Second // of one DataNode, and of one name lookup
 
-// stopVerdict says whether some daemons can be stopped.
+// stopVerdict is the result of 'dfs admin reboot-check': whether the named daemons can be stopped now.
+// admin_claim.go explains the turn to reboot, which --claim takes, and the marks that record it.
 type stopVerdict struct {
 	Safe      bool     `json:"safe"`
 	NameNodes []string `json:"namenodes"`
 	DataNodes []string `json:"datanodes"`
 	Reasons   []string `json:"reasons"`  // why it is not safe
-	Warnings  []string `json:"warnings"` // which leave it safe
-	Outage    bool     `json:"outage"`   // the cluster has too few machines ever to do without these
+	Warnings  []string `json:"warnings"` // these do not make it unsafe
+	Outage    bool     `json:"outage"`   // waiting cannot help: the cluster has too few machines
 
-	ClaimedUntil time.Time `json:"claimed_until,omitzero"` // when the turn ends, unless they start again before
+	ClaimedUntil time.Time `json:"claimed_until,omitzero"` // when the turn ends, unless the daemons restart earlier
 
 	claiming, allowOutage bool // the flags
 }
@@ -118,7 +119,7 @@ func chooseDaemons(ctx context.Context, status *health.Status, names []string) (
 	switch {
 	case len(names) > 0:
 		for _, name := range names {
-			// An ID comes first: a server's is the name of its host, which others may share.
+			// Try the name as an ID first: a server's ID is its host name, and other daemons may share that host.
 			if !add(func(id, _ string) bool { return id == name }) && !add(func(_, host string) bool { return strings.EqualFold(host, name) }) {
 				return nil, arguments.Errorf("the cluster has no daemon or host %q; 'dfs status' lists them", name)
 			}
@@ -152,13 +153,15 @@ func (v *stopVerdict) refuse(reason string) {
 	v.Outage = false
 }
 
+// passes tells whether the daemons may stop: either that is safe, or --allow-outage accepts the outage.
 func (v *stopVerdict) passes() bool { return len(v.Reasons) == 0 || v.Outage && v.allowOutage }
 
 func (v *stopVerdict) who() string {
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.NameNodes, v.DataNodes)))), ", ")
 }
 
-// check fills in the verdict anew.
+// check recomputes the reasons and warnings from a status. It checks the quorum, the keys of encrypted
+// directories, the versions, the turns of other servers, and last the chunks.
 func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health.Status) error {
 	v.Reasons = []string{}
 	v.Warnings = []string{}
@@ -190,8 +193,9 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 	return v.checkChunks(ctx, c, status)
 }
 
-// belowFloor says why this version cannot come into a cluster by one restart after another, and what to do
-// in its place; "" if it can.
+// belowFloor says why the cluster is too old for a rolling upgrade to this version, and what to do instead. It
+// returns "" if a rolling upgrade is possible. The floor is the oldest version, and the lowest feature level, that
+// this version works with.
 func belowFloor(status *health.Status) string {
 	var old []string
 	note := func(id, version string) {
@@ -220,6 +224,8 @@ func belowFloor(status *health.Status) string {
 	return ""
 }
 
+// checkChunks adds a reason if some chunks could not be read while the DataNodes are stopped. It also notes if too
+// few writable DataNodes would remain.
 func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *health.Status) error {
 	others := slices.DeleteFunc(slices.Clone(status.DataNodes), func(n health.DataNode) bool {
 		return slices.Contains(v.DataNodes, n.ID) || n.State == admin.StateDown
@@ -248,8 +254,9 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 	return err
 }
 
-// noteWritesFail is a warning, and for a claim a reason. That is an outage which --allow-outage accepts
-// if the cluster has too few other DataNodes, however well they are.
+// noteWritesFail records that writes would fail during the stop: as a warning, or with --claim as a reason to
+// refuse. --allow-outage accepts that reason only if the other DataNodes would be too few even if all were
+// healthy.
 func (v *stopVerdict) noteWritesFail(status *health.Status) {
 	const text = "fewer than two writable DataNodes would remain, so writes would fail meanwhile"
 	if !v.claiming {
@@ -262,7 +269,8 @@ func (v *stopVerdict) noteWritesFail(status *health.Status) {
 	v.Reasons = append(v.Reasons, text)
 }
 
-// unresponsive asks DataNodes themselves: the leader takes seconds to miss one that has just stopped.
+// unresponsive returns the IDs of the DataNodes that fail a probe, are suspect, or are still loading their disks.
+// It probes them directly, because the leader takes seconds to notice that one has stopped.
 func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode) (ids []string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

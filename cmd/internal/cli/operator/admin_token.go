@@ -45,7 +45,8 @@ Making one needs the secret too, as on a server; a key with admin is not enough.
 		if *life < time.Second || *life > maxTokenLife {
 			return arguments.Errorf("--ttl is %s and must be from 1s to 30d", *life)
 		}
-		// The env file of a server sets a key, which would take precedence and cannot do this.
+		// Only the secret can make a token. The env file of a server sets both a key and the secret file, and the
+		// key would take precedence, so choose the secret file here.
 		if file := arguments.EnvOr(arguments.SecretFileVariable, ""); run.SecretFile == "" && run.Cluster == "" && file != "" {
 			if _, err := credential.ReadSecrets(file); err == nil {
 				run.SecretFile = file

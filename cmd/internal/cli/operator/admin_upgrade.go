@@ -85,7 +85,9 @@ func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, fina
 	return err
 }
 
-// obstacle also finds the one that a leader of an earlier version cannot see: that it knows no higher level itself.
+// obstacle says why the feature level cannot be raised, or returns "". A leader that runs an earlier version knows
+// no higher level, and so reports no obstacle. If another member does support a higher level, obstacle names the
+// members that are still to be upgraded.
 func obstacle(reply admin.Upgrade) string {
 	if reply.Obstacle != "" || !slices.ContainsFunc(reply.Members, func(m admin.Daemon) bool { return m.MaxLevel > reply.Next }) {
 		return reply.Obstacle
@@ -99,7 +101,8 @@ func obstacle(reply admin.Upgrade) string {
 	return strings.Join(obstacles, "; ")
 }
 
-// upgraded tells whether there is nothing to do for anybody.
+// upgraded tells whether the operator has nothing left to do: all daemons are upgraded, and the feature level is
+// raised or the leader will raise it by itself.
 func upgraded(reply admin.Upgrade) bool {
 	if reply.Obstacle != "" || reply.Next > reply.Level && reply.FinalizeIn < 0 {
 		return false

@@ -26,7 +26,7 @@ func Tools(run *subcommand.Run, version string) []*cobra.Command {
 	return []*cobra.Command{adminCommand(run), debugCommand(run, version), subcommand.Unlisted(subcommand.SeparateDaemons, secretCommand(run)), encryptionCommand(run), loginCommand(run), logoutCommand(run), whoamiCommand(run)}
 }
 
-// operate is With for what an operator does.
+// operate is Run.With for a subcommand that needs an admin.Client. It returns the subcommand's RunE.
 func operate(run *subcommand.Run, f func(ctx context.Context, c *admin.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return run.With(func(ctx context.Context, c *client.Client, args []string) error { return f(ctx, admin.New(c), args) }, change...)
 }

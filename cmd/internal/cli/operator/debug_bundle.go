@@ -20,8 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The archive of 'dfs debug bundle' holds what all daemons of a cluster say of themselves, at a time
-// when some of them may say nothing. Start reading at WriteBundle.
+// This file writes the archive of 'dfs debug bundle': the logs, metrics and profiles of all daemons. It must work
+// while some daemons do not respond. Start reading at WriteBundle.
 
 const (
 	bundleDir         = "dfs-debug/" // the one directory of the archive
@@ -31,7 +31,7 @@ const (
 
 // BundleOptions says what goes into a bundle besides the usual.
 type BundleOptions struct {
-	CPU    time.Duration // that the processor of each daemon is watched; 0 for not at all
+	CPU    time.Duration // length of the CPU profile of each daemon; 0 for none
 	Client string        // the version of the program that collects
 }
 
@@ -39,13 +39,13 @@ type BundleOptions struct {
 type BundleIndex struct {
 	Created  time.Time   `json:"created"`
 	Client   string      `json:"client"`
-	Led      bool        `json:"led"`      // else nodes.json and fsck.json are the word of any NameNode, and may be old
+	Led      bool        `json:"led"`      // there was a leader; if not, nodes.json and fsck.json may be stale
 	Answered []string    `json:"answered"` // IDs of daemons
-	Silent   []string    `json:"silent"`   // those of which there is nothing
+	Silent   []string    `json:"silent"`   // IDs of the daemons that did not respond
 	Missing  []BundleGap `json:"missing"`
 }
 
-// BundleGap is a file, or the directory of a daemon, that could not be had.
+// BundleGap is a file, or the directory of a daemon, that could not be collected.
 type BundleGap struct {
 	Name string `json:"name"`
 	Why  string `json:"why"`
@@ -67,8 +67,8 @@ type bundleCollector struct {
 	index   BundleIndex
 }
 
-// WriteBundle writes a bundle as tar.gz. What cannot be had is no error, and is listed in the index. It
-// fails like w, when ctx ends, when no NameNode answers, and when the caller is no admin.
+// WriteBundle writes a bundle to w as tar.gz. A part that cannot be collected is listed in the index, and is not
+// an error. WriteBundle fails if w fails, ctx ends, no NameNode responds, or the caller is not an admin.
 func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options BundleOptions) (BundleIndex, error) {
 	group, views, err := client.Members(ctx)
 	if err != nil {
@@ -84,7 +84,7 @@ func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options
 	}
 	work, working := errgroup.WithContext(ctx)
 	work.SetLimit(bundleParallelism)
-	for _, p := range c.ofCluster(group, views) {
+	for _, p := range c.clusterParts(group, views) {
 		work.Go(func() error { return c.collect(working, p) })
 	}
 	for _, d := range daemons {
@@ -102,7 +102,7 @@ func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options
 	return c.index, errors.Join(c.archive.Close(), zipped.Close())
 }
 
-func (c *bundleCollector) ofCluster(group admin.Group, views []admin.MemberView) []bundlePart {
+func (c *bundleCollector) clusterParts(group admin.Group, views []admin.MemberView) []bundlePart {
 	fresh := admin.Stale
 	if group.Leads() {
 		fresh = admin.Current
@@ -124,8 +124,9 @@ func (c *bundleCollector) ofCluster(group admin.Group, views []admin.MemberView)
 	}
 }
 
-// ofDaemon begins with what a daemon can say without a look at its state, which may stand still.
-func (c *bundleCollector) ofDaemon(d admin.Server) []bundlePart {
+// daemonParts returns the files to collect from one daemon. Those that do not need the daemon's state come first,
+// because access to that state may hang.
+func (c *bundleCollector) daemonParts(d admin.Server) []bundlePart {
 	parts := []bundlePart{
 		{"log.txt", func(ctx context.Context) ([]byte, error) { return c.client.RecentLog(ctx, d) }},
 		{"goroutines.txt", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "goroutine", true) }},
@@ -147,8 +148,8 @@ func asJSON[T any](value T, err error) ([]byte, error) {
 	return append(dfs.PrintableJSON(text), '\n'), err
 }
 
-// collectDaemon gives up a daemon that does not answer the first question: each further one
-// would take as long.
+// collectDaemon adds the files of one daemon. It skips a daemon that does not respond to the first request,
+// because each further request would wait as long.
 func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) error {
 	dir := "namenodes/"
 	if d.DataNode {
@@ -158,12 +159,12 @@ func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) err
 		return c.add(dir+dfs.Printable(d.ID), nil, dfs.Errorf(dfs.Invalid, "its ID cannot be the name of a directory"))
 	}
 	dir += d.ID + "/"
-	for i, p := range c.ofDaemon(d) {
+	for i, p := range c.daemonParts(d) {
 		content, err := c.get(ctx, p)
 		if i == 0 {
 			code := dfs.CodeOf(err)
 			if code == dfs.Forbidden || code == dfs.Unauthenticated {
-				return err // a bundle of nothing would hide that
+				return err // an empty bundle would hide that the caller lacks the rights
 			}
 			silent := code == dfs.Unavailable || code == dfs.Timeout
 			if c.note(d.ID, silent); silent {
@@ -198,9 +199,10 @@ func (c *bundleCollector) collect(ctx context.Context, p bundlePart) error {
 	return c.add(p.name, content, err)
 }
 
-// add puts a file into the archive, or why it is missing into the index. It fails like the writer.
+// add puts a file into the archive, with credentials redacted. If missing is not nil, it records that error in the
+// index instead. It fails only if the archive cannot be written.
 func (c *bundleCollector) add(name string, content []byte, missing error) error {
-	if !strings.HasSuffix(name, ".pprof") { // which is compressed, and holds no text but names of functions
+	if !strings.HasSuffix(name, ".pprof") { // a profile is compressed, and its only text is function names
 		content = credential.Redact(content)
 	}
 	c.mu.Lock()

@@ -65,7 +65,8 @@ func encryptionKeygen(run *subcommand.Run) *cobra.Command {
 	return command
 }
 
-// onDirectories completes a command that does one thing to each of its arguments.
+// onDirectories adds --master-key and RunE to a command whose arguments are directories. The command calls do for
+// each directory, and prints done, a format whose %s is the directory.
 func onDirectories(run *subcommand.Run, command *cobra.Command, do func(*encryption.Keyring, string) error, done string) *cobra.Command {
 	var flag string
 	command.Flags().StringVar(&flag, "master-key", "", "`FILE` with the master key (default: $"+arguments.MasterKeyVariable+")")

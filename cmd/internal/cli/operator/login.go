@@ -152,7 +152,7 @@ func readKey(ctx context.Context, run *subcommand.Run) (credential.Key, error) {
 	return arguments.Named("standard input", credential.ParseKey, line)
 }
 
-// tryKey makes sure that the cluster knows the key, and returns whose it is and all NameNodes.
+// tryKey makes sure that the cluster accepts the key. It returns the key's identity and the URLs of all NameNodes.
 func tryKey(ctx context.Context, run *subcommand.Run, urls []string, key credential.Key) (who admin.Identity, _ []string, _ error) {
 	c, err := connect(run, urls, key.Text())
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const nodesAtATime = 16 // asked themselves
+const nodesAtATime = 16 // DataNodes that are probed in parallel
 
 func nodesCommand(run *subcommand.Run) *cobra.Command {
 	var stale, disks bool
@@ -121,7 +121,8 @@ func printNodes(run *subcommand.Run, nodes []admin.Node, problems []string) erro
 	return run.PrintLines(problems)
 }
 
-// problemsOfNodes says what somebody has to look after.
+// problemsOfNodes returns a sentence for each DataNode that needs attention. If servers is set, the advice names
+// the commands for 'dfs server' instead of those for separate daemons.
 func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, servers bool) []string {
 	forget := "forget it with 'dfs admin forget"
 	if servers {
@@ -132,7 +133,7 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, s
 	asking.SetLimit(nodesAtATime)
 	for i, n := range nodes {
 		switch {
-		case n.State == admin.StateDown && n.Service == admin.StateDrained: // as somebody has wanted it
+		case n.State == admin.StateDown && n.Service == admin.StateDrained: // drained and shut down on purpose
 		case n.State == admin.StateDown && n.Healed:
 			problems[i] = fmt.Sprintf("%s is down, and its chunks are fully re-replicated: start it again, or %s %s'", n.ID, forget, n.ID)
 		case n.State == admin.StateDown:
@@ -143,7 +144,7 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, s
 			problems[i] = fmt.Sprintf("%s: %s", n.ID, n.Problem)
 		case !n.Writable && n.URL != "":
 			asking.Go(func() error {
-				// One that is full says that it is well.
+				// A DataNode that is merely full passes this check, and needs no attention.
 				if err := c.CheckDataNode(ctx, n.URL); err != nil {
 					problems[i] = fmt.Sprintf("%s rejects writes: %s", n.ID, dfs.MessageOf(err))
 				}
@@ -151,11 +152,12 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, s
 			})
 		}
 	}
-	_ = asking.Wait() // what fails is a problem
+	_ = asking.Wait() // failures are recorded in problems
 	return slices.DeleteFunc(problems, func(problem string) bool { return problem == "" })
 }
 
-// stateAndService is the state, and what is wanted of a node that is not there.
+// stateAndService returns the STATE cell of a DataNode, like "down,draining". It adds the drain state unless the
+// state says the same, and "healed" if the DataNode is down and its chunks are fully replicated elsewhere.
 func stateAndService(n admin.Node) string {
 	text := n.State
 	if n.Service != "" && n.Service != admin.InService && n.State != n.Service {

@@ -12,12 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// This file finds out whether a command of an operator has changed anything.
+// This file makes the operator's commands safe to repeat. It supports --if-exists and --if-not-exists, and reads
+// the state before and after a command for the field "changed" of --json.
 
 // state reads the part of a cluster that a command changes, for subcommand.Run.Changes.
 type state func() (any, error)
 
-// observed makes a change of access, and notes in its result whether the state is as before.
+// observed calls apply, and sets Unchanged in its result if current reads the same state before and after.
 func observed(run *subcommand.Run, current state, apply func() (admin.Change, error)) (admin.Change, error) {
 	var change admin.Change
 	changed, err := run.Changes(current, func() (err error) {
@@ -75,8 +76,9 @@ func keyState(ctx context.Context, c *admin.Client, name string) state {
 	}
 }
 
-// existingKey returns what AddKey returned when it made the key, or names how the key differs from
-// the wanted one. Grants and a root that are not given are not compared. The cause is the rejection of AddKey.
+// existingKey serves 'key new --if-not-exists' after AddKey has failed with the error cause. If the existing key
+// matches wanted, it returns the key as AddKey would have. Otherwise its error names the differences. Grants and a
+// root are compared only if wanted has them.
 func existingKey(ctx context.Context, c *admin.Client, wanted admin.Key, cause error) (admin.Change, error) {
 	key, err := findKey(ctx, c, wanted.ID)
 	if dfs.CodeOf(err) == dfs.NotFound { // the caller does not manage it
@@ -105,7 +107,7 @@ func keyDifferences(key, wanted admin.Key) (differences []string, _ error) {
 	if lacking := without(grants, key.Grants); len(lacking) > 0 {
 		differences = append(differences, "it lacks "+strings.Join(lacking, " "))
 	}
-	// An upgrade gives all-users, and scripts from before it must go on working.
+	// An upgrade adds all-users to keys. That is no difference, so that older scripts keep working.
 	if extra := without(key.Grants, append(grants, dfs.AllUsers.String())); len(grants) > 0 && len(extra) > 0 {
 		differences = append(differences, "it also has "+strings.Join(extra, " "))
 	}
@@ -141,7 +143,7 @@ func rulesState(ctx context.Context, c *admin.Client, provider string) state {
 	}
 }
 
-// securityState has the secrets of the cluster, and the keys of its DataNodes.
+// securityState reads the secrets of the cluster, and the keys of its DataNodes.
 func securityState(ctx context.Context, c *admin.Client) state {
 	return func() (any, error) {
 		security, err := c.Security(ctx)
@@ -156,7 +158,7 @@ func securityState(ctx context.Context, c *admin.Client) state {
 	}
 }
 
-// addressState has the addresses of the NameNode and the DataNode with an ID.
+// addressState reads the addresses of the NameNode and the DataNode with an ID.
 func addressState(ctx context.Context, c *admin.Client, id string) state {
 	return func() (any, error) {
 		status, err := c.Status(ctx)
@@ -175,7 +177,7 @@ func addressState(ctx context.Context, c *admin.Client, id string) state {
 	}
 }
 
-// dataNodeState has one property of a DataNode.
+// dataNodeState reads one property of a DataNode.
 func dataNodeState(ctx context.Context, c *admin.Client, id string, property func(health.DataNode) any) state {
 	return func() (any, error) {
 		status, err := c.Status(ctx)
@@ -188,7 +190,7 @@ func dataNodeState(ctx context.Context, c *admin.Client, id string, property fun
 	}
 }
 
-// diskCondition has the kind of a data directory, and whether it is in service.
+// diskCondition reads the kind of a data directory, and whether it is in service.
 func diskCondition(ctx context.Context, c *admin.Client, server, dir string) state {
 	return func() (any, error) {
 		disk, err := c.DiskState(ctx, server, dir)

@@ -93,13 +93,13 @@ func endLogin(ctx context.Context, run *subcommand.Run, saved subcommand.Login) 
 		defer c.Close()
 		_, err = admin.New(c).EndTemporaryCredential(ctx, string(key.ID))
 	}
-	if err != nil && dfs.CodeOf(err) != dfs.Unauthenticated { // that one has ended already
+	if err != nil && dfs.CodeOf(err) != dfs.Unauthenticated { // Unauthenticated: it has ended already
 		run.Notice(fmt.Sprintf("warning: credential %s stays valid until it expires or 'dfs admin credential rm %[1]s': %s", key.ID, dfs.MessageOf(err)))
 	}
 }
 
-// mentionReplaced tells of a temporary credential that a login has replaced. It is not ended, because
-// an S3 client may be using it, or a mount that has not yet taken the new one.
+// mentionReplaced prints a notice if a new login has replaced a temporary credential that still works. It does not
+// end that credential, because an S3 client may be using it, or a mount that has not yet read the new one.
 func mentionReplaced(ctx context.Context, run *subcommand.Run, saved subcommand.Login) {
 	key, err := credential.ParseKey(credential.Clean(saved.Key))
 	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
@@ -114,7 +114,7 @@ func mentionReplaced(ctx context.Context, run *subcommand.Run, saved subcommand.
 		who, err = admin.New(c).Whoami(ctx, admin.Current)
 	}
 	if dfs.CodeOf(err) == dfs.Unauthenticated {
-		endLogin(ctx, run, saved) // that of a disabled user could come back
+		endLogin(ctx, run, saved) // if its user is only disabled, it could become valid again
 		return
 	}
 	until := "it expires"
@@ -124,7 +124,8 @@ func mentionReplaced(ctx context.Context, run *subcommand.Run, saved subcommand.
 	run.Notice(fmt.Sprintf("the earlier login stays valid until %s, for programs that use it, and also after 'dfs logout'; end it with 'dfs admin credential rm %s'", until, key.ID))
 }
 
-// printOwnS3 prints the S3 form of a login, or else a new temporary credential of the caller's key.
+// printOwnS3 prints S3 credentials for the caller: those of the current temporary login, whose text is proof, or
+// else a new temporary credential of the caller's key.
 func printOwnS3(ctx context.Context, run *subcommand.Run, c *admin.Client, who admin.Identity, proof string) error {
 	if who.Key == nil || who.Key.ID == admin.Anonymous {
 		return dfs.Errorf(dfs.Conflict, "credentials for S3 stand for a key, and you use none; log in with 'dfs login'")

@@ -60,9 +60,9 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 	}
 }
 
-// orWithSecret repeats a command with the secret of the server whose env file is loaded, if the key
-// from that file is not accepted. It may be disabled, and a NameNode that was started without a
-// quorum knows only the keys of its last snapshot.
+// orWithSecret wraps a command so that it is retried with the cluster's secret if the key from a server's env file
+// is rejected, or no NameNode responds. That key may be disabled, and a NameNode that was started without a quorum
+// knows only the keys of its last snapshot.
 func orWithSecret(run *subcommand.Run, do func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		err := do(command, args)
@@ -82,7 +82,8 @@ func orWithSecret(run *subcommand.Run, do func(*cobra.Command, []string) error) 
 	}
 }
 
-// fallbackSecret returns the file that orWithSecret can still try, or "".
+// fallbackSecret returns the secret file that orWithSecret can retry with, or "". There is one only if the
+// environment comes from the env file of a server, and no flag has chosen a credential.
 func fallbackSecret(run *subcommand.Run) string {
 	if run.SecretFile != "" || run.Cluster != "" {
 		return ""
@@ -133,7 +134,8 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 	return command
 }
 
-// showFrame shows one frame of top. History is kept for when it cannot be had.
+// showFrame shows one frame of 'dfs top'. It updates history, which keeps its last value if the request fails.
+// While no NameNode responds, the frame says so, unless orWithSecret can still retry with the secret.
 func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, history *health.History, live bool) error {
 	status, err := c.Status(ctx)
 	var text string
