@@ -1,2 +1,4 @@
-// Package sites has the subcommands that reach another site: dfs offsite and dfs import.
+// Package sites has the subcommands that reach another site: dfs offsite and dfs import. They parse flags and
+// print results; the packages offsite and s3import do the work. A "point" is a restore point: one consistent copy
+// of a directory in the archive at a TARGET.
 package sites

@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// useEnvFile replaces the AWS_ variables of the process by those of a file. On a server, the shell's
-// point at the cluster itself, so none of them may fill in for one that the file leaves out.
+// useEnvFile replaces the AWS_ variables of the process by those of a file. On a server, the shell's variables
+// point at the cluster itself, so they are removed even where the file does not set them.
 func useEnvFile(name string) error {
 	text, err := credential.ReadPrivateText(name)
 	if err != nil {
@@ -41,9 +41,9 @@ func useEnvFile(name string) error {
 	return nil
 }
 
-// parseEnvFile follows the rules of EnvironmentFile= in systemd.exec(5), by which the schedule gets the
-// same file. Unlike a shell, they expand nothing and give no meaning to $, & or a # behind a value.
-// It refuses the mistakes by which the schedule would lose a credential. Its errors quote nothing of the file.
+// parseEnvFile follows the rules of EnvironmentFile= in systemd.exec(5), because the scheduled runs get the same
+// file from systemd. Unlike a shell, those rules expand nothing and give no meaning to $, & or a # after a value.
+// parseEnvFile refuses mistakes that would make systemd drop a credential. Its errors quote nothing of the file.
 func parseEnvFile(text string) (map[string]string, error) {
 	whole := text
 	line := func() int { return 1 + strings.Count(whole[:len(whole)-len(text)], "\n") }
@@ -60,7 +60,9 @@ func parseEnvFile(text string) (map[string]string, error) {
 			return nil, fmt.Errorf("line %d begins with 'export', so systemd skips it; remove that word", line())
 		}
 		value, rest, closed := cutValue(text[len(key)+1:])
-		closedLater := strings.Contains(value, "\n") && strings.Contains(key+value, "AWS_") // by a quote of another variable
+		// A value over several lines that involves an AWS_ variable means that a quote was left open, and the
+		// quote of a later variable has closed it.
+		closedLater := strings.Contains(value, "\n") && strings.Contains(key+value, "AWS_")
 		if !closed || closedLater {
 			return nil, fmt.Errorf("line %d opens a quote and does not close it", line())
 		}
@@ -70,7 +72,9 @@ func parseEnvFile(text string) (map[string]string, error) {
 	return variables, nil
 }
 
-// cutValue reads quoted parts for as long as they follow each other, and then the rest of the line.
+// cutValue reads the value at the start of text: first any quoted parts, then the unquoted rest of the line. For
+// example, "a b" 'c' d gives a bcd. A backslash escapes any character outside quotes, only a few in double quotes,
+// and none in single quotes; an escaped newline is dropped. If a quote is left open, closed is false.
 func cutValue(text string) (value, rest string, closed bool) {
 	var read []byte
 	for text = strings.TrimLeft(text, " \t"); text != "" && (text[0] == '\'' || text[0] == '"'); text = strings.TrimLeft(text, " \t") {

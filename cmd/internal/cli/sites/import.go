@@ -64,7 +64,7 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 		}
 		options.CurrentOnly = options.CurrentOnly || !*versions
 		options.Dir, options.Failed, options.Warn = dir.String(), r.Complain, warner(r)
-		options.Planned = func(url string, size int64) { // the run fails by itself when its output does
+		options.Planned = func(url string, size int64) { // Run.Execute reports a failure to print
 			_ = r.Show(map[string]any{"action": "copy", "url": url, "size": size}, "copy %s", display.Quoted(url))
 		}
 		progress, stop := showProgress(r, "%d objects seen, %s read")

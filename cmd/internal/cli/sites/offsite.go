@@ -56,6 +56,7 @@ func addMaxDelete(command *cobra.Command, value *float64) {
 	command.Flags().Var((*percent)(value), "max-delete", "refuse if more than this share of the files is gone since the previous point; renames do not count")
 }
 
+// shownPoint is a restore point as it is printed.
 type shownPoint struct {
 	ID    string    `json:"id"`
 	Time  time.Time `json:"time"`
@@ -139,7 +140,7 @@ one that is not thawed gives exit code 1.`,
 			case r.JSON:
 				found = append(found, d)
 			case d.Path == "":
-				_ = r.Say("%s", d.Problem) // the run fails by itself when its output does
+				_ = r.Say("%s", d.Problem) // Run.Execute reports a failure to print
 			default:
 				_ = r.Say("%s of point %s has data in %s", display.Quoted(d.Path), d.Point, d.Object) // likewise
 			}

@@ -81,7 +81,7 @@ A file that cannot get one of those, or a hard link, is restored and counts as f
 			if r.JSON {
 				planned = append(planned, plannedFile{action, path})
 			} else {
-				_ = r.Say("would %s %s", action, display.Quoted(path)) // the run fails by itself when its output does
+				_ = r.Say("would %s %s", action, display.Quoted(path)) // Run.Execute reports a failure to print
 			}
 		}
 		options.Skipping = func(file offsite.SkippedTrash) {
@@ -146,6 +146,8 @@ func showRestored(r *subcommand.Run, options *offsite.RestoreOptions, result sho
 	return err
 }
 
+// destination completes and returns cluster if the argument DST is dfs:/path, or local if it is a local path. The
+// caller must call done.
 func destination(r *subcommand.Run, text string, cluster *site.Destination, local *offsite.Local) (to offsite.Destination, done func(), err error) {
 	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
 		local.Path, local.Warn, local.DryRun = text, warner(r), cluster.DryRun

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	retryAfter = time.Minute // a failed run, at first
+	retryAfter = time.Minute // the first pause after a failed run; it doubles with each failure
 	gcPercent  = 30
 )
 
@@ -84,7 +84,7 @@ out, with exit code 1.`,
 	return command
 }
 
-const maxLock = 100 * 365 * 24 * time.Hour // as S3 has it
+const maxLock = 100 * 365 * 24 * time.Hour // the longest retention that S3 allows
 
 func checkInterval(flag string, d time.Duration, given bool, most time.Duration) error {
 	if given && (d < time.Second || d > most) {
@@ -93,7 +93,8 @@ func checkInterval(flag string, d time.Duration, given bool, most time.Duration)
 	return nil
 }
 
-// repeat goes on after failures, which 'dfs status' shows. Only a first run that cannot ever succeed ends it.
+// repeat calls run at the interval every until ctx ends. After a failure, which 'dfs status' shows, it retries
+// sooner. It returns an error only if the very first run fails permanently.
 func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run func() error) error {
 	for first, retry := true, retryAfter; ; first = false {
 		next := time.Now().Add(every)
@@ -101,7 +102,7 @@ func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run fun
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil, errors.Is(err, subcommand.ErrReported): // a point with omissions is a point
+		case err == nil, errors.Is(err, subcommand.ErrReported): // a restore point that omits files counts as success
 			retry = retryAfter
 		case first && site.Permanent(err):
 			return err
@@ -125,7 +126,7 @@ func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs
 		err = dfs.Errorf(dfs.Invalid, "%s is not a directory", dir)
 	}
 	if err != nil {
-		if site.Permanent(err) { // else the cluster cannot be told
+		if site.Permanent(err) { // after other errors, the cluster could not take a report either
 			runner.ReportFailure(ctx, err)
 		}
 		return err
@@ -164,8 +165,9 @@ func andVersions(count int64) string {
 	return fmt.Sprintf("; %d noncurrent versions and delete markers", count)
 }
 
-// checkApart refuses a target in the cluster that is copied. A cluster without a secret, which is
-// for trying things out, only gets a warning, unless the archive would contain itself.
+// checkApart refuses a target that lies in the cluster being copied, unless --allow-same-cluster is given. A
+// cluster without a secret, which is for trying things out, only gets a warning. A target inside the copied
+// directory is always refused, because the archive would contain itself.
 func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
 	if to.locate == nil {
 		return nil

@@ -21,7 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/target"
 )
 
-// location is a TARGET.
+// location is a parsed TARGET argument: the place of an off-site archive.
 type location struct {
 	scheme string // "s3", "dfs", or "" for a local directory
 	host   string // a bucket or a login
@@ -80,7 +80,7 @@ func addReplicationFlag(command *cobra.Command, replication **int, usage string)
 	})
 }
 
-// opened is a target. It must be closed.
+// opened is a TARGET with its archive ready for use. It must be closed.
 type opened struct {
 	location
 	archive.Archive
@@ -88,7 +88,7 @@ type opened struct {
 	cluster *client.Client // of a dfs:// target
 	// locate returns the ID of the cluster that holds the target, if any, and its path there.
 	locate      func(context.Context) (cluster, dir string, err error)
-	sameCluster bool // that may be the one that is copied
+	sameCluster bool // --allow-same-cluster: the target may lie in the cluster being copied
 }
 
 func (o *opened) close() {
@@ -97,7 +97,7 @@ func (o *opened) close() {
 	}
 }
 
-// open calls nobody yet.
+// open prepares the store and the encryption key of the TARGET text. It sends no request yet.
 func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) (o *opened, err error) {
 	o = new(opened)
 	if o.location, err = parseLocation(text); err != nil {
@@ -142,7 +142,8 @@ func (f *targetFlags) with(r *subcommand.Run, do func(ctx context.Context, a *ar
 	}
 }
 
-// loggedIn uses the login alone: flags and variables are meant for the other cluster.
+// loggedIn returns a client for the cluster of a saved login. It ignores the credential and the addresses in flags
+// and environment variables, which are meant for the other cluster.
 func loggedIn(r *subcommand.Run, name string) (*client.Client, error) {
 	file, err := subcommand.ReadLogins()
 	if err != nil {
@@ -155,6 +156,7 @@ func loggedIn(r *subcommand.Run, name string) (*client.Client, error) {
 	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: subcommand.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
 }
 
+// readKey reads the age key in a file. It returns nil if file is "", which means an unencrypted archive.
 func readKey(file string) (*archive.Key, error) {
 	if file == "" {
 		return nil, nil
@@ -188,7 +190,8 @@ func newThrottle(bytesPerSecond int64) target.Throttle {
 	}
 }
 
-// warner prints also with --quiet: a job that nobody watches should leave these in its log.
+// warner returns a function that prints a warning, even with --quiet: an unattended job should leave its warnings
+// in its log.
 func warner(r *subcommand.Run) func(string) {
 	return func(message string) { r.Complain(dfs.Errorf(dfs.Invalid, "%s", message)) }
 }
