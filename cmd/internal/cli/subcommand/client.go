@@ -29,7 +29,8 @@ const (
 // stallTimeoutVariable sets client.Config.StallTimeout.
 const stallTimeoutVariable = "DFS_STALL_TIMEOUT"
 
-// With runs a subcommand with a client of its own, whose configuration change may adapt.
+// With returns the RunE of a subcommand: it makes a client, calls f with it, and closes it. The functions in
+// change may adjust the client's configuration.
 func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		c, err := r.Client(change...)
@@ -102,8 +103,8 @@ func (r *Run) nameNodesFrom() string {
 	return "--namenodes"
 }
 
-// destination finds out which NameNodes are meant, and with which credential. Flags count
-// before the environment, that before a login, and that before the usual secret file.
+// destination chooses the NameNodes and the credential. The order of precedence is: flags, environment variables,
+// a saved login, and last UsualSecretFile.
 func (r *Run) destination() (config client.Config, err error) {
 	file, err := ReadLogins()
 	if err != nil {
@@ -139,18 +140,19 @@ func (r *Run) destination() (config client.Config, err error) {
 	return config, err
 }
 
-// loginInFile is a client.Config.LatestLogin for a file of a key.
+// loginInFile returns a client.Config.LatestLogin that reads the key from a file again.
 func loginInFile(name string) func() string {
 	return func() string {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
 			return "" // a pipe can be read only once
 		}
-		text, _ := credential.ReadPrivate(name) // the client keeps its login
+		text, _ := credential.ReadPrivate(name) // after an error, the client keeps its present key
 		return text
 	}
 }
 
-// savedLogin is a client.Config.LatestLogin for what 'dfs login' saves in the place of a login.
+// savedLogin returns a client.Config.LatestLogin that reads the key which a later 'dfs login' saves under the name
+// of this login. It returns nil if the login is not in the file.
 func savedLogin(file Logins, login Login) func() string {
 	for name, saved := range file.Clusters {
 		if saved.Key == login.Key {
@@ -160,7 +162,8 @@ func savedLogin(file Logins, login Login) func() string {
 	return nil
 }
 
-// Fingerprint returns the CA that the credential of this run, or else a saved login, believes; "" for none.
+// Fingerprint returns the fingerprint of the CA that the credential of this run trusts, or else the saved login.
+// It returns "" if there is none.
 func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
 	proof, source, _, err := r.credential(login)
 	if err != nil {
@@ -176,8 +179,8 @@ func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
 	return tlsIdentity.Believed[0], nil
 }
 
-// credential returns the text of the credential, "" for none, and where it comes from. The first
-// source that is set counts, and is refused when it is empty: the next one may be the operator's.
+// credential returns the text of the credential, "" for none, and where it comes from. The first source that is
+// set wins. An empty one is an error, because falling back to the next source could use the operator's secret.
 func (r *Run) credential(login Login) (text, source string, isFile bool, err error) {
 	variable, value := firstSet(keyVariable, KeyFileVariable, arguments.SecretFileVariable)
 	switch inEnvironment := r.Cluster == "" && variable != ""; {
@@ -196,7 +199,7 @@ func (r *Run) credential(login Login) (text, source string, isFile bool, err err
 		return login.Key, "the key in " + LoginsPath(), false, nil
 	default:
 		if usual, err := credential.ReadSecrets(UsualSecretFile); err != nil || len(usual.All) == 0 {
-			return "", "", false, nil // this is no operator on a NameNode
+			return "", "", false, nil // the caller is not the operator on a NameNode's machine
 		}
 		source = UsualSecretFile
 	}

@@ -12,9 +12,9 @@ import (
 // Exit codes.
 const (
 	exitDone       = 0
-	exitFailed     = 1 // of a status: somebody has to look
+	exitFailed     = 1 // for a status command: something needs attention
 	exitUsage      = 2
-	exitNoResponse = 3 // of a status: nobody could be asked
+	exitNoResponse = 3 // for a status command: no NameNode responded
 	ExitHeld       = 4 // of an exclusive mount: somebody else holds its root
 )
 
@@ -24,7 +24,7 @@ var ErrReported = errors.New("some of it failed")
 // errMisused is ErrReported where one of the errors was the caller's mistake.
 var errMisused = errors.New("some of it makes no sense")
 
-// NoResponse marks an error as meaning that nobody could be asked, which has an exit code of its own.
+// NoResponse marks an error as meaning that no NameNode responded, which has an exit code of its own.
 func NoResponse(cause error) error { return &noResponseError{cause} }
 
 type noResponseError struct{ cause error }

@@ -42,8 +42,9 @@ func OwnChecks(commands ...*cobra.Command) []*cobra.Command {
 	return commands
 }
 
-// checkArguments refuses what would be dropped or replaced by a default. A global flag may be
-// repeated, so that a wrapper script can set a default for it.
+// checkArguments refuses empty arguments and flags, which a default would silently replace, and a repeated flag,
+// whose first value would be dropped. A global flag may be repeated, so that a wrapper script can set a default
+// for it.
 func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) {
 	if command.DisableFlagParsing {
 		return nil
@@ -76,8 +77,9 @@ func isEmpty(value pflag.Value) bool {
 	return isText && strings.TrimSpace(value.String()) == ""
 }
 
-// refuseUnknown returns a function that tells whether the help of a group of subcommands was asked
-// for in place of one that does not exist. Cobra would print that help and report success.
+// refuseUnknown intercepts the help for an unknown subcommand, as in "dfs admin nosuch --help". Cobra would print
+// the help of the parent and report success. After the command has run, the returned function gives the error for
+// such a case, or nil.
 func refuseUnknown(root *cobra.Command) (rejection func() error) {
 	var err error
 	help := root.HelpFunc()

@@ -22,13 +22,13 @@ type Logins struct {
 	Clusters map[string]Login `yaml:"clusters"`          // by name; never nil
 }
 
-// Login is one login.
+// Login is what 'dfs login' has saved for one cluster.
 type Login struct {
 	NameNodes []string `yaml:"namenodes"` // base URLs
 	Key       string   `yaml:"key"`
 }
 
-// LoginsPath returns where the file lies, "" for a user without a home.
+// LoginsPath returns the path of config.yaml, or "" for a user without a home directory.
 func LoginsPath() string {
 	if dir := os.Getenv("XDG_CONFIG_HOME"); dir != "" {
 		return filepath.Join(dir, "dfs", "config.yaml")
@@ -39,8 +39,8 @@ func LoginsPath() string {
 	return ""
 }
 
-// ReadLogins reads the file. One that the user cannot see is an empty one. Errors: dfs.Invalid,
-// also when others may read it.
+// ReadLogins reads config.yaml. A file that is missing or that the user cannot see counts as empty. Errors:
+// dfs.Invalid, also when other users may read the file.
 func ReadLogins() (file Logins, err error) {
 	if _, missing := os.Stat(LoginsPath()); missing == nil {
 		text, err := credential.ReadPrivateText(LoginsPath())
@@ -50,7 +50,7 @@ func ReadLogins() (file Logins, err error) {
 		decoder := yaml.NewDecoder(strings.NewReader(text))
 		decoder.KnownFields(true)
 		if err := decoder.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
-			// The decoder's words may quote a key.
+			// Leave out the decoder's message, which may quote a key.
 			return file, dfs.Errorf(dfs.Invalid, "%s is not the YAML that 'dfs login' writes; correct it, or remove it and log in again", LoginsPath())
 		}
 	}
@@ -69,16 +69,16 @@ func (f Logins) Find(name string) (Login, error) {
 	return cluster, nil
 }
 
-// LatestLogin is a client.Config.LatestLogin for what 'dfs login' saves under a name.
+// LatestLogin returns a client.Config.LatestLogin that reads the key which 'dfs login' has last saved under name.
 func LatestLogin(name string) func() string {
 	return func() string {
-		file, _ := ReadLogins() // the client keeps its login
+		file, _ := ReadLogins() // after an error, the client keeps its present key
 		return file.Clusters[name].Key
 	}
 }
 
-// At returns a cluster that has one of these NameNodes, the current one first; else the
-// zero Cluster.
+// At returns a login that has one of these NameNodes, preferring the current one. It returns the zero Login if
+// there is none.
 func (f Logins) At(nameNodes []string) Login {
 	for _, name := range append([]string{f.Current}, slices.Sorted(maps.Keys(f.Clusters))...) {
 		for _, text := range nameNodes {

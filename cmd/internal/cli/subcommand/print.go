@@ -56,7 +56,7 @@ func (r *Run) PrintLines(lines []string) error {
 	return nil
 }
 
-// Notice tells, on one line, something that is no failure.
+// Notice prints a line to standard error that is not a failure. --quiet hides it.
 func (r *Run) Notice(message string) {
 	if !r.Quiet {
 		r.printError(display.Sentence(message))
@@ -83,8 +83,7 @@ func (r *Run) adviceOn(err error) string {
 	return ""
 }
 
-// plainTime replaces what Go says of a context that has ended, and what nobody
-// else understands.
+// plainTime replaces Go's messages for an ended context with words that users understand.
 func plainTime(text string) string {
 	return strings.NewReplacer("context deadline exceeded", "timed out", "context canceled", "interrupted").Replace(text)
 }
@@ -95,7 +94,7 @@ func (r *Run) printError(line string) {
 	fmt.Fprintf(r.Stderr, "%s: %s\n", r.Name, line)
 }
 
-// Buffered returns a Run for work that goes on beside other work. What that prints waits for Flush.
+// Buffered returns a Run for work that runs concurrently with other work. Its output is held until Flush.
 func (r *Run) Buffered() *Buffered {
 	b := &Buffered{to: r}
 	b.Run = &Run{
@@ -124,7 +123,7 @@ func (b *Buffered) Flush() error {
 	return err
 }
 
-// Colours tells whether the output may have some: only on a terminal, and not with NO_COLOR.
+// Colours tells whether the output may be coloured: only on a terminal, and not with NO_COLOR or TERM=dumb.
 func (r *Run) Colours() bool {
 	return IsTerminal(r.Stdout) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }

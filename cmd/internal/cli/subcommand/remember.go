@@ -19,9 +19,9 @@ const (
 	usualMembers    = 3 // a cluster with fewer is about to grow
 )
 
-// recall adds the NameNodes that earlier runs have seen, and those that a server on this machine
-// lists. It does so only where they must prove to be of the cluster, and not when the flag
-// --namenodes says exactly whom to ask.
+// recall gives the client more NameNodes to try: those that earlier runs have cached, and those that a server on
+// this machine lists. It does so only if the credential lets the client verify that they belong to the cluster,
+// and not when --namenodes says exactly whom to ask.
 func (r *Run) recall(config *client.Config, tlsIdentity *credential.TLSIdentity) {
 	if tlsIdentity.Anonymous() || r.namesGiven() {
 		return
@@ -31,7 +31,7 @@ func (r *Run) recall(config *client.Config, tlsIdentity *credential.TLSIdentity)
 	config.Remembered = func() []string { return seen }
 }
 
-// remember saves the members for later runs. A failure loses only that.
+// remember caches the addresses of the NameNodes for recall in later runs. A failure does not fail the command.
 func (r *Run) remember(ctx context.Context, c *client.Client) {
 	if r.membersFile == "" {
 		return

@@ -35,9 +35,9 @@ type Run struct {
 	Glob       bool
 	NoGlob     bool
 
-	namesGiven  func() bool // by the flag
+	namesGiven  func() bool // tells whether --namenodes was given
 	membersFile string      // in which the members of the cluster are remembered; "" for none
-	printing    sync.Mutex  // held while a line goes to stderr: notices come from elsewhere
+	printing    sync.Mutex  // held while a line goes to stderr: other goroutines print notices
 
 	namesNoCluster atomic.Bool // a client was made for the default addresses
 }

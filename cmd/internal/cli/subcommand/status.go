@@ -13,22 +13,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A cluster may have no leader when its status is wanted. These requests sit out an election, then
-// take the word of any NameNode, and give up long before --timeout.
+// A cluster may have no leader when its status is wanted. The requests in this file wait as long as an election
+// takes, then accept the response of any NameNode, and give up long before --timeout.
 
 const (
-	// StatusTimeout is how long a status waits for a NameNode that leads, or for any
-	// that answers: longer than an election. What is said then is soon said.
+	// StatusTimeout is how long a status command waits for a leader, or for any NameNode to respond. It is longer
+	// than an election, but short enough to report an outage promptly.
 	StatusTimeout = 4 * time.Second
-	lookInterval  = 500 * time.Millisecond // between two looks
+	lookInterval  = 500 * time.Millisecond // between two polls
 )
 
-// Unannounced keeps a client from saying that it will wait for --timeout: a
-// status gives up sooner, and a change of access waits for the daemons.
+// Unannounced is an option of Run.With that turns off the client's notices, such as that it will retry until
+// --timeout. That notice would mislead: a status command gives up sooner, and a change of access waits for the
+// daemons.
 func Unannounced(config *client.Config) { config.Notice = nil }
 
-// AskStatus gets a response from the leader. When that is not wanted, or nobody leads
-// for a while, any NameNode is asked, and old tells so.
+// AskStatus calls get for a response from the leader, or with stale from any NameNode. If there is no leader for
+// StatusTimeout, it falls back to any NameNode, prints a notice, and sets old.
 func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (response T, old bool, err error) {
 	if !stale {
 		watch := watchGroup(ctx, c, true)
@@ -54,22 +55,23 @@ func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, 
 	return response, false, failure
 }
 
-// WhileLed calls get, and ends its context when nobody has led for a while.
+// WhileLed calls get, and cancels its context when there has been no leader for StatusTimeout.
 func WhileLed[T any](ctx context.Context, c *admin.Client, get func(context.Context) (T, error)) (T, error) {
 	watch := watchGroup(ctx, c, true)
 	defer watch.stop()
 	return get(watch.ctx)
 }
 
-// groupWatch looks at the group while something is asked of it.
+// groupWatch polls the Raft group during a request, to cancel the request when no NameNode can serve it.
 type groupWatch struct {
 	ctx       context.Context // ends when there is nobody to wait for
 	cancel    context.CancelCauseFunc
 	ended     chan struct{}
-	responded bool // at the last look; to be read after stop
+	responded bool // a NameNode responded to the last poll; read it only after stop
 }
 
-// watchGroup watches until stop for a NameNode that leads, or for any.
+// watchGroup polls until stop is called. It cancels the watch's context when no NameNode has responded for
+// StatusTimeout or, if leader is set, when there has been no leader for that long.
 func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
 	w := &groupWatch{ended: make(chan struct{}), responded: true}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
@@ -108,7 +110,8 @@ func (w *groupWatch) stop() {
 	<-w.ended
 }
 
-// SettledStatus sits out an election, and the moment that a new leader needs to look around.
+// SettledStatus returns the cluster's status once a leader has counted the chunks. It waits up to StatusTimeout
+// for an election and for that count, and then returns whatever status it has.
 func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
 	for begun := time.Now(); ; {
 		status, err := c.Status(ctx)

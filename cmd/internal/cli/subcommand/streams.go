@@ -14,9 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// StandardInput is the standard input of the process. When that is closed, Go's
-// runtime has opened the null device in its place, for reading and writing, so that
-// no other file gets its number; a shell's </dev/null is for reading only.
+// StandardInput returns f, the standard input of the process, or a reader that fails if the process was started
+// with standard input closed. Go's runtime then opens the null device in its place, so that no other file gets
+// descriptor 0. The runtime opens it for reading and writing, which tells it from a shell's read-only </dev/null.
 func StandardInput(f *os.File) io.Reader {
 	var info, null unix.Stat_t
 	if unix.Fstat(int(f.Fd()), &info) != nil || unix.Stat(os.DevNull, &null) != nil {
@@ -29,7 +29,7 @@ func StandardInput(f *os.File) io.Reader {
 	return f
 }
 
-// closedInput is a standard input that is none.
+// closedInput stands for a closed standard input. Every Read fails.
 type closedInput struct{}
 
 func (closedInput) Read([]byte) (int, error) {
@@ -55,8 +55,8 @@ func (o *output) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// result is what a run ends with: its own failure, or that of its output, unless
-// that has been told.
+// result returns the error that a run ends with. That is the error of the output, if there was one and the run has
+// no error of its own left to print; otherwise it is err.
 func (o *output) result(err error) error {
 	if o.err != nil && (err == nil || errors.Is(err, ErrReported)) {
 		return o.err
@@ -65,7 +65,7 @@ func (o *output) result(err error) error {
 }
 
 // CloseOutput closes the standard output at the end of the process: some file
-// systems say only then that there was no room.
+// systems say only then that the disk is full.
 func CloseOutput(f *os.File, stderr io.Writer, code int) int {
 	if err := f.Close(); err != nil && code == exitDone {
 		fmt.Fprintf(stderr, "%s: %s\n", filepath.Base(os.Args[0]), outputError(err))
@@ -92,7 +92,7 @@ func IsTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// MakeOutputPrivate takes a file that standard output goes to away from other users.
+// MakeOutputPrivate sets mode 0600 if standard output goes to a regular file. Call it before printing a secret.
 func (r *Run) MakeOutputPrivate() error {
 	file, ok := r.Stdout.(*output).w.(*os.File)
 	if !ok {
@@ -108,8 +108,8 @@ func (r *Run) MakeOutputPrivate() error {
 	return nil
 }
 
-// Attach gives a command the streams of this run themselves, so that it sees a terminal
-// where there is one.
+// Attach connects a child process to the unwrapped streams of this run, so that it sees a terminal where there is
+// one.
 func (r *Run) Attach(child *exec.Cmd) {
 	child.Stdout, child.Stderr = r.Stdout.(*output).w, r.Stderr
 	if _, closed := r.Stdin.(closedInput); !closed {
