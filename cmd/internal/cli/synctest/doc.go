@@ -1,6 +1,6 @@
 // Package synctest tests dfs sync against other programs: rsync as the reference for its
-// behaviour, and PostgreSQL as a reader of what it has copied. It also takes the tree of a file server
-// in and out by every way, among them each kind of restore. It has only tests.
+// behaviour, and PostgreSQL as a reader of what it has copied. A round-trip test also copies a file server's tree
+// into a cluster and out again in every way, including each kind of restore. The package has only tests.
 //
 // For a longer run of the comparison with rsync, or to repeat one seed:
 //
