@@ -33,8 +33,8 @@ func (b *Bed) UseSecretOf(id string) {
 	b.must(durable.Replace(b.Path(secretFile), []byte(secret)))
 }
 
-// WhileSecretChanges has the operator's commands and one client follow the secret file of the
-// first server, as they would on that machine, until rotate returns.
+// WhileSecretChanges calls rotate, which is to rotate the cluster's secret. Meanwhile the operator's commands and
+// the client passed to rotate read the secret file of the first server, as they would on that machine.
 func (b *Bed) WhileSecretChanges(rotate func(following *client.Client)) {
 	b.t.Helper()
 	first := b.hosts[0]
@@ -55,7 +55,7 @@ func (b *Bed) NameNodes() (urls []string) {
 	return urls
 }
 
-// ClientConfig is that of the operator.
+// ClientConfig returns the configuration of a client with the operator's secret.
 func (b *Bed) ClientConfig() client.Config {
 	b.t.Helper()
 	secret, err := credential.ReadPrivate(b.Path(secretFile))
@@ -72,7 +72,7 @@ func (b *Bed) NewClient(config client.Config) *client.Client {
 	return c
 }
 
-// Client returns one of the operator.
+// Client returns a new client with the operator's secret.
 func (b *Bed) Client() *client.Client { return b.NewClient(b.ClientConfig()) }
 
 // Key makes a key and returns its text, which is also its S3 secret and its password.
@@ -101,7 +101,7 @@ func (b *Bed) Command(key string, args ...string) func(ctx context.Context, inpu
 		file = b.Path(fmt.Sprint("key", b.made))
 		b.must(os.WriteFile(file, []byte(key), 0o600))
 	}
-	if len(args) > 0 && args[0] != "namenode" { // that works on a directory
+	if len(args) > 0 && args[0] != "namenode" { // 'dfs namenode' works on a directory, not a cluster
 		args = slices.Concat([]string{"--namenodes", strings.Join(b.NameNodes(), ","), "--secret-file", file}, args)
 	}
 	return func(ctx context.Context, input string) (string, string, error) {
@@ -114,7 +114,7 @@ func (b *Bed) Command(key string, args ...string) func(ctx context.Context, inpu
 	}
 }
 
-// Dfs runs a command of the operator, and returns its standard output. The error has the rest.
+// Dfs runs a command of the operator, and returns its standard output. The error includes standard error.
 func (b *Bed) Dfs(args ...string) (string, error) {
 	b.t.Helper()
 	stdout, stderr, err := b.Command("", args...)(b.t.Context(), "")

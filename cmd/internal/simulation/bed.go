@@ -43,7 +43,7 @@ type Server struct {
 	SystemDisk int64 // the free bytes of the disk of --dir; 0 for plenty
 }
 
-// Bed is a cluster of simulated machines s1, s2 and so on. Its methods are for the goroutine of
+// Bed is a test bed: a cluster of simulated machines s1, s2 and so on. Its methods are for the goroutine of
 // the test, unless they say otherwise. They fail the test when something goes wrong.
 type Bed struct {
 	Net *memnet.Net // its hosts are the servers, and "client"
@@ -53,7 +53,7 @@ type Bed struct {
 	leaks *leak.Watch
 	log   *logBook
 	hosts []*host // in the order in which they were added
-	made  int     // hosts, disks and files of keys, for names
+	made  int     // a counter that makes the names of disks and key files unique
 
 	unmounts []func() // of all disks
 	started  sync.Map // the last *process of each server, by its ID; for any goroutine
@@ -65,7 +65,7 @@ type host struct {
 	id      string
 	number  int
 	dir     string  // --dir
-	system  *disk   // that dir is on
+	system  *disk   // the disk that holds dir
 	disks   []*disk // for chunks alone
 	hasData bool    // it keeps chunks in dir, too
 	process *process
@@ -215,7 +215,7 @@ func (b *Bed) Log(id string) string { return b.log.of(id) }
 
 func (h *host) ip() string { return fmt.Sprint("127.0.1.", h.number) }
 
-// port differs among the hosts, because those of memnet share one range of ports.
+// port returns a port number that is unique among all hosts, because the hosts of memnet share one range of ports.
 func (h *host) port(p Port) int { return 10_000 + 10*h.number + int(p) }
 
 func (h *host) address(p Port) string { return fmt.Sprint(h.ip(), ":", h.port(p)) }

@@ -17,18 +17,19 @@ import (
 
 const (
 	systemDiskFree = 8 << 30
-	// roomy is how many free bytes spare a write the look at the sizes of all files.
+	// roomy is the free space above which a write skips measuring all files to see whether the disk is full.
 	roomy = 64 << 20
 )
 
-// disk is a simulated file system with one directory. It knows its files from the DiskHook.
+// disk is a simulated file system with one directory. Its files are real, but its capacity and its faults are
+// simulated. It learns of new files through beforeDiskOp, which the DiskHook of its machine calls.
 type disk struct {
 	dir      string
 	capacity int64
 
 	mu       sync.Mutex // guards what follows
 	foreign  int64      // bytes that other programs use
-	fault    error      // of all operations if it is EIO, and else of those that write
+	fault    error      // EIO fails all operations; any other error fails only writes
 	files    map[string]struct{}
 	used     int64     // by files, when they were measured
 	measured time.Time // zero if the list of files is to be read again
@@ -111,7 +112,8 @@ func (b *Bed) SetReadOnly(dir string, readOnly bool) {
 	}
 }
 
-// FillDisk lets other programs use the disk of a directory, but for some bytes.
+// FillDisk simulates other programs that fill the disk of a directory until only leave bytes are free. The
+// returned function frees that space again.
 func (b *Bed) FillDisk(dir string, leave int64) (empty func()) {
 	d := diskOf(dir)
 	d.mu.Lock()
@@ -141,7 +143,8 @@ func isLocked(dir string) bool {
 	return syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) == syscall.EWOULDBLOCK
 }
 
-// boot is called before each start of the server, since the test may have changed the files.
+// boot prepares the disk for a start of its server. The files are listed again, since the test may have changed
+// them. A broken disk loses its directory, as if it could not be mounted.
 func (d *disk) boot() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -152,6 +155,8 @@ func (d *disk) boot() error {
 	return nil
 }
 
+// beforeDiskOp returns the simulated error of a disk operation: the disk's fault, or ENOSPC if it is full. It also
+// records the path of a write, so that the file counts as used space.
 func beforeDiskOp(op chunkdisk.Op, path string) error {
 	d := diskOf(path)
 	d.mu.Lock()
@@ -180,7 +185,8 @@ func (d *disk) space() (capacity, available int64) {
 	return d.capacity, d.available()
 }
 
-// available needs the lock.
+// available returns the free bytes, and measures the files again if there has been a write since the last time.
+// The caller must hold d.mu.
 func (d *disk) available() int64 {
 	if d.measured.IsZero() {
 		d.list()
@@ -212,7 +218,7 @@ func (d *disk) measure() {
 	for path := range d.files {
 		var info syscall.Stat_t
 		if syscall.Lstat(path, &info) != nil {
-			if d.touched.Before(d.measured) { // or else it may be about to be made
+			if d.touched.Before(d.measured) { // after a write at this instant, the file may be about to appear
 				delete(d.files, path)
 			}
 		} else if info.Mode&syscall.S_IFMT == syscall.S_IFREG {

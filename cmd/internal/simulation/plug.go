@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 )
 
-// plug is the network of one process. Goroutines cannot be killed, so a killed process runs on
-// until it has stopped, but with its plug pulled.
+// plug is the network connection of one simulated process. Goroutines cannot be killed, so a crash is simulated by
+// pulling the plug: the process runs on until it has shut down, but can no longer reach anybody.
 type plug struct {
 	net  *memnet.Net
 	host string

@@ -107,8 +107,8 @@ func (b *Bed) StartServer(id string, args ...string) {
 // SlowLoad has each start of a server's NameNode take that long, as with a large namespace.
 func (b *Bed) SlowLoad(id string, delay time.Duration) { b.host(id).loadDelay.Store(int64(delay)) }
 
-// loadHook holds up the Raft port of a process, which a NameNode opens at the beginning of its load.
-// Before that, the server opens it once to see that it is free.
+// loadHook returns a hook that simulates SlowLoad by delaying the opening of the Raft port, which a NameNode opens
+// when it begins to load. The first opening is not delayed: with it the server only checks that the port is free.
 func (h *host) loadHook() func(ctx context.Context, address string) error {
 	var opened atomic.Int64
 	return func(ctx context.Context, address string) error {
@@ -196,7 +196,8 @@ func (b *Bed) PowerCut(ids ...string) {
 	b.Kill(ids...)
 }
 
-// reap waits for the end of a process. After a crash it takes back what the process has written since.
+// reap waits for the end of a host's process. After a crash it restores --dir from the copy made at the crash,
+// which discards what the process has written while it shut down.
 func (b *Bed) reap(h *host) {
 	b.t.Helper()
 	p := h.process
@@ -212,8 +213,8 @@ func (b *Bed) reap(h *host) {
 	}
 }
 
-// awaitUnlocked waits until a crashed server has closed its data directories. Its command leaves
-// the rest of a slow stop to the exit of the process, which does not happen here.
+// awaitUnlocked waits until a crashed server has closed its data directories. 'dfs server' may return before a
+// slow shutdown is complete, and rely on the exit of the process, which does not happen in a simulation.
 func (b *Bed) awaitUnlocked(h *host) {
 	b.t.Helper()
 	deadline := time.Now().Add(daemon.StopTimeout + 5*time.Second)
