@@ -27,8 +27,9 @@ type selection struct {
 	Prefixes []string `json:"prefixes"` // stand for all objects below them
 }
 
-// offerArchive takes a selection as the body, and offers it as one ZIP file. That is all or nothing:
-// an archive that lacks objects would pass for complete.
+// offerArchive reads a selection from the body, and returns the link of a download of it as one ZIP file. If the
+// viewer may not read some objects, it returns those instead of a link: an archive without them would look
+// complete.
 func (d *Dashboard) offerArchive(c *request) (any, error) {
 	body, err := c.body(maxSelection)
 	if err != nil {
@@ -87,7 +88,8 @@ func (c *request) keysOf(dir string, selected selection) ([]string, error) {
 	return keys, checkDistinct(keys)
 }
 
-// sendArchive lists the selection again, because a download token is too cheap to hold all its keys.
+// sendArchive streams the ZIP file. It lists the selection again, because all the keys would take too much memory
+// in a download token.
 func (c *request) sendArchive(name, dir string, selected selection) error {
 	keys, err := c.keysOf(dir, selected)
 	if err != nil {
@@ -96,14 +98,15 @@ func (c *request) sendArchive(name, dir string, selected selection) error {
 	archive := zip.NewWriter(c.beginAttachment(name + ".zip"))
 	for _, key := range keys {
 		if err := c.addToArchive(archive, c.client.Bucket(dir), key); err != nil {
-			return objectError{key, dfs.MessageOf(err)} // without its directory, no tool takes the archive for whole
+			// Leave the ZIP file without its central directory, so that no tool takes it for complete.
+			return objectError{key, dfs.MessageOf(err)}
 		}
 	}
 	return archive.Close()
 }
 
 func (c *request) addToArchive(archive *zip.Writer, bucket client.Bucket, key string) error {
-	if err := c.modestObject(bucket, key, ""); err != nil {
+	if err := c.checkObjectChunkLimit(bucket, key, ""); err != nil {
 		return err
 	}
 	file, o, err := bucket.Open(c.ctx, key, "")
@@ -128,9 +131,10 @@ func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, 
 	return err
 }
 
-// offerDirectory offers what the viewer sees below a directory as one ZIP file, with the empty
-// directories and the symbolic links. A file that cannot be read breaks the download off.
-// If some of it is private to others, it returns those names, or leaves them out with "partial".
+// offerDirectory returns the link of a download of all that the viewer sees below a directory, as one ZIP file
+// with the empty directories and the symbolic links. A file that cannot be read aborts the download. If some
+// entries are private to other users, it returns their names instead of a link; with the parameter "partial" it
+// leaves them out.
 func (d *Dashboard) offerDirectory(c *request) (any, error) {
 	dir, partial := c.path(), c.query.Has("partial")
 	_, private, err := c.entriesBelow(dir)
@@ -192,7 +196,7 @@ func (c *request) archiveEntry(archive *zip.Writer, source, name string, e entry
 		_, err = io.WriteString(link, e.Target)
 		return err
 	}
-	if _, err := c.modestFile(source); err != nil {
+	if _, err := c.statWithinChunkLimit(source); err != nil {
 		return err
 	}
 	file, err := c.client.OpenWith(c.ctx, source, client.OpenOptions{})
@@ -206,8 +210,9 @@ func (c *request) archiveEntry(archive *zip.Writer, source, name string, e entry
 // unsafeInName matches what some system takes for a separator or a drive, and control characters.
 var unsafeInName = regexp.MustCompile(`^[^/]:|[\\\p{Cc}]`)
 
-// archivedName escapes in a key, as in a URL, what could unpack outside the target directory on any
-// system. The slashes stay. An empty name between them becomes %2F, except at the end of an empty folder.
+// archivedName returns the name of a key in a ZIP file. It percent-encodes whatever could unpack outside the
+// target directory on any system, and keeps the slashes: "../a//b" becomes "%2E%2E/a/%2F/b". An empty last segment
+// stays empty only if size is 0, which marks an empty folder.
 func archivedName(key string, size int64) string {
 	names := strings.Split(unsafeInName.ReplaceAllStringFunc(key, url.QueryEscape), "/")
 	for i, name := range names {

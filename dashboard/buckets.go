@@ -21,7 +21,8 @@ import (
 
 func (c *request) bucket() client.Bucket { return c.client.Bucket(c.path()) }
 
-// refused tells whether an error only says that the viewer may not know.
+// refused tells whether an error may only mean that the viewer lacks the right to see something. That includes
+// "not found", which the cluster also returns for a path that the viewer may not read.
 func refused(err error) bool {
 	return errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrNotFound)
 }
@@ -44,7 +45,7 @@ func listBuckets(c *request) (any, error) {
 		}
 		c.query.Set("path", settings.Root())
 	}
-	buckets, err := collect(c.children(0), usageNames, nameOf, func(e client.Entry) (bucketRow, bool) {
+	buckets, err := collect(c.children(0), maxScannedNames, nameOf, func(e client.Entry) (bucketRow, bool) {
 		name := strings.TrimSuffix(e.Name, "/")
 		return bucketRow{Name: name}, e.IsDir() && s3meta.IsBucketName(name)
 	})
@@ -147,13 +148,14 @@ func bucketSettings(c *request) (any, error) {
 	return settings, cmp.Or(err, checks.failure())
 }
 
-// bucketKeys returns the keys whose grants would open the next bucket of the same name.
+// bucketKeys returns the keys that have grants within the bucket. After its removal, they would have access to a
+// new bucket of the same name.
 func bucketKeys(c *request) (any, error) {
 	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	return slices.Sorted(maps.Keys(grants)), err
 }
 
-// removeBucket removes only an empty one.
+// removeBucket removes a bucket if it is empty.
 func removeBucket(c *request) (any, error) {
 	if _, err := s3bucket.Stat(c.ctx, c.client, c.path()); err != nil {
 		return nil, err
@@ -183,12 +185,13 @@ func (c *request) changePolicy(change func(string) (string, error)) error {
 	return s3bucket.SetPolicy(c.ctx, c.client, c.path(), policy)
 }
 
-// makePrivate closes each way by which a bucket can be public. It goes on after one that fails.
+// makePrivate ends public access by policy, by ACLs and by grants to anonymous. It tries all three even if one
+// fails.
 func makePrivate(c *request) (any, error) {
 	return nil, cmp.Or(c.changePolicy(s3bucket.WithoutPublic), c.ignorePublicACLs(), c.revokeFromEverybody())
 }
 
-// publicAccessBlock returns that of the bucket itself, and the ownership of its objects.
+// publicAccessBlock returns the bucket's own public access block, and its object ownership setting.
 func (c *request) publicAccessBlock() (_ iam.Block, ownership string, _ error) {
 	access, err := c.admin.BucketAccess(c.ctx, c.path(), string(iam.SettingBlock))
 	block, badBlock := iam.ParseBlock(access.Value)

@@ -15,7 +15,8 @@ const (
 	rowsAtOnce = 16
 )
 
-// checks asks the cluster what the viewer may do. It is safe for concurrent use.
+// checks asks the cluster what the viewer may do, so that the page offers only those actions. A handler gives the
+// result of each check to pass, and finally returns the error from failure. It is safe for concurrent use.
 type checks struct {
 	*client.Preflight
 
@@ -25,8 +26,8 @@ type checks struct {
 
 func (c *request) checks() *checks { return &checks{Preflight: c.client.Preflight(c.ctx)} }
 
-// pass takes the result of a check. An error that is no rejection is kept for failure: an outage
-// must not look like a lack of rights.
+// pass tells whether the check that returned err allows the action. If err is not a rejection but, say, a timeout,
+// pass saves it for the method failure: an outage must not look like a lack of rights.
 func (k *checks) pass(err error) bool {
 	if err == nil {
 		return true

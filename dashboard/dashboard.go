@@ -26,23 +26,25 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// What all viewers of one NameNode may have at once. It runs the cluster; they only look.
+// Limits for all viewers of one NameNode together. They keep the dashboard from taking the resources that the
+// NameNode needs to run the cluster.
 const (
 	maxRequests       = 32
-	maxSignIns        = 16 // apart from calls, which a slow provider must not hold up
+	maxSignIns        = 16 // separate, so that a slow provider cannot hold up other requests
 	maxStreams        = 64
 	maxTransfers      = 6   // of transferBytes each, or of one chunk where the cluster's are larger
 	maxClients        = 64  // keys that keep their connections
 	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
 
-	slotTimeout    = 5 * time.Second  // that a request waits for its turn
+	slotTimeout    = 5 * time.Second  // how long a request waits for a free slot
 	retryTimeout   = 15 * time.Second // of one call to the leader: longer than an election
 	requestTimeout = time.Minute      // of a request that is no stream and no transfer
 )
 
 const apiPrefix = "/ui/api/"
 
-// pace is lenient, because the time also runs while the cluster is what is slow.
+// pace is the minimum speed at which a viewer must send or receive a body. It is lenient, because the time also
+// runs while the cluster, not the viewer, is slow.
 var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 << 10, Wide: true}
 
 //go:embed static
@@ -80,7 +82,8 @@ type Dashboard struct {
 	serving iolock.Mutex // held for reading by each request
 }
 
-// route answers with what it returns, as JSON, unless it has begun a response itself.
+// route is one endpoint of the API. A request first waits for one of slots, which limit concurrent requests. The
+// result of serve is sent as JSON, unless serve has begun a response itself.
 type route struct {
 	slots *admission.Slots
 	serve func(*request) (any, error)
@@ -131,7 +134,7 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"PUT signin/authorize": {d.signIns, d.authorize},
 		"PUT signin/redeem":    {d.signIns, d.redeem},
 		"POST logout":          {d.requests, d.logOut},
-		"GET temporary":        {d.transfers, listTemporary}, // the whole list takes as much memory
+		"GET temporary":        {d.transfers, listTemporary}, // the whole list takes as much memory as a transfer
 		"POST temporary/end":   {d.requests, endTemporary},
 
 		"GET directory": {d.requests, mayAdd},
@@ -141,11 +144,11 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"POST rename":   {d.requests, rename},
 		"POST delete":   {d.requests, moveToTrash},
 
-		"GET layout":           {d.transfers, layout}, // that of a large file takes as much memory
+		"GET layout":           {d.transfers, layout}, // a large file's layout takes as much memory as a transfer
 		"GET content":          {d.transfers, preview},
 		"GET content/upload":   {d.requests, planFileUpload},
 		"POST download/folder": {d.requests, d.offerDirectory},
-		"PUT content":          {d.transfers, withWholeNeed(upload)},
+		"PUT content":          {d.transfers, withFullQuotaError(upload)},
 		"POST download":        {d.requests, d.offerFile},
 		"GET download/outcome": {d.requests, d.downloadResult},
 
@@ -173,7 +176,7 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"GET objects":           {d.requests, listObjects},
 		"GET objects/keys":      {d.requests, listObjectKeys},
 		"GET object/upload":     {d.requests, planUpload},
-		"PUT object":            {d.transfers, withWholeNeed(uploadObject)},
+		"PUT object":            {d.transfers, withFullQuotaError(uploadObject)},
 		"POST object/delete":    {d.requests, deleteObject},
 		"POST object/download":  {d.requests, d.offerObject},
 		"PUT objects/download":  {d.requests, d.offerArchive},
@@ -234,7 +237,7 @@ type request struct {
 	key       string // the viewer's; "" where none is needed; the cluster's fingerprint during a sign-in
 	client    *client.Client
 	admin     *admin.Client
-	unread    bool // some of the body has not come
+	unread    bool // some of the request's body has not been read
 	responded bool // the status has been sent
 }
 
@@ -254,7 +257,8 @@ func (c *request) body(limit int64) ([]byte, error) {
 	return content, body.Finish(c.w)
 }
 
-// begin sends the status, and returns the writer of a body that has to be taken at a pace.
+// begin sends the status 200, and returns the writer of the body, which the viewer must receive at the minimum
+// pace.
 func (c *request) begin(contentType string) *admission.Response {
 	c.responded = true
 	c.w.Header().Set("Content-Type", contentType)
@@ -299,7 +303,8 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	protocol.WriteError(w, err)
 }
 
-// bind has a call end when the host stops, also one that waits for its viewer.
+// bind sets the context of a request, and aborts the request when the NameNode stops, even while it is blocked on
+// reading from or writing to the viewer. The handler must call release before it returns.
 func (d *Dashboard) bind(c *request) (release func()) {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	c.ctx = ctx
@@ -317,6 +322,8 @@ func (d *Dashboard) bind(c *request) (release func()) {
 	}
 }
 
+// serve checks the origin and the key of a request, and runs its route. Static files need no key. Neither does a
+// download, whose token stands in for the key, nor the steps of a sign-in.
 func (d *Dashboard) serve(c *request) (any, error) {
 	if c.unread && c.r.Method != http.MethodPut {
 		return nil, dfs.Errorf(dfs.Invalid, "%.20s %.200q takes no body; send none", c.r.Method, c.r.URL.Path)
@@ -338,9 +345,9 @@ func (d *Dashboard) serve(c *request) (any, error) {
 		case c.r.Method == http.MethodOptions:
 			return nil, preflight(c)
 		case name == "GET session" && d.lacksKey(c.r):
-			return session{Login: true, SignInURL: d.signInURL()}, nil // no rejection: browsers report each as an error
+			return session{Login: true, SignInURL: d.signInURL()}, nil // not an error status, which browsers would log
 		case d.routes[name].slots == d.signIns:
-			err = d.admitStranger(c)
+			err = d.admitSignIn(c)
 		default:
 			err = d.admit(c)
 		}
@@ -360,7 +367,7 @@ func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
 	c.allowWriting(time.Time{})
 	who := admission.Address(c.r.RemoteAddr)
 	if key, err := credential.ParseKey(c.key); err == nil {
-		who = "key " + string(key.ID) // from however many addresses
+		who = "key " + string(key.ID) // a key counts as one caller, from whatever address
 	}
 	if err := route.slots.Wait(c.ctx, who, slotTimeout); err != nil {
 		return nil, err
@@ -414,7 +421,7 @@ func (d *Dashboard) serveFile(c *request) error {
 	return err
 }
 
-// typeOf does not ask package mime, which believes the tables of the machine.
+// typeOf returns the content type of a static file. It avoids package mime, whose results depend on the machine.
 func typeOf(name string) string {
 	switch path.Ext(name) {
 	case ".js":

@@ -25,7 +25,7 @@ type downloadToken struct {
 	result downloadResult
 }
 
-// downloadResult tells the page how a download has gone: a browser does not.
+// downloadResult tells the page how a download has ended, because the browser does not tell it.
 type downloadResult struct {
 	Done   bool          `json:"done"`
 	Failed []objectError `json:"failed,omitempty"`
@@ -50,14 +50,16 @@ type offer struct {
 	Failed []objectError `json:"failed,omitempty"`
 }
 
-// issueDownloadToken keeps send for a later call, so send must not hold on to this one.
+// issueDownloadToken returns the link of a download. The function send runs later, with the request that follows
+// the link, so it must not capture c.
 func (d *Dashboard) issueDownloadToken(c *request, send func(*request) error) offer {
 	id := rand.Text()
 	d.downloadTokens.Add(id, &downloadToken{key: c.key, address: admission.Address(c.r.RemoteAddr), expires: time.Now().Add(tokenLife), send: send})
 	return offer{URL: apiPrefix + "download?ticket=" + id, Ticket: id}
 }
 
-// redeem returns nil for a download token that is not valid. Its URL stays in the history of the browser, so it works once.
+// redeem uses up the token and returns its send function, or nil if the token is used, expired or from another
+// address. A token works only once, because its URL stays in the browser's history.
 func (t *downloadToken) redeem(address string) func(*request) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +72,7 @@ func (t *downloadToken) redeem(address string) func(*request) error {
 	return send
 }
 
-// download serves a call as that of whoever got the download token.
+// download serves the link of a download with the key of the viewer who got the token, and records the result.
 func (d *Dashboard) download(c *request) error {
 	var send func(*request) error
 	t, known := d.downloadTokens.Peek(c.query.Get("ticket"))

@@ -14,9 +14,9 @@ import (
 
 // One request does a bounded piece of work, however large the directory or the cluster.
 const (
-	pageSize    = 100    // rows of a response
-	searchNames = 20_000 // that a search looks at before it answers
-	usageNames  = 2_000  // that are looked at for directories
+	pageSize        = 100    // rows of a response
+	searchNames     = 20_000 // names that a search scans for one response
+	maxScannedNames = 2_000  // names that one response scans to find subdirectories
 
 	maxChunks = 16_384 // of a file that is opened: its list of chunks takes about as much memory as a transfer
 )
@@ -24,11 +24,12 @@ const (
 // page is some rows of a list.
 type page[T any] struct {
 	Rows []T    `json:"rows"`
-	Next string `json:"next,omitempty"` // "after" of the page that follows; "" at the end
+	Next string `json:"next,omitempty"` // the parameter "after" for the next page; "" at the end
 	Seen int    `json:"seen"`           // how many were looked at
 }
 
-// collect fills a page with the rows that pick makes of at most so many items.
+// collect builds one page from items. The function pick turns an item into a row, or rejects it. The page ends
+// after pageSize rows, or when most items have been scanned; the name of the last scanned item is the cursor.
 func collect[I, T any](items iter.Seq2[I, error], most int, name func(I) string, pick func(I) (T, bool)) (page[T], error) {
 	p, last := page[T]{Rows: []T{}}, ""
 	for item, err := range items {
@@ -47,8 +48,8 @@ func collect[I, T any](items iter.Seq2[I, error], most int, name func(I) string,
 	return p, nil
 }
 
-// behind leaves out the items up to the name after, which may be gone, for lists that are in the
-// order of their names and have no cursor.
+// behind yields the items whose names sort after the name after, which need not exist any more. It pages through
+// lists that are sorted by name and have no cursor of their own.
 func behind[I any](items iter.Seq2[I, error], after string, name func(I) string) iter.Seq2[I, error] {
 	return func(yield func(I, error) bool) {
 		for item, err := range items {
@@ -75,15 +76,16 @@ type changes struct {
 	Delete bool `json:"delete,omitempty"`
 }
 
+// changesOf tells whether the viewer may rename and delete a path.
 func (c *request) changesOf(checks *checks, name string) changes {
 	if checks.pass(checks.Stage(name)) {
 		return changes{Rename: true, Delete: true}
 	}
-	// Deletions of one series are checked one after the other, so each gets its own.
+	// A Preflight checks its deletions one after the other, so each deletion gets a Preflight of its own.
 	return changes{Delete: checks.pass(c.client.Preflight(c.ctx).Delete(name, client.DeleteOptions{Recursive: true}))}
 }
 
-// withChanges completes a page of entries, if the query asks for that.
+// withChanges adds to each entry what the viewer may do with it, if the query has "changes".
 func (c *request) withChanges(listed page[entry], err error) (any, error) {
 	if err != nil || !c.query.Has("changes") {
 		return listed, err
@@ -109,7 +111,8 @@ func entryOf(e client.Entry) (entry, bool) {
 
 func nameOf(e client.Entry) string { return e.Name }
 
-// children goes through the directory of a call, from "after" on, as far as names have the "prefix".
+// children yields the entries of the request's directory that come after the parameter "after" and begin with the
+// parameter "prefix". It fetches page entries at a time; 0 means the client's default.
 func (c *request) children(page int) iter.Seq2[client.Entry, error] {
 	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: page, GrantedOnly: true})
 }
@@ -118,13 +121,13 @@ func list(c *request) (any, error) {
 	if !c.query.Has("directories") {
 		return c.withChanges(collect(c.children(pageSize+1), pageSize, nameOf, entryOf))
 	}
-	return collect(c.children(0), usageNames, nameOf, func(e client.Entry) (entry, bool) {
+	return collect(c.children(0), maxScannedNames, nameOf, func(e client.Entry) (entry, bool) {
 		row, _ := entryOf(e)
 		return row, e.IsDir()
 	})
 }
 
-// search finds the names below a directory that hold a text, in either case.
+// search finds the names below a directory that contain the parameter "text", ignoring case.
 func search(c *request) (any, error) {
 	text := strings.ToLower(c.query.Get("text"))
 	names := c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after"), GrantedOnly: true})
@@ -142,8 +145,9 @@ func moveToTrash(c *request) (any, error) {
 	return nil, c.client.Delete(c.ctx, c.path(), client.DeleteOptions{Recursive: true})
 }
 
-// modestFile refuses a file whose list of chunks is too long for the memory of a NameNode.
-func (c *request) modestFile(name string) (client.Entry, error) {
+// statWithinChunkLimit is Stat, but refuses a file whose list of chunks would take too much of the NameNode's
+// memory.
+func (c *request) statWithinChunkLimit(name string) (client.Entry, error) {
 	file, err := c.client.Stat(c.ctx, name)
 	if err == nil && file.Chunks > maxChunks {
 		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d chunks, too many for the dashboard; use 'dfs get' and 'dfs admin locate'", file.Path, maxChunks)
@@ -151,13 +155,13 @@ func (c *request) modestFile(name string) (client.Entry, error) {
 	return file, err
 }
 
-// layout tells of a file, and of a page of its chunks from the one numbered "first" on.
+// layout returns the layout of a file, with one page of its chunks, starting at the index "first".
 func layout(c *request) (any, error) {
 	first, err := c.number("first")
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.modestFile(c.path()); err != nil {
+	if _, err := c.statWithinChunkLimit(c.path()); err != nil {
 		return nil, err
 	}
 	file, err := c.client.Layout(c.ctx, c.path())
@@ -169,7 +173,7 @@ func layout(c *request) (any, error) {
 	file.Chunks = file.Chunks[first:min(first+pageSize, count)]
 	for _, chunk := range file.Chunks {
 		for i := range chunk.Locations {
-			chunk.Locations[i].Ticket = "" // it would outlive the key, and the page has no use for it
+			chunk.Locations[i].Ticket = "" // this access token would outlive the key, and the page needs none
 		}
 	}
 	checks := c.checks()
@@ -181,7 +185,7 @@ func layout(c *request) (any, error) {
 	}{file, count, may}, checks.failure()
 }
 
-// number reads one from the query, 0 when there is none.
+// number parses a query parameter as a non-negative integer. A missing parameter is 0.
 func (c *request) number(name string) (int64, error) {
 	text := cmp.Or(c.query.Get(name), "0")
 	n, err := strconv.ParseUint(text, 10, 62)

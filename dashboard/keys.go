@@ -18,7 +18,7 @@ type keyRow struct {
 	admin.Key
 	AccessKey string    `json:"access_key,omitempty"` // see expiringPairs
 	Expires   time.Time `json:"expires,omitzero"`     // likewise
-	LastAdmin bool      `json:"last_admin,omitempty"` // it cannot lock itself out
+	LastAdmin bool      `json:"last_admin,omitempty"` // the only working key with the grant admin
 }
 
 func listKeys(c *request) (any, error) {
@@ -85,7 +85,8 @@ func addKey(c *request) (any, error) {
 	return c.admin.AddKey(c.ctx, admin.Key{ID: c.query.Get("id"), Grants: c.query["grant"], Root: c.query.Get("root")})
 }
 
-// renewKey gives a key that expires a new access key pair: for so many "days", or else until the same time.
+// renewKey gives a key a new secret. A key with an expiring pair (see addApplicationKey) gets a new pair instead,
+// which lasts for "days", or else expires at the same time as the old one. With "days", any key gets such a pair.
 func renewKey(c *request) (any, error) {
 	id := c.query.Get("id")
 	days, badDays := c.days("days")
@@ -145,8 +146,8 @@ func revealKey(c *request) (any, error) {
 	return withS3Secret(admin.Change{ID: id, Key: text})
 }
 
-// listCredentials returns a page of the imported access keys of S3. It leaves out expiringPairs: they are
-// managed through their keys, which would lose their expiry with them.
+// listCredentials returns a page of the imported S3 credentials. It leaves out the expiring pairs of
+// addApplicationKey: they are managed through their keys, and removing a pair would remove the expiry of its key.
 func listCredentials(c *request) (any, error) {
 	all, err := c.admin.Credentials(c.ctx)
 	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none

@@ -24,29 +24,29 @@ const (
 
 // session is what the page has to know before it shows anything.
 type session struct {
-	Login     bool           `json:"login,omitempty"` // a key is needed, and only SignInURL is told
+	Login     bool           `json:"login,omitempty"` // the viewer must log in; only SignInURL is set besides
 	Identity  admin.Identity `json:"identity,omitzero"`
 	Members   []string       `json:"members,omitempty"`
 	SignInURL string         `json:"sign_in_url,omitempty"`
 }
 
-// session needs no leader: people come to look when there is none.
+// session returns the viewer's session. It needs no leader, because the dashboard is wanted most in an outage.
 func (d *Dashboard) session(c *request) (any, error) {
 	who, err := c.admin.Whoami(c.ctx, admin.Stale)
 	return session{Identity: who, Members: d.origins(c.r), SignInURL: d.signInURL()}, err
 }
 
-// news is one server-sent event.
+// news is one server-sent event of the live stream: the current state of the cluster.
 type news struct {
 	Members []string            `json:"members"`
 	Led     bool                `json:"led"`               // a NameNode leads
 	Status  *health.Status      `json:"status,omitempty"`  // for a key with the grant metrics
 	Servers []server            `json:"servers,omitempty"` // none for separate daemons
-	History *health.History     `json:"history,omitempty"` // what may be new of it
+	History *health.History     `json:"history,omitempty"` // the part that the page may not have yet
 	Error   *protocol.ErrorBody `json:"error,omitempty"`
 }
 
-// server names the nodes of the status that make up one.
+// server names the DataNode and the NameNode in the status that belong to one 'dfs server'.
 type server struct {
 	Name     string `json:"name"`
 	Host     string `json:"host"`
@@ -88,8 +88,8 @@ func (c *request) beginEvents() (send func(event any) error) {
 	}
 }
 
-// live sends news until the viewer leaves. All of it is asked for with the viewer's key each
-// time, so a key that is removed sees no more.
+// live sends news until the viewer leaves. Each update is requested with the viewer's key, so the stream ends when
+// that key is removed.
 func (d *Dashboard) live(c *request) (any, error) {
 	send := c.beginEvents()
 	ticker := time.NewTicker(newsInterval)
@@ -97,7 +97,7 @@ func (d *Dashboard) live(c *request) (any, error) {
 	var r reporter
 	for c.ctx.Err() == nil {
 		n := news{Members: d.origins(c.r)}
-		err := d.connect(c) // the client may have made room for that of another key
+		err := d.connect(c) // the cache may have evicted this key's client
 		if err == nil {
 			err = r.gather(c, &n)
 		}
@@ -118,9 +118,11 @@ func (d *Dashboard) live(c *request) (any, error) {
 	return nil, nil
 }
 
-// reporter knows what one viewer has been told.
+// reporter gathers the news for one viewer, and remembers what it has sent before.
 type reporter struct {
-	denied bool // the status; each rejection goes into the audit log, so it is not asked for again
+	// denied is set once the viewer was refused the status. It is not requested again, because each rejection goes
+	// into the audit log.
+	denied bool
 
 	leader      string       // whose history it was
 	state       health.State // at that time
@@ -147,8 +149,9 @@ func (r *reporter) gather(c *request, n *news) error {
 	return err
 }
 
-// history returns nil while there can be little that is new. What it returns overlaps with what
-// it has returned before, and the page leaves out what it has.
+// history returns the cluster's history for the next news: all of it from a new leader, and otherwise the part
+// since the last request. It returns nil if there is no leader, or if the state is unchanged and the last request
+// is younger than health.TrafficInterval. The parts overlap, and the page drops the duplicates.
 func (r *reporter) history(ctx context.Context, cluster *admin.Client, status *health.Status) *health.History {
 	var since time.Time
 	switch {
@@ -162,7 +165,7 @@ func (r *reporter) history(ctx context.Context, cluster *admin.Client, status *h
 	}
 	history, err := cluster.History(ctx, since)
 	if err != nil {
-		return nil // the status counts for more, and the next news try again
+		return nil // send the status anyway; the next update tries again
 	}
 	r.leader, r.state, r.requestedAt = status.Leader, status.State, status.Time
 	return &history

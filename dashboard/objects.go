@@ -56,7 +56,7 @@ func describeFolder(c *request) (any, error) {
 	return folder, cmp.Or(err, checks.failure())
 }
 
-// versioning returns that of the bucket; nil if the viewer may not know.
+// versioning returns the versioning state of the bucket, or nil if the viewer may not know it.
 func (c *request) versioning() (*string, error) {
 	config, err := c.bucket().Config(c.ctx)
 	if refused(err) {
@@ -97,7 +97,7 @@ func listObjects(c *request) (any, error) {
 	checks := c.checks()
 	err = eachRow(listed.Rows, func(row *object) (err error) {
 		key := row.Key
-		if row.Prefix { // its first object stands for all
+		if row.Prefix { // a folder is checked by its first object
 			if row.Size, err = c.sizeBelow(row.Key); err != nil {
 				return err
 			}
@@ -137,7 +137,8 @@ func listObjectKeys(c *request) (any, error) {
 	return collect(objects, pageSize, keyOf, func(o client.Object) (object, bool) { return objectOf(o), true })
 }
 
-// deleteObject destroys a version. Without one it adds a delete marker, or else uses the trash.
+// deleteObject permanently deletes the given "version". Without a version, it adds a delete marker in a versioned
+// bucket, and otherwise moves the object to the trash.
 func deleteObject(c *request) (any, error) {
 	version := c.query.Get("version")
 	options := client.DeleteObjectOptions{VersionID: version, BypassGovernance: c.query.Has("bypass"), Trash: version == ""}
@@ -156,7 +157,7 @@ func listVersions(c *request) (any, error) {
 	}
 	versions := func(yield func(client.Object, error) bool) {
 		for o, err := range c.bucket().List(c.ctx, options) {
-			if err == nil && o.Key != key || !yield(o, err) { // longer keys come behind it
+			if err == nil && o.Key != key || !yield(o, err) { // the key's versions come first; stop at a longer key
 				return
 			}
 		}
@@ -190,8 +191,9 @@ func listVersions(c *request) (any, error) {
 	return listed, cmp.Or(err, checks.failure())
 }
 
-// modestObject is modestFile for a version of an object.
-func (c *request) modestObject(bucket client.Bucket, key, version string) error {
+// checkObjectChunkLimit refuses a version of an object that has too many chunks, as statWithinChunkLimit does a
+// file.
+func (c *request) checkObjectChunkLimit(bucket client.Bucket, key, version string) error {
 	o, err := bucket.Stat(c.ctx, key, version)
 	if err == nil && o.Chunks > maxChunks {
 		return dfs.Errorf(dfs.TooLarge, "this version has more than %d chunks, too many for the dashboard; use 'dfs versions' or an S3 client", maxChunks)
@@ -208,10 +210,11 @@ func planRestore(c *request) (any, error) {
 	return objectOf(*lost), nil
 }
 
-// restoreVersion destroys another version only with "replace".
+// restoreVersion makes an earlier version the current one. If that would destroy another version, which happens
+// while versioning is suspended, the query must have "replace".
 func restoreVersion(c *request) (any, error) {
 	key, version := c.query.Get("key"), c.query.Get("version")
-	if err := c.modestObject(c.bucket(), key, version); err != nil {
+	if err := c.checkObjectChunkLimit(c.bucket(), key, version); err != nil {
 		return nil, err
 	}
 	lost, err := s3bucket.LostByRestore(c.ctx, c.bucket(), key, version)

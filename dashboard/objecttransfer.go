@@ -59,7 +59,8 @@ func uploadObject(c *request) (any, error) {
 		return client.NewAttributes(metadata.Stored())
 	}
 
-	// Put may leave a Read behind when it fails, which a pipe can take and the body of a request cannot.
+	// When Put fails, one of its Reads may still be running. A request's body must not be read after the handler
+	// has returned, so Put reads from a pipe.
 	out, in := io.Pipe()
 	var storing sync.WaitGroup
 	var result client.UploadResult
@@ -76,7 +77,7 @@ func uploadObject(c *request) (any, error) {
 	if err == nil {
 		in.Close()
 	} else {
-		in.CloseWithError(errors.New("the upload has broken off")) // err may be one that passes for the end
+		in.CloseWithError(errors.New("the upload has broken off")) // Put could mistake err itself for the end of the data
 	}
 	storing.Wait()
 	return result, cmp.Or(err, notStored)
@@ -85,7 +86,7 @@ func uploadObject(c *request) (any, error) {
 // offerObject is offerFile for a version of an object.
 func (d *Dashboard) offerObject(c *request) (any, error) {
 	dir, key, version := c.path(), c.query.Get("key"), c.query.Get("version")
-	if err := c.modestObject(c.bucket(), key, version); err != nil {
+	if err := c.checkObjectChunkLimit(c.bucket(), key, version); err != nil {
 		return nil, err
 	}
 	return d.issueDownloadToken(c, func(c *request) error {

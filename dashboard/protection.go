@@ -15,7 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// protection is what the page of that name shows besides the status.
+// protection is the data of the Protection page, besides the status: the snapshot schedules, and the directories
+// that snapshots or off-site copies do not fully protect.
 type protection struct {
 	Time          time.Time                   `json:"time"` // of the cluster
 	Schedules     []client.ScheduledDirectory `json:"schedules"`
@@ -24,7 +25,7 @@ type protection struct {
 	MoreGaps      bool                        `json:"more_gaps"` // not all directories were looked at
 }
 
-// cover is how well the newest snapshot or restore point protects a directory.
+// cover is how well the newest snapshot, or the newest off-site restore point, protects a directory.
 type cover int
 
 // The covers, from the worst.
@@ -51,8 +52,10 @@ type gap struct {
 	Offsite   string `json:"offsite"`  // likewise, a copy
 }
 
+// isOpen tells whether the snapshots or the off-site copy fall short, so that the gap is shown.
 func (g gap) isOpen() bool { return min(g.Snapshots, g.Copy) < coverWhole }
 
+// showProtection looks for gaps among the directories in / and in the root of the buckets.
 func showProtection(c *request) (any, error) {
 	status, err := c.admin.Status(c.ctx)
 	if err != nil {
@@ -77,7 +80,7 @@ func showProtection(c *request) (any, error) {
 			return nil, err
 		}
 		entries := c.client.Walk(c.ctx, parent, client.WalkOptions{Shallow: true})
-		found, err := collect(entries, usageNames, nameOf, func(e client.Entry) (gap, bool) {
+		found, err := collect(entries, maxScannedNames, nameOf, func(e client.Entry) (gap, bool) {
 			dir := path.Join(parent, e.Name)
 			row := gap{
 				Path: dir, Bucket: parent == buckets && s3meta.IsBucketName(path.Base(dir)),
@@ -98,7 +101,8 @@ func showProtection(c *request) (any, error) {
 	return p, nil
 }
 
-// coverOf judges the newest snapshot of a schedule by its age, as the status judges a copy.
+// coverOf rates the newest snapshot of a schedule. It is old after two intervals, like an off-site copy in the
+// status.
 func (p *protection) coverOf(s client.ScheduledDirectory) cover {
 	switch {
 	case s.Newest.IsZero():
@@ -109,7 +113,8 @@ func (p *protection) coverOf(s client.ScheduledDirectory) cover {
 	return coverWhole
 }
 
-// coverBySchedule does not look into snapshots: those of a directory above may be older than dir.
+// coverBySchedule rates dir by the schedules alone. A schedule of a directory above counts only as coverLacking,
+// because its snapshots may be older than dir; heldBySnapshots looks into them.
 func (p *protection) coverBySchedule(dir string) (best cover) {
 	for _, s := range p.Schedules {
 		if s.Path == dir {
@@ -121,7 +126,8 @@ func (p *protection) coverBySchedule(dir string) (best cover) {
 	return best
 }
 
-// heldBySnapshots returns, by inode, what the newest scheduled snapshots hold of the names in a directory.
+// heldBySnapshots returns the cover of each entry of parent, by inode, that is in the newest snapshot of a
+// schedule at or above parent.
 func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cover, error) {
 	held := make(map[uint64]cover)
 	for _, s := range p.Schedules {
@@ -130,7 +136,7 @@ func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cove
 		}
 		snapshot := client.SnapshotPath(s.Path, s.Newest.UTC().Format(dfs.ScheduledSnapshotLayout))
 		entries := c.client.Walk(c.ctx, path.Join(snapshot, strings.TrimPrefix(parent, s.Path)), client.WalkOptions{Shallow: true})
-		_, err := collect(entries, 2*usageNames, nameOf, func(e client.Entry) (none struct{}, _ bool) {
+		_, err := collect(entries, 2*maxScannedNames, nameOf, func(e client.Entry) (none struct{}, _ bool) {
 			held[e.Inode] = max(held[e.Inode], p.coverOf(s))
 			return none, false
 		})
@@ -141,7 +147,8 @@ func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cove
 	return held, nil
 }
 
-// coverByCopies judges by what the newest point of each copy holds, and by its age.
+// coverByCopies returns the best cover that an off-site copy gives dir, by the content and the age of its newest
+// restore point.
 func coverByCopies(dir string, copies []health.Offsite) (best cover) {
 	for _, c := range copies {
 		switch gaps := cmp.Or(c.Gaps, &health.OffsiteGaps{}); {

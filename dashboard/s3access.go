@@ -21,7 +21,7 @@ type s3Access struct {
 	Endpoint    string `json:"endpoint"` // "" if it is not known
 	Region      string `json:"region"`
 	CA          string `json:"ca,omitempty"`           // in PEM, unless the gateway is known to have the operator's certificate
-	SecondsLeft *int64 `json:"seconds_left,omitempty"` // of the viewer's sign-in, with which a link ends
+	SecondsLeft *int64 `json:"seconds_left,omitempty"` // until the viewer's sign-in, and so any presigned link, expires
 }
 
 // describeS3 finds the gateway as 'dfs bucket presign' does. A viewer who may not see the status gets
@@ -104,8 +104,9 @@ func withS3Secret(change admin.Change) (s3Key, error) {
 	return s3Key{Change: change, AccessKey: change.ID, Secret: key.S3Secret()}, nil
 }
 
-// addApplicationKey makes a key with one "right" on each "bucket". With "days", it returns an access
-// key pair that expires in the place of the key's own secrets, because a key itself cannot expire.
+// addApplicationKey makes a key with one "right" on each "bucket". A key itself cannot expire. So with "days", the
+// key's own secrets are withheld, and the viewer gets an expiring pair: an S3 credential of the key with an
+// expiry.
 func addApplicationKey(c *request) (any, error) {
 	days, err := c.days("days")
 	if err != nil {
@@ -149,7 +150,8 @@ func (c *request) addExpiringPair(key string, expires time.Time) (s3Key, error) 
 	return s3Key{admin.Change{ID: key, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, err
 }
 
-// expiringPairs returns those of addExpiringPair, by key. Only admins manage such keys.
+// expiringPairs returns the credentials that addExpiringPair has made, by the name of their key. Only admins
+// manage such keys; other viewers get nil.
 func (c *request) expiringPairs() (map[string]admin.Credential, error) {
 	all, err := c.admin.Credentials(c.ctx)
 	if refused(err) {

@@ -24,7 +24,8 @@ type progress struct {
 	Error *protocol.ErrorBody `json:"error,omitempty"`
 }
 
-// removeServer goes on while the viewer listens. Like the command, it can be taken up again at any step.
+// removeServer removes a server and streams the progress. The removal stops if the viewer leaves. Like 'dfs admin
+// server remove', it can be resumed at any step.
 func removeServer(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {

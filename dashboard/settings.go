@@ -8,7 +8,8 @@ import (
 
 func listSettings(c *request) (any, error) { return c.admin.Config(c.ctx) }
 
-// settingEffect says of a value what 'dfs admin config set' says before it asks. Without one, it is the default.
+// settingEffect returns what a "value" of a setting means and what it would delete, as 'dfs admin config set'
+// prints before it asks. A missing value stands for the default.
 func settingEffect(c *request) (any, error) {
 	key, err := clusterconfig.Lookup(c.query.Get("key"))
 	if err != nil {

@@ -30,15 +30,15 @@ func (d *Dashboard) signInURL() string {
 	return host.DashboardURL()
 }
 
-// admitStranger is admit for the steps of a sign-in, which are made without a key.
-func (d *Dashboard) admitStranger(c *request) error {
+// admitSignIn replaces admit for the steps of a sign-in, which are made without a key.
+func (d *Dashboard) admitSignIn(c *request) error {
 	if d.signInURL() == "" {
 		return dfs.Errorf(dfs.Conflict, "nobody can sign in with a provider here: that needs a secured cluster, and servers with --dashboard-url")
 	}
 	if c.r.TLS == nil && d.host.CheckLocal(without(c.r, "Origin", "Sec-Fetch-Site")) != nil {
 		return dfs.Errorf(dfs.Forbidden, "a credential is not sent in the clear; sign in at %s", d.signInURL())
 	}
-	c.key = string(d.host.(signInHost).Fingerprint()) // so that the code goes to no other cluster
+	c.key = string(d.host.(signInHost).Fingerprint()) // the client then sends the sign-in code only to this cluster
 	return nil
 }
 
@@ -56,7 +56,7 @@ type signInStep struct {
 	Verifier string `json:"verifier"`
 }
 
-// signInStep comes in a body, because proxies log queries.
+// signInStep reads the step from the body. It is not sent in the query, because proxies log queries.
 func (c *request) signInStep() (step signInStep, err error) {
 	body, err := c.body(maxSignInBody)
 	if err == nil {

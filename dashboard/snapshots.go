@@ -10,14 +10,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxDifferences is how many going back to a snapshot may undo.
+// maxDifferences is how many differences the restore of a snapshot may undo.
 const maxDifferences = 10_000
 
 // snapshotsPage is a page of the snapshots that hold a file or a directory, the newest first.
 type snapshotsPage struct {
 	page[client.Snapshot]
-	Path        string `json:"path"` // where symbolic links have led
-	Type        string `json:"type"` // of what is there; of what is deleted, as the newest snapshot has it
+	Path        string `json:"path"` // with symbolic links resolved
+	Type        string `json:"type"` // for a deleted path, its type in the newest snapshot
 	Deleted     bool   `json:"deleted"`
 	MayWrite    bool   `json:"may_write"`
 	MaySchedule bool   `json:"may_schedule"`
@@ -72,7 +72,7 @@ func listSnapshots(c *request) (any, error) {
 func (c *request) snapshotsOf(dir string) ([]client.Snapshot, error) {
 	all := []client.Snapshot{}
 	for e, err := range c.client.List(c.ctx, client.SnapshotPath(dir, "")) {
-		if refused(err) { // the directory only leads to the viewer's grants
+		if refused(err) { // the viewer has grants only further down
 			break
 		}
 		if err != nil {
@@ -115,7 +115,7 @@ func setSchedule(c *request) (any, error) {
 
 // copyFromSnapshot copies "source" to the path if that is free, and says whether it was.
 func (d *Dashboard) copyFromSnapshot(c *request) (any, error) {
-	defer d.toTheEnd(c)()
+	defer d.detachFromViewer(c)()
 	err := c.client.RestoreTo(client.WithoutLinks(c.ctx), c.query.Get("source"), c.path())
 	if client.CodeOf(err) == client.ErrExists {
 		return map[string]bool{"copied": false}, nil
@@ -123,8 +123,8 @@ func (d *Dashboard) copyFromSnapshot(c *request) (any, error) {
 	return map[string]bool{"copied": true}, err
 }
 
-// restoreSnapshot returns the path to what a snapshot has at "source", or to its own snapshot with a
-// "name". That takes a step for each difference, so it counts them before it changes anything.
+// restoreSnapshot restores the path from "source", a path in a snapshot, or else from the directory's own snapshot
+// "name". The restore takes one step for each difference, so the differences are counted before anything changes.
 func (d *Dashboard) restoreSnapshot(c *request) (any, error) {
 	source := c.query.Get("source")
 	if source == "" {
@@ -138,7 +138,7 @@ func (d *Dashboard) restoreSnapshot(c *request) (any, error) {
 	if err := c.checkDifferences(source); err != nil {
 		return nil, err
 	}
-	defer d.toTheEnd(c)()
+	defer d.detachFromViewer(c)()
 	return nil, c.client.RestoreFrom(c.ctx, source, c.path())
 }
 
@@ -152,6 +152,7 @@ func (c *request) checkNoLink() error {
 	return err
 }
 
+// checkDifferences refuses a restore from source that would undo more than maxDifferences differences.
 func (c *request) checkDifferences(source string) error {
 	for _, name := range []string{source, c.path()} {
 		e, err := c.client.Stat(c.ctx, name)

@@ -22,8 +22,9 @@ func storagePolicy(c *request) (any, error) {
 	}{policy, checks.pass(checks.Edit(c.path()))}, checks.failure()
 }
 
-// setStoragePolicy takes each setting as NAME=VALUE. It goes on to the end, also when the viewer leaves.
-// Without "weaker", it sets no policy that would weaken files, and says so.
+// setStoragePolicy changes the storage policy of a path; each parameter "set" is NAME=VALUE. The change continues
+// if the viewer leaves. A policy that would lower the redundancy of files is set only with the parameter "weaker";
+// without it, the response says "weaker".
 func (d *Dashboard) setStoragePolicy(c *request) (any, error) {
 	change := client.PolicyChange{Set: make(map[string]string), Inherit: c.query.Has("inherit"), AllowWeaker: c.query.Has("weaker")}
 	for _, setting := range c.query["set"] {

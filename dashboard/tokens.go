@@ -17,8 +17,8 @@ func listTokens(c *request) (any, error) { return c.admin.Tokens(c.ctx) }
 
 func revokeToken(c *request) (any, error) { return nil, c.admin.RevokeToken(c.ctx, c.query.Get("id")) }
 
-// addToken takes the secret of the cluster as the body, and keeps nothing of it. A token yields that
-// secret, so no key may make one.
+// addToken creates a join token. The body must be the secret of the cluster, which is not stored. A key is not
+// enough, because a join token gives its holder that secret.
 func (d *Dashboard) addToken(c *request) (any, error) {
 	text, err := c.body(maxSecret)
 	if err != nil {

@@ -27,8 +27,8 @@ func (c *request) uploadOptions() client.UploadOptions {
 	return client.UploadOptions{Size: c.r.ContentLength, ExactSize: true, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
 }
 
-// uploadPlan tells the page what an upload would meet, before the browser sends the file. After a lost
-// response, it tells what has become of the upload.
+// uploadPlan tells the page, before the browser sends a file, whether the name exists and whether the upload would
+// be refused. After a lost response, the page uses it to find out whether the upload has succeeded.
 type uploadPlan struct {
 	Exists    bool   `json:"exists"` // false for a key that may not look
 	Rejection string `json:"refusal,omitempty"`
@@ -38,7 +38,8 @@ type uploadPlan struct {
 	Version uint64 `json:"version,omitempty,string"`
 }
 
-// planFileUpload is planUpload for a file. A key that may not read the path just tries.
+// planFileUpload is planUpload for a file. If the viewer may not read the path, the plan is empty, and the page
+// just tries the upload.
 func planFileUpload(c *request) (any, error) {
 	e, err := c.client.Lstat(c.ctx, c.path())
 	if err != nil && !refused(err) {
@@ -81,10 +82,11 @@ func preview(c *request) (any, error) {
 	return nil, c.sendFile(c.path(), min(length, maxPreview))
 }
 
-// offerFile returns the link of a download. What can be refused now is, since a link shows no cause.
+// offerFile returns the link of a download. It checks the file now, because a browser shows no cause when a link
+// fails.
 func (d *Dashboard) offerFile(c *request) (any, error) {
 	name := c.path()
-	file, err := c.modestFile(name)
+	file, err := c.statWithinChunkLimit(name)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +97,7 @@ func (d *Dashboard) offerFile(c *request) (any, error) {
 }
 
 func (c *request) sendFile(name string, length int64) error {
-	if _, err := c.modestFile(name); err != nil {
+	if _, err := c.statWithinChunkLimit(name); err != nil {
 		return err
 	}
 	var options client.OpenOptions
@@ -113,8 +115,8 @@ func (c *request) sendFile(name string, length int64) error {
 	return c.send(file, path.Base(name), length)
 }
 
-// send answers with the first bytes of a file. The status waits for some, so that a file that
-// cannot be read gets a rejection.
+// send responds with the first length bytes of a file. It sends the status only after the first byte has been
+// read, so that an unreadable file gets an error response.
 func (c *request) send(file *client.File, name string, length int64) error {
 	source, stop := read(file, length)
 	defer stop()
@@ -127,8 +129,8 @@ func (c *request) send(file *client.File, name string, length int64) error {
 	return err
 }
 
-// read streams the first bytes of a file, which may be nil for none, until stop is called.
-// WriteRange may leave a Write behind when it fails, which a pipe can take and a ResponseWriter cannot.
+// read streams the first length bytes of a file until stop is called. A nil file is empty. It uses a pipe, because
+// a Write of a failed WriteRange may still be running, which is not safe on a ResponseWriter.
 func read(file *client.File, length int64) (content io.Reader, stop func()) {
 	if file == nil {
 		return strings.NewReader(""), func() {}

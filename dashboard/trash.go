@@ -28,7 +28,7 @@ type trashRow struct {
 	FirstID        string `json:"first_id"`         // of the oldest
 	Bucket         string `json:"bucket,omitempty"` // the versioned bucket that has its files
 
-	folder keyedPath // whose items join it
+	folder keyedPath // items that this key deleted below this path join the row
 	oldest time.Time
 	paths  map[string]bool // of its items
 }
@@ -58,20 +58,24 @@ func (row *trashRow) add(item client.Trashed) {
 	}
 }
 
-// trashRows makes rows of items that come from the newest. The trash does not record which items
-// belong to one deletion, so this infers it. A desktop deletes each directory after its files, which
-// leaves an empty directory as the newest item. Other programs leave none, but the directory is gone
-// or has no files. Older items below such a folder join its row while they are of the same key and follow
-// each other closely, up to an earlier deletion of the folder itself. So a row is all items of a key below a path between two IDs.
+// trashRows groups trash items, which it gets newest first, into rows: a folder that was deleted file by
+// file becomes one row. The trash does not record which items belong to one deletion, so trashRows infers it.
+//
+// A desktop deletes each directory after its files, so the newest item is an empty directory. Other programs
+// leave no such item, but the directory is gone or has no files. Either case opens a row for that folder.
+// An older item below the folder joins the row if the same key deleted it, at most deletionGap before the
+// row's oldest item. A longer pause, or an earlier deletion of the folder itself, closes the row.
+// A row is thus all items of one key below one path between two IDs, which a trashSpan can select.
 type trashRows struct {
-	isFolder func(dir string) bool          // whether a row may stand for it
-	hasFiles func(dir string) (bool, error) // in the namespace
+	isFolder func(dir string) bool          // whether a row may stand for the directory
+	hasFiles func(dir string) (bool, error) // whether the directory has files now, outside the trash
 
-	open  map[keyedPath]*trashRow
-	known map[string]bool // whether a directory has files, or has an item of its own
+	open  map[keyedPath]*trashRow // the rows that older items may still join
+	known map[string]bool         // whether a directory has files, or has an item of its own
 }
 
-// add returns the row that an item begins, or nil if it has joined one.
+// add takes the next older item. It returns a new row that begins with the item, or nil if the item has joined an
+// open row.
 func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 	if item.Type == client.TypeDirectory {
 		t.known[item.Path] = true
@@ -99,7 +103,9 @@ func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 	return row, err
 }
 
-// folderOf returns the highest directory that has lost its last file with an item, or "".
+// folderOf returns the folder that was deleted together with an item, or "". That is the highest directory in way
+// (the item's ancestors, from the top) that has no files left and no trash item of its own. If there is none, it
+// is the item itself, provided that is an empty directory.
 func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) {
 	for _, dir := range way {
 		if !t.isFolder(dir) {
@@ -155,7 +161,7 @@ func listTrash(c *request) (any, error) {
 	rows := trashRows{
 		isFolder: func(dir string) bool { return len(dir) > len(top) && hasText(dir) },
 		hasFiles: func(dir string) (bool, error) {
-			if listed.Next != "" { // the rows behind the page need not be right
+			if listed.Next != "" { // the page is full, and later rows are not returned
 				return true, nil
 			}
 			return c.hasFiles(dir)
@@ -180,7 +186,7 @@ func listTrash(c *request) (any, error) {
 	return response, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
 }
 
-// hasFiles is true for a directory whose content the viewer may not count.
+// hasFiles tells whether a directory exists and has files. It assumes so if the viewer may not count them.
 func (c *request) hasFiles(dir string) (bool, error) {
 	ctx := client.WithoutLinks(c.ctx)
 	e, err := c.client.Lstat(ctx, dir)
@@ -202,7 +208,8 @@ func isAbsent(err error) bool {
 	return refused(err) || client.CodeOf(err) == client.ErrNotDirectory || client.CodeOf(err) == client.ErrIsSymlink
 }
 
-// findBucket is for a row of directories without files: in a versioned bucket those got delete markers.
+// findBucket sets row.Bucket if the row has only empty directories and lies in a bucket. In a versioned bucket,
+// the deleted files are not in the trash, but have delete markers.
 func (c *request) findBucket(row *trashRow) error {
 	if !undelete.IsEmptyDirectory(row.Trashed) {
 		return nil
@@ -217,7 +224,8 @@ func (c *request) findBucket(row *trashRow) error {
 	return err
 }
 
-// trashSpan selects the items of a row, or without a Key those of all keys.
+// trashSpan selects the items of a trashRow: those at or below Path, with IDs from FirstID to ID, that Key has
+// deleted. A nil Key selects the items of all keys.
 type trashSpan struct {
 	Path    string  `json:"path"`
 	Key     *string `json:"key"`
@@ -270,7 +278,7 @@ func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
 type restored struct {
 	Restored int         `json:"restored"`
 	Refused  int         `json:"refused"`
-	Failed   []rejection `json:"failed"`           // the first of those
+	Failed   []rejection `json:"failed"`           // the first pageSize of the refused
 	Others   int         `json:"others,omitempty"` // items of the same folders in the trash that were not asked for
 	Files    int64       `json:"files,omitempty"`  // in the items that were restored
 }
@@ -290,7 +298,7 @@ func (r *restored) add(name string, err error) {
 	}
 }
 
-// stopped words an error that has ended the restore; it is nil for nil.
+// stopped adds the progress so far to an error that has ended the restore. It returns nil for nil.
 func (r *restored) stopped(err error) error {
 	if err == nil {
 		return nil
@@ -298,8 +306,9 @@ func (r *restored) stopped(err error) error {
 	return dfs.Errorf(dfs.CodeOf(err), "the restore has stopped (%d restored), and goes on when you try again: %w", r.Restored, err)
 }
 
-// toTheEnd has a call go on when its viewer leaves, until the NameNode stops.
-func (d *Dashboard) toTheEnd(c *request) (release func()) {
+// detachFromViewer replaces the context of a request, so that its work continues when the viewer leaves. The work
+// still ends when the NameNode stops.
+func (d *Dashboard) detachFromViewer(c *request) (release func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
 	stop := context.AfterFunc(d.ctx, cancel)
 	c.ctx = ctx
@@ -316,7 +325,7 @@ func (d *Dashboard) restoreTrashRows(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer d.toTheEnd(c)()
+	defer d.detachFromViewer(c)()
 	result := restored{Failed: []rejection{}, Others: others}
 	for _, s := range spans {
 		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}

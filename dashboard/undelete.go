@@ -24,7 +24,7 @@ func (c *request) versionsAt() iter.Seq2[client.Object, error] {
 			if seen++; seen > maxCountedVersions {
 				err = dfs.Errorf(dfs.TooLarge, "there are more than %d versions here, too many for the dashboard; use 'dfs versions undelete'", maxCountedVersions)
 			}
-			if err == nil && !isPrefix && o.Key != key || !yield(o, err) || err != nil { // longer keys come behind it
+			if err == nil && !isPrefix && o.Key != key || !yield(o, err) || err != nil { // stop at a longer key
 				return
 			}
 		}
@@ -44,14 +44,15 @@ func (d *deletedObjects) add(o undelete.Object) {
 	d.Bytes += o.Size
 }
 
-// countDeleted tells what an undelete would bring back: of the last deletion, and of all.
+// countDeleted counts what an undelete would bring back: all deleted objects, and those of the last deletion. That
+// deletion reaches back from the newest object to the first pause longer than deletionGap.
 func countDeleted(c *request) (any, error) {
 	var objects []undelete.Object
 	for o, err := range undelete.Objects(c.versionsAt(), time.Time{}) {
 		if err != nil {
 			return nil, err
 		}
-		objects = append(objects, undelete.Object{Size: o.Size, Deleted: o.Deleted}) // its key may be long
+		objects = append(objects, undelete.Object{Size: o.Size, Deleted: o.Deleted}) // without the key, to save memory
 	}
 	slices.SortFunc(objects, func(a, b undelete.Object) int { return b.Deleted.Compare(a.Deleted) })
 	var last, all deletedObjects
@@ -70,15 +71,15 @@ func (d *Dashboard) undeleteObjects(c *request) (any, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
 	}
-	defer d.toTheEnd(c)()
+	defer d.detachFromViewer(c)()
 	result := restored{Failed: []rejection{}}
 	report := func(o undelete.Object, err error) { result.add(o.Key, err) }
 	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report)
 	return result, result.stopped(err)
 }
 
-// offerUndelete completes a row without a current object: a delete marker, or a prefix, for which
-// its first version stands.
+// offerUndelete checks whether the viewer may undelete a row that has no current object. The row is a delete
+// marker or a prefix; a prefix is checked by the first version below it.
 func (c *request) offerUndelete(row *object, checks *checks) error {
 	for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: row.Key, Versions: true, Page: 1}) {
 		if refused(err) {

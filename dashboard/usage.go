@@ -11,20 +11,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// space is what a directory takes and may take.
+// space is the usage and the quota of a directory.
 type space struct {
-	Path string `json:"path"` // not where links have led
+	Path string `json:"path"` // as requested, with symbolic links unresolved
 
 	// Trashed is the bytes that were moved from here to the trash. Usage.Trash has them only where there is a quota.
 	Trashed int64 `json:"trashed"`
 
-	*client.Usage // nil for a directory that only leads to the viewer's grants
+	*client.Usage // nil if the viewer has grants only further down
 
 	SnapshotBytes int64 `json:"snapshot_bytes"` // that only snapshots hold
 	MayLimit      bool  `json:"may_limit,omitempty"`
 }
 
-// together sorts the directories whose usage is not known last.
+// together returns the total bytes, by which rows are sorted. It returns -1 for an unknown usage, which sorts
+// last.
 func (s space) together() int64 {
 	if s.Usage == nil {
 		return -1
@@ -46,7 +47,7 @@ func (c *request) measure(s *space) error {
 	return err
 }
 
-// usagePage is a page of the directories in one, the largest first.
+// usagePage is a page of the subdirectories of a directory, the largest first.
 type usagePage struct {
 	page[space]
 	Total     space `json:"total"`
@@ -54,8 +55,9 @@ type usagePage struct {
 	MoreTrash bool  `json:"more_trash,omitempty"` // the trash has too many items to be added up
 }
 
-// usage sorts usageNames names at a time. So its cursor is "ROW/NAME": the first row to return, of
-// the names after NAME. Without a path it begins at the top, or where the viewer's only grant leads.
+// usage returns a usagePage. It reads and sorts a directory in batches of maxScannedNames names. Its cursor is
+// therefore "ROW/NAME": "100/m" means from row 100 of the batch that follows the name m. Without a path it begins
+// at /, and descends while the viewer may not see the usage and there is only one subdirectory.
 func usage(c *request) (any, error) {
 	row, after, _ := strings.Cut(cmp.Or(c.query.Get("after"), "0"), "/")
 	first, err := strconv.ParseUint(row, 10, 16)
@@ -101,8 +103,9 @@ func usage(c *request) (any, error) {
 	return response, checks.failure()
 }
 
-// addTrash adds up the items that the viewer may see, by their original paths. The cluster keeps such
-// a sum only for the root and for directories with a quota; it also has the items of other keys.
+// addTrash fills in the trashed bytes of the rows and of the total. It adds up the trash items that the viewer may
+// see, by their original paths. The cluster keeps a sum of its own, which includes the items of other keys, but
+// only for the root and for directories with a quota. The larger sum is used.
 func (c *request) addTrash(response *usagePage, rows []space) error {
 	top := path.Join("/", response.Total.Path)
 	byName, items := make(map[string]int64), 0
@@ -133,14 +136,15 @@ func (c *request) addTrash(response *usagePage, rows []space) error {
 	return nil
 }
 
-// directoriesIn measures those among usageNames names. If there are more, it returns the last name, too.
+// directoriesIn measures the subdirectories among the next maxScannedNames names of dir. If the directory has more
+// names, more is the last name that was scanned.
 func (c *request) directoriesIn(dir, after string) (_ []space, more string, _ error) {
 	found, seen, last := []space{}, 0, ""
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{Shallow: true, After: after, GrantedOnly: true}) {
 		if err != nil {
 			return nil, "", err
 		}
-		if seen == usageNames {
+		if seen == maxScannedNames {
 			more = last
 			break
 		}
@@ -162,9 +166,9 @@ func setQuota(c *request) (any, error) {
 	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
 }
 
-// withWholeNeed has the rejection of an upload by a quota count all of the file. The cluster refuses it at
-// the first chunk that does not fit, and knows of no later ones.
-func withWholeNeed(upload func(*request) (any, error)) func(*request) (any, error) {
+// withFullQuotaError wraps an upload so that a quota error states the space that the whole file needs. The cluster
+// refuses an upload at the first chunk that does not fit, and does not know of the later chunks.
+func withFullQuotaError(upload func(*request) (any, error)) func(*request) (any, error) {
 	return func(c *request) (any, error) {
 		result, err := upload(c)
 		if part := dfs.QuotaExcessOf(err); part != nil && c.r.ContentLength > 0 {

@@ -18,7 +18,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// checkOrigin refuses what a web page asks, unless a member of the group has served it.
+// checkOrigin refuses a request from a web page, unless this NameNode or another member of the Raft group has
+// served that page. For another member's page, it sets the CORS headers.
 func (d *Dashboard) checkOrigin(c *request) error {
 	origin, site := c.r.Header.Get("Origin"), c.r.Header.Get("Sec-Fetch-Site")
 	switch {
@@ -32,7 +33,7 @@ func (d *Dashboard) checkOrigin(c *request) error {
 	return dfs.Errorf(dfs.Forbidden, "a web page of another origin has made this request; open the dashboard at the URL that 'dfs admin members' shows")
 }
 
-// ownOrigin is that of the page which a request would have come from.
+// ownOrigin returns the origin that a page has if it was loaded from the address that r was sent to.
 func ownOrigin(r *http.Request) string {
 	if r.TLS != nil {
 		return "https://" + r.Host
@@ -40,8 +41,8 @@ func ownOrigin(r *http.Request) string {
 	return "http://" + r.Host
 }
 
-// samePort tells whether two base URLs lead to one port. A NameNode has http and https on
-// the same, and "localhost" is what people type for 127.0.0.1.
+// samePort tells whether two base URLs have the same host and port. It ignores the scheme, because a NameNode
+// serves http and https on one port, and it treats "localhost" as 127.0.0.1.
 func samePort(a, b string) bool {
 	return portOf(a) != "" && portOf(a) == portOf(b)
 }
@@ -61,7 +62,8 @@ func portOf(baseURL string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// preflight tells a browser that the page of another member may call. It is asked without the key.
+// preflight responds to a CORS preflight request from the page of another member. Browsers send it without the
+// key.
 func preflight(c *request) error {
 	h := c.w.Header()
 	h.Set("Access-Control-Allow-Methods", "GET, POST, PUT")
@@ -70,8 +72,9 @@ func preflight(c *request) error {
 	return nil
 }
 
-// origins returns where the page that r is of can go on when its NameNode is gone. A key
-// leaves the machine only over TLS. The members refuse a page that came by another name, such as a proxy's.
+// origins returns the URLs of the members to which the page can fail over when its NameNode is gone. They use
+// https wherever a key would leave the machine. The list is empty if the page was loaded under another name, such
+// as a proxy's, because the members would refuse that origin.
 func (d *Dashboard) origins(r *http.Request) []string {
 	origins := d.host.Members()
 	if !slices.ContainsFunc(origins, func(member string) bool { return samePort(ownOrigin(r), member) }) {
@@ -88,8 +91,9 @@ func (d *Dashboard) origins(r *http.Request) []string {
 	return origins
 }
 
-// policy lets the page run its own scripts, make no HTML of text, and call the members. Only the frame
-// through which it calls members that have joined later may be embedded; see api.js.
+// policy returns the Content-Security-Policy of a static file. The page may run only its own scripts, may not turn
+// strings into HTML, and may connect only to the members. Only members.html may be embedded: it is the frame
+// through which the page calls members that have joined later; see api.js.
 func policy(file string, members []string) string {
 	ancestors := "'none'"
 	if file == "members.html" {
@@ -119,8 +123,8 @@ func (d *Dashboard) lacksKey(r *http.Request) bool {
 	return d.host.Mode() == dfs.ModeSecured && r.Header.Get(protocol.HeaderAuthorization) == ""
 }
 
-// admit finds the key of a viewer whose origin has been checked. The host judges it first, so
-// that a stranger gets no client, and failures count against the stranger's address.
+// admit sets the key of a request whose origin has been checked. The host validates the key first, so that no
+// client is made for a wrong key, and failures count against the sender's address.
 func (d *Dashboard) admit(c *request) error {
 	if d.lacksKey(c.r) {
 		return dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with a key")
@@ -134,7 +138,7 @@ func (d *Dashboard) admit(c *request) error {
 		return err
 	}
 	_, text, _ := strings.Cut(authorization, " ")
-	key, err := credential.ParseKey(text) // a client would take the secret of the cluster, too
+	key, err := credential.ParseKey(text) // only keys: client.New would also accept the cluster's secret
 	if err != nil {
 		return dfs.Errorf(dfs.Unauthenticated, "the key cannot be used: %w", err)
 	}
@@ -142,7 +146,7 @@ func (d *Dashboard) admit(c *request) error {
 	return nil
 }
 
-// connect gives a call the client of its key.
+// connect gives a request the client for its key, from the cache or newly made.
 func (d *Dashboard) connect(c *request) error {
 	if d.ctx.Err() != nil {
 		return dfs.Errorf(dfs.Unavailable, "this NameNode is stopping; use another one")
@@ -167,7 +171,8 @@ func (d *Dashboard) connect(c *request) error {
 	return nil
 }
 
-// vouch has policies see the address and the encryption of the viewer, if the host can attest them.
+// vouch passes on the viewer's address, and whether the viewer uses TLS, if the host can attest them. Access
+// policies then evaluate the viewer's connection instead of the dashboard's.
 func (d *Dashboard) vouch(c *request) error {
 	host, ok := d.host.(interface {
 		Vouch(*http.Request, dfs.KeyID) (string, error)
