@@ -65,7 +65,7 @@ func checkAttribute(name, value string) error {
 			return Errorf(Invalid, "%.40q is not a mode: write it in octal, like 644", value)
 		}
 	case name == AttrMTime:
-		// Only the one spelling, so that no version of Go judges it in another way.
+		// Only the one spelling, so that no version of Go validates it differently.
 		if at, err := time.Parse(time.RFC3339Nano, value); err != nil || FormatTime(at) != value {
 			return Errorf(Invalid, "%.40q is not a time: write it in UTC, like 2030-01-31T12:00:00Z", value)
 		}
@@ -119,8 +119,8 @@ func (a Attributes) MTime(committed time.Time) time.Time {
 	return committed.UTC()
 }
 
-// HasSettings tells whether the attributes of a directory govern what others store in it. To
-// bring those to a path needs the right to write there, not just to add.
+// HasSettings tells whether a directory has attributes that govern what others store in it: a lifecycle, CORS rules
+// or a storage policy. Putting such a directory at a path needs RightWrite there; RightAdd is not enough.
 func (a Attributes) HasSettings() bool {
 	_, lifecycle := a.Get(AttrLifecycle)
 	_, cors := a.Get(AttrCORS)

@@ -14,7 +14,7 @@ const MaxAccessKeyID = 128
 func CheckAccessKeyID(id string) error {
 	odd := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(",/:=", r) }
 	if id == "" || len(id) > MaxAccessKeyID || strings.ContainsFunc(id, odd) {
-		// It is not repeated: the columns may be swapped.
+		// The message does not quote the ID: if the user has swapped the columns, it is the secret.
 		return Errorf(Invalid, "an access key ID is 1 to %d characters of ASCII, without spaces and without , / : =", MaxAccessKeyID)
 	}
 	return nil
@@ -22,7 +22,7 @@ func CheckAccessKeyID(id string) error {
 
 type behalfKey struct{}
 
-// OnBehalf returns a context whose requests to NameNodes are judged as those of somebody else. The
+// OnBehalf returns a context whose requests to NameNodes are authorized as those of somebody else. The
 // text is that of a protocol.Behalf.
 func OnBehalf(ctx context.Context, text string) context.Context {
 	return context.WithValue(ctx, behalfKey{}, text)

@@ -16,22 +16,21 @@ type Condition struct {
 // IsZero tells whether nothing is asked for.
 func (c Condition) IsZero() bool { return c.Version == 0 && len(c.Tokens) == 0 && !c.Unlocked }
 
-// Conditions say how written content becomes a file. A write with Conditions is late: its path is
-// resolved, and missing parents are made, by the commit. So the last writer wins, unless
-// If says otherwise.
+// Conditions say how written content becomes a file. A write with Conditions is called late, because its path is
+// resolved, and missing parents are made, only at the commit. So the last writer wins, unless If says otherwise.
 type Conditions struct {
 	If Condition `json:"if,omitzero"`
 	// Inode is the file that gets the content, and keeps its identity and its attributes. It
 	// must be at the path, or pinned. With 0 a new file takes the place of what is there.
 	Inode      uint64     `json:"inode,omitempty"`
 	Append     bool       `json:"append,omitempty"`   // behind what the file has at the commit
-	Implicit   bool       `json:"implicit,omitempty"` // the parents that are made may be pruned
+	Implicit   bool       `json:"implicit,omitempty"` // the parents that are made may be pruned once they are empty
 	Attributes Attributes `json:"attributes,omitempty"`
 	Consume    Path       `json:"consume,omitzero"` // a directory that is deleted in the same step
 	// Anchor names a directory that must exist, by how many steps it lies above the file: 1 is
 	// the parent. Only what is missing below it is made.
 	Anchor uint8 `json:"anchor,omitempty"`
-	// Object makes the path that of a bucket, and names the file by its key. Of the other terms
+	// Object makes the path that of a bucket, and names the file by its key. Of the other fields
 	// only Attributes and Consume go with it.
 	Object *ObjectConditions `json:"object,omitempty"`
 }

@@ -10,8 +10,8 @@ const (
 
 // ConfigValue is the value of a setting: the cluster's, or that in the local configuration of a node.
 type ConfigValue struct {
-	Role, Node string // "" for the cluster's
-	Key, Value string // "" in the row that says that a node has reported its values
+	Role, Node string // both "" for a value of the whole cluster
+	Key, Value string // both "" in a row that only records that the node has reported its values
 	Overridden bool   // the operator has said that this local value does not count
 }
 

@@ -64,11 +64,11 @@ func (e *Error) Error() string { return e.Message }
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Errorf makes an Error. An argument formatted with %w becomes its cause and
-// part of its message; only the end of a context at the end of a sentence is left
-// out, as what is said before says it in words that an operator understands.
+// Errorf makes an Error. An argument formatted with %w becomes its cause and part of its message. A trailing ":
+// context canceled" or ": context deadline exceeded" is cut from the message, because the text before it says the
+// same in words that an operator understands.
 //
-// The Error has the reason of a wrapped one with the same code. Any other NotFound is Absent.
+// The Error inherits the reason of a wrapped Error with the same code. Any other NotFound gets the reason Absent.
 func Errorf(code Code, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	message, cause := err.Error(), errors.Unwrap(err)
@@ -93,15 +93,15 @@ func ErrorOf(err error) *Error {
 	return told
 }
 
-// NotVisible is the NotFound for what a key may not see, whether that exists or not. It has no reason.
+// NotVisible returns the NotFound for a path that a key may not see, whether or not the path exists. Unlike the
+// NotFound of Errorf, it does not have the reason Absent.
 func NotVisible(format string, args ...any) error {
 	return &Error{Code: NotFound, Message: fmt.Sprintf(format, args...)}
 }
 
-// Private keeps what err says out of every message that it becomes part of: there
-// it reads as said, which may be nothing. It is for what others have told, and for
-// what was met on the way to them: who asks this daemon must not learn through it
-// what answers where. The log gets all of it, by DetailOf.
+// Private wraps err so that messages show the text said, which may be empty, in place of err's own. It is for
+// responses of other hosts and for errors in reaching them: a caller must not be able to probe the network through
+// this daemon. DetailOf returns the full text, for the log.
 func Private(err error, said string) error { return &private{said, err} }
 
 type private struct {

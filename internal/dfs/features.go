@@ -1,6 +1,7 @@
 package dfs
 
 // The feature level from which each feature is used. A cluster reaches a level when all its NameNodes support it.
+// The last two names are those of releases, not of level numbers: Level012 is level 13, of release 0.12.
 const (
 	RequestDigestLevel = 2 // entries may say what was asked
 	AccessLevel        = 3 // the state says who may do what
@@ -33,7 +34,7 @@ const (
 	EncryptionLevel  = 9 // a cluster can require encryption at rest
 	HoldLevel        = 9 // the state knows the age of all garbage
 	OwningPagesLevel = 9 // the pages of versioned files hold their chunks
-	ReplayLevel      = 9 // a revoked delegation stays, and queued operations have terms
+	ReplayLevel      = 9 // a revoked delegation stays, and queued operations have conditions
 	ScheduledLevel   = 9 // scheduled snapshots are the operator's
 	ServerCareLevel  = 9 // the state knows of maintenance
 	WorkloadsLevel   = 9 // credentials keep the claims of their tokens, and idle workloads are removed

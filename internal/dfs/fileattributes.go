@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// OfUpload returns the names of the user metadata of S3. Tools keep the time and the hashes of the content
-// there, under names of their own, so an edit outdates all of it, except the owner and the mode that s3fs stores.
+// OfUpload returns the names of the S3 user metadata that an edit of the file makes stale. Tools keep the time and
+// the hashes of the content there, under names of their own. So that is all user metadata, except the owner, the
+// group and the mode that s3fs stores.
 func (a Attributes) OfUpload() (names []string) {
 	for name := range a.All() {
 		short, user := strings.CutPrefix(name, "x-amz-meta-")
@@ -78,8 +79,8 @@ func IsXattrClass(class string) bool {
 	return class == "user" || class == "trusted" || class == "security"
 }
 
-// ClosedParent takes the place of OfParent if the directory is unknown. It lets in only
-// the owner of a, which is what the restore brings.
+// ClosedParent returns the attributes for a parent directory that a restore must make when the original directory is
+// unknown. The directory gets mode 700 and the owner of a, the attributes of the restored file.
 func (a Attributes) ClosedParent() Attributes {
 	owner := a.only(func(name string) bool { return name == AttrUID || name == AttrGID || name == AttrOwnerKey })
 	const closed Attributes = AttrMode + "\x00700\x00"

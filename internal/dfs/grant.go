@@ -21,7 +21,7 @@ const (
 
 	RightBackupAll  Right = 9  // backup, and no bucket policy denies its reads
 	RightBackupKeys Right = 10 // export all keys, credentials and webhooks with their secrets
-	RightAllUsers   Right = 11 // nothing private is closed to it, where its other grants reach
+	RightAllUsers   Right = 11 // access private files too, wherever its other grants reach
 )
 
 // rightNames are the rights as people write them.
@@ -37,7 +37,7 @@ const LastRight = RightAllUsers
 // AllUsers is the grant of RightAllUsers.
 var AllUsers = Grant{RightAllUsers, Root}
 
-// PassesAll tells whether nothing private is closed to a key with these grants.
+// PassesAll tells whether a key with these grants is exempt from the checks of private files; see private.go.
 func PassesAll(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool {
 		return g.Right == RightAllUsers || g.Right == RightAdmin || g.Right == RightBackup || g.Right == RightBackupAll
@@ -65,13 +65,13 @@ func (r Right) OnPaths() bool {
 	return r >= RightRead && r <= RightOwn || r == RightBackup || r == RightBuckets || r == RightBackupAll
 }
 
-// includes tells whether who has r may do what other allows.
+// includes tells whether the right r implies the right other.
 func (r Right) includes(other Right) bool {
 	switch {
 	case r == other, r == RightAdmin:
 		return true
 	case r == RightWrite, r == RightOwn:
-		return other < r // all on paths below it
+		return other < r // the rights from RightRead to RightOwn are in ascending order
 	case r == RightBackup, r == RightBackupAll:
 		return other == RightRead || other == RightBackup
 	}
@@ -92,7 +92,7 @@ func (g Grant) String() string {
 	return g.Right.String()
 }
 
-// Includes tells whether who has g has other as well.
+// Includes tells whether the grant g implies the grant other.
 func (g Grant) Includes(other Grant) bool {
 	return g.Right.includes(other.Right) && (!g.Right.OnPaths() || other.Path.Within(g.Path))
 }

@@ -20,11 +20,12 @@ const (
 
 // Lifecycle says what the leader deletes in a directory, by age.
 type Lifecycle struct {
-	// Inode is that of the directory. A copy has another, so nothing expires in a backup.
+	// Inode is the inode of the directory for which the rules were set. A copy of the directory has another inode,
+	// so the rules do not apply there, and nothing expires in a backup.
 	Inode uint64          `json:"inode"`
 	Rules []LifecycleRule `json:"rules"`
-	// Rules6 takes the place of Rules when any of them is extended. Release 0.5.0 would overlook
-	// their filters and delete too much; so it finds none.
+	// Rules6 replaces Rules if any rule uses a field of feature level 6. Release 0.5.0 would ignore those filters
+	// and delete too much. It does not know this field, so it sees no rules at all.
 	Rules6 []LifecycleRule `json:"rules6,omitempty"`
 }
 
@@ -56,6 +57,7 @@ type LifecycleRule struct {
 	ExpiredObjectDeleteMarker bool   `json:"expired_delete_marker,omitempty"`     // a marker goes when it is all that is left of its key
 }
 
+// extended tells whether the rule uses a field of feature level 6.
 func (r LifecycleRule) extended() bool {
 	return r != LifecycleRule{ID: r.ID, Disabled: r.Disabled, Prefix: r.Prefix, NoFilter: r.NoFilter, Days: r.Days, UploadDays: r.UploadDays}
 }

@@ -41,8 +41,8 @@ func CheckReplication(replication int) error {
 // MaxClusterChunkSize bounds the setting chunk-size, in bytes. Chunks of MaxChunkSize could not be coded.
 const MaxClusterChunkSize = 32 << 20
 
-// IsClusterChunkSize tells whether the setting chunk-size can have a value. It is never below
-// DefaultChunkSize, which released clients take for the least that they get.
+// IsClusterChunkSize tells whether size is valid for the setting chunk-size. The setting is never below
+// DefaultChunkSize, because released clients assume at least that size.
 func IsClusterChunkSize(size int64) bool {
 	return DefaultChunkSize <= size && size <= MaxClusterChunkSize && size%(1<<20) == 0
 }

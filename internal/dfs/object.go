@@ -86,8 +86,8 @@ func (a Attributes) ETag(version uint64) string {
 	return fmt.Sprintf("%032x-1", version)
 }
 
-// IsVersionETag tells whether ETag has made an ETag of a content version. A version fills at most
-// half of the digits, and an MD5 has those zeros once in 2^64 times.
+// IsVersionETag tells whether a tag is one that Attributes.ETag has derived from a content version. A version fills
+// at most the last 16 of the 32 digits, and an MD5 begins with 16 zeros only once in 2^64 times.
 func IsVersionETag(tag string) bool {
 	return len(tag) == 34 && strings.HasPrefix(tag, "0000000000000000") && strings.HasSuffix(tag, "-1")
 }
@@ -178,13 +178,13 @@ type ObjectMatch struct {
 	Version uint64 `json:"version,omitempty"` // of the content
 }
 
-// Holds judges a file or a directory.
+// Holds tells whether a file or a directory meets all conditions that are set.
 func (m ObjectMatch) Holds(attributes Attributes, version uint64, size int64, committed time.Time) bool {
 	return (m.ETag == "" || m.ETag == "*" || m.ETag == attributes.ETag(version)) && (m.Size == nil || *m.Size == size) &&
 		(m.MTime == nil || *m.MTime == attributes.MTime(committed).Unix()) && (m.Version == 0 || m.Version == version)
 }
 
-// ObjectConditions make a write one by key. Its path is then that of the bucket.
+// ObjectConditions turn a write into one that names its file by an S3 key. The path of the write is then the bucket.
 type ObjectConditions struct {
 	Key   string      `json:"key" dfs:"required"`
 	Match ObjectMatch `json:"match,omitzero"` // of the current version, which must exist then
@@ -253,7 +253,7 @@ const AliasPrefix = "~s3~"
 // HeaderMTime is how the S3 gateway shows AttrMTime.
 const HeaderMTime = "x-dfs-mtime"
 
-// Target returns the path of a file that is written to path on these terms, which may be nil.
+// Target returns the path of a file that is written to path with these conditions, which may be nil.
 func (t *Conditions) Target(path Path) Path {
 	if t != nil && t.Object != nil {
 		return KeyPath(path, t.Object.Key)

@@ -2,7 +2,7 @@ package dfs
 
 import "math"
 
-// Planned is a change that is only checked.
+// Planned is a change that a dry run (POST /preflight) checks without making it.
 type Planned struct {
 	Op        string `json:"op" dfs:"required"`
 	Path      Path   `json:"path" dfs:"required"`
@@ -26,7 +26,7 @@ const (
 	PlanRename = "rename"
 	PlanCopy   = "copy"
 	PlanPut    = "put"   // rights and quotas only, for a file or a tree
-	PlanMkdir  = "mkdir" // rights only, like the rest
+	PlanMkdir  = "mkdir" // only rights are checked, as for the operations below
 	PlanEdit   = "edit"  // change content or attributes in place
 	PlanStage  = "stage" // make a file, and then rename or replace it
 	PlanLimit  = "limit" // set the quota or the snapshot schedule of a directory

@@ -163,7 +163,7 @@ func (p StoragePolicy) Value(name string) string {
 	return ""
 }
 
-// Redundancy returns the setting. Of a code, Data is an upper bound.
+// Redundancy returns the setting redundancy. For an erasure code, Data is only an upper bound of the data shards.
 func (p StoragePolicy) Redundancy() Redundancy {
 	r, _ := ParseRedundancy(p.Value(SettingRedundancy)) // it was checked
 	return r
@@ -175,7 +175,8 @@ func (p StoragePolicy) EncodeAfter() time.Duration {
 	return after
 }
 
-// EncodesEarly tells whether files are coded before EncodeAfter when space is short. Only the default yields.
+// EncodesEarly tells whether files are erasure-coded before EncodeAfter when space is short. They are only if the
+// policy does not set encode-after: an explicit value is always honoured.
 func (p StoragePolicy) EncodesEarly() bool { return p[SettingEncodeAfter] == "" }
 
 // Compresses tells whether new chunks are to be compressed.

@@ -10,8 +10,11 @@ import (
 	"strconv"
 )
 
-// AttrOwnerKey names the key that owns something private, as "MAKER/KEY" if it has a maker. AttrUID, AttrGID
-// and ACLs then let nobody pass: the user 1000 of a laptop identifies nobody.
+// A file or directory is private if it has an owner, and its mode denies access to others. The NameNodes enforce
+// that on top of grants. Something private is "closed" to a caller whom its owner, group, mode and ACL do not admit.
+
+// AttrOwnerKey names the key that owns something private, as "MAKER/KEY" if another key has made that key. With this
+// attribute, AttrUID, AttrGID and ACLs give nobody access: the user 1000 of a laptop identifies nobody.
 const AttrOwnerKey = "owner-key"
 
 // MaxUnixGroups bounds UnixUser.Groups.
@@ -58,6 +61,8 @@ func (u *UnixUser) Allowed(a Attributes, wanted fs.FileMode) bool {
 	if u == nil {
 		return mode&wanted != 0
 	}
+	// As in acl(5), an entry for the user decides first. Otherwise a member of any listed group needs the permission
+	// from one of those groups. Everybody else gets the bits for others. The mask limits users and groups.
 	mask := mode >> 3 & 7
 	inGroup, groupHas := u.InGroup(a), !acl.Extended()
 	for _, e := range acl {
@@ -153,8 +158,9 @@ func ClosedError(path string, directory bool, a Attributes) error {
 		path, owner, FormatMode(mode), ShellQuote(path), FormatMode(shared), identity))
 }
 
-// FirstPermissions returns the mode and the ACLs of something new, in a directory with a default ACL or nil.
-// That ACL replaces the umask. The usual mode is left out, so that it takes no memory of NameNodes.
+// FirstPermissions returns the attributes for the mode and the ACLs of a new file or directory. inherited is the
+// default ACL of its parent, or nil; such an ACL replaces the umask. The usual modes, 644 and 755, are not stored,
+// to save memory in the NameNodes.
 func FirstPermissions(directory bool, mode, umask fs.FileMode, inherited PosixACL) map[string]string {
 	all := make(map[string]string)
 	if inherited != nil {

@@ -2,10 +2,10 @@ package dfs
 
 import "errors"
 
-// Reason tells apart failures that have one Code, for a program that must act on the difference.
-// Reasons cross the network and lie in snapshots: they are only ever added. Any error may lack its
-// reason, as a result that was remembered below Level012 does. So the empty reason must always get
-// the treatment that loses nothing.
+// Reason tells apart failures that have one Code, for a program that must act on the difference. Reasons cross the
+// network and are stored in snapshots, so they are only ever added. Any error may lack its reason; for example,
+// results that were stored below Level012 have none. So code must handle the empty reason in the way that cannot
+// lose anything.
 type Reason string
 
 // The reasons, each with its code.
@@ -31,7 +31,7 @@ const (
 
 	// Throttled is of Unavailable and UnknownOutcome: the client has retried OverLimit until its timeout.
 	Throttled Reason = "throttled"
-	// NoNameNode is the client's too: each address that it has tried refuses connections, or has another program.
+	// NoNameNode is also set by the client: each address that it has tried refuses connections, or is no NameNode.
 	NoNameNode Reason = "no_namenode"
 )
 

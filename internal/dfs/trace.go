@@ -19,7 +19,7 @@ const ServerTrace = "dfs-server"
 type traceKey struct{}
 
 // traced is a context with a trace ID. It keeps the ID in the form of a header's value,
-// so that a call takes no allocation to send it.
+// so that a request takes no allocation to send it.
 type traced struct {
 	context.Context
 	id [1]string
@@ -33,7 +33,7 @@ func (t *traced) Value(key any) any {
 	return t.Context.Value(key)
 }
 
-// WithTrace returns a new trace ID, 16 random hexadecimal digits, and a context whose calls
+// WithTrace returns a new trace ID, 16 random hexadecimal digits, and a context whose requests
 // all carry it. The request IDs of its changes begin with it, so audit logs have it too.
 func WithTrace(ctx context.Context) (context.Context, string) {
 	var random [traceLength / 2]byte
@@ -42,7 +42,7 @@ func WithTrace(ctx context.Context) (context.Context, string) {
 	return Traced(ctx, id), id
 }
 
-// Traced returns a context whose calls carry the trace ID of somebody else, or the list of
+// Traced returns a context whose requests carry the trace ID of somebody else, or the list of
 // a batch. For "" it returns ctx.
 func Traced(ctx context.Context, id string) context.Context {
 	if id == "" {
@@ -69,12 +69,12 @@ func RequestIDIn(ctx context.Context) RequestID {
 	return id
 }
 
-// WholeRequest is the item of ParseTrace that stands for a call with all its items.
+// WholeRequest is the item of ParseTrace that stands for a request with all its items.
 const WholeRequest = -1
 
 // ParseTrace reads what a caller has sent as its trace: one ID of at most 64 letters, digits,
 // '.', '_' and '-', or for a batch one for each item, with commas between. It returns the ID
-// of an item, or all of them for WholeRequest. Anything else gives "": no call fails for its trace.
+// of an item, or all of them for WholeRequest. Anything else gives "": no request fails for its trace.
 func ParseTrace(sent string, item int) string {
 	found, count := "", 0
 	for id := range strings.SplitSeq(sent, ",") {

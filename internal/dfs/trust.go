@@ -10,7 +10,7 @@ const FingerprintLength = 64
 // Short returns the digits that people compare.
 func (f Fingerprint) Short() string { return string(f[:min(len(f), 16)]) }
 
-// Mode says whom a daemon answers.
+// Mode says which callers a daemon serves.
 type Mode string
 
 // The modes.
@@ -27,15 +27,15 @@ func (m Mode) IsOpen() bool { return m == ModeOpen || m == ModeMixed }
 // HasSecret tells whether the daemon speaks TLS and can check credentials.
 func (m Mode) HasSecret() bool { return m == ModeMixed || m == ModeSecured }
 
-// Trust is what a daemon with a secret keeps in identity.json, because it has to know it
-// before anybody can tell it. A Trust is replaced, never changed.
+// Trust is the security state that a daemon with a secret keeps in identity.json, because it needs that state before
+// it can reach the cluster. A Trust is replaced, never changed.
 type Trust struct {
 	Revision uint64        `json:"revision,omitempty"` // of a DataNode: the highest among its directories counts
 	Required bool          `json:"required"`           // -insecure has no effect any more
-	Believed []Fingerprint `json:"believed,omitempty"` // secrets of the cluster; the one in use comes first
+	Believed []Fingerprint `json:"believed,omitempty"` // trusted secrets of the cluster; the one in use comes first
 	Dropped  []Fingerprint `json:"dropped,omitempty"`  // secrets that count no more, even in the secret file
 	NodeKey  []byte        `json:"node_key,omitempty"` // private key of a DataNode
-	Lineage  [][]byte      `json:"lineage,omitempty"`  // of a NameNode: the CAs by which earlier keys believe the secret in use
+	Lineage  [][]byte      `json:"lineage,omitempty"`  // of a NameNode: the CAs by which earlier keys trust the secret in use
 }
 
 // String keeps the key out of logs.

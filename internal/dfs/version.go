@@ -28,8 +28,8 @@ func BelowFloor(version string) bool {
 
 const maxVersionLength = 32 // bytes
 
-// SaidVersion returns the version that somebody says to be of, "" when that is
-// not how versions are written.
+// SaidVersion returns the version text that a peer has sent, or "" if the text is too long or has characters that no
+// version has.
 func SaidVersion(text string) string {
 	for i := range len(text) {
 		if c := text[i]; !isAlphanumeric(c) && c != '.' && c != '-' && c != '+' {

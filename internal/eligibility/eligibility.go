@@ -16,14 +16,14 @@ type Facts struct {
 	Reaches       []string
 }
 
-// Member is one that is to be judged.
+// Member is a member of the Raft group whose eligibility is to be evaluated.
 type Member struct {
 	ID    string
-	Full  bool   // its disk has no room for more log
+	Full  bool   // its disk has no space for more log
 	Facts *Facts // nil for a version that reports none; only Full then counts
 }
 
-// Needs is what the group asks of a member. The zero value asks only for room for the log.
+// Needs is what the group asks of a member. The zero value asks only for space for the log.
 type Needs struct {
 	Applied       uint64   // the log index that it must have applied
 	StateBytes    int64    // of memory that the state takes
@@ -35,7 +35,7 @@ type Needs struct {
 // Lack is why a member is not eligible.
 type Lack int
 
-// The lacks. Of several, the first one here is named: those that pass by themselves come last.
+// The reasons. If several apply, the first in this list is reported. Those that go away by themselves come last.
 const (
 	Nothing       Lack = iota
 	LogSpace           // its disk is full
@@ -60,8 +60,11 @@ func (n *Needs) Include(f *Facts) {
 // is received or written.
 func (n Needs) FreeSpace() int64 { return 2*n.SnapshotBytes + Headroom }
 
-// Lack is the rule. A namespace that has reached the limit of the group makes no member ineligible that has
-// that much memory, so that a full cluster can still replace a voter, and be restarted with more memory.
+// Lack returns why a member is not eligible, or Nothing.
+//
+// A member lacks Memory only if the namespace has reached its limit and that limit is clearly below the group's. So
+// a member with as much memory as the group stays eligible when the namespace is full. A full cluster can then still
+// replace a voter, and be restarted with more memory.
 func (n Needs) Lack(m Member) Lack {
 	f := m.Facts
 	switch {

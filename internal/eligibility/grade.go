@@ -2,8 +2,8 @@ package eligibility
 
 // Grade is how well a member would serve as the leader. A higher grade is better.
 //
-// Links are no part of it. A leader that takes no connections is reached by no successor, and that is
-// the very reason for its transfer.
+// A missing Link does not lower the grade. If the leader accepts no connections, no successor can reach it, and that
+// is exactly when the leadership must be transferred.
 type Grade int
 
 // The grades.

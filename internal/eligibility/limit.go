@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// equalWithin is the share, as one part in so many, by which the memory of equal machines may differ.
-// Their firmware and their kernels reserve different amounts.
+// equalWithin makes two limits count as equal if they differ by at most 1/50. The firmware and the kernels of equal
+// machines reserve different amounts of memory.
 const equalWithin = 50
 
 // isLess tells whether a limit is smaller than another by more than equal machines differ.
 func isLess(limit, other int64) bool { return limit < other-other/equalWithin }
 
-// MajorityLimit returns how many bytes the namespace may take, and the voters that set this limit.
-// Every voter holds the whole namespace, and the group runs only while a majority does. So the limit is
-// what a majority of the voters has.
+// MajorityLimit returns how many bytes the namespace may take, and the voters that set this limit. Every voter holds
+// the whole namespace, and the group runs only while a majority does. So the limit is the most that a majority of
+// the voters can hold: with 4, 8 and 16 GiB, it is 8 GiB.
 //
-// Known has the StateLimit of those voters that have reported one. No more memory is assumed of the
-// others than of the smallest of these. Without any, the limit is 0.
+// known has the StateLimit of each voter that has reported one. The other voters are assumed to have no more than
+// the smallest of these. If known is empty, the limit is 0.
 func MajorityLimit(known map[string]int64, voters int) (limit int64, setBy []string) {
 	if len(known) == 0 {
 		return 0, nil

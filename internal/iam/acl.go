@@ -16,7 +16,7 @@ const (
 	FullControl = "FULL_CONTROL"
 )
 
-// The grantees that are no keys.
+// The grantees that are groups and not single keys.
 const (
 	AllUsers           = "*"
 	AuthenticatedUsers = "+" // every key
@@ -140,8 +140,10 @@ var (
 	}
 )
 
-// gives leaves out what a canned ACL gives to the owner of the bucket, whose rights end with
-// those of its key.
+// gives tells whether the ACL gives a permission to a principal, which is "" for an anonymous caller. Grants to
+// AllUsers and AuthenticatedUsers count only if groups is set. The owner of an object may always read and write its
+// ACL. What a canned ACL gives to the owner of the bucket is left out, because that owner must have no more rights
+// than its key has.
 func (a ACL) gives(principal, permission string, groups bool) bool {
 	if principal != "" && principal == a.Owner && (permission == ReadACL || permission == WriteACL) {
 		return true

@@ -89,12 +89,13 @@ func Lists(action string) bool {
 // KnownAction tells whether a pattern matches an action.
 func KnownAction(pattern string) bool { return actionsLike(pattern) != actionSet{} }
 
-// actionSet has a bit for each number.
+// actionSet has a bit for each action, by its index in actions.
 type actionSet [2]uint64
 
 func (s *actionSet) add(number int)     { s[number/64] |= 1 << (number % 64) }
 func (s actionSet) has(number int) bool { return s[number/64]&(1<<(number%64)) != 0 }
 
+// actionsLike returns the actions that match a pattern like "s3:Get*", ignoring case.
 func actionsLike(pattern string) (set actionSet) {
 	pattern = foldASCII(pattern)
 	for i, name := range lowerActions {
@@ -105,8 +106,8 @@ func actionsLike(pattern string) (set actionSet) {
 	return set
 }
 
-// withVersions adds to each action its form for a version. Otherwise whoever may not read or
-// delete an object could name its current version instead.
+// withVersions adds the Versioned form of each action, such as GetObjectVersion for GetObject. It is applied to
+// denies: otherwise a caller who may not read or delete an object could name its current version instead.
 func (s actionSet) withVersions() actionSet {
 	for i, name := range actions {
 		if versioned, ok := actionNumbers[Versioned(name)]; ok && s.has(i) {

@@ -21,7 +21,8 @@ func CheckNewBucketPolicy(text string) error {
 	return cmp.Or(checkSyntax(text), checkStatements(text, ofBucket))
 }
 
-// checkSyntax names the line and the cause. Parsing cannot, because all NameNodes must remember the same error.
+// checkSyntax names the line and the cause of a JSON error. The parser cannot do that: it runs in the state machine,
+// where all NameNodes must produce the same error, and the wording of encoding/json may change with Go's version.
 func checkSyntax(text string) error {
 	if err := dfs.CheckJSON(text); err != nil {
 		return malformed("%s", dfs.MessageOf(err))
@@ -77,6 +78,9 @@ func (o object) get(name string) field {
 	return field{}
 }
 
+// statementProblem says why a statement cannot do what its author means, or returns "". It finds a resource that can
+// match nothing, and an action that fits none of the resources. An example of the latter is a Deny of s3:GetObject
+// on arn:aws:s3:::photos: the action is about objects, and the resource is a bucket.
 func statementProblem(s object, use policyUse) string {
 	named, _ := s.get("Resource").strings()
 	excepted, _ := s.get("NotResource").strings()
@@ -84,7 +88,7 @@ func statementProblem(s object, use policyUse) string {
 	if use == ofSession && s.get("Effect").value == "Allow" && slices.ContainsFunc(named, canMatch) {
 		return ""
 	}
-	var buckets, objects bool // that the resources can match
+	var buckets, objects bool // whether some resource can match a bucket, and whether some can match an object
 	for _, resource := range slices.Concat(named, excepted) {
 		pattern := patternOf(resource)
 		if why := whyNothingMatches(pattern); why != "" {

@@ -15,12 +15,13 @@ import (
 type dialect int
 
 const (
-	basic      dialect = iota // what feature levels 6 and 7 accept; old logs fix its errors, too
+	basic      dialect = iota // what feature levels 6 and 7 accept; old logs are replayed, so its errors must not change
 	full                      // likewise for level 8
 	withClaims                // adds escapes and the claims of tokens
 )
 
-// condition compares the values that a key has in a request with its own, of which one must match.
+// condition is one test of a statement, such as {"StringLike": {"s3:prefix": ["a/*", "b/*"]}}. A value that the key
+// has in a request matches if it matches any of the condition's values.
 type condition struct {
 	operator string // in its positive form, without a set and IfExists
 	negated  bool
@@ -164,6 +165,7 @@ func (c *condition) parseValue(operator, key, value string, d dialect) (string, 
 	return checkVariables(value, d)
 }
 
+// test evaluates the condition for a request. If known is false, the request lacks the facts to decide it.
 func (c condition) test(r *Request) (holds, known bool) {
 	key, _ := findKey(c.key) // parseCondition has checked it
 	values, known := key.read(r, c)
@@ -176,6 +178,9 @@ func (c condition) test(r *Request) (holds, known bool) {
 	case absent && c.ifExists:
 		return true, true
 	}
+	// A key may have several values in the request. With ForAllValues, or with a negated operator and no set, every
+	// value must pass, so an absent key passes. Otherwise one value must pass, so an absent key fails. The loop ends
+	// at the first value that decides the result, or that is unknown.
 	needsAll := c.set == forAll || c.set == "" && c.negated
 	for _, value := range values {
 		matches, known := c.matches(value, r)
@@ -227,7 +232,7 @@ func (c condition) matchesText(pattern, value string) bool {
 	return unquoteWildcards.Replace(pattern) == value
 }
 
-// foldASCII does not depend on the version of Unicode that this program knows.
+// foldASCII lowers only ASCII letters, so its result does not depend on the Unicode version of this program.
 func foldASCII(text string) string {
 	return strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {
@@ -237,7 +242,8 @@ func foldASCII(text string) string {
 	}, text)
 }
 
-// narrows tells whether the condition keeps the public out, by naming networks or users.
+// narrows tells whether the condition keeps the public out, by naming users or networks. A network wider than /8
+// (/32 for IPv6) counts as public, and so does ${aws:username}, which matches every user.
 func (c condition) narrows() bool {
 	if c.negated || c.ifExists || c.set == forAll {
 		return false

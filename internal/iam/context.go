@@ -11,8 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Context is the facts of a request that conditions can ask for, in the form of a URL's query.
-// With an operation, a header that is not there was not sent. Without one, see OutsideS3.
+// Context holds the facts of a request that conditions can test, as a URL query like
+// "address=10.0.0.1&tls=true&operation=PutObject". If it names an S3 operation, a missing header is known not to
+// have been sent. If it names none, see OutsideS3.
 type Context string
 
 // MaxContext bounds a Context, in bytes.
@@ -80,7 +81,8 @@ func (c Context) Brief() Context {
 // Cause returns the S3 operation, also of a Brief context.
 func (c Context) Cause() string { return cmp.Or(c.Get(Operation), c.Get(cause)) }
 
-// Basic returns the facts as levels 6 and 7 read them, whatever a gateway has sent.
+// Basic returns the facts as feature levels 6 and 7 read them, whatever a gateway has sent. Those levels do not know
+// OutsideS3, so a leading "&" hides the time stamp by which OutsideS3 recognizes such a request.
 func (c Context) Basic() Context {
 	if c.OutsideS3() {
 		return "&" + c
@@ -88,8 +90,9 @@ func (c Context) Basic() Context {
 	return c
 }
 
-// OutsideS3 tells whether the request is known to name no S3 operation. Its headers are then absent,
-// not unknown. That takes the stamp of At, so entries from before level 8 are judged as they were.
+// OutsideS3 tells whether the request is known not to be an S3 operation, such as one from a mount. Conditions then
+// treat S3 headers as absent, and not as unknown. It is true only with the time stamp of At in front, so log entries
+// from before level 8, which have no stamp, are evaluated as they were then.
 func (c Context) OutsideS3() bool {
 	return strings.HasPrefix(string(c), Time+"=") && c.Get(Operation) == "" && c.Get(Truncated) == ""
 }

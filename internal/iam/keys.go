@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file maps each condition key of a policy to a function that reads its values from a Request. Each reader
+// tells an absent value (nil, true) from an unknown one (known is false); doc.go explains the difference.
+
 // reader returns the values that a condition key has in a request, and whether they are known.
 type reader func(*Request, condition) (values []string, known bool)
 
@@ -83,6 +86,7 @@ var keys = map[string]conditionKey{
 	"s3:x-amz-server-side-encryption-customer-algorithm": {full, readHeader},
 }
 
+// single returns a list of one value, or nil if the value is absent.
 func single(value string, present bool) []string {
 	if !present {
 		return nil
@@ -122,10 +126,12 @@ func readListing(r *Request, c condition) ([]string, bool) {
 	if c.key == "s3:delimiter" {
 		value = r.Delimiter
 	}
-	// An empty one equals "", and is null.
+	// In a listing, an empty prefix or delimiter equals "", but counts as absent for the operator Null. Outside a
+	// listing, both are known to be absent if the action is one that lists nothing.
 	return single(value, r.Listing && (value != "" || c.operator != "Null")), r.Listing || r.Action != "" && !Lists(r.Action)
 }
 
+// readVersion reads s3:VersionId. Only the actions on versions, such as s3:GetObjectVersion, have one.
 func readVersion(r *Request, _ condition) ([]string, bool) {
 	if !strings.Contains(r.Action, "ObjectVersion") {
 		return nil, r.Action != ""
@@ -140,11 +146,13 @@ func readExistingTag(r *Request, c condition) ([]string, bool) {
 	return single(lookUp(*r.Tags, c.tag)), true
 }
 
-// lacks tells whether a request from outside S3 is known to bring nothing that an action sets.
+// lacks tells whether a request from outside S3 is known not to set tags or an ACL. The argument is the action that
+// would set them: PutObjectTagging or PutObjectACL.
 func (r *Request) lacks(action string) bool {
 	return r.Context.OutsideS3() && r.Action != "" && r.Action != action && r.Action != Versioned(action) && r.Brings != action
 }
 
+// readNewTags reads the tags that a request sets: the value of the tag c.tag or, without one, the names of all tags.
 func readNewTags(r *Request, c condition) (values []string, known bool) {
 	tags := cmp.Or(r.NewTags, r.Context.Get("x-amz-tagging"))
 	known = r.NewTags != "" || r.Context.Get(Operation) != "" || r.lacks(PutObjectTagging)
@@ -159,32 +167,39 @@ func readNewTags(r *Request, c condition) (values []string, known bool) {
 	return values, known
 }
 
-// readACL knows nothing of a bucket's ACL that is set outside S3.
+// readACL reads x-amz-acl or an x-amz-grant header. Outside S3 the header is known to be absent only if the request
+// sets no ACL. For an action on a bucket, other than a listing, it is unknown, because that may set the bucket's
+// ACL.
 func readACL(r *Request, c condition) ([]string, bool) {
 	values, _ := readHeader(r, c)
 	return values, r.Context.Get(Operation) != "" || r.lacks(PutObjectACL) && (!OnBucket(r.Action) || Lists(r.Action))
 }
 
-// readHeader reads the fact that is named like the key. Without an address, the request may be one of
-// S3 through a gateway that is not trusted.
+// readHeader reads the fact that is named like the key: x-amz-acl for s3:x-amz-acl. The value is known for an S3
+// operation, and known to be absent for a request from outside S3. A request without an address does not count as
+// the latter, because it may be an S3 request that came through a gateway that is not trusted.
 func readHeader(r *Request, c condition) ([]string, bool) {
 	_, name, _ := strings.Cut(c.key, ":")
 	hasNoHeaders := r.Context.OutsideS3() && r.Context.Get(Address) != "" && r.Action != "" && r.Action != CreateBucket
 	return single(lookUp(string(r.Context), name)), r.Context.Get(Operation) != "" || hasNoHeaders
 }
 
-// readNewerFact is readHeader for what gateways tell from 0.7.0 on.
+// readNewerFact is readHeader for the facts that gateways send from 0.7.0 on. Through an older gateway, which sends
+// no Revision, they are unknown.
 func readNewerFact(r *Request, c condition) ([]string, bool) {
 	values, known := readHeader(r, c)
 	return values, known && (r.Context.OutsideS3() || r.Context.Get(Revision) != "")
 }
 
+// readCreation reads s3:ObjectCreationOperation. Of the steps of a multipart upload, only the completion creates an
+// object.
 func readCreation(r *Request, _ condition) ([]string, bool) {
 	operation := r.Context.Get(Operation)
 	creates := !slices.Contains(multipartSteps, operation) || operation == "CompleteMultipartUpload"
 	return single(strconv.FormatBool(creates), r.Action == PutObject || r.Brings == PutObjectTagging), operation != "" || r.Context.OutsideS3()
 }
 
+// readLock reads the s3:object-lock keys from the lock that the request would set. Remaining days are rounded up.
 func readLock(r *Request, c condition) ([]string, bool) {
 	if r.Lock == nil {
 		return nil, r.Action != ""
@@ -206,10 +221,12 @@ func readLock(r *Request, c condition) ([]string, bool) {
 	return single(strconv.FormatInt((until-now+day-1)/day, 10), retained), err == nil || !retained
 }
 
+// multipartSteps are the operations of a multipart upload. The one that begins it must stay first.
 var multipartSteps = []string{"CreateMultipartUpload", "UploadPart", "UploadPartCopy", "CompleteMultipartUpload", "AbortMultipartUpload", "ListParts"}
 
-// evaluatedElsewhere tells whether the request is a step of an S3 upload, and the condition is about
-// another step: the lock of its commit, or the headers that begin a multipart upload.
+// evaluatedElsewhere tells whether the request is one step of an S3 upload, and the condition is about another step.
+// The object lock is checked at the commit, and tags and most x-amz headers at CreateMultipartUpload. For example,
+// UploadPart has no x-amz-acl, so a policy that demands this header must not refuse the parts.
 func (c condition) evaluatedElsewhere(r *Request) bool {
 	operation := r.Context.Get(Operation)
 	step := slices.Index(multipartSteps, operation)

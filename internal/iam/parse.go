@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Bounds of policy documents, in bytes. That of a key may be several of MinIO's in one.
+// Bounds of policy documents, in bytes. A key's policy may be larger, because it may merge several MinIO policies.
 const (
 	MaxBucketPolicy = 20 << 10
 	MaxKeyPolicy    = 64 << 10
@@ -83,6 +83,8 @@ func CheckKeyPolicyWithoutClaims(text string) error {
 	return err
 }
 
+// parsePolicy reads a document of at most limit bytes. With principals, each statement must name a Principal, as in
+// a bucket policy. Without it, no statement may, as in the policy of a key.
 func parsePolicy(text string, limit int, principals bool, d dialect) (*Policy, error) {
 	if len(text) > limit {
 		return nil, malformed("it has %d bytes, and may have %d", len(text), limit)
@@ -261,8 +263,8 @@ func parseConditions(value any, d dialect) (all []condition, _ error) {
 	return all, nil
 }
 
-// object is one of JSON, in order. A value is an object, a list, a string, or nil; numbers, true
-// and false are strings.
+// object is a JSON object with its fields in the order of the text. A value is an object, a list, a string, or nil.
+// Numbers, true and false become strings.
 type (
 	object []field
 	list   []any
@@ -324,6 +326,7 @@ func readValue(d *json.Decoder, depth int) (any, error) {
 	return token, err
 }
 
+// readCollection reads the rest of a list or, if named is set, of an object, whose names and values alternate.
 func readCollection(d *json.Decoder, named bool, depth int) (any, error) {
 	var values list
 	for d.More() {

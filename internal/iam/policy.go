@@ -42,10 +42,10 @@ type Request struct {
 	Listing           bool // Prefix and Delimiter are known
 	Prefix, Delimiter string
 	Tags              *string // of the object; nil when they are unknown
-	NewTags           string  // that it is to get; "" leaves that to the Context
+	NewTags           string  // tags that the request sets; "" means those in the Context
 
 	Version dfs.VersionID   // of the object; 0 when it is unknown
-	Lock    *dfs.ObjectLock // that it is to get; nil unless the request could set one
+	Lock    *dfs.ObjectLock // lock that the request sets; nil unless it could set one
 	Brings  string          // PutObjectACL or PutObjectTagging, for a write that sets that too
 
 	NoPublic bool // statements that allow something to the public do not count
@@ -102,8 +102,9 @@ func (p *Policy) Favoured() (names []string) {
 	return names
 }
 
-// AsksAnonymousUploads recognizes the statement that MinIO's tools write for "upload" and "public".
-// Other statements for everybody may be meant for all keys, for which they hold.
+// AsksAnonymousUploads tells whether the policy has the statement that MinIO's tools write for the access modes
+// "upload" and "public". Only that statement shows that anonymous uploads are intended: the author of another
+// statement for "*" may just mean all keys.
 func (p *Policy) AsksAnonymousUploads() bool {
 	upload := list{"s3:AbortMultipartUpload", DeleteObject, "s3:ListMultipartUploadParts", PutObject}
 	writeOnly, _ := parseActions(field{value: upload}, false) // they exist
@@ -143,11 +144,17 @@ func (p *Policy) Mentions(r *Request) bool {
 	})
 }
 
+// names tells whether the statement applies to a principal, which is "" for an anonymous caller.
 func (s *statement) names(principal string) bool {
 	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, principal)) != s.notPrincipal
 }
 
-// reaches tells whether the statement is about all resources of the request, or else about some.
+// reaches tells whether the statement applies to every resource of the request (if all is set), or to at least one.
+// The two differ for a request with Below: for all that begins with "b/logs/", the pattern "b/*" matches every
+// resource, and "b/logs/2030*" only some.
+//
+// NotResource swaps the two tests: the statement applies to every resource only if its patterns match none. So all
+// != s.notResource means that a pattern must match every resource, which one with an unknown claim cannot prove.
 func (s *statement) reaches(r *Request, all bool) bool {
 	return s.notResource != slices.ContainsFunc(s.resources, func(pattern string) bool {
 		pattern, ok, known := expand(pattern, r)
@@ -163,6 +170,8 @@ func (s *statement) reaches(r *Request, all bool) bool {
 	})
 }
 
+// holds tells whether all conditions of the statement are true. An unknown one counts as ifUnknown. One that belongs
+// to another step of an upload counts in favour of the caller.
 func (s *statement) holds(r *Request, ifUnknown bool) bool {
 	for _, c := range s.conditions {
 		holds, known := c.test(r)

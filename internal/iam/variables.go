@@ -25,8 +25,9 @@ var (
 	unquoteWildcards = strings.NewReplacer(literalStar, "*", literalMark, "?")
 )
 
-// claimNames are the claims that a policy can name. The value tells whether a user may be able to
-// choose the claim. Such a claim counts only without a slash, which would lead into another's prefix.
+// claimNames are the claims that a policy can name. The value is true if users may be able to choose the claim
+// themselves. Such a claim is dropped if it has a slash: with "home/${jwt:name}/*", the name "ann/x" would otherwise
+// lead into the prefix of the user ann.
 var claimNames = map[string]bool{
 	"sub": false, "iss": false, "aud": false, "jti": false, "client_id": false, "scope": false,
 	"preferred_username": true, "upn": true, "email": true,
@@ -66,7 +67,8 @@ func readClaim(r *Request, c condition) ([]string, bool) {
 	return single(lookUp(string(r.Claims), strings.TrimPrefix(c.key, claimPrefix))), !r.ClaimsUnknown
 }
 
-// checkVariables refuses variables that a dialect does not have, and leaves one spelling of the key's name.
+// checkVariables refuses variables that a dialect does not have. It returns the pattern with ${aws:userid} replaced
+// by its synonym ${aws:username}.
 func checkVariables(pattern string, d dialect) (string, error) {
 	pattern = strings.ReplaceAll(pattern, "${aws:userid}", username)
 	if d < withClaims {
@@ -158,8 +160,8 @@ func (p *Policy) NamedKeys() (names []string) {
 	return names
 }
 
-// PersonalPrefixes returns how the object keys begin that the policy of a bucket sets aside for a
-// principal with ${aws:username}.
+// PersonalPrefixes returns the key prefixes that a bucket policy sets aside for a principal with ${aws:username}.
+// For the resource "bucket/home/${aws:username}/*" and the principal ann, that is "home/ann/".
 func (p *Policy) PersonalPrefixes(principal string) (prefixes []string) {
 	p.any(func(s *statement) bool {
 		for _, resource := range s.resources {

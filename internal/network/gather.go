@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// heldBytes is room for seven TLS records. An eighth goes out with them, without a copy.
+// heldBytes is the size of a buffer for seven TLS records. An eighth record is sent with them, without being copied.
 const heldBytes = 7 * (16<<10 + 64)
 
 var heldBuffers = sync.Pool{New: func() any { return new([heldBytes]byte) }}
@@ -18,14 +18,15 @@ var heldBuffers = sync.Pool{New: func() any { return new([heldBytes]byte) }}
 // It writes only when TLS does, so the locks and deadlines of TLS cover it.
 type Gatherer struct {
 	*net.TCPConn
-	// Due is set to the bytes that are about to be written to TLS, without a pause. Whoever gives up
-	// early sets it to 0: the next write then sends what was kept back.
+	// Due counts down the bytes of the current message. The sender sets it to the number of bytes that it is about
+	// to write to TLS without a pause. A sender that stops early sets it to 0, so that the next write flushes the
+	// buffer.
 	Due  atomic.Int64
 	held []byte // of heldBuffers; nil while nothing is kept back
 }
 
-// Write implements net.Conn. Records are longer than what is in them, so the last one that
-// is due is never kept back.
+// Write implements net.Conn. It buffers a record while more bytes are due. A TLS record is longer than its
+// plaintext, so Due reaches 0 with the last record at the latest, and that record is never held back.
 func (g *Gatherer) Write(record []byte) (int, error) {
 	more := g.Due.Add(-int64(len(record))) > 0
 	if more && len(g.held)+len(record) <= heldBytes {

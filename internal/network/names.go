@@ -123,8 +123,8 @@ func (n *Names) Unresolved() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.known)), func(host string) bool { return !n.known[host].fails })
 }
 
-// dial asks DNS as usual, unless that is known to fail: a DNS server that is silent would take all the
-// time that a connection has.
+// dial resolves the host through DNS as usual, and falls back to the remembered addresses if the lookup fails. It
+// skips DNS for a host whose last lookup failed, because a silent DNS server would use up the whole dial timeout.
 func (n *Names) dial(ctx context.Context, dialer *net.Dialer, address string) (net.Conn, error) {
 	host, port, _ := net.SplitHostPort(address) // the dialer explains a malformed one
 	known := n.get(host)

@@ -21,7 +21,7 @@ type Key struct {
 type ListedKey struct {
 	Key
 	Maker  dfs.KeyID `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
-	Lost   bool      `json:"lost,omitempty"`   // sealed by a secret that is gone: it has to be renewed
+	Lost   bool      `json:"lost,omitempty"`   // encrypted with a cluster secret that is gone: it has to be renewed
 	Policy bool      `json:"policy,omitempty"` // it has one
 
 	Disabled bool               `json:"disabled,omitempty"`
@@ -119,7 +119,7 @@ type SecurityReply struct {
 	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // chunks travel only over TLS
 }
 
-// GuardedMember says how a NameNode guards itself. It answers GET /cluster/security/member.
+// GuardedMember is the security state of a NameNode. It answers GET /cluster/security/member.
 type GuardedMember struct {
 	ID        dfs.NodeID        `json:"id"`
 	Mode      dfs.Mode          `json:"mode,omitempty"`
@@ -128,7 +128,7 @@ type GuardedMember struct {
 	Problem   string            `json:"problem,omitempty"`   // why it could not be asked
 }
 
-// GuardedNode says how a DataNode is known.
+// GuardedNode is the enrolment state of a DataNode.
 type GuardedNode struct {
 	ID        dfs.NodeID        `json:"id"`
 	Key       dfs.Fingerprint   `json:"key,omitempty"`     // none before it has enrolled, and when it is locked out

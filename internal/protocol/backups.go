@@ -12,7 +12,8 @@ type ScheduleRequest struct {
 	dfs.Schedule
 }
 
-// OffsiteRequest is the body of POST /offsite.
+// OffsiteRequest is the body of POST /offsite. It reports that a run of an off-site copy has begun or, with Point,
+// that it has completed that restore point. fsm.ReportOffsite explains the fields.
 type OffsiteRequest struct {
 	Path    string `json:"path" dfs:"required"`
 	Target  string `json:"target" dfs:"required"`
@@ -76,7 +77,8 @@ type ExportPage struct {
 	Version dfs.VersionID `json:"version_id,omitempty"`
 }
 
-// Exported is an fsm.Exported. Only a bucket has a Path: its present one.
+// Exported is an entry with all that an off-site copy needs of it; fsm.Exported explains the fields. Only a bucket
+// has a Path: its present one.
 type Exported struct {
 	Entry
 	Key      *string              `json:"key,omitempty"`
@@ -88,7 +90,7 @@ type Exported struct {
 	Withheld string               `json:"withheld,omitempty"`
 }
 
-// RestoreVersionRequest is the body of POST /restore/version.
+// RestoreVersionRequest is the body of POST /restore/version. fsm.RestoreVersion explains the fields.
 type RestoreVersionRequest struct {
 	Path    string              `json:"path" dfs:"required"`
 	Key     string              `json:"key" dfs:"required"`

@@ -6,8 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Adoption puts Count chunks of another file, from number From on, into a commit, before its own
-// chunk number Before. Adoptions come in the order of the file.
+// Adoption makes a commit reuse chunks of another file: Count chunks, starting with that file's chunk number From.
+// They are inserted before the commit's own chunk number Before. Adoptions are listed in the order of the new file.
 type Adoption struct {
 	Before  int    `json:"before" dfs:"required"`
 	Path    string `json:"path" dfs:"required"`
@@ -22,7 +22,7 @@ type DeleteRequest struct {
 	Path      string        `json:"path" dfs:"required"`
 	Recursive bool          `json:"recursive,omitempty"`
 	Permanent bool          `json:"permanent,omitempty"` // else it goes into the trash
-	Prune     bool          `json:"prune,omitempty"`     // the implicit directories above it that are empty then
+	Prune     bool          `json:"prune,omitempty"`     // also delete the implicit parents that become empty
 	If        dfs.Condition `json:"if,omitzero"`
 
 	Expendable bool `json:"expendable,omitempty"` // is accepted, and has no effect

@@ -30,12 +30,12 @@ type FailedHop struct {
 type StatChunksRequest struct {
 	IDs    []dfs.ChunkID `json:"ids" dfs:"nullable,max=16384"` // at most MaxChunksPerReport
 	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
-	// Lately lets a reading of the last seconds count, so that one serves all who trim a stripe.
+	// Lately accepts a verification of the last few seconds, so that one read serves all nodes that trim a stripe.
 	Lately bool `json:"lately,omitempty"`
 	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most.
 	Await bool `json:"await,omitempty"`
-	// Partner, with a single chunk, asks whether the two are on different disks. With Verify the
-	// DataNode only looks, and separates them later. Without Verify it separates them before it responds.
+	// Partner, with a single chunk in IDs, asks whether that chunk and Partner are on different disks; see pairs.go.
+	// If they are not, the DataNode moves them apart: later with Verify, and otherwise before it responds.
 	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
 

@@ -26,13 +26,17 @@ func DecodeJSON(body io.Reader, limit int64, strict bool, v any) error {
 	return Decode(content, strict, v)
 }
 
-// Decode is the one place where JSON of others becomes a value. What it accepts
-// has one meaning: it is one value in valid UTF-8, each name is there once,
-// in whatever case, nothing that the type of v says is required is missing or
-// null, lists have no null and no more elements than the type allows, and numbers
-// fit. All that is seen before anything is made of it. When strict, names
-// that are not known and null for what is not nullable are refused, else they are
-// passed over: between daemons, and in responses, a later version may say more.
+// Decode is the one place where JSON from another process becomes a value. Before it fills v, it checks that the
+// text is unambiguous:
+//
+//   - It is one value in valid UTF-8.
+//   - No field occurs twice, even in different case.
+//   - No field that the type of v tags as required is missing or null; see tagName.
+//   - Lists contain no null, and no more elements than their tag allows.
+//
+// Numbers must fit their fields. If strict is set, unknown fields are refused, and so is null for a field that is
+// not nullable. Otherwise both are ignored, because between daemons, and in responses, a later version may send
+// more.
 func Decode(content []byte, strict bool, v any) error {
 	if !utf8.Valid(content) {
 		return dfs.Errorf(dfs.Invalid, "the body is not valid UTF-8")

@@ -2,6 +2,9 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
+// A delegation is a lease that a mount holds on a directory tree, and that the leader can recall. The holder of a
+// write delegation queues its changes as Operations, and sends them later.
+
 const (
 	// QueryDelegation is the token of a delegation.
 	QueryDelegation = "delegation"

@@ -73,7 +73,7 @@ type WriteRequest struct {
 	Chunks      []CommittedChunk `json:"chunks,omitempty" dfs:"max=131072"`
 }
 
-// Late is what must hold for a write that is applied at or after a time.
+// Late holds conditions that a write must meet only if it is applied at or after the time From.
 type Late struct {
 	From    int64  `json:"from_ms,omitempty"` // on the clock of the cluster, in Unix milliseconds
 	Version uint64 `json:"version,omitempty"` // of the file; 0 for any

@@ -23,9 +23,8 @@ type ErrorReply struct {
 	Error ErrorBody `json:"error"`
 }
 
-// statuses is the one table between codes and HTTP. Codes share statuses, so
-// the way back goes by the code in the body and by this table only when the
-// answer has none, as from a proxy.
+// statuses maps error codes to HTTP statuses. Several codes share a status, so a client takes the code from the
+// body. Only for a response without a code, such as a proxy's, does it use the first row with that status.
 var statuses = []struct {
 	code   dfs.Code
 	status int
@@ -102,8 +101,8 @@ const (
 	maxCodeLength   = 64
 )
 
-// Err turns a body back into the error it was made of. Whoever said it may be
-// anybody: of his words only so many are passed on, on one line.
+// Err turns a body back into the error it was made of. The sender is not trusted, so the message is cut to
+// maxShownMessage bytes and escaped to one printable line.
 func (b ErrorBody) Err() error {
 	const ellipsis = " ..." // does not count, so that a relayed message is not cut again
 	// Escaping never shortens, so the rest would be cut anyway.
@@ -146,8 +145,8 @@ type Signer interface {
 	Sign(status int, body []byte)
 }
 
-// WriteJSON answers a request with body. Names that play with terminals are
-// escaped in it, which changes nothing of what they mean.
+// WriteJSON sends body as the response. Characters that could control a terminal are written as JSON escapes, which
+// does not change their meaning.
 func WriteJSON(w http.ResponseWriter, status int, body any) {
 	encoded, err := json.Marshal(body)
 	if err != nil {
@@ -170,7 +169,7 @@ const maxErrorBody = 64 << 10 // bytes
 // the sentence that the server gave. It reads, but does not close, the body.
 func ReadError(response *http.Response) error {
 	var reply ErrorReply
-	body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBody)) // what was read is judged
+	body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBody)) // after an error, use what was read
 	if json.Unmarshal(body, &reply) == nil && reply.Error.Code != "" {
 		return reply.Error.Err()
 	}

@@ -16,16 +16,15 @@ const HeaderSession = "X-Dfs-Session"
 // A request that has it is refused as dfs.Fenced by a NameNode of a later generation.
 const HeaderGeneration = "X-Dfs-Generation"
 
-// ofRequests are the headers of a request that say what is meant. Of the others
-// that begin like ours none is known here: a later version may send them.
+// ofRequests are the request headers that affect the meaning of a request. Other X-Dfs headers are not checked,
+// because a later version may send them.
 var ofRequests = [...]string{
 	HeaderRequestID, HeaderRequestAge, HeaderClusterID, HeaderNodeID, HeaderChecksum, HeaderPipeline, HeaderWantBlocks, headerRange,
 	HeaderGrant, HeaderDigest, HeaderAuthorization, HeaderOnBehalf, HeaderSession, HeaderGeneration, HeaderExactRange,
 }
 
-// CheckHeader refuses a header with two values, of which one reader would take the first
-// and another the last, and credentials that are empty or repeated. Any other empty header
-// is the same as none.
+// CheckHeader refuses a header with two different values, because one reader might take the first and another the
+// last. It also refuses credentials that are empty or repeated. Any other empty header is the same as none.
 func CheckHeader(header http.Header) error {
 	for _, name := range ofRequests {
 		credentials := name == HeaderGrant || name == HeaderDigest || name == HeaderAuthorization || name == HeaderOnBehalf

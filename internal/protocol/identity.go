@@ -31,8 +31,8 @@ type ReachRequest struct {
 	RaftAddr string     `json:"raft_addr,omitempty"` // of a NameNode, to be dialled besides
 }
 
-// ReachReply answers POST /reach. It never repeats what the other side said, so
-// that nobody can look into a network by asking.
+// ReachReply answers POST /reach. It never repeats the response of the dialled address, so that nobody can use the
+// route to probe a network.
 type ReachReply struct {
 	Reached bool   `json:"reached"`
 	Problem string `json:"problem,omitempty"` // one of the Reach constants, when not reached
@@ -53,9 +53,8 @@ type ReaddressRequest struct {
 	URL      string     `json:"url" dfs:"required"`
 }
 
-// ForgetRequest is the body of POST /nodes/forget. Lose is how many chunks the
-// operator agrees to lose: without it a DataNode whose replicas are needed is
-// not forgotten, and with any other number than the right one neither.
+// ForgetRequest is the body of POST /nodes/forget. A DataNode whose replicas are still needed is forgotten only if
+// Lose is exactly the number of chunks that would be lost.
 type ForgetRequest struct {
 	ID   dfs.NodeID `json:"id" dfs:"required"`
 	Lose *int64     `json:"lose,omitempty"`

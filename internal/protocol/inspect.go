@@ -32,7 +32,7 @@ type AboutReply struct {
 	Sizes    map[string]int64  `json:"sizes"`    // of its state
 }
 
-// Bounds of the calls about chunks.
+// Bounds of the requests about chunks.
 const (
 	MaxScrubChunks   = 1 << 16 // in one ScrubRequest
 	MaxScrubFindings = 1000    // that one ScrubReply lists
@@ -57,7 +57,7 @@ type ScrubReply struct {
 	Good       int64          `json:"good"`
 	Damaged    int64          `json:"damaged"`
 	Unreadable int64          `json:"unreadable"` // the disk failed, or did not answer
-	Gone       int64          `json:"gone"`       // not held any more when their turn came
+	Gone       int64          `json:"gone"`       // not held any more when the scrub reached them
 	Bytes      int64          `json:"bytes"`      // of the good and the damaged
 	Findings   []ScrubFinding `json:"findings"`
 }

@@ -5,8 +5,8 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 // MaxKept bounds a page of a KeptReply.
 const MaxKept = 1000
 
-// KeptReply answers GET /cluster/kept: chunks of histories that were given up,
-// which DataNodes hold and nobody deletes.
+// KeptReply answers GET /cluster/kept. It lists the chunks that are kept aside: DataNodes hold them, they belong to
+// a history of the namespace that was given up, and nothing deletes them automatically.
 type KeptReply struct {
 	Total     int64       `json:"total"`
 	Droppable int64       `json:"droppable"` // how many of them can be let go
@@ -20,13 +20,13 @@ type KeptChunk struct {
 	Nodes []dfs.NodeID `json:"nodes"`
 }
 
-// DropKeptRequest is the body of POST /cluster/kept: all that can be let go is
-// deleted, if Lose says how many chunks that are.
+// DropKeptRequest is the body of POST /cluster/kept. It deletes all droppable chunks, provided that Lose is exactly
+// their number.
 type DropKeptRequest struct {
 	Lose int64 `json:"lose" dfs:"required"`
 }
 
-// DropKeptReply answers it.
+// DropKeptReply answers POST /cluster/kept.
 type DropKeptReply struct {
 	Dropped int64 `json:"dropped"`
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// MaxLostUses is how many uses of one lost chunk are listed.
+// MaxLostUses bounds LostChunk.Uses, the extents of files that lie in one lost chunk.
 const MaxLostUses = 1024
 
 // LostReply answers GET /chunks/lost with a page of the chunks that files use and that can be neither

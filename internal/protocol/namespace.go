@@ -42,9 +42,9 @@ type ReplicationRequest struct {
 	Replication int    `json:"replication" dfs:"required"`
 }
 
-// CreateRequest is the body of POST /files: it begins an upload. A nil
-// Replication or ChunkSize takes the default. Single says that one chunk is all
-// there will be: then the response may be a chunk in stock for PUT /files.
+// CreateRequest is the body of POST /files: it begins an upload. A nil Replication or ChunkSize takes the default.
+// Single says that the file has only one chunk. The leader may then begin no upload, and return a chunk from a pool
+// of IDs allocated in advance, to be committed with PUT /files; see Allocation.
 type CreateRequest struct {
 	Path        string          `json:"path" dfs:"required"`
 	NumChunks   int64           `json:"num_chunks" dfs:"nullable"`
@@ -164,7 +164,7 @@ type Entry struct {
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
 	Implicit    bool           `json:"implicit,omitempty"`
-	Closed      bool           `json:"closed,omitempty"` // it is private, and the caller does not pass it
+	Closed      bool           `json:"closed,omitempty"` // it is private, and the caller has no access to it
 	Edited
 }
 

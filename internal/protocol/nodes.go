@@ -33,8 +33,8 @@ type HeartbeatRequest struct {
 	Corrupt     []dfs.ChunkID  `json:"corrupt,omitempty" dfs:"max=16384"` // quarantined: no longer held because damaged
 	Inventory   *InventoryPage `json:"inventory,omitempty"`
 
-	// Generation and Term are the highest under which this node has believed a
-	// leader: one that is behind them has an old copy of the state.
+	// Generation and Term are the highest of any leader that this node has accepted. A leader with lower ones has an
+	// old copy of the state.
 	Generation uint64 `json:"generation,omitempty"`
 	Term       uint64 `json:"term,omitempty"`
 	// Unreachable is other DataNodes that this one could not reach lately, at
@@ -44,7 +44,7 @@ type HeartbeatRequest struct {
 	// registers it and takes no report, so that it is not up before it takes chunks. The node
 	// repeats the report at once.
 	Starting bool `json:"starting,omitempty"`
-	// Stamp is that of the EnrollReply by which the node works.
+	// Stamp is the EnrollReply.Stamp of the node's current enrolment.
 	Stamp string `json:"stamp,omitempty"`
 	// Batching says that the node copies and trims small chunks in batches, and queues
 	// MaxQueuedCommands of each kind. Only a leader of level 12 looks at it.
@@ -131,15 +131,13 @@ const MaxQueuedCommands = 16384
 // decided may have changed.
 const CommandLifetime = 10 * time.Second
 
-// Command is something that the leader wants a DataNode to do. Commands travel only
-// in responses to heartbeats, under the response's term, and a DataNode obeys none
-// of a lower term than the highest it has seen. Each can be carried out twice
-// without harm. A later heartbeat has its CommandResult.
+// Command is something that the leader wants a DataNode to do. Commands travel only in responses to heartbeats,
+// under the response's term, and a DataNode obeys none of a lower term than the highest it has seen. Each can be
+// carried out twice without harm. A later heartbeat has its CommandResult.
 //
-// A trim is the only command that can take a replica from a file, so the leader's
-// word is not enough for it: just before it obeys, the DataNode asks the retained replicas
-// itself (POST /chunks/stat with verify), and needs Keep of them to have read
-// their replica again and found it as the command says.
+// A trim is the only command that can take a replica from a file, so the DataNode does not rely on the leader alone.
+// Just before it deletes its replica, it asks the nodes in Retained (POST /chunks/stat with verify). At least Keep
+// of them must have read their replica again, and found the size and the checksum that the command gives.
 type Command struct {
 	ID       uint64        `json:"id,omitempty"` // new with each delivery; 0 from a leader of level 12
 	Kind     string        `json:"kind"`
@@ -324,8 +322,8 @@ type AnnounceRequest struct {
 
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	Nonce       uint64 `json:"nonce,omitempty,string"`
-	// The addresses that nobody has said, but that were guessed from where it
-	// listens. One that an operator has told the group counts for more.
+	// These say that the address was not configured, but guessed from where the NameNode listens. An address that an
+	// operator has given to the group takes precedence over a guessed one.
 	GuessedURL      bool `json:"guessed_url,omitempty"`
 	GuessedRaftAddr bool `json:"guessed_raft_addr,omitempty"`
 
@@ -359,5 +357,5 @@ type SnapshotReply struct {
 	Index uint64 `json:"index"`
 }
 
-// Empty is the body of requests and answers that have nothing to say.
+// Empty is the body of requests and responses that have nothing to say.
 type Empty struct{}

@@ -32,11 +32,10 @@ func (q Query) Get(name string) string {
 // none. For all others it is an error: it may be a variable that was never set.
 var mayBeEmpty = []string{QueryCursor, QueryLimit, QueryConsistency, QueryRecursive}
 
-// ParseQuery is the one place where the query of a call becomes parameters. All
-// of it is read or it is refused: a pair that cannot be taken apart, a bad escape, a
-// name that the route does not know or that has two values, and a value that is
-// empty where that has no meaning. Routes for probes take none and mind none: what
-// probes add to their URLs means nothing.
+// ParseQuery is the one place where the query of a request becomes parameters. It ignores no part of the query: it
+// refuses a malformed pair, a bad escape, a name that the route does not know or that has two different values, and
+// an empty value where that has no meaning. The exceptions are public routes, Metrics and GetLeader. They take no
+// parameters and ignore the query, because probes may add anything to their URLs.
 func (r *Route) ParseQuery(raw string) (Query, error) {
 	if raw == "" || r.Permission == Public || *r == Metrics || *r == GetLeader {
 		return nil, nil
@@ -96,7 +95,7 @@ func (p Parameters) count() int {
 	return len(p)
 }
 
-// QueryNames returns the names that the query of a call may have. The caller must not change them.
+// QueryNames returns the names that the query of a request may have. The caller must not change them.
 func (r *Route) QueryNames() []string {
 	names := slices.Clip(r.Query[:r.Query.count()])
 	if *r == ListObjects { // it has more than fit into Parameters

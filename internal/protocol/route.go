@@ -17,9 +17,9 @@ type Permission string
 const (
 	Public   Permission = "public"   // anyone; the handler tells strangers no more than a status
 	Known    Permission = "known"    // whoever has credentials, or may read something without
-	Read     Permission = "read"     // a user, whom the state judges by the path; at a DataNode, an access token to read
+	Read     Permission = "read"     // a user, whom the state machine authorizes by the path; at a DataNode, an access token to read
 	Write    Permission = "write"    // the same for changes
-	Own      Permission = "own"      // a user, whom the state judges by the keys that are named
+	Own      Permission = "own"      // a user, whom the state machine authorizes by the keys that are named
 	Monitor  Permission = "metrics"  // a key with the grant metrics
 	Node     Permission = "node"     // a daemon of the cluster, or a key with the grant metrics
 	Joining  Permission = "joining"  // whoever shows a key as that of a DataNode
@@ -41,36 +41,35 @@ const (
 	Linearizable
 )
 
-// Class is who makes a call, and so with whom it competes for places.
+// Class groups routes for admission control: a request competes for slots with the requests of its class.
 type Class int
 
 // The classes.
 const (
-	// ClientClass is the calls of clients.
+	// ClientClass is the requests of clients.
 	ClientClass Class = iota
 	// NodeClass is how DataNodes and NameNodes report.
 	NodeClass
-	// ProbeClass is questions of whether and how a daemon is, and what operators change.
+	// ProbeClass is health and status probes, and changes by operators.
 	ProbeClass
-	// WaitingClass is what may take long because it waits: for an index, a survey,
-	// a member.
+	// WaitingClass is requests that may wait long: for a log index, a scan of the namespace, or another member.
 	WaitingClass
 	// Classes is how many there are.
 	Classes
 )
 
-// ResponseLimit is how much of a response is believed: more than any can have.
+// ResponseLimit bounds what a caller reads of a response. No valid response is larger.
 type ResponseLimit struct {
 	Bytes    int64
 	List     string // the JSON name of the list that may be long; "" when there is none
 	Elements int    // of that list
 }
 
-// Parameters is the names that the query of a call may have; those
-// at the end are "". Its length is part of the released API; see Route.QueryNames.
+// Parameters lists the names that the query of a request may have. Unused elements at the end are "". Its length is
+// part of the released API; see Route.QueryNames.
 type Parameters [6]string
 
-// Traits is what else is to be known of a route.
+// Traits is a set of flags of a route.
 type Traits uint8
 
 // The traits.
@@ -78,32 +77,30 @@ const (
 	// Short changes may be items of BatchChange. They have its permission, rule and class,
 	// and no wildcard in their pattern.
 	Short Traits = 1 << iota
-	// Slow calls ask other nodes before they are answered: that takes longer than
-	// anybody may be silent otherwise.
+	// Slow requests wait for other nodes, so the server may be silent for longer than is otherwise allowed.
 	Slow
-	// Harmless is a change that does no harm when it is made in vain, as of a call
-	// whose response was lost. Of others it has to be known what became of them.
+	// Harmless marks a change that does no harm if it was made and its response was lost. For other changes, the
+	// caller has to find out whether they were made.
 	Harmless
-	// Lenient calls may say more than is understood: what daemons of another version
-	// tell about themselves, so that they can be upgraded in any order. In all others
-	// an unknown field is refused, as what was meant by it would be left undone.
+	// Lenient requests may have unknown fields. Daemons report about themselves in these, and must be upgradable in
+	// any order. All other routes refuse an unknown field, because ignoring it would leave part of the request
+	// undone.
 	Lenient
-	// Proven answers are signed by the DataNode when the request was.
+	// Proven marks the routes whose response the DataNode signs if the request was signed.
 	Proven
-	// Framed calls are batches: body and answer are frames of package frame, and each item
+	// Framed requests are batches: body and response are frames of package frame, and each item
 	// has its own result and, if it changes something, its own request ID.
 	Framed
-	// Private calls are answered for another machine only when it shows credentials, also in a
-	// cluster that is open to all.
+	// Private requests from another machine need credentials, even in a cluster that is open to all.
 	Private
-	// Scans marks the calls that go through the whole namespace. They may take ScanTimeout.
+	// Scans marks the requests that go through the whole namespace. They may take ScanTimeout.
 	Scans
 )
 
-// ScanTimeout bounds a call with the trait Scans. Its caller usually has a shorter timeout.
+// ScanTimeout bounds a request with the trait Scans. Its caller usually has a shorter timeout.
 const ScanTimeout = time.Hour
 
-// Route is one call, and all that is to be known of it. It is comparable.
+// Route describes one endpoint of the HTTP API. It is comparable.
 type Route struct {
 	Method        string
 	Pattern       string   // of net/http.ServeMux
@@ -131,7 +128,7 @@ func (r *Route) Path(args ...string) string {
 // request ID of the first attempt.
 func (r *Route) Mutates() bool { return r.Method != http.MethodGet && !r.Is(Framed) }
 
-// ServedBy tells whether daemons of a kind answer the call.
+// ServedBy tells whether daemons of a role serve the route.
 func (r *Route) ServedBy(role dfs.Role) bool { return r.Server == "" || r.Server == role }
 
 // Is tells whether the route has a trait.
@@ -172,7 +169,7 @@ const (
 	HeaderRequestID     = "X-Dfs-Request-Id"    // of a mutation, the same in every retry
 	HeaderRequestAge    = "X-Dfs-Request-Age"   // milliseconds since the first try of a mutation, with a retry of one that may have been carried out
 	HeaderTrace         = "X-Dfs-Trace"         // the trace ID, which only logs look at; see dfs.ParseTrace
-	HeaderLeader        = "X-Dfs-Leader"        // base URL of the leader, with a not_leader answer
+	HeaderLeader        = "X-Dfs-Leader"        // base URL of the leader, with a not_leader response
 	HeaderAppliedIndex  = "X-Dfs-Applied-Index" // the log index that the answering NameNode had applied
 	HeaderChunkSize     = "X-Dfs-Chunk-Size"    // from NameNodes: the setting chunk-size in bytes, unless it is the default
 	HeaderClusterID     = "X-Dfs-Cluster-Id"    // both ways; a mismatch is refused as wrong_cluster

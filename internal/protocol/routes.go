@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Words for the columns of the table below: methods, servers, bodies, answers and
-// queries.
+// Short names for the columns of the table below: methods, servers, limits of request bodies, limits of responses,
+// and query parameters.
 const (
 	get, put, post, remove = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
 
@@ -28,7 +28,7 @@ const (
 var (
 	smallResponse = ResponseLimit{Bytes: 64 << 10} // a chunk, or one daemon about itself
 	usualResponse = ResponseLimit{Bytes: 1 << 20}
-	largeResponse = ResponseLimit{Bytes: 8 << 20}  // what of all DataNodes, commands of MaxCommandChunks, or MaxChunksPerReport chunks
+	largeResponse = ResponseLimit{Bytes: 8 << 20}  // a list of all DataNodes, commands of MaxCommandChunks, or MaxChunksPerReport chunks
 	longResponse  = ResponseLimit{Bytes: 32 << 20} // all DataNodes with their disks, or all events
 	rawResponse   = ResponseLimit{}                // no JSON: whoever reads it knows how long it may be
 
@@ -38,8 +38,9 @@ var (
 	pathQuery  = Parameters{QueryPath, QueryConsistency}
 )
 
-// The table: each route and all that is to be known of it, in the order of Route's
-// fields.
+// The table of all routes; route.go explains the fields. The columns are: method, pattern, the role that serves it,
+// permission, which NameNode may respond, admission class, limit of the request body, limit of the response, query
+// parameters, and traits.
 var (
 	CreateFile     = add(Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeResponse, noQuery, Short | Harmless})
 	PutFile        = add(Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow})
@@ -135,7 +136,7 @@ var (
 	Delegate        = add(Route{post, "/inodes/delegation", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualResponse, Parameters{QueryUnlessAudited}, 0})
 	RenewDelegation = add(Route{get, "/inodes/delegation", nameNode, Read, Linearizable, ClientClass, noBody, usualResponse, Parameters{QueryDelegation, QueryWait, QueryUnlessAudited, QueryConsistency}, 0})
 	ApplyOperations = add(Route{post, "/inodes/operations", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualResponse, noQuery, 0})
-	// ReportUnreachable is a client's word that it cannot reach DataNodes.
+	// ReportUnreachable is a client's report that it cannot reach DataNodes.
 	ReportUnreachable = add(Route{post, "/nodes/unreachable", nameNode, Read, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, 0})
 	ListKept          = add(Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, ResponseLimit{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0})
 	Fsck              = add(Route{get, "/fsck", nameNode, Admin, Linearizable, WaitingClass, noBody, ResponseLimit{32 << 20, "problems", MaxProblems}, staleQuery, Slow | Scans})
@@ -200,7 +201,7 @@ var (
 	LoginWithCode   = add(Route{post, "/login/code", nameNode, Public, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow | Harmless})
 	LoginWithToken  = add(Route{post, "/login/token", nameNode, Public, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow | Harmless})
 
-	// Enroll is judged by its handler: by the key of the connection, and the join string.
+	// Enroll is authorized by its handler: by the key of the connection, and the join string.
 	Enroll         = add(Route{post, "/cluster/enroll", nameNode, Joining, LeaderOnly, ProbeClass, smallBody, usualResponse, noQuery, Lenient | Harmless})
 	AllowNode      = add(Route{post, "/nodes/allow", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualResponse, noQuery, Slow})
 	RevokeNode     = add(Route{post, "/nodes/revoke", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualResponse, noQuery, Slow})
@@ -225,10 +226,11 @@ var (
 	PutChunk = add(Route{put, "/chunks/{id}", dataNode, Write, AnyNode, ClientClass, noBody, smallResponse, noQuery, Proven})
 	// GetChunk also answers HEAD.
 	GetChunk = add(Route{get, "/chunks/{id}", dataNode, Read, AnyNode, ClientClass, noBody, rawResponse, noQuery, 0})
-	// DeleteChunk is refused: the leader orders what is deleted.
+	// DeleteChunk is refused: only the leader's commands delete chunks.
 	DeleteChunk = add(Route{remove, "/chunks/{id}", dataNode, Node, AnyNode, NodeClass, noBody, smallResponse, noQuery, 0})
 	StatChunks  = add(Route{post, "/chunks/stat", dataNode, Node, AnyNode, NodeClass, heartbeatBody, largeResponse, noQuery, Proven})
-	// Assemble is for compaction. Like the other calls that only the leader makes for an admin, it needs an access token to inspect.
+	// Assemble is for compaction. Like the other requests that only the leader makes for an admin, it needs an
+	// access token to inspect.
 	Assemble = add(Route{post, "/assemble", dataNode, Admin, AnyNode, NodeClass, heartbeatBody, smallResponse, noQuery, Harmless | Proven})
 	// ChunkContents has a node decompress and hash chunks that are about to be committed.
 	ChunkContents = add(Route{post, "/chunks/content", dataNode, Node, AnyNode, NodeClass, smallBody, usualResponse, noQuery, Proven})
@@ -288,7 +290,7 @@ var (
 // Unknown stands for the route of a request whose method and path match none. It is not in the table.
 var Unknown = Route{Method: "*", Pattern: "unknown", Permission: Public, Rule: AnyNode, Class: ProbeClass}
 
-// relayed returns the route by which a NameNode makes a call to a DataNode for its caller.
+// relayed returns the route by which a NameNode forwards a request to a DataNode for its caller.
 func relayed(r Route) Route {
 	r.Pattern, r.Server, r.Traits = "/nodes/{id}"+r.Pattern, nameNode, r.Traits&^Proven
 	return add(r)

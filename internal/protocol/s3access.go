@@ -23,7 +23,7 @@ const (
 )
 
 const (
-	// HeaderOnBehalf has a request judged as that of another key. It is the text of a Behalf.
+	// HeaderOnBehalf has a request authorized as that of another key. It is the text of a Behalf.
 	HeaderOnBehalf = "X-Dfs-On-Behalf"
 	// OnBehalfMark must end the query of such a request. A NameNode refuses it without the header,
 	// so a request that has lost the header is not served with the rights of the gateway.
@@ -32,7 +32,7 @@ const (
 	HeaderRelayed = "X-Dfs-Relayed"
 )
 
-// Behalf is for whom a gateway makes a request.
+// Behalf identifies the user for whom a gateway makes a request.
 type Behalf struct {
 	Key        dfs.KeyID
 	Generation uint64 // of the credential if there is one, else of the key
@@ -116,7 +116,7 @@ type Credential struct {
 	Key     dfs.KeyID `json:"key"`
 	Session bool      `json:"session_policy,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`
-	Lost    bool      `json:"lost,omitempty"` // sealed by a secret that is gone: it has to be imported again
+	Lost    bool      `json:"lost,omitempty"` // encrypted with a cluster secret that is gone: it has to be imported again
 }
 
 // CredentialsReply answers GET /credentials.

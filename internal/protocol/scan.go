@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	maxDepth  = 32 // of lists and objects in one another; those that are sent have up to 5
+	maxDepth  = 32 // nesting of lists and objects; real messages have up to 5 levels
 	maxNumber = 32 // characters of a number; the longest that fits has 20
 )
 
-// scanner goes through a JSON text once, and through nothing of it twice, to see
-// that it has one meaning. It makes nothing of it, and takes no memory for it.
+// scanner makes the checks that Decode lists, before encoding/json sees the text. It is a recursive-descent parser
+// that compares the text with the shape of the target type (shape.go). It makes one pass, and builds no values.
 type scanner struct {
 	data   []byte
 	at     int
@@ -23,15 +23,15 @@ type scanner struct {
 	strict bool
 }
 
-// fault is what is wrong, and in which field: it is told field by field, from the
-// inside out.
+// fault is an error in the JSON text. Its path, like "chunks[2].id", is built from the inside out as the scanner
+// returns; see in.
 type fault struct {
 	code   dfs.Code
 	path   string
 	reason string
 }
 
-// Error says both.
+// Error returns the path and the reason.
 func (f *fault) Error() string {
 	if f.path == "" {
 		return f.reason
@@ -43,7 +43,7 @@ func faultf(format string, args ...any) *fault {
 	return &fault{code: dfs.Invalid, reason: fmt.Sprintf(format, args...)}
 }
 
-// in says that the fault lies in the named field.
+// in puts a field name or an index in front of the fault's path. It returns nil for a nil fault.
 func (f *fault) in(name string) *fault {
 	switch {
 	case f == nil:
@@ -56,7 +56,7 @@ func (f *fault) in(name string) *fault {
 	return f
 }
 
-// document looks through all of the text.
+// document checks the whole text.
 func (s *scanner) document(shape *shape) error {
 	if f := s.whole(shape); f != nil {
 		return dfs.Errorf(f.code, "the body is not the JSON that is needed: %s", f)
@@ -103,7 +103,7 @@ func (s *scanner) take(c byte) bool {
 	return true
 }
 
-// value looks through one value.
+// value checks one value, and advances past it.
 func (s *scanner) value(shape *shape) *fault {
 	switch c := s.next(); {
 	case c == '{' || c == '[':
@@ -167,7 +167,8 @@ func (s *scanner) object(shape *shape) *fault {
 	}
 }
 
-// field looks through the value of a name, and returns which field is likely to come next.
+// field checks the value of the named field, and sets the field's bit in seen. next is the index of the field that
+// is expected, as a hint for shape.find. The result is the hint for the following field.
 func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int, *fault) {
 	if shape.fields == nil { // not looked into, or encoding/json refuses it
 		return 0, s.value(anything)
@@ -196,6 +197,7 @@ func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int,
 	return i + 1, s.value(known.shape).in(known.name)
 }
 
+// complete checks at the end of an object that all required fields were seen.
 func (s *scanner) complete(shape *shape, seen uint64) *fault {
 	if name := shape.missing(seen); name != "" {
 		return faultf("the field %q is missing", name)
@@ -311,8 +313,9 @@ func unitOf(text []byte) (r rune, ok bool) {
 	return r, true
 }
 
-// unescape returns what a name that text has passed over means. Names are short
-// and have nothing to escape, so it takes its time; a character beyond \uffff is in none.
+// unescape decodes the \u escapes in a field name that text has accepted. It need not be fast, because normal names
+// have no escapes. It decodes neither surrogate pairs nor escapes like \n, because no known name has those
+// characters.
 func unescape(name []byte) []byte {
 	var plain []byte
 	for i := 0; i < len(name); i++ {
@@ -355,6 +358,7 @@ func (s *scanner) word(want string) *fault {
 	return nil
 }
 
+// broken returns the fault for a syntax error at the current position.
 func (s *scanner) broken() *fault {
 	if s.at >= len(s.data) {
 		return faultf("it ends in the middle of the JSON")

@@ -11,9 +11,8 @@ import (
 	"sync"
 )
 
-// shape is what a Go type takes of a JSON value, as far as the scanner has to
-// know it: which names, what has to be there, and how many of it may be there.
-// Whether a value is of the right kind is left to encoding/json.
+// shape is what the scanner needs to know of a Go type: the names of its fields, which of them are required, and how
+// long a list may be. Whether a value has the right JSON type is left to encoding/json.
 type shape struct {
 	fields   []field // of an object; nil for all else
 	required uint64  // which fields must be there, a bit for each: a type has at most 64
@@ -31,10 +30,14 @@ type field struct {
 // anything is the shape of values that have nothing to be looked into.
 var anything = &shape{}
 
-// tagName is the key in struct tags of what encoding/json does not know:
-// "required", "nonempty" of a text that may be missing, "nullable", and "max=N" of a list,
-// separated by commas. Make no new field nullable: a
-// condition that is null by mistake must not make a change unconditional.
+// tagName is the key of the struct tag with the rules that encoding/json lacks, separated by commas:
+//
+//   - required: the field must be present, and not null
+//   - nonempty: a string may be missing, but not ""
+//   - nullable: null is accepted, and means the same as a missing field
+//   - max=N: a list has at most N elements
+//
+// Make no new field nullable: a condition that is null by mistake must not make a change unconditional.
 const tagName = "dfs"
 
 // shapes is the shape of each type that was met, made once.

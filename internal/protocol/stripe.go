@@ -35,8 +35,8 @@ type Stripe struct {
 type Shard struct {
 	ChunkInfo
 	Holders []Target `json:"holders,omitempty"`
-	// Partner, in an order, is the other shard that the retained replica of this one is to keep. It may not be
-	// there yet. In an order to reconstruct it may be parity of the stripe that replaces this one.
+	// Partner, in a command, is the other shard that the DataNode which keeps this shard is to hold; see pairs.go.
+	// It may not be there yet. In a command to reconstruct, it may be parity of the stripe that replaces this one.
 	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
 

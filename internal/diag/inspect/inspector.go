@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Config is a daemon, as far as it can be looked into.
+// Config describes the daemon that an Inspector reports on.
 type Config struct {
 	ID        dfs.NodeID
 	Role      dfs.Role
@@ -28,13 +28,13 @@ type Config struct {
 	Sizes           func() map[string]int64 // of its state
 }
 
-// Inspector answers the questions of an operator about one daemon. It is safe for
+// Inspector serves an operator's debug requests for one daemon. It is safe for
 // concurrent use.
 type Inspector struct {
 	config   Config
 	started  time.Time
 	level    level
-	profiles chan struct{} // a token for each that is being taken
+	profiles chan struct{} // a semaphore for the profiles that are being taken
 }
 
 // New returns an Inspector. The caller must call Close.

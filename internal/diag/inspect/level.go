@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// level is what is known of a log level that holds for a while.
+// level is the state of a temporary log level: at the time until, the timer restores the level then.
 type level struct {
 	mu    sync.Mutex
 	timer *time.Timer // nil when the level stays; guarded by mu, like the rest
@@ -33,9 +33,9 @@ func (i *Inspector) logLevel() protocol.LogLevelReply {
 	return reply
 }
 
-// SetLogLevel changes how much the daemon logs, until it ends or for a while. After a while
-// it falls back to the last level that was set without one. Errors: dfs.Invalid, and
-// dfs.Conflict for a daemon without a log.
+// SetLogLevel changes the log level of the daemon. With request.For, the level falls back after that time to the
+// last permanent one. Without it, the level holds until the daemon exits. Errors: dfs.Invalid, and dfs.Conflict for
+// a daemon without a log.
 func (i *Inspector) SetLogLevel(request protocol.LogLevelRequest) (reply protocol.LogLevelReply, err error) {
 	logger, l := i.config.Logger, &i.level
 	switch err := dfs.CheckLogLevel(request.Level); {
@@ -61,7 +61,7 @@ func (i *Inspector) SetLogLevel(request protocol.LogLevelRequest) (reply protoco
 	return i.logLevel(), nil
 }
 
-// stop tells whether a level was going to fall back. The caller holds mu.
+// stop cancels the timer, and tells whether there was one. The caller holds mu.
 func (l *level) stop() bool {
 	if l.timer == nil {
 		return false

@@ -11,7 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Anybody can send a trace ID, and must not be able to flush the log with it.
+// A refused request with a trace ID is logged as a warning. Anybody can send a trace ID, so these warnings are
+// rate-limited to keep a caller from flooding the log.
 const (
 	warningsPerSecond = 5
 	warningBurst      = 100
@@ -20,7 +21,7 @@ const (
 // shortened keeps a method or a path that no route has from filling the log.
 func shortened(text string) string { return dfs.Printable(text[:min(len(text), 200)]) }
 
-// RequestLog writes one line for each call that has ended, with its trace ID. It is safe for
+// RequestLog writes one line for each request that has ended, with its trace ID. It is safe for
 // concurrent use.
 type RequestLog struct {
 	logger   hclog.Logger
@@ -32,12 +33,12 @@ func NewRequestLog(logger hclog.Logger) *RequestLog {
 	return &RequestLog{logger, rate.NewLimiter(warningsPerSecond, warningBurst)}
 }
 
-// Ended is a call that is over, or an item of a batch.
+// Ended is a request that has ended, or an item of a batch.
 type Ended struct {
 	Request *http.Request
 	Item    int         // its place in the batch, or dfs.WholeRequest
 	Paths   []dfs.Path  // of the namespace, that it names
-	Chunk   dfs.ChunkID // of an item; other calls name theirs in the URL
+	Chunk   dfs.ChunkID // of an item; other requests name theirs in the URL
 	Status  int
 	Took    time.Duration
 	Err     error
@@ -53,8 +54,8 @@ func traceOf(r *http.Request, item int) string {
 	return ""
 }
 
-// Record logs a call. The route of an item is that of the plain call which it stands for. A call
-// that succeeds while debug is off costs one look at the level.
+// Record logs a request. For an item of a batch, route is that of the equivalent single request. A successful
+// request costs only a check of the log level while debug logging is off.
 func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 	if e.Err == nil && !l.logger.IsDebug() {
 		return
@@ -87,7 +88,7 @@ func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 	l.logger.Log(level, message, args...)
 }
 
-// classify says how much a call matters.
+// classify returns the log level and the message for a request.
 func (l *RequestLog) classify(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
 	switch dfs.CodeOf(err) {
 	case "":
@@ -100,7 +101,7 @@ func (l *RequestLog) classify(route *protocol.Route, traced bool, err error) (hc
 		return hclog.Error, "request failed with an internal error"
 	case dfs.NotLeader, dfs.NotFound, dfs.Exists, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict, dfs.Locked,
 		dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
-		// These are answers: gateways get them all day, and go on.
+		// These are normal results and deserve no warning: gateways get them all the time.
 	default:
 		if traced && l.warnings.Allow() {
 			return hclog.Warn, "request refused"

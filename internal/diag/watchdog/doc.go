@@ -1,12 +1,10 @@
-// Package watchdog tells work that stands still from work of which there is none,
-// and from a process that was paused as a whole and has just been woken.
+// Package watchdog detects work in a daemon that is stuck. It tells that apart from having no work, and from a pause
+// of the whole process.
 //
-// A Watch looks at several kinds of Work again and again. Each says how far it
-// has come, and whether anything of it is under way. What is under way and comes
-// no further for longer than its limit stands still. All time is that during
-// which this process ran (package runclock). So neither SIGSTOP nor a virtual
-// machine that was stopped makes anything look as if it stood still, and a machine
-// that is overloaded gives everybody more time.
+// A Watch polls several kinds of Work. Each reports a progress counter, and whether anything is under way. Work is
+// stuck if it is under way and its counter has not changed for its Limit. Only time during which this process ran
+// counts (package runclock). So neither SIGSTOP nor a suspended virtual machine makes work look stuck, and an
+// overloaded machine gives all work more time.
 //
 // Where to start: Watch.look.
 package watchdog

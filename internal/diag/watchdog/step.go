@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Steps is how far some work has come. Its methods may be called concurrently,
-// and on nil, which counts nothing.
+// Steps counts the progress of one kind of Work. Its methods may be called concurrently. Begin, End and Moved do
+// nothing on nil.
 type Steps struct {
 	mark     atomic.Uint64
 	underWay atomic.Int64
@@ -22,7 +22,7 @@ func (s *Steps) Begin() {
 	s.underWay.Add(1)
 }
 
-// End follows Begin.
+// End says that the piece of work that Begin announced is done.
 func (s *Steps) End() {
 	if s == nil {
 		return
@@ -38,11 +38,11 @@ func (s *Steps) Moved() {
 	}
 }
 
-// Look is for Work.
+// Look implements Work.Look. The mark is a counter that changes with each step.
 func (s *Steps) Look() (mark uint64, underWay bool) { return s.mark.Load(), s.underWay.Load() > 0 }
 
-// Repeat asks a question, which may take as long as it likes, again and again
-// until ctx ends, with a pause after each answer.
+// Repeat calls ask until ctx ends, with a pause after each call. Each call counts as work under way, so a Watch
+// notices a call that hangs.
 func (s *Steps) Repeat(ctx context.Context, pause time.Duration, ask func()) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

@@ -14,10 +14,10 @@ const lookInterval = 500 * time.Millisecond
 
 // Work is something that a daemon does.
 type Work struct {
-	Name  string        // as in "... has come no further for 15s"
-	Limit time.Duration // for which it may come no further
-	// Look tells how far it has come, by a number that changes with each step, and
-	// whether something is under way. It must not block.
+	Name  string        // as in "... has made no progress for 15s"
+	Limit time.Duration // how long it may be under way without progress
+	// Look returns mark, a number that changes with each step of progress, and whether any work is under way. It
+	// must not block.
 	Look func() (mark uint64, underWay bool)
 }
 
@@ -30,7 +30,7 @@ type Watch struct {
 type watched struct {
 	Work
 	mark uint64
-	idle time.Duration // for which it is under way and has come no further
+	idle time.Duration // how long it has been under way without progress
 }
 
 // NewWatch returns a Watch of all these.
@@ -42,8 +42,7 @@ func NewWatch(works ...Work) *Watch {
 	return w
 }
 
-// Standstill returns which work stands still, with dfs.Internal, and nil while
-// all goes on.
+// Standstill returns a dfs.Internal error that names the stuck work, or nil if none is stuck.
 func (w *Watch) Standstill() error {
 	if err := w.still.Load(); err != nil {
 		return *err
@@ -51,8 +50,8 @@ func (w *Watch) Standstill() error {
 	return nil
 }
 
-// Run looks until ctx ends. It calls changed when something stands still, and
-// with nil when everything goes on again.
+// Run polls the work until ctx ends. It calls changed with an error when some work gets stuck, and with nil when
+// none is stuck any more.
 func (w *Watch) Run(ctx context.Context, changed func(error)) {
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
@@ -78,7 +77,8 @@ func (w *Watch) Run(ctx context.Context, changed func(error)) {
 	}
 }
 
-// look is one look, at the end of a time during which this process ran.
+// look polls each Work once, and returns an error for the first that is stuck. The argument is how long this process
+// has run since the last poll.
 func (w *Watch) look(ran time.Duration) (still error) {
 	for _, work := range w.works {
 		mark, underWay := work.Look()

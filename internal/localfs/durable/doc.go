@@ -1,3 +1,3 @@
-// Package durable writes files that a power cut leaves whole, old or new, and that
-// wait for nobody, whatever lies in their place.
+// Package durable writes files so that a power cut leaves either the old or the new content, complete. It never
+// opens what already lies at the path, so a FIFO there cannot block it.
 package durable

@@ -30,13 +30,13 @@ func ReplaceVia(temporary, file string, data []byte, prepare func(*os.File) erro
 		err = os.Rename(temporary, file)
 	}
 	if err != nil {
-		return errors.Join(err, Remove(temporary)) // on a full disk it has taken the last room
+		return errors.Join(err, Remove(temporary)) // on a full disk it has taken the last free space
 	}
 	return SyncDir(filepath.Dir(file))
 }
 
-// Write makes a file at path of what write writes. It has no name in the directory
-// that outlives a power cut until SyncDir.
+// Write creates a file at path, lets write fill it, and syncs it. The name of the file survives a power cut only
+// after SyncDir.
 func Write(path string, write func(io.Writer) error) error {
 	file, err := Create(path)
 	if err != nil {

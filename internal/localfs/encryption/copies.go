@@ -17,9 +17,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// A bad sector or 'rsync -X' can take the attribute of a directory. So the same wrapped key is also
-// kept in files outside the directory. They are named by the kernel's identifier of the key, which
-// stays the same when the directory is renamed.
+// The wrapped key of a directory is its key, encrypted to the master key. A bad sector or 'rsync -X' can destroy the
+// extended attribute that holds it, so it is also kept in files outside the directory. These are named by the
+// kernel's identifier of the key, which stays the same when the directory is renamed.
 
 // copiesDir is the directory of these files. There is one beside each encrypted directory, and one
 // in the directory of a server for its other disks.
@@ -77,9 +77,10 @@ func (c keyCopy) isCurrent(master *agekey.Key, key []byte) bool {
 	return err == nil && bytes.Equal(found, key)
 }
 
-// mend writes the key of a directory to each place that lacks it, or has it under a previous master
-// key. Each place is replaced atomically. One file is enough, so the failure to make another is no
-// error. The failure to replace one is, because a previous master key may still open it.
+// mend writes the key of a directory to each place that lacks it, or has it under a previous master key. Each place
+// is replaced atomically. One file besides the attribute is enough, so a failure to create a missing file is an
+// error only if it happens to all files. A failure to replace a file is always an error, because a previous master
+// key may still open that file.
 func (d *directory) mend(master *agekey.Key, key []byte, copies []keyCopy) error {
 	var failures, unmade []error
 	for _, c := range copies {

@@ -87,10 +87,12 @@ type wrongKeyError struct{ error }
 
 func (e wrongKeyError) Unwrap() error { return e.error }
 
-// unlock makes sure that an encrypted directory is unlocked, with the first copy of its key that
-// works. Master may be nil, and then so is the key. The fingerprint is that of the copy's master key.
-// It is "" for a directory that is unlocked and has no good copy. Unlock writes nothing.
-// Errors: dfs.Corrupt if the directory is lost, and dfs.Invalid if an operator can put it right.
+// unlock makes sure that an encrypted directory is unlocked, with the first copy of its key that works. It returns
+// the directory's key, and the fingerprint of the master key to which that copy is encrypted. It writes nothing.
+//
+// With a nil master, unlock only checks that the directory is unlocked already, and the key is nil. The fingerprint
+// is "" for a directory that is unlocked and has no good copy. Errors: dfs.Corrupt if the directory is lost, and
+// dfs.Invalid if an operator can put it right.
 func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fingerprint string, err error) {
 	if master == nil {
 		fingerprint, err = d.checkUnlocked(copies)
@@ -247,7 +249,7 @@ func encryptPath(path string, master *agekey.Key) error {
 	}
 	defer d.close()
 	if d.encrypted {
-		return d.Sync() // an interrupted attempt may not have
+		return d.Sync() // an interrupted attempt may not have synced it
 	}
 	err = d.unsupported
 	if err == nil {

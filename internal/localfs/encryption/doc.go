@@ -13,5 +13,5 @@
 // masterkey.go is the key file and the format of a wrapped key, and required.go the record that a
 // cluster admits no plain directory. devices.go finds dm-crypt, and kernel_linux.go has the ioctls.
 //
-// Keyring.mending comes before Keyring.mu, which is never held during a system call.
+// Lock order: Keyring.mending before Keyring.mu, which is never held during a system call.
 package encryption

@@ -65,7 +65,7 @@ func (k *Keyring) Load() error {
 // Master returns the master key, or nil.
 func (k *Keyring) Master() *agekey.Key { return k.master.Load() }
 
-// Report says how a directory was last found. It waits for no disk.
+// Report returns how a directory was encrypted when it was last checked. It does not touch the disk.
 func (k *Keyring) Report(dir string) health.Encryption {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,10 +98,9 @@ func (k *Keyring) Forget(dir string) {
 	delete(k.unresponsive, dir)
 }
 
-// Unlock makes sure that a directory is not locked, and notes how it is encrypted. It writes
-// nothing. The directory may be missing. If it cannot be opened, its user is left to say why.
-// Errors: dfs.Corrupt for a directory that no key can unlock, and dfs.Invalid for a missing or
-// wrong key.
+// Unlock makes sure that a directory is not locked, and records for Report how it is encrypted. It writes nothing.
+// The directory may be missing. One that cannot be opened is no error here: the code that uses it will report the
+// cause. Errors: dfs.Corrupt for a directory that no key can unlock, and dfs.Invalid for a missing or wrong key.
 func (k *Keyring) Unlock(dir string) error {
 	d, err := openDirectory(dir)
 	if err != nil {
@@ -237,6 +236,7 @@ func (k *Keyring) Reload() error {
 		return err
 	}
 	for _, dir := range k.encryptedDirs() {
+		// Refuse the new file only if it drops a master key that this process has and that the directory still needs.
 		needed := k.Report(dir).Key
 		if needed == "" || slices.Contains(master.Fingerprints, needed) || !slices.Contains(k.Master().Fingerprints, needed) {
 			continue

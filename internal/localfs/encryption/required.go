@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
-// A node must refuse a plain directory before it has reached its cluster, or it would write there
-// first. So each directory records that the cluster requires encryption, in a file that a copy has too.
+// A node must refuse an unencrypted directory even before it has reached its cluster, or it would write there first.
+// So each directory records that the cluster requires encryption. The record is a plain file, so that a copy of the
+// directory has it too.
 
 // RequiredFile is the name of that file.
 const RequiredFile = "encryption-required"
@@ -32,7 +33,7 @@ func (k *Keyring) Require(dirs ...string) error {
 	}).join()
 }
 
-// SetRequired notes it in memory only.
+// SetRequired records in memory only that the cluster requires encryption.
 func (k *Keyring) SetRequired() { k.required.Store(true) }
 
 // Required tells whether the cluster is known to require encryption.

@@ -47,7 +47,7 @@ func (k *Keyring) Mend() error {
 	k.mending.Lock()
 	defer k.mending.Unlock()
 	var err error
-	if shared := k.serverCopies(); shared != "" { // first: when all directories show the new key, the old one is deleted
+	if shared := k.serverCopies(); shared != "" { // first, because the old master key is deleted once all directories report the new one
 		err = k.eachResponsive([]string{shared}, func(dir string) error { return rewrapCopies(dir, master) })
 	}
 	return errors.Join(err, k.eachResponsive(k.encryptedDirs(), k.mendDirectory))
@@ -76,7 +76,7 @@ func (k *Keyring) eachResponsive(dirs []string, work func(dir string) error) err
 func (k *Keyring) mendDirectory(dir string) error {
 	d, err := openDirectory(dir)
 	if err != nil {
-		return nil // its user finds that out, too
+		return nil // the code that uses the directory reports that
 	}
 	defer d.close()
 	if d.keyID == "" {

@@ -19,8 +19,8 @@ type Mount struct {
 // Tables reads the files of the system: os.ReadFile, outside tests.
 type Tables func(name string) ([]byte, error)
 
-// Existing returns the nearest directory on the way to dir that is there, and where dir is or
-// will be, both without links.
+// Existing resolves the symbolic links of a directory that may not exist yet. It returns there, which is dir or its
+// nearest ancestor that exists, and wanted, which is the full resolved path of dir.
 func Existing(dir string) (there, wanted string, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", "", err
@@ -47,7 +47,8 @@ func (t Tables) Of(path string) (m Mount) {
 	return m
 }
 
-// Unmounted returns a mount point of /etc/fstab between path and the one that it lies on.
+// Unmounted returns a mount point of /etc/fstab that should hold path but is not mounted, or "". The argument
+// mounted is the mount point on which path lies now, so any deeper one that contains path is missing.
 func (t Tables) Unmounted(path, mounted string) string {
 	fstab, _ := t("/etc/fstab") // without it no disk is wanted
 	for line := range strings.Lines(string(fstab)) {

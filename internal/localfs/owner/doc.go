@@ -1,4 +1,4 @@
-// Package owner tells whose a directory is, by its identity.json and by what
-// lies beside it, so that no daemon settles in the directory of another, or in
-// one that holds the only copy of a namespace. It only reads.
+// Package owner finds out which daemon a local directory belongs to, from its identity.json and the files beside it.
+// That keeps a daemon from starting in the directory of another, or in one that holds the only copy of a namespace.
+// The package also opens local files without hanging on a FIFO or a device (read.go). It writes nothing.
 package owner

@@ -36,8 +36,8 @@ func (o *Opened) AddFile(f *os.File) error {
 	return nil
 }
 
-// Check tells whether each path leads to what it led to when it was added, on
-// the same device. It is nil, too, when that cannot be told.
+// Check returns an error if a path no longer leads to the file that it led to when it was added. It skips a path for
+// which that cannot be found out; see Untold.
 func (o *Opened) Check() error {
 	for i, path := range o.paths {
 		switch now, err := os.Stat(path); {
@@ -51,8 +51,8 @@ func (o *Opened) Check() error {
 	return nil
 }
 
-// Untold tells whether err says nothing of the file: rights, files or memory
-// of the process are short.
+// Untold tells whether err says nothing about the file itself, because the process lacks a permission, file
+// descriptors or memory.
 func Untold(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }

@@ -28,10 +28,10 @@ const (
 // those of a daemon have a few.
 const maxNames = 10_000
 
-// Directory is what lies in a directory, as far as it tells whose it is.
+// Directory describes the entries of a directory that show which daemon it belongs to.
 type Directory struct {
 	Identified bool     // there is an identity.json, whole or not
-	Role       dfs.Role // "" when nothing tells, or when it is told two ways
+	Role       dfs.Role // "" if nothing shows the role, or if the entries of both roles are there
 
 	path   string
 	id     dfs.NodeID // as the identity says, if it can be read
@@ -41,8 +41,8 @@ type Directory struct {
 	copied string     // a copy of a namespace: files.json, nodes.json or a backup
 }
 
-// fields is what identities of both daemons have, and what only those of a
-// DataNode have: earlier versions wrote no role.
+// fields is the part of identity.json that shows the role. Earlier versions wrote no role, so it includes Term,
+// Volume and Volumes, which only the identity of a DataNode has.
 type fields struct {
 	Role    dfs.Role        `json:"role"`
 	NodeID  dfs.NodeID      `json:"node_id"`
@@ -77,14 +77,14 @@ func Look(dir string) (*Directory, error) {
 	return d, nil
 }
 
-// identify finds the role: as the identity says it, else as its fields show, else
-// as what lies beside it.
+// identify sets the role: the one that identity.json names, or else the one that its fields imply, or else the one
+// that the subdirectories imply.
 func (d *Directory) identify() {
 	var said fields
 	if d.Identified {
 		content, err := ReadIdentity(d.path)
 		if err != nil || json.Unmarshal(content, &said) != nil {
-			said = fields{} // damaged, as its owner will say
+			said = fields{} // damaged; the daemon that reads its identity reports that
 		}
 	}
 	if _, err := dfs.ParseNodeID(string(said.NodeID)); err == nil {
@@ -118,8 +118,8 @@ func backupIn(dir string) string {
 	return ""
 }
 
-// ForNameNode tells whether a NameNode may use the directory: nil when it is a
-// NameNode's, or new. Whose identity it has is left to the NameNode.
+// ForNameNode returns nil if a NameNode may use the directory, because it is new or a NameNode's. The NameNode
+// itself checks that the identity is its own.
 func (d *Directory) ForNameNode() error {
 	switch {
 	case d.Role == dfs.RoleDataNode, d.strange(), d.Role == "" && d.chunks:
@@ -134,8 +134,8 @@ func (d *Directory) ForNameNode() error {
 	return nil
 }
 
-// ForDataNode tells whether a DataNode may use the directory, like ForNameNode.
-// Files that are no daemon's, as lost+found, are none of its business.
+// ForDataNode returns nil if a DataNode may use the directory, like ForNameNode. Entries that belong to no daemon,
+// such as lost+found, are ignored.
 func (d *Directory) ForDataNode() error {
 	alien := d.raft || d.copied == filesDocument || d.copied == nodesDocument
 	if d.Role == dfs.RoleNameNode || d.strange() || d.Role == "" && d.raft || !d.Identified && alien {
@@ -205,7 +205,7 @@ func (d *Directory) copyText() string {
 	return fmt.Sprintf("a copy of the namespace of cluster %s (%s, at index %d)", cluster, d.copied, index)
 }
 
-// holdsChunks tells whether there is any chunk, or that cannot be told.
+// holdsChunks tells whether there is any chunk. It also returns true if the directories cannot be read.
 func (d *Directory) holdsChunks() bool {
 	if !isEmpty(filepath.Join(d.path, segmentsDir)) {
 		return true

@@ -19,8 +19,8 @@ const IdentityFile = "identity.json"
 // maxIdentity is far more than any identity needs, in bytes.
 const maxIdentity = 1 << 20
 
-// maxHead is how much of a document of a snapshot is read to find out what it
-// is of: its first fields say it.
+// maxHead is how many bytes of a snapshot's document copyOf reads. The cluster and the index are in its first
+// fields.
 const maxHead = 64 << 10
 
 // maxDocument is as large as a document of a snapshot can be, in bytes.
@@ -56,11 +56,14 @@ func ReadFile(path string, most int64) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
-// OpenFile opens a file for reading that a daemon has written, or an operator has
-// named. It fails with Corrupt, at once and without having read anything, when that
-// is none which anybody has written: no regular file (to open a FIFO waits, and to
-// open a device may do something), larger than most bytes, or next to nothing but a
-// hole, which would be read for hours. Else it fails as the operating system says.
+// OpenFile opens a file for reading that a daemon has written, or an operator has named. It fails with Corrupt,
+// without reading anything, if the file:
+//
+//   - is not a regular file (opening a FIFO blocks, and opening a device may have side effects),
+//   - is larger than most bytes, or
+//   - is almost entirely a hole, which could take hours to read.
+//
+// Other errors are those of the operating system.
 func OpenFile(path string, most int64) (*os.File, error) {
 	if err := CheckFile(path, most); err != nil {
 		return nil, err
@@ -79,8 +82,7 @@ func OpenFile(path string, most int64) (*os.File, error) {
 	return f, nil
 }
 
-// CheckFile tells what OpenFile would, for whoever leaves it to others to open the
-// file.
+// CheckFile makes the checks of OpenFile, for a caller that lets other code open the file.
 func CheckFile(path string, most int64) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -89,9 +91,8 @@ func CheckFile(path string, most int64) error {
 	return check(path, info, most)
 }
 
-// A file is a hole when it has holeFrom bytes or more, and less than one in
-// holeRatio of them lies anywhere: no file system that compresses gets that far
-// with what the daemons write.
+// A file counts as a hole if it has at least holeFrom bytes, and less than 1/holeRatio of them is allocated on disk.
+// No compressing file system reaches that ratio with what the daemons write.
 const (
 	holeFrom  = 64 << 20
 	holeRatio = 1000
@@ -113,7 +114,7 @@ func tooLarge(path string, most int64) error {
 	return dfs.Errorf(dfs.Corrupt, "%s is larger than %d bytes", path, most)
 }
 
-// sector is what the operating system counts the room of a file in.
+// sector is the unit of Stat_t.Blocks, in bytes.
 const sector = 512
 
 // allocated returns how many bytes a file takes on the disk, all of its size when
@@ -125,8 +126,8 @@ func allocated(info os.FileInfo) int64 {
 	return info.Size()
 }
 
-// copyOf says of which namespace a document of a snapshot is, as far as its
-// first fields tell.
+// copyOf returns the cluster and the log index that the first fields of a snapshot's document name. What it cannot
+// find is zero.
 func copyOf(path string) (cluster dfs.ClusterID, index uint64) {
 	f, err := OpenFile(path, maxDocument)
 	if err != nil {

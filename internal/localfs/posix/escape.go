@@ -15,7 +15,7 @@ import (
 //
 // A name that the cluster accepts is stored as it is. Any other becomes "~xHASH~TEXT": TEXT is the name
 // with %XX for each offending byte and for '%', and HASH is 64 bits of its SHA-256. A stored name is
-// decoded only if encoding the result gives it back, so none that came about otherwise changes.
+// decoded only if encoding the result gives it back, so a name that only looks escaped stays as it is.
 
 const (
 	escapeMarker = "~x"
@@ -23,7 +23,7 @@ const (
 	cutMark      = "%%" // ends a TEXT that was cut to fit
 )
 
-// EscapeName returns the stored form of a name. If that had to be cut, Decode cannot reverse it; see Long.
+// EscapeName returns the stored form of a name. If that had to be cut, Unescape cannot reverse it; see LongName.
 func EscapeName(name string) string {
 	acceptable := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 	if acceptable && Unescape(name) == name {
@@ -32,7 +32,7 @@ func EscapeName(name string) string {
 	return encodeName(name)
 }
 
-// EscapePath is Name for each name of a path.
+// EscapePath is EscapeName for each name of a path.
 func EscapePath(path string) string { return eachName(path, EscapeName) }
 
 func encodeName(name string) string {
@@ -64,7 +64,7 @@ func hasHeader(stored string) bool {
 	return len(stored) > headerLength && strings.HasPrefix(stored, escapeMarker)
 }
 
-// Unescape reverses Name, and returns every other text as it is.
+// Unescape reverses EscapeName, and returns every other text as it is.
 func Unescape(stored string) string {
 	if !hasHeader(stored) {
 		return stored
@@ -90,12 +90,12 @@ func LongName(name string) (attribute, value string) {
 	return dfs.AttrLongNamePrefix + nameHash(name), percent(name)
 }
 
-// AttributeReader are those of a file.
+// AttributeReader looks up the attributes of a file.
 type AttributeReader interface {
 	Get(name string) (string, bool)
 }
 
-// UnescapeName is Decode that also knows the long names of a file.
+// UnescapeName is Unescape that also restores a name that was cut, from the file's attribute of LongName.
 func UnescapeName(stored string, of AttributeReader) string {
 	if !hasHeader(stored) || !strings.HasSuffix(stored, cutMark) {
 		return Unescape(stored)
@@ -117,7 +117,7 @@ func EscapeTarget(target string) (stored, long string) {
 	return stored, long
 }
 
-// UnescapeTarget reverses Target.
+// UnescapeTarget reverses EscapeTarget.
 func UnescapeTarget(stored string, of AttributeReader) string {
 	if long, ok := of.Get(dfs.AttrLongTarget); ok {
 		target, err := url.PathUnescape(long)

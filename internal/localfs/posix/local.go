@@ -18,8 +18,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ErrNotKept is the cause of an error about a copy that has its content, and lacks something else. It is
-// no more open than its source.
+// ErrNotKept is the cause of an error about a copy that has its content, but lacks some of its metadata. Such a copy
+// gives nobody more access than its source does.
 var ErrNotKept = errors.New("the copy is not whole")
 
 // NotKept returns an error that is ErrNotKept.
@@ -32,8 +32,9 @@ func Read(name string, info fs.FileInfo, s Scope) (Metadata, error) {
 	return file{name: name}.read(info, s)
 }
 
-// Give makes the metadata of an open file or directory m.OverLocal. It never lets anybody in whom neither
-// the old nor the new metadata does. Errors: ErrNotKept, after it has given all that it can.
+// Give applies m to an open local file or directory; OverLocal says what the result is. At no moment does the file
+// allow an access that both its old and its new metadata deny. Errors: ErrNotKept, after Give has applied all that
+// it can.
 func (m Metadata) Give(f *os.File, s Scope) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -61,7 +62,7 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 	}
 	want := m.OverLocal(now, s)
 	differs := want.Compare(now)
-	if differs&^InMode != 0 && !m.isLink() { // closed meanwhile, and writable for the extended attributes
+	if differs&^InMode != 0 && !m.isLink() { // only the owner has access meanwhile, and may write extended attributes
 		if err := f.open.Chmod(now.Mode&0o700 | 0o600); err != nil {
 			return err
 		}
@@ -109,7 +110,7 @@ func SetMTime(dir int, name string, mtime time.Time) error {
 	return unix.UtimesNanoAt(dir, name, []unix.Timespec{accessed, modified}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// file is one that is open, or else what has a name. No method follows a link there.
+// file is an open file or, if open is nil, the file with that name. No method follows a symbolic link at the name.
 type file struct {
 	open *os.File
 	name string
@@ -143,7 +144,7 @@ func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 	return m, nil
 }
 
-// sized returns what a call writes into a buffer.
+// sized runs a system call that fills a buffer, and repeats it with the largest buffer if the first was too small.
 func sized(call func(into []byte) (int, error)) ([]byte, error) {
 	const usual, most = 512, 64 << 10 // Linux has no longer list or value
 	buffer := make([]byte, usual)

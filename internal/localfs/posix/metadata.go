@@ -32,8 +32,8 @@ type Scope struct {
 	Unprivileged bool // as for all but root: no owner, and only the extended attributes in user.*
 	Exact        bool // a copy loses the extended attributes that its source lacks
 
-	groups  []int // those that an unprivileged user may give a local file
-	primary int   // the one that her new files have
+	groups  []int // the groups that an unprivileged user may give a local file
+	primary int   // the group that the user's new files get
 }
 
 // Local returns the scope for a copy from or to this machine.
@@ -148,7 +148,8 @@ func (m Metadata) Private() bool {
 	return !m.isLink() && m.PlainPerm()&open != open
 }
 
-// PlainPerm returns the nine bits for a copy without the ACL. They give nobody more than that did.
+// PlainPerm returns the nine permission bits for a copy without the ACL. They give nobody more than the ACL did. A
+// named user or group would fall back to the bits of the group or of others, so both lose what such an entry denies.
 func (m Metadata) PlainPerm() fs.FileMode {
 	perm := m.Mode.Perm()
 	mask := perm >> 3 & 7
@@ -163,7 +164,8 @@ func (m Metadata) PlainPerm() fs.FileMode {
 	return perm
 }
 
-// LocalPerm is PlainPerm for a new local file that keeps no metadata, and so gets the user's own group.
+// LocalPerm is PlainPerm for a new local file that keeps no metadata, and so gets the user's own group. If that is
+// not the stored group, the group gets no more rights than others have.
 func (m Metadata) LocalPerm() fs.FileMode {
 	perm := m.PlainPerm()
 	if m.GID != NoID && m.GID != os.Getegid() {
@@ -188,7 +190,9 @@ func (m Metadata) groupMatters() bool {
 	return !m.isLink() && (m.groupPerm() != m.Mode&7 || m.Mode&fs.ModeSetgid != 0)
 }
 
-// Within returns what a stored copy keeps. A set-ID bit needs its owner, in any scope.
+// Within returns the part of m that a stored copy keeps in a scope. A scope that keeps no owner drops the UID. It
+// drops the GID too, with NoOwner or if the group makes no difference to access. A regular file with a set-ID bit
+// keeps both IDs in any scope, because the bit refers to them.
 func (m Metadata) Within(s Scope) Metadata {
 	if (!m.Mode.IsRegular() || m.Mode&setID == 0) && !s.keepsOwner() {
 		if m.UID = NoID; s.NoOwner || !m.groupMatters() {
@@ -200,7 +204,8 @@ func (m Metadata) Within(s Scope) Metadata {
 	return m
 }
 
-// Over returns what a stored copy that has the metadata now is to have. It keeps what m is silent about.
+// Over returns the metadata that a stored copy gets when m is applied to it; now is what the copy has so far. The
+// copy keeps its permissions if m has none, and the extended attributes that m lacks, unless the scope is Exact.
 func (m Metadata) Over(now Metadata, s Scope) Metadata {
 	want := m.Within(s)
 	if m.Bare || m.isLink() {
@@ -214,8 +219,9 @@ func (m Metadata) Over(now Metadata, s Scope) Metadata {
 	return want
 }
 
-// OverLocal is Over for a copy on this machine, which may have to stay with another owner or group.
-// Then it loses their set-ID bits, as with cp -p, and that group gets no more than everybody has.
+// OverLocal is Over for a copy on this machine, where the user may be unable to set the owner or the group. A file
+// with another owner or group than m loses the matching set-ID bit, as with cp -p. Another group also gets no more
+// rights than others have.
 func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
 	want := m.Over(now, s)
 	if want.UID == NoID || !s.keepsOwner() {
@@ -247,7 +253,7 @@ func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
 // Difference is a set of the things in which two files differ.
 type Difference uint8
 
-// The things.
+// The ways in which files can differ.
 const (
 	InOwner Difference = 1 << iota // or in the group
 	InMode

@@ -7,31 +7,37 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file decides which owner, group, mode and ACL an upload stores. The hard case is an unprivileged user who
+// downloads a shared file, edits it, and uploads it again. The download could not keep the owner or the group, so to
+// store the local metadata as it is would change who has access. Metadata.At has the rule.
+
 const setID = fs.ModeSetuid | fs.ModeSetgid
 
-// Location is what the cluster has where a file or directory arrives.
+// Location describes the destination of an upload in the cluster.
 type Location struct {
 	Old       *Metadata // what it updates or replaces; nil for nothing
-	OwnsOld   bool      // the key is the owner of Old
+	OwnsOld   bool      // the uploader's key owns Old
 	Rewritten bool      // the content is new
-	Shared    *Metadata // the directory, if SharesGroup
+	Shared    *Metadata // the parent directory if its SharesGroup is true, and else nil
 }
 
-// SharesGroup tells whether what a user brings into m, a stored directory, gets its group: m is set-group-ID, and
-// her directory has another group.
+// SharesGroup tells whether files that are uploaded into m, a stored directory, inherit its group. They do if m is
+// set-group-ID, and the group of the local directory was not chosen on purpose; see decidesGroup.
 func (m Metadata) SharesGroup(local Metadata, s Scope) bool {
 	return m.Mode&fs.ModeSetgid != 0 && !local.decidesGroup(m, s)
 }
 
-// decidesGroup tells whether the group of m, a local file, has a meaning for a stored one. It has if it is
-// that group, or if a member of that group has chosen another.
+// decidesGroup tells whether the group of m, a local file, counts as a choice that may replace the stored group. It
+// always does for root, with NoOwner, and if no group is stored. For another user it does if it equals the stored
+// group, or if the user is a member of the stored group and has given the file a group other than the default one.
 func (m Metadata) decidesGroup(stored Metadata, s Scope) bool {
 	return !s.Unprivileged || s.NoOwner || stored.GID == NoID || m.GID == stored.GID || m.GID != s.primary && s.givesGroup(stored.GID)
 }
 
-// At returns the metadata that a copy of m gets in a cluster. Root's copy is exact, and so is a user's where the
-// owner and the group are hers. Elsewhere the IDs on her disk say nothing, and the rules of a file server apply:
-// what exists keeps its permissions, and what is new takes the group of a set-group-ID directory.
+// At returns the metadata that an upload of the local file m gets in a cluster. An upload by root is exact, and so
+// is one by a user who has the stored owner and group. Otherwise the IDs on the local disk mean nothing, and the
+// rules of a file server apply: an existing file keeps its permissions, and a new one takes the group of a
+// set-group-ID directory.
 func (m Metadata) At(p Location, s Scope) Metadata {
 	want := m.Within(s)
 	if p.Old == nil {
@@ -50,7 +56,8 @@ func (m Metadata) At(p Location, s Scope) Metadata {
 	return want
 }
 
-// createdIn gives m, which is what is kept of a local file, what a new file inherits from a directory, or from nil.
+// createdIn returns m with what a new file inherits from the set-group-ID directory dir: the group and the default
+// ACL. A nil dir passes on nothing. m is local.Within(s).
 func (m Metadata) createdIn(dir *Metadata, local Metadata, s Scope) Metadata {
 	if dir == nil || local.decidesGroup(*dir, s) {
 		return m
@@ -68,15 +75,18 @@ func (m Metadata) createdIn(dir *Metadata, local Metadata, s Scope) Metadata {
 	return m
 }
 
-// edited gives m, which is what is kept of a user's local file, the permissions of p.Old with her changes.
+// edited returns the metadata for an unprivileged upload over the existing file p.Old: the stored permissions, with
+// the changes that the user has made on purpose. m is local.Within(s).
 func (m Metadata) edited(local Metadata, p Location, s Scope) Metadata {
 	old, decides := *p.Old, local.decidesGroup(*p.Old, s)
 	owner := p.OwnsOld || s.NoOwner || old.UID == local.UID || old.UID == NoID && decides
+	// download is the metadata that a download of the stored file has. Where local differs, the user has changed it.
 	download := old.OverLocal(local, Scope{Unprivileged: true, NoOwner: s.NoOwner})
 	// Many editors keep the mode and drop the ACL, which gives its mask to the group.
 	lostACL := old.ACL != nil && local.ACL == nil && local.Mode&0o077&^old.PlainPerm() != 0 && old.UID != local.UID
 
 	if !owner || !decides || lostACL {
+		// The local metadata cannot be taken as it is. Keep the stored group and ACLs, and apply only the changed bits.
 		m.Mode = old.Mode&^fs.ModePerm | local.changedPerm(old, download, owner)
 		if m.Mode.IsRegular() {
 			m.Mode &^= setID
@@ -87,7 +97,7 @@ func (m Metadata) edited(local Metadata, p Location, s Scope) Metadata {
 		}
 		m.GID, m.ACL, m.DefaultACL = old.GID, withMode(old.ACL, m.Mode), old.DefaultACL
 	} else if old.GID == NoID && m.GID == s.primary && m.Mode == old.Mode && slices.Equal(m.ACL, old.ACL) {
-		m.GID = NoID
+		m.GID = NoID // nothing has changed, so the user's default group is not stored
 	} else if old.GID == NoID && m.GID != NoID {
 		m = m.createdIn(p.Shared, local, s)
 	}
@@ -95,13 +105,14 @@ func (m Metadata) edited(local Metadata, p Location, s Scope) Metadata {
 		m.UID = NoID
 	}
 	if !p.Rewritten && m.Mode.Perm() == old.Mode.Perm() && m.UID == NoID && (m.GID == NoID || m.GID == old.GID) {
-		m.Mode |= old.Mode &^ download.Mode & setID // her copy cannot have them
+		m.Mode |= old.Mode &^ download.Mode & setID // keep the set-ID bits that the download had to drop
 	}
 	return m
 }
 
-// changedPerm returns the nine bits of a stored file, with the changes in which m differs from its download.
-// Only the owner opens it to more people. Anybody closes it, or makes it executable.
+// changedPerm returns the nine permission bits of the stored file old, with the changes by which the local file m
+// differs from download. Only the owner can add rights for the group or for others. Anybody can remove rights, or
+// make the file executable. For example, if a file of mode 660 was downloaded as 600 and is still 600, it stays 660.
 func (m Metadata) changedPerm(old, download Metadata, owner bool) fs.FileMode {
 	removed, added := download.Mode.Perm()&^m.Mode, m.PlainPerm()&^download.Mode
 	if m.ACL != nil {
@@ -110,7 +121,7 @@ func (m Metadata) changedPerm(old, download Metadata, owner bool) fs.FileMode {
 		removed &^= 0o070
 	}
 	perm := old.Mode&0o077&^removed | m.Mode&0o700
-	if removed&0o040 != 0 { // with what the download has withheld
+	if removed&0o040 != 0 { // the group loses reading, so it also loses the rights that the download did not show
 		perm &^= 0o070 &^ m.PlainPerm()
 	}
 	if owner {
@@ -119,7 +130,7 @@ func (m Metadata) changedPerm(old, download Metadata, owner bool) fs.FileMode {
 	switch {
 	case !m.Mode.IsRegular():
 	case added&0o100 != 0:
-		perm |= perm & 0o044 >> 2
+		perm |= perm & 0o044 >> 2 // whoever may read may also execute
 	case removed&0o100 != 0:
 		perm &^= 0o111
 	}

@@ -39,8 +39,9 @@ func (p Range) Blocks() Range {
 
 func (p Range) byteRange() string { return fmt.Sprintf("bytes=%d-%d", p.From, p.To-1) }
 
-// Ask puts into a request what the DataNode is to send: the exact range, or else the blocks around it.
-// It sends blocks if it has to reconstruct the chunk.
+// Ask sets the headers of a request for the range. They name both the exact range and the whole blocks around it.
+// The DataNode sends the exact range, or the blocks if it has to reconstruct the chunk. A whole chunk needs no
+// headers.
 func (p Range) Ask(header http.Header) {
 	if p.Whole() {
 		return

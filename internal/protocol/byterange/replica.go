@@ -46,6 +46,8 @@ func (v Verifier) Step(buffer []byte, offset int64) (int, error) {
 	if skip == 0 && length > 0 {
 		return int(length), v.readBlocks(buffer[:length], offset)
 	}
+	// The range begins or ends inside this block. Only whole blocks can be verified, so read it aside and copy the
+	// part.
 	edge := edgeBlocks.Get().(*[dfs.BlockSize]byte)
 	defer edgeBlocks.Put(edge)
 	start := offset - skip

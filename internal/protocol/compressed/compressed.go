@@ -40,6 +40,7 @@ func Compress(content []byte) []byte {
 		return nil
 	}
 	var frames [][]byte
+	// misses counts the blocks in a row that are stored uncompressed. A block must shrink by more than an eighth.
 	size, misses := trailerSize, 0
 	scratch := make([]byte, 0, min(len(content), dfs.BlockSize)+64)
 	for block := range slices.Chunk(content, dfs.BlockSize) {

@@ -1,6 +1,6 @@
-// Package frame is the wire format of batches. A batch is up to 64 questions of one kind
+// Package frame is the wire format of batches. A batch is up to 64 requests of one kind
 // in one HTTP request, and its response has a result for each, in the same order. Every
-// request can also be asked alone, by a plain call that means the same.
+// request can also be sent alone, as a plain HTTP request that means the same.
 //
 //   - frame.go: the frame around the items, and what a result is
 //   - kinds.go: the kinds of batches, and the fields of their items

@@ -27,8 +27,7 @@ const (
 	usualItem  = 256     // bytes, without the data of a chunk
 )
 
-// ErrAlone is the result of an item with which nothing was done. It has to be asked for
-// by its plain call.
+// ErrAlone is the result of an item that the server did not process. The client must send it as a plain request.
 var ErrAlone = errors.New("this request cannot be batched; send it alone")
 
 // Result is what became of one item. Response counts only when Err is nil.
@@ -42,10 +41,11 @@ func Failed[A any](count int, err error) []Result[A] {
 	return slices.Repeat([]Result[A]{{Err: err}}, count)
 }
 
-// Kind is a kind of batch, with requests Q and answers A.
+// Kind is a kind of batch, with requests of type Q and responses of type A. Its functions request and response each
+// both encode and decode, depending on the direction of the codec.Coder.
 type Kind[Q, A any] struct {
 	Route    protocol.Route
-	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
+	Alone    protocol.Route // the plain route that an item stands for; zero for IDs, which has none, and Changes, whose items name it
 	request  func(*Q, *codec.Coder)
 	response func(*A, *codec.Coder)
 	earlier  *Kind[Q, A] // the version before this one; nil for version 1
@@ -114,7 +114,8 @@ const (
 
 func (k *Kind[Q, A]) result(o *Result[A], x *codec.Coder) { k.resultWith("", o, x) }
 
-// resultWith codes a result. A writer gives it the reason that is to be sent.
+// resultWith encodes or decodes one result. When encoding, reason is sent with an error unless it is "". When
+// decoding, the argument is ignored.
 func (k *Kind[Q, A]) resultWith(reason dfs.Reason, o *Result[A], x *codec.Coder) {
 	state, rejection := done, protocol.ErrorBody{}
 	switch {

@@ -9,10 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// The kinds of batches.
+// The kinds of batches. Each lists its batch route, the equivalent plain route, and the functions that code a
+// request and a response in version 1 of the format. Each call of next adds a later version with its two functions.
 var (
-	// IDs asks the leader for chunks for small files to come. A request is the replication,
-	// 0 for the default.
+	// IDs reserves chunk IDs and DataNodes at the leader, for small files that are yet to be written. A request is
+	// the replication, 0 for the default.
 	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code, nil}
 	// Chunks stores chunks on a DataNode. A response says what it holds durably.
 	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo, nil}
@@ -297,8 +298,9 @@ func codeEdited(e *protocol.Edited, x *codec.Coder) {
 	codec.UpTo(x, &e.Links, dfs.MaxLinks)
 }
 
-// codeSizeAndForm keeps the form above the 32 bits that a size can have. The ID has no room for it:
-// after a restore it needs 63. Only a NameNode that knows of forms makes a client use one.
+// codeSizeAndForm codes both in one number, with the form above the 32 bits that a size can have. The chunk ID has
+// no spare bits for the form: after a restore it needs 63. An older NameNode never sees these bits, because a client
+// uses a form only when a NameNode that knows forms asks for it.
 func codeSizeAndForm(c *protocol.CommittedChunk, x *codec.Coder) {
 	const shift = 32
 	forms := [...]protocol.Form{"", protocol.FormPlain, protocol.FormCompressed, protocol.FormClaimed}
