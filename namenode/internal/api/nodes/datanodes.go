@@ -6,13 +6,13 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api/security"
 )
 
-// Table answers the calls of DataNodes, and those about them.
+// Table serves the requests of DataNodes, and the requests about them. It is named after the node table.
 type Table struct {
 	api.Backend
-	Security *security.Security // is told by which enrolment each DataNode works
+	Security *security.Security // is told which version of the security settings each DataNode has
 }
 
-// Endpoints says which calls are answered here.
+// Endpoints lists the routes that Table serves.
 func (t *Table) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
 		{Route: protocol.Heartbeat, Serve: t.heartbeat},

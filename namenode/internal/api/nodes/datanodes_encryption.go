@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// requiresEncryption tells whether the cluster refuses plain directories.
+// requiresEncryption tells whether the cluster refuses unencrypted directories.
 func (t *Table) requiresEncryption() (required bool) {
 	t.State.Read(func(s *fsm.State) { required = s.RequiresEncryption() })
 	return required
@@ -24,7 +24,8 @@ func (t *Table) checkEncryptedAtRest(request *protocol.HeartbeatRequest) error {
 	return nil
 }
 
-// findUnencrypted names a directory that is not known to be encrypted, and is not on a missing disk.
+// findUnencrypted names a directory that is not known to be encrypted. It ignores a disk that is broken or hangs, if
+// that disk reports no encryption method.
 func findUnencrypted(vitals *health.Vitals) (dir string, found bool) {
 	if vitals == nil || len(vitals.Disks) == 0 {
 		return "its directories", true

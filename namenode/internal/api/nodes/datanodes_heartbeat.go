@@ -19,12 +19,17 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
-// unconfirmedAfter is how long a replica that is known only from a commit may go unreported before
-// the node is asked for its inventory. An earlier one would not drop the replicas that it lacks.
-// This is the time of the state, which an idle cluster moves only every 30 seconds.
+// A heartbeat registers its DataNode and reports changes to its chunks; the response carries the commands. DataNodes
+// of this project send the long form. The short form (Incarnation 0) is only a full list of chunks; see
+// protocol.HeartbeatRequest. doc.go explains instance, incarnation and generation.
+
+// unconfirmedAfter is how long a replica that is known only from a commit may go unreported before the DataNode is
+// asked for its inventory. An earlier inventory would not make the state drop the replicas that the DataNode lacks.
+// It is measured by the state's clock, which an idle cluster advances only every 30 seconds.
 const unconfirmedAfter = storage.UnconfirmedGrace * time.Millisecond
 
-// heartbeat takes in what a DataNode reports.
+// heartbeat validates a heartbeat, registers its DataNode if needed, records its report, and responds with the
+// DataNode's commands.
 func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
@@ -93,7 +98,7 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 		response.WantInventory = response.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
 	})
 	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
-		// A drain that lacks room has the others confirm their replicas, as a trim does.
+		// A disk drain that lacks free space asks other DataNodes to confirm their replicas, as a trim does.
 		response.Nodes = c.AccessTokens.Targets(response.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
 	}
 	response.Commands = l.Commands(c.Context(), num, request.Incarnation)
@@ -112,8 +117,9 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	return api.OK(response), nil
 }
 
-// checkFloor refuses a DataNode that does not support the floor. A heartbeat in the short form names no
-// level, and is taken while the cluster has neither stripes nor pairs, of which its sender knows nothing.
+// checkFloor refuses a DataNode that does not support dfs.FloorLevel, the lowest feature level of this version. A
+// heartbeat in the short form names no level, and its sender knows neither stripes nor pairs (two shards of a stripe
+// on one DataNode). It is accepted as long as the cluster uses neither.
 func (t *Table) checkFloor(l *leader.Leader, request *protocol.HeartbeatRequest) error {
 	if request.MaxLevel >= dfs.FloorLevel {
 		return nil
@@ -132,8 +138,9 @@ func (t *Table) checkFloor(l *leader.Leader, request *protocol.HeartbeatRequest)
 	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
 }
 
-// servedAt returns the URL that clients get for a DataNode. While the cluster encrypts its chunk traffic,
-// that has https. Afterwards it has until the DataNode announces http, and so takes plain requests again.
+// servedAt returns the URL that clients get for a DataNode. While the cluster encrypts its chunk traffic, the URL
+// always has https. After encryption is switched off, the URL keeps https until the DataNode announces http, which
+// shows that it accepts plain requests again.
 func (t *Table) servedAt(url string) string {
 	t.State.Read(func(s *fsm.State) {
 		if s.EncryptsTraffic() {
@@ -168,7 +175,7 @@ func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {
 		return dfs.Errorf(dfs.TooLarge, "a heartbeat lists at most %d DataNodes that cannot be reached", protocol.MaxUnreachable)
 	}
 	for _, ids := range [][]dfs.ChunkID{request.Added, request.Removed, request.Corrupt, request.Chunks} {
-		if slices.Contains(ids, 0) { // the log cannot hold it, nor what shares an entry with it
+		if slices.Contains(ids, 0) { // ID 0 would fail the whole log entry, with other nodes' reports
 			return dfs.Errorf(dfs.Invalid, "a heartbeat lists null where a chunk ID is needed")
 		}
 	}
@@ -192,9 +199,8 @@ func checkPage(page *protocol.InventoryPage) error {
 	return nil
 }
 
-// registered makes sure that the node answers where it says it is and that the
-// node table knows it as it presents itself, and returns its number. A second
-// node under the ID of one that lives is refused.
+// registered returns the number of a DataNode in the node table. It first verifies that the DataNode responds at its
+// URL, and registers it if it is new or has changed. A second DataNode with the ID of a live one is refused.
 func (t *Table) registered(ctx context.Context, l *leader.Leader, request *protocol.HeartbeatRequest) (fsm.NodeNum, error) {
 	var known fsm.Node
 	var exists bool
@@ -210,7 +216,7 @@ func (t *Table) registered(ctx context.Context, l *leader.Leader, request *proto
 	}
 	who := leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
 	same := exists && who == leader.ClaimOf(&known)
-	if request.URL != "" { // or nobody is to reach it, and it gets no chunks
+	if request.URL != "" { // a DataNode without a URL is not probed, and gets no chunks
 		if err := t.reachedAt(ctx, l, who, exists, same && known.Liveness == fsm.Up); err != nil {
 			return 0, err
 		}
@@ -231,8 +237,8 @@ func (t *Table) registered(ctx context.Context, l *leader.Leader, request *proto
 	return result.Node, err
 }
 
-// reachedAt refuses a DataNode that does not answer where it says it is. Known
-// and settled are as in DataNodes.Admit.
+// reachedAt refuses a DataNode that does not respond at the URL that it advertises. known and settled are as in
+// leader.DataNodeContacts.Admit.
 func (t *Table) reachedAt(ctx context.Context, l *leader.Leader, who leader.Claim, known, settled bool) error {
 	var err error
 	if !settled {
@@ -244,15 +250,15 @@ func (t *Table) reachedAt(ctx context.Context, l *leader.Leader, who leader.Clai
 	if dfs.CodeOf(err) != dfs.Unreachable {
 		return err
 	}
-	if stale := t.State.ReadIndex(ctx); stale != nil { // another may have let it in
+	if stale := t.State.ReadIndex(ctx); stale != nil { // a newer leader may have admitted the DataNode
 		return stale
 	}
 	return err
 }
 
-// usedIncarnation returns the registered incarnation of a DataNode that was rolled back to an earlier
-// state, and else 0. Its reports would be refused, or ignored as repetitions. A copy that runs beside
-// the original is left to identityConflict.
+// usedIncarnation detects a DataNode whose directory was rolled back to an earlier state. It returns the incarnation
+// that is registered for such a DataNode, and 0 for any other. The DataNode has to be told, because its reports
+// would be refused, or ignored as repetitions. A copy that runs beside the original is left to identityConflict.
 func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 	var known fsm.Node
 	t.State.Read(func(s *fsm.State) { known, _ = s.Node(request.ID) })
@@ -268,7 +274,8 @@ func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 	return 0
 }
 
-// identityConflict tells whether someone else than the known node speaks.
+// identityConflict returns dfs.Conflict if the heartbeat comes from another process than the registered DataNode,
+// and that process may not take its place.
 func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error {
 	alive := known.Liveness == fsm.Up
 	switch {

@@ -10,22 +10,25 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// checkHistory looks whether a DataNode has believed a leader that this one,
-// in its term, cannot be a successor of. Whoever leads in a generation that was
-// replaced has been given up, also when it has a majority of those of before and
-// reaches nobody who could tell it so. In a group of one there is nobody who
-// could have been elected meanwhile: then the state is an old copy, and to go on
-// would give out again what the other history has given out. In a group of
-// several most DataNodes have to say so: one of them may have been shown to a
-// cluster that somebody restored to try it. A heartbeat is not believed in that,
-// for anybody can send one: the DataNode itself has to say so where it is
-// registered. Until it has, its heartbeats do not count.
+// checkHistory handles a DataNode that has followed a newer leader than this one, by generation (see doc.go) or by
+// term. That can mean that this NameNode runs on outdated state.
+//
+// In a Raft group of one, no other leader can have been elected meanwhile. So the state is an old copy, and the
+// NameNode exits: it would otherwise issue IDs that the newer state has issued already.
+//
+// In a larger group, a later term of the same generation is left to checkLaterTerm. A later generation means that
+// the cluster was restored or recovered without this leader, which may still have a majority of the old members, and
+// so hear of it from no NameNode. It exits only once most DataNodes report the later generation, because a single
+// DataNode may have been connected to a trial restore.
+//
+// Anybody can send a heartbeat, so the DataNode must confirm the claim at its registered URL. Until it has, its
+// heartbeats are refused.
 func (t *Table) checkHistory(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
 	generation, alone := t.Generation(), t.Alone()
 	later := func(ofGeneration, term uint64) bool {
 		return ofGeneration > generation || ofGeneration == generation && term > l.Term
 	}
-	if !later(request.Generation, request.Term) || request.URL == "" { // nobody is to be asked then
+	if !later(request.Generation, request.Term) || request.URL == "" { // without a URL it cannot be asked
 		return nil
 	}
 	fault := func(ofGeneration, term uint64) error {
@@ -51,7 +54,8 @@ func (t *Table) checkHistory(ctx context.Context, l *leader.Leader, num fsm.Node
 	return err
 }
 
-// afterFlag is what a recovery needs to exceed a later generation, which is a time that its clock may not have reached.
+// afterFlag returns the -after flag for 'dfs namenode recover', or "" if the generations are equal. The recovery
+// must exceed the later generation, and a generation is a timestamp that this machine's clock may not have reached.
 func afterFlag(later, own uint64) string {
 	if later == own {
 		return ""
@@ -82,12 +86,12 @@ func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.No
 	return nil
 }
 
-// askHistory asks a DataNode where it is registered whom it has believed.
+// askHistory asks a DataNode, at its registered URL, for the newest generation and term that it has followed.
 func (t *Table) askHistory(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) (protocol.IdentityReply, error) {
 	if l.Histories.MayAsk(num) {
 		who := leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
 		response, problem := l.Contacts.Dial(ctx, who.Subject(t.ClusterID()))
-		if problem == "" && response.ClusterID == t.ClusterID() { // one of none yet has believed nobody
+		if problem == "" && response.ClusterID == t.ClusterID() { // without a cluster, it has followed no leader
 			return response.IdentityReply, nil
 		}
 	}

@@ -26,8 +26,8 @@ func (t *Table) undrainNode(c *api.Request) (api.Reply, error) {
 	return t.changeService(c, func(fsm.Service) fsm.Service { return fsm.InService })
 }
 
-// changeService sets the service of a DataNode to what change makes of it, and
-// answers with the node. To ask for what is so already is no error.
+// changeService sets the service state of a DataNode (in service, draining or drained) to what change returns, and
+// responds with the node. Asking for the current state is no error.
 func (t *Table) changeService(c *api.Request, change func(fsm.Service) fsm.Service) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
@@ -54,7 +54,7 @@ func (t *Table) changeService(c *api.Request, change func(fsm.Service) fsm.Servi
 	return api.OK(leader.NodeInfo(&node)), nil
 }
 
-// setMaintenance has repair wait for a DataNode, or no longer.
+// setMaintenance begins or ends the maintenance of a DataNode, during which repair waits for it to return.
 func (t *Table) setMaintenance(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
@@ -97,8 +97,7 @@ func (t *Table) forgetNode(c *api.Request) (api.Reply, error) {
 // listNodes shows the node table.
 func (t *Table) listNodes(*api.Request) (api.Reply, error) { return api.OK(t.DescribeNodes()), nil }
 
-// reportUnreachable takes a client's word that it cannot reach DataNodes, as a
-// reason to look.
+// reportUnreachable takes a client's report that it cannot reach some DataNodes. The leader only probes them.
 func (t *Table) reportUnreachable(c *api.Request) (api.Reply, error) {
 	l := t.Leading()
 	if l == nil {
@@ -115,8 +114,8 @@ func (t *Table) reportUnreachable(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), nil
 }
 
-// readdress moves a DataNode, although the one at its old address may still
-// live: that one is refused from now on.
+// readdress registers a new URL for a DataNode, even if a process still runs at the old URL. That process is refused
+// from now on.
 func (t *Table) readdress(ctx context.Context, request *protocol.ReaddressRequest) error {
 	l := t.Leading()
 	if l == nil {

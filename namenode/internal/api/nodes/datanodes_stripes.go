@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// signStripe adds the access tokens that an order of a kind needs for the holders of a stripe.
+// signStripe adds to the holders of each shard the access tokens that a command of that kind needs.
 func signStripe(accessTokens *accesstoken.Mint, kind string, stripe *protocol.Stripe) {
 	for i := range stripe.Shards {
 		shard := &stripe.Shards[i]

@@ -6,13 +6,14 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// Inspection answers the calls. The NameNode sets all fields.
+// Inspection serves the requests for a daemon's log, profiles, metrics, scrubs and disks. The routes that begin with
+// Node are relayed to a DataNode. The NameNode sets all fields.
 type Inspection struct {
 	api.Backend
 	Inspector *inspect.Inspector
 }
 
-// Endpoints says which calls are answered here.
+// Endpoints lists the routes that Inspection serves.
 func (i *Inspection) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
 		{Route: protocol.GetLogLevel, Serve: func(*api.Request) (api.Reply, error) { return api.OK(i.Inspector.LogLevel()), nil }},

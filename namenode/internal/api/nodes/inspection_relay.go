@@ -18,15 +18,16 @@ import (
 
 const relayTimeout = 5 * time.Second // besides the time that a profile takes
 
-// relayed is a call on its way to a DataNode.
+// relayed is a request on its way to a DataNode.
 type relayed struct {
 	peer.Request
-	body        json.RawMessage // which the DataNode judges; nil for none
+	body        json.RawMessage // which the DataNode validates; nil for none
 	contentType string          // of the response: no DataNode chooses what a browser makes of it
 	timeout     time.Duration
 }
 
-// relay makes a call to a DataNode for the caller, whose key no DataNode is to see.
+// relay returns a handler that sends the request to a DataNode on the caller's behalf, because no DataNode may see
+// the caller's key.
 func (i *Inspection) relay(route protocol.Route) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
 		var node fsm.Node
@@ -104,13 +105,14 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	return api.Reply{Status: response.StatusCode, Body: api.Bytes{ContentType: r.contentType, Content: content}}, nil
 }
 
-// unresponsive is final: the caller is not to wait for a DataNode that may never come back.
+// unresponsive returns an error that is marked as final, so that the caller does not wait for a DataNode that may
+// never come back.
 func (r *relayed) unresponsive(err error) error {
 	return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond%w", r.To.ID, dfs.Private(err, ""))}
 }
 
-// refused passes the words of a DataNode on to an admin. It keeps the code only where that is
-// about the call: "unauthenticated" would be taken for a word about the caller's key.
+// refused converts a DataNode's error for the caller. Only admin routes show the DataNode's message. The error code
+// is kept only if it is about the request: the caller would take dfs.Unauthenticated to be about its own key.
 func (r *relayed) refused(err error) error {
 	if r.Route.Permission != protocol.Admin {
 		return r.unresponsive(err)

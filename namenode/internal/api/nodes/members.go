@@ -6,13 +6,13 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// Members answers the calls of NameNodes, and those about them.
+// Members serves the requests of NameNodes, and the requests about them.
 type Members struct {
 	api.Backend
 	Table *Table // for DataNodes that an operator moves
 }
 
-// Endpoints says which calls are answered here.
+// Endpoints lists the routes that Members serves.
 func (m *Members) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
 		{Route: protocol.GetLeader, Serve: m.getLeader},

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// announce takes note of where a member is, and refuses one that comes back
-// without its memory.
+// announce records the addresses that a member of the Raft group reports for itself. It refuses a member that comes
+// back without the state that it had, such as with an empty meta-dir.
 func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	var request protocol.AnnounceRequest
 	if err := c.Decode(&request); err != nil {
@@ -41,7 +41,8 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	if code := dfs.CodeOf(err); err != nil && code != dfs.Forbidden && code != dfs.Conflict {
 		return api.Reply{}, err
 	}
-	// Also one that is no member may hold the proof: a rolled-back majority may have replaced it, or never heard of it.
+	// The sender's log may prove that a majority was rolled back. Check that even for a sender that is no member:
+	// the rolled-back majority may have replaced it, or never heard of it.
 	if conflict, err := m.ConflictWith(c.Context(), request.ID, request.LastCommitted); err != nil || conflict != "" {
 		return api.OK(protocol.AnnounceReply{Conflict: conflict}), err
 	}
@@ -63,7 +64,7 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	if known.RaftAddr != request.RaftAddr {
 		m.Logger.Info("NameNode has moved", "id", request.ID, "from", known.RaftAddr, "to", request.RaftAddr)
 		err := m.Raft.UpdateAddress(c.Context(), request.ID, request.RaftAddr)
-		if dfs.CodeOf(err) == dfs.Conflict { // with another change; the member asks again
+		if dfs.CodeOf(err) == dfs.Conflict { // another change is under way; the member asks again
 			return api.Reply{}, dfs.Errorf(dfs.Unavailable, "the address of %s could not be changed: %w", request.ID, err)
 		}
 		if err != nil {
@@ -76,8 +77,8 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.AnnounceReply{}), nil
 }
 
-// announcedRaftAddr returns where peers are to dial a member that announces
-// itself: where it says, unless it only guesses and answers where it is known.
+// announcedRaftAddr returns the Raft address to record for a member. That is the announced address, unless the
+// member has only guessed it and still responds at the known one.
 func (m *Members) announcedRaftAddr(ctx context.Context, request *protocol.AnnounceRequest, known string) string {
 	if !request.GuessedRaftAddr || known == request.RaftAddr {
 		return request.RaftAddr
@@ -89,9 +90,9 @@ func (m *Members) announcedRaftAddr(ctx context.Context, request *protocol.Annou
 	return request.RaftAddr
 }
 
-// announcedURL returns where a member that announces itself is to be reached,
-// and why that is not where it says. One that comes back without its memory is
-// left to the state, which refuses it.
+// announcedURL returns the URL to record for a member. An error says why the announced URL is refused; the URL is
+// then the one recorded earlier, or "". A member that was removed or has another meta-dir is not checked here, but
+// left to the state machine, which refuses it.
 func (m *Members) announcedURL(ctx context.Context, request *protocol.AnnounceRequest) (string, error) {
 	l := m.Leading()
 	if l == nil {
@@ -111,9 +112,9 @@ func (m *Members) announcedURL(ctx context.Context, request *protocol.AnnounceRe
 	return m.urlOfMember(ctx, l, request, record.URL)
 }
 
-// memberOrWhyNot finds the member that announces itself. Forbidden, that it was
-// removed, makes its process end for good, so only a removal that is in the
-// state counts, not one that may still fail.
+// memberOrWhyNot returns the member that announces itself, or an error that says why it is no member. dfs.Forbidden
+// makes its process exit for good. So that code is returned only for a removal that is in the state, and not for one
+// that may still fail.
 func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Member, error) {
 	known, found, err := m.FindMember(request.ID)
 	if err != nil || found {
@@ -125,8 +126,8 @@ func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Mem
 	invite := fmt.Sprintf("a server joins by itself; for a separate NameNode, add it with 'dfs admin join %s %s %s'", request.ID, request.RaftAddr, request.URL)
 	switch {
 	case recorded && record.Removed && record.Instance != "" && record.Instance != request.Instance:
-		// It waits to be let in again, and somebody who does not know of the
-		// removal yet, or had something left to send, has talked to it.
+		// The NameNode waits to be added again. It announces itself because a peer has contacted it
+		// that did not know of the removal yet, or had something left to send.
 		return known, dfs.Errorf(dfs.Unavailable, "NameNode %s was removed from the Raft group and has a new meta-dir now; %s", request.ID, invite)
 	case recorded && record.Removed:
 		return known, dfs.Errorf(dfs.Forbidden, "NameNode %s was removed from the Raft group", request.ID)
@@ -136,7 +137,7 @@ func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Mem
 	return known, dfs.Errorf(dfs.Conflict, "NameNode %s is not a member of this Raft group; %s", request.ID, invite)
 }
 
-// memberCommand parses what is said of a NameNode.
+// memberCommand validates the ID and the addresses of a NameNode, and returns the command that records them.
 func memberCommand(id dfs.NodeID, raftAddr, url string) (command fsm.SeatMember, err error) {
 	if command.ID, err = dfs.ParseNodeID(string(id)); err != nil {
 		return command, err
@@ -148,9 +149,9 @@ func memberCommand(id dfs.NodeID, raftAddr, url string) (command fsm.SeatMember,
 	return command, err
 }
 
-// urlOfMember judges the URL that a member announces. What was recorded stays
-// when it is the same, or when the member only guesses and answers where it
-// is recorded. Any other must be reached by this leader and one more.
+// urlOfMember chooses between the announced and the recorded URL of a member. The recorded URL stays if the member
+// has only guessed the new one and still responds at the recorded one. A changed or guessed URL must be reached by
+// this leader and by one more daemon.
 func (m *Members) urlOfMember(ctx context.Context, l *leader.Leader, request *protocol.AnnounceRequest, recorded string) (string, error) {
 	if recorded == request.URL {
 		return recorded, nil
@@ -165,7 +166,7 @@ func (m *Members) urlOfMember(ctx context.Context, l *leader.Leader, request *pr
 		return recorded, err
 	}
 	if recorded == "" && !request.GuessedURL {
-		return request.URL, nil // the first word of a member, as in -peers of all: the tasks look after it
+		return request.URL, nil // a first, configured URL is trusted like -peers; background tasks probe it later
 	}
 	seen, _ := l.NameNodes.See(ctx, leader.Subject{URL: request.URL, Want: want})
 	if !seen.Admits() {

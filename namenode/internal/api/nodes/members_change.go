@@ -17,7 +17,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// joinCluster lets a NameNode in, without a vote until it has caught up.
+// joinCluster adds a NameNode to the Raft group, without a vote until it has caught up. A server (see
+// members_servers.go) that asks for itself sets Limit, the largest size of the group. An operator sends Limit 0, and
+// may also name a server that is kept out of the group, to readmit it.
 func (m *Members) joinCluster(c *api.Request) (api.Reply, error) {
 	var request protocol.JoinRequest
 	if err := c.Decode(&request); err != nil {
@@ -54,7 +56,7 @@ func (m *Members) joinCluster(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), m.join(c.Context(), l, command)
 }
 
-// join is called with Resizing held.
+// join probes a NameNode, records it in the state, and adds it to the Raft group. The caller holds Resizing.
 func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMember) error {
 	joiner, err := m.Raft.Probe(ctx, command.RaftAddr)
 	if err != nil {
@@ -63,9 +65,9 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 	if err := l.NameNodes.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
 		return err
 	}
-	// Join refuses a stranger itself. Before that, the right one is dialled at its
-	// URL, its instance noted, and the meta-dir of a member that was removed refused,
-	// and a copy of one that lives: what is noted vouches for it everywhere.
+	// Raft.Join itself refuses a process with another ID or of another cluster. The expected NameNode is checked
+	// first: it must respond at its URL, and its meta-dir must be neither that of a removed member nor a copy of a
+	// live member's. Only then is its instance recorded, because all members trust that record.
 	var response probe.Response
 	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
 		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
@@ -95,7 +97,7 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 // joinerTimeout is how long a NameNode that wants to join has to describe itself.
 const joinerTimeout = 5 * time.Second
 
-// checkJoiner keeps the namespace away from a NameNode with a plain meta-dir.
+// checkJoiner refuses a NameNode with an unencrypted meta-dir, if the cluster requires encryption at rest.
 func (m *Members) checkJoiner(ctx context.Context, joiner protocol.Target) error {
 	if !m.Machine.Policy().EncryptedAtRest {
 		return nil
@@ -157,8 +159,8 @@ func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) err
 	return nil
 }
 
-// notThere is the response when the NameNode that is to be let in does not say who it
-// is. To ask again and again would not help when nobody is there.
+// notThere returns the error for a joining NameNode whose probe has failed. If nothing responds, the error is marked
+// as final, because retries would not help.
 func notThere(joiner *fsm.SeatMember, err error) error {
 	switch code := dfs.CodeOf(err); code {
 	case dfs.Unavailable:
@@ -192,8 +194,8 @@ func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 		}
 	}
 	err = m.Raft.Remove(c.Context(), id)
-	// Not being a member is no error for one that was: a retry, or the rest of a
-	// removal or of a join that was not finished.
+	// A NameNode that the state lists and Raft does not is no error: the request is a retry, or it cleans
+	// up after an unfinished removal or join.
 	if err != nil && (dfs.CodeOf(err) != dfs.NotFound || !m.recorded(id)) {
 		return api.Reply{}, err
 	}
@@ -226,8 +228,8 @@ func (m *Members) transferLead(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), nil
 }
 
-// readdress takes an operator's word for where a NameNode or DataNode is now,
-// after it was reached there.
+// readdress records the new address that an operator gives for a daemon, once the daemon was reached there. A
+// request with a Raft address is for a NameNode, and one without is for a DataNode.
 func (m *Members) readdress(c *api.Request) (api.Reply, error) {
 	l := m.Leading()
 	if l == nil {

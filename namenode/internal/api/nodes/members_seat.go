@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// checkSeat refuses a process that wants to act as a member and may not. Conflict
-// makes it end, so only a leader that has made sure that it leads says so, with
-// all that the group had decided by then.
+// checkSeat refuses a process that may not act as the member that it claims to be, such as a copy or an old process.
+// (The process that may is said to hold the member's seat.) dfs.Conflict makes the process exit. So before returning
+// it, the leader confirms that it still leads and that its state is current, and checks again.
 func (m *Members) checkSeat(ctx context.Context, command *fsm.SeatMember) error {
 	check := func() error {
 		return m.Raft.CheckSeat(ctx, command.ID, command.Instance, cluster.Incarnation(command.Incarnation), command.RaftAddr)

@@ -13,7 +13,11 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// serverPlan returns what this NameNode has to tell the servers; nil unless it leads.
+// A server is a 'dfs server' process. It runs a DataNode and the gateways, and also a NameNode while it is a member
+// of the Raft group. The leader decides which servers are members (see leader.Votes). Servers poll it for that plan,
+// and a server that finds itself invited starts its NameNode and asks to join.
+
+// serverPlan returns the plan that servers poll for, or nil if this NameNode does not lead.
 func (m *Members) serverPlan() *protocol.ServerPlan {
 	l := m.Leading()
 	if l == nil {
@@ -31,17 +35,22 @@ func (m *Members) serverPlan() *protocol.ServerPlan {
 				plan.Replaced = append(plan.Replaced, record.ID)
 			}
 		}
+		// A server fetches the cluster's settings again whenever this token changes. The revision alone could repeat
+		// with other values after a restore or a rollback. With the generation and the term, every restore and every
+		// election changes the token too.
 		_, revision := s.Config()
 		plan.Config = fmt.Sprintf("%d.%d.%d", s.Generation(), term, revision)
 	})
 	return plan
 }
 
-// mayBeServer tells a server, which shows the certificate of the secret, from a program with a key.
-// An operator with the secret shows the same, but the command line sends no limit.
+// mayBeServer tells whether the caller has authenticated with the cluster's secret, as servers do, rather than with
+// a key. An operator's command can use the secret too. joinCluster tells the two apart by JoinRequest.Limit, which a
+// server always sets and 'dfs admin join' never does.
 func mayBeServer(c *api.Request) bool { return c.Peer.Role == dfs.RoleOperator }
 
-// joinServer lets in the NameNode of the server that is invited. It is called with Resizing held.
+// joinServer adds the NameNode of a server to the Raft group, if the leader has invited that server. The caller
+// holds Resizing.
 func (m *Members) joinServer(ctx context.Context, l *leader.Leader, command fsm.SeatMember) error {
 	members, err := m.Raft.Members()
 	if err != nil {

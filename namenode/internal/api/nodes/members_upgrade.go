@@ -18,7 +18,8 @@ import (
 // identityAsks is how many DataNodes are asked at a time.
 const identityAsks = 32
 
-// askDataNodes asks all DataNodes but those that are down.
+// askDataNodes asks the DataNodes for their versions and feature levels. One that is down is listed without being
+// asked.
 func (m *Members) askDataNodes(ctx context.Context) []protocol.UpgradeMember {
 	var nodes []fsm.Node
 	m.State.Read(func(s *fsm.State) { nodes = s.Nodes() })
@@ -53,7 +54,7 @@ func (m *Members) getUpgrade(c *api.Request) (api.Reply, error) {
 	return m.upgradeReply(c.Context())
 }
 
-// finalize raises the level now, or says why that cannot be.
+// finalize raises the cluster's feature level now, or says why it cannot.
 func (m *Members) finalize(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
@@ -70,6 +71,8 @@ func (m *Members) finalize(c *api.Request) (api.Reply, error) {
 	return m.upgradeReply(c.Context())
 }
 
+// upgradeReply describes the state of an upgrade. FinalizeIn is -1 unless the leader is going to raise the feature
+// level by itself.
 func (m *Members) upgradeReply(ctx context.Context) (api.Reply, error) {
 	l := m.Leading()
 	if l == nil {
