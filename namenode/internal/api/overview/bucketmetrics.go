@@ -48,7 +48,8 @@ func (c *bucketCensus) add(bucket tree.BucketUsage) {
 	}
 }
 
-// byInterest puts the buckets with the fullest quotas first, and then the largest.
+// byInterest puts first the buckets that use more than fillingQuota of their quota, the fullest first. The others
+// follow by size, the largest first.
 func byInterest(a, b tree.BucketUsage) int {
 	return cmp.Or(cmp.Compare(max(quotaShare(b), fillingQuota), max(quotaShare(a), fillingQuota)), cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// change says in words what a route does. A # stands for the subject of the call, and is left out if it has none.
+// change says in words what a route does. A # stands for the subject of the request, and is left out if it has none.
 type change struct {
 	route protocol.Route
 	did   string
@@ -66,7 +66,7 @@ var changes = []change{
 	{protocol.RestoreKey, "restored the key #"},
 }
 
-// describeChange returns the event for a call of an admin, or of a server that acts by itself.
+// describeChange returns the event for a request of an admin, or of a server that acts by itself.
 func describeChange(route protocol.Route, c *api.Request) health.Event {
 	did, subject := "called "+route.Pattern+" #", c.Subject
 	if i := slices.IndexFunc(changes, func(known change) bool { return known.route == route }); i >= 0 {

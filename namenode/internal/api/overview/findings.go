@@ -7,8 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// recordFindings tells of what has begun and ended. What is open follows from the history, so a
-// new leader goes on where the last one stopped. A finding begins when two rounds have seen it.
+// recordFindings records an event for each finding (a problem in the status) that has begun or ended. A finding
+// begins once two rounds in a row have seen it. The history says which findings are open, so a new leader goes on
+// where the last one stopped.
 func (o *Overview) recordFindings(previous, status *health.Status) {
 	open := o.history.open()
 	before := make(map[topic]bool)
@@ -29,13 +30,15 @@ func (o *Overview) recordFindings(previous, status *health.Status) {
 	}
 }
 
+// begin records that a finding has begun, unless it is open already.
 func (o *Overview) begin(f *health.Finding, open map[topic]health.Event) {
 	if _, told := open[topic{f.Cause, f.Subject}]; !told {
 		o.record(health.Event{Kind: health.Began, Cause: f.Cause, State: f.State, Subject: f.Subject, Message: f.Reason})
 	}
 }
 
-// endOf words the end of a finding. A silence also ends by getting worse.
+// endOf returns the message for the end of a finding. The finding that a DataNode is unresponsive also ends when the
+// DataNode counts as down, which needs its own message.
 func endOf(began health.Event, status *health.Status) string {
 	isDown := func(n health.DataNode) bool {
 		return n.State == "down" && (n.ID == began.Subject || n.Rack == began.Subject)
@@ -46,8 +49,8 @@ func endOf(began health.Event, status *health.Status) string {
 	return "No longer so: " + began.Message
 }
 
-// withRacksAsOne returns the findings that are worth an event. A rack none of whose servers responds
-// has one in place of theirs.
+// withRacksAsOne returns the findings that are worth an event. If no server of a rack responds, one finding for the
+// rack replaces those of its servers.
 func withRacksAsOne(status *health.Status) []health.Finding {
 	findings := slices.Clone(status.Findings)
 	for rack, servers := range unresponsiveRacks(status) {
@@ -62,8 +65,8 @@ func withRacksAsOne(status *health.Status) []health.Finding {
 	return findings
 }
 
-// unresponsiveRacks returns the servers of each rack that has several, of which none responds. It leaves
-// out a rack with maintenance, whose servers have findings that differ.
+// unresponsiveRacks returns the servers of each rack that has several servers, none of which responds. It leaves out
+// a rack with a server in maintenance, because the findings of its servers differ.
 func unresponsiveRacks(status *health.Status) map[string][]string {
 	racks := make(map[string][]string)
 	for _, n := range status.DataNodes {

@@ -25,13 +25,18 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// overlap is how much of another NameNode's history is fetched twice: an event gets its time
-// a moment before it can be seen.
+// This file builds the health.Status behind 'dfs status' from three sources: the replicated state, the other
+// NameNodes' reports about themselves, and, on the leader only, what the background tasks know.
+
+// overlap is how much of another NameNode's history is fetched twice. An event is dated a moment before it is added
+// to the history, and could otherwise be missed.
 const overlap = 5 * time.Second
 
-// Status returns what this NameNode knows. Its Leader is "" unless this one leads. One
-// gathering runs at a time. It answers all who came before it began, and those who come soon
-// after while nothing has been applied: whoever has stored a file finds it counted.
+// Status returns the cluster's status as this NameNode sees it. Its Leader is "" unless this NameNode leads.
+//
+// One gathering runs at a time, and callers share its result. A caller gets the latest result if that gathering
+// began after the caller arrived, or less than sharedFor earlier with no log entry applied since. So a client that
+// has just stored a file always finds it counted.
 func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 	came := time.Now()
 	select {
@@ -50,7 +55,7 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	if ctx.Err() != nil { // the others were not waited for, which says nothing of them
+	if ctx.Err() != nil { // the other NameNodes would wrongly seem unreachable
 		return nil, dfs.Errorf(dfs.Timeout, "the status was not gathered in time; try again: %w", ctx.Err())
 	}
 	o.gathered, o.applied = began, applied
@@ -60,7 +65,7 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 
 func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	members, err := o.DescribeMembers()
-	if err != nil && dfs.CodeOf(err) != dfs.Unavailable { // which says that it belongs to no group yet
+	if err != nil && dfs.CodeOf(err) != dfs.Unavailable { // Unavailable: this NameNode is in no Raft group yet
 		return nil, err
 	}
 	guard := o.Server.Guard
@@ -111,7 +116,8 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	return s, nil
 }
 
-// addClockOffset makes the offsets, which were measured by a wall clock that is off, relative to the time of the status.
+// addClockOffset corrects the clock offsets of the other daemons. They were measured against this NameNode's wall
+// clock, which is off by that many seconds, and become relative to the time of the status.
 func addClockOffset(s *health.Status, seconds float64) {
 	for i := range s.NameNodes {
 		if n := &s.NameNodes[i]; n.Reachable {
@@ -162,6 +168,8 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 	return replication, policy
 }
 
+// gapsOf returns the paths that the last restore point of an off-site copy lacks. It returns nil if there are none,
+// or if there is no restore point yet.
 func gapsOf(state *fsm.State, c fsm.OffsiteCopy) *health.OffsiteGaps {
 	const maxPaths = 100
 	values, _ := state.Config()
@@ -177,7 +185,8 @@ func gapsOf(state *fsm.State, c fsm.OffsiteCopy) *health.OffsiteGaps {
 	return gaps
 }
 
-// averageReplication leaves out the holes of files, which have no replicas.
+// averageReplication returns the raw bytes per stored byte, rounded. It leaves out the holes of files, which have no
+// replicas.
 func averageReplication(state *fsm.State) int {
 	all, _ := state.As(access.Caller{})  // the operator is never refused
 	live, _, _, _ := all.Usage(dfs.Root) // and the root always exists
@@ -188,6 +197,7 @@ func averageReplication(state *fsm.State) int {
 	return max(1, int(math.Round(float64(live.Raw)/float64(stored))))
 }
 
+// readFits fills in how many bytes of files still fit, and with which redundancy.
 func readFits(s *health.Status, d *leader.Leader, policy dfs.StoragePolicy) {
 	nodes := make([]capacity.Node, len(s.DataNodes))
 	for i, free := range health.FreeShares(s.DataNodes) {
@@ -199,7 +209,8 @@ func readFits(s *health.Status, d *leader.Leader, policy dfs.StoragePolicy) {
 	s.Capacity.Redundancy = redundancy.String()
 }
 
-// backupLoss leaves out older backups for which nothing is held back any more.
+// backupLoss reports the namespace backups whose chunks were partly deleted. It leaves out older backups, for which
+// no chunks are held back any more.
 func backupLoss(state *fsm.State, now time.Time) (loss health.BackupLoss) {
 	if newest := state.NamespaceBackups(); newest.Complete > 0 {
 		loss.Chunks = newest.Lost
@@ -210,6 +221,7 @@ func backupLoss(state *fsm.State, now time.Time) (loss health.BackupLoss) {
 	return loss
 }
 
+// readRepair fills in the chunk counts and the queues from the leader's last survey (scan of all chunks).
 func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 	outlook := d.Repair.Outlook()
 	r := outlook.Report
@@ -252,7 +264,8 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 	}
 }
 
-// readPairs adds nothing in a cluster that never had pairs.
+// readPairs fills in the facts about pairs, which are two shards of one stripe on the same DataNode. It adds nothing
+// in a cluster that never had pairs.
 func (o *Overview) readPairs(s *health.Status, d *leader.Leader, r *repair.Report) {
 	state := o.State.Freeze()
 	known := d.Pairs(state)
@@ -271,7 +284,7 @@ func (o *Overview) readPairs(s *health.Status, d *leader.Leader, r *repair.Repor
 	}
 }
 
-// dataNodes describes them at that time of the cluster.
+// dataNodes describes the DataNodes. now is the cluster's time, and l is nil unless this NameNode leads.
 func (o *Overview) dataNodes(l *leader.Leader, now time.Time) []health.DataNode {
 	nodes := []health.DataNode{}
 	for _, n := range leader.KnownNodes(o.State, l) {
@@ -293,7 +306,7 @@ func (o *Overview) dataNodes(l *leader.Leader, now time.Time) []health.DataNode 
 	return nodes
 }
 
-// nameNodes asks all members at once, and takes in what is new in their histories.
+// nameNodes asks all members in parallel for their status, and merges their new events into the history.
 func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []health.NameNode {
 	own := o.Vitals() // first, so that nobody seems to lag by what is applied while it is asked
 	nodes := make([]health.NameNode, len(members))
@@ -323,8 +336,9 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 	return nodes
 }
 
-// recordWitnesses finds out which of the unresponsive members another one reaches. What others say of one that
-// has just stopped is outdated, so it waits for that to pass.
+// recordWitnesses sets ReachedBy for each member that this NameNode cannot reach but another member can. It waits
+// until the member has been unresponsive for linkLossDelay, because the others still claim to reach a member that
+// has just stopped.
 func (o *Overview) recordWitnesses(nodes []health.NameNode) {
 	before := o.unresponsiveSince
 	o.unresponsiveSince = make(map[string]time.Time)
@@ -341,14 +355,14 @@ func (o *Overview) recordWitnesses(nodes []health.NameNode) {
 		witness := slices.IndexFunc(nodes, func(other health.NameNode) bool {
 			return other.ID != string(o.ID) && other.Fitness != nil && slices.Contains(other.Fitness.Reaches, n.ID)
 		})
-		if witness >= 0 && time.Since(since) > linkNews {
+		if witness >= 0 && time.Since(since) > linkLossDelay {
 			n.ReachedBy = nodes[witness].ID
 		}
 	}
 }
 
-// askMember returns how a member is, and up to when its history is known now. All of the
-// history is fetched again from one that did not answer: it may have learnt of older events.
+// askMember returns the status of a member, and the time up to which its history is now known. After a failure that
+// time is zero, so the whole history is fetched again: the member may learn of older events meanwhile.
 func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.Time) (health.NameNode, time.Time) {
 	if m.URL == "" {
 		return o.withoutURL(ctx, m.ID), time.Time{}
@@ -387,8 +401,8 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	return reply.NameNode, known.Add(-overlap)
 }
 
-// withoutURL describes a member whose URL the state lacks. Among outdated members, a NameNode applies no
-// entry, and so may know no URL: only their Raft ports tell that they run.
+// withoutURL describes a member whose URL the state lacks. While other members run an outdated version, this
+// NameNode applies no log entry, and so may know no URL. Only their Raft ports then show that they run.
 func (o *Overview) withoutURL(ctx context.Context, id dfs.NodeID) health.NameNode {
 	for _, m := range o.AskMembers(ctx) {
 		if m.ID == id && m.Problem == "" && m.MaxLevel < dfs.FloorLevel {

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// Each sort of events has its own bound, so that neither a script nor a DataNode that
-	// crashes again and again pushes out the others.
-	maxOrdered       = 300
+	// Events fall into three classes: changes by admins or by the cluster itself, starts of DataNodes, and all
+	// others. Each class has its own limit, so that neither a script nor a DataNode in a crash loop pushes out the
+	// other classes. The three limits must differ, because dropOldest tells the classes apart by them.
+	maxAdminEvents   = 300
 	maxJoined        = 200
 	maxOthers        = 500
 	maxText          = 500      // bytes of each text in an event
@@ -48,8 +49,8 @@ type history struct {
 	unsaved bool           // it has changed in more than traffic; guarded by mu
 }
 
-// record adds an event of this NameNode. It comes after all of its topic, whatever the clocks
-// of those who noted them said.
+// record adds an event of this NameNode. It dates the event after all known events of the same topic, even if those
+// were dated by a clock that is ahead.
 func (h *history) record(e health.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -66,8 +67,7 @@ func (h *history) sample(t health.Traffic, rawUsed int64, servers ...health.Serv
 	h.merge(health.History{Traffic: []health.Traffic{t}, Servers: servers, Usage: []health.Usage{{Time: t.Time, RawUsed: rawUsed}}}, t.Time)
 }
 
-// merge adds what is new. Of samples it keeps the first of each interval, within their span
-// before now: those of a clock that is far ahead would never grow old.
+// merge adds the events and samples that are new. Samples are thinned as thinned describes.
 func (h *history) merge(other health.History, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,6 +113,9 @@ func eventTime(e health.Event) time.Time     { return e.Time }
 func trafficTime(t health.Traffic) time.Time { return t.Time }
 func usageTime(u health.Usage) time.Time     { return u.Time }
 
+// thinned merges two lists of samples, and keeps the first sample of each interval. It drops samples that are older
+// than span. It also drops those more than a minute in the future: samples from a clock that is far ahead would
+// never grow old.
 func thinned[T any](known, others []T, at func(T) time.Time, now time.Time, span, interval time.Duration) []T {
 	all := slices.Concat(known, others)
 	slices.SortStableFunc(all, func(a, b T) int { return at(a).Compare(at(b)) })
@@ -146,7 +149,7 @@ func (h *history) addEvents(events []health.Event) {
 	}
 }
 
-// dropOldest keeps the sort of events that a kind belongs to within its bound.
+// dropOldest drops the oldest event of the class that kind belongs to, if that class is over its limit.
 func (h *history) dropOldest(kind string) {
 	most, count, oldest := boundOf(kind), 0, 0
 	for i, e := range slices.Backward(h.all.Events) {
@@ -159,17 +162,18 @@ func (h *history) dropOldest(kind string) {
 	}
 }
 
-// boundOf is another one for each sort of events.
+// boundOf returns the limit of the class of events that kind belongs to. The limit also identifies the class.
 func boundOf(kind string) int {
 	switch kind {
 	case health.Ordered, health.Automatic:
-		return maxOrdered
+		return maxAdminEvents
 	case health.Joined:
 		return maxJoined
 	}
 	return maxOthers
 }
 
+// cut shortens a text to maxText bytes of valid UTF-8.
 func cut[T ~string](text T) T {
 	return T(strings.ToValidUTF8(string(text[:min(len(text), maxText)]), ""))
 }
@@ -233,8 +237,8 @@ func (h *history) load(load func() ([]byte, error), now time.Time) error {
 	return nil
 }
 
-// keep stores the history when it has changed: seldom, since the Raft log is on the same disk,
-// and once more when ctx ends.
+// keep saves the history whenever it has changed, and once more when ctx ends. It saves only every saveInterval,
+// because the Raft log is on the same disk.
 func (h *history) keep(ctx context.Context, store func([]byte) error, logger hclog.Logger) {
 	failing := false
 	save := func() {

@@ -19,8 +19,8 @@ type length struct {
 	chunks int64
 }
 
-// measure adds rates to queues. Only what left a queue counts, so the loss of another DataNode
-// makes it longer but no slower.
+// measure fills in the rate and the remaining time of each queue. Only decreases of a queue's length count, so the
+// loss of another DataNode makes the queue longer without lowering its rate.
 func (q *queues) measure(now time.Time, all []health.Queue) []health.Queue {
 	if *q == nil {
 		*q = make(queues)

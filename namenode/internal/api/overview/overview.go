@@ -20,13 +20,13 @@ import (
 
 const (
 	roundInterval = 2 * time.Second
-	// followerRounds is how many rounds pass between two of a follower that has a leader.
+	// followerRounds makes a follower that has a leader run only one round in so many.
 	followerRounds = 5
-	// sharedFor is how long one gathering answers all who ask, however many pages are open.
+	// sharedFor is how long callers share one gathered status, however many dashboard pages are open.
 	sharedFor       = 250 * time.Millisecond
 	askTimeout      = 2 * time.Second // for another NameNode to say how it is
 	retryTimeout    = askTimeout / 4  // of that, for it to try the members that it does not reach
-	linkNews        = 7 * time.Second // within which a NameNode notices that it no longer reaches another
+	linkLossDelay   = 7 * time.Second // within which a NameNode notices that it no longer reaches another
 	lastSaveTimeout = 2 * time.Second // that the stop of a NameNode waits for the history
 	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
 )
@@ -47,21 +47,21 @@ type Config struct {
 	Vitals func() health.NameNode
 }
 
-// Overview answers how the cluster is. It is safe for concurrent use.
+// Overview serves the cluster's status and history. It is safe for concurrent use.
 type Overview struct {
 	Config
 	history *history
 	traffic traffic
 
 	gathering chan struct{}            // held while a status is gathered; guards what follows
-	gathered  time.Time                // when that of the latest status began
+	gathered  time.Time                // when the latest gathering began
 	applied   uint64                   // the log index by then
 	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
 	queues    queues
 
 	unresponsiveSince map[string]time.Time // by the ID of a NameNode that does not respond
 
-	// Of Run alone.
+	// Only Run uses these.
 	term     uint64 // in which this NameNode has noted its election
 	previous *health.Status
 }
@@ -71,7 +71,7 @@ func New(config Config) *Overview {
 	return &Overview{Config: config, history: new(history), gathering: make(chan struct{}, 1), cursors: make(map[dfs.NodeID]time.Time)}
 }
 
-// Endpoints says which calls are answered here.
+// Endpoints lists the routes that Overview serves.
 func (o *Overview) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
 		{Route: protocol.GetStatus, Serve: o.getStatus},
@@ -80,6 +80,8 @@ func (o *Overview) Endpoints() []api.Endpoint {
 	}
 }
 
+// getStatus responds with the leader's status if a leader can be reached, and else with this NameNode's own. The
+// query flag protocol.QueryOwn always selects the latter.
 func (o *Overview) getStatus(c *api.Request) (api.Reply, error) {
 	own, err := c.Flag(protocol.QueryOwn)
 	if err != nil {
@@ -92,8 +94,8 @@ func (o *Overview) getStatus(c *api.Request) (api.Reply, error) {
 	if own || status.Leader != "" {
 		return o.showStatus(c, *status)
 	}
-	// Whoever says that it leads is asked, also if this NameNode does not hear it over Raft. An outdated
-	// one would blame the network for that.
+	// Ask any NameNode that says that it leads, even if this NameNode does not hear it over Raft. Skip one of an
+	// outdated version, whose status would blame the network for that.
 	for _, n := range status.NameNodes {
 		if n.Follows == n.ID && n.ID != string(o.ID) && !n.Outdated {
 			if leaders := o.relay(c.Context(), &n); leaders != nil {
@@ -125,7 +127,7 @@ func (o *Overview) showStatus(c *api.Request, status health.Status) (api.Reply, 
 	return api.OK(&status), nil
 }
 
-// relay returns the status of a leader, nil when it does not answer as one.
+// relay fetches the status from a leader. It returns nil if that NameNode does not respond, or no longer leads.
 func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.Status {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
@@ -185,8 +187,9 @@ func sinceTarget(since time.Time) string {
 	return protocol.MemberStatus.Pattern + "?" + url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}.Encode()
 }
 
-// Noting has an endpoint leave an event when an admin has changed something through it.
-// Harmless calls only look, or have a daemon look; a large locate would push out all real orders.
+// Noting wraps an endpoint so that it records an event whenever an admin has changed something through it. Routes
+// marked protocol.Harmless change nothing, and record no event: a large locate would otherwise push the real changes
+// out of the history.
 func (o *Overview) Noting(e api.Endpoint) api.Endpoint {
 	if !e.Mutates() || e.Is(protocol.Harmless) || e.Permission != protocol.Admin && e.Permission != protocol.Own {
 		return e
@@ -276,8 +279,8 @@ func (o *Overview) round(ctx context.Context) {
 	}
 }
 
-// recordLeaderless tells of a time without a leader, which no leader can. The next leader
-// tells of its end.
+// recordLeaderless records an event when two rounds in a row have found no leader. Followers have to do that, since
+// only a leader records other findings. The next leader records the end.
 func (o *Overview) recordLeaderless(previous, status *health.Status) {
 	leaderless := func(s *health.Status) bool {
 		for _, n := range s.NameNodes {
@@ -292,7 +295,7 @@ func (o *Overview) recordLeaderless(previous, status *health.Status) {
 	}
 }
 
-// recordStarts tells of DataNodes that are new or were started again.
+// recordStarts records an event for each DataNode that is new or has restarted.
 func (o *Overview) recordStarts(previous, status *health.Status) {
 	starts := make(map[string]uint64)
 	for _, n := range previous.DataNodes {

@@ -53,7 +53,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	for i := range 2000 {
 		h.record(health.Event{Time: noon.Add(time.Duration(i+1) * time.Second), Kind: []string{health.Ordered, health.Joined}[i%2]})
 	}
-	if events := h.after(time.Time{}).Events; len(events) != maxOrdered+maxJoined+1 || events[0].Kind != health.Elected {
+	if events := h.after(time.Time{}).Events; len(events) != maxAdminEvents+maxJoined+1 || events[0].Kind != health.Elected {
 		t.Errorf("a script has pushed out the election: %d events", len(events))
 	}
 	var flood health.History

@@ -14,7 +14,7 @@ type traffic struct {
 	nodes map[string]counters
 }
 
-// counters are those of one start of a DataNode, or the sum of their growth.
+// counters holds either the totals of a DataNode since its start, or a sum of increases of such totals.
 type counters struct {
 	incarnation                uint64
 	read, written              int64
