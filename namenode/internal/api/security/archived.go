@@ -79,8 +79,9 @@ func (s *Security) unsealAll(c *api.Request) (api.Reply, error) {
 	return api.OK(all), nil
 }
 
-// textsOf returns a key as it was printed under each secret of this cluster, and in the clusters
-// that it was restored from; nil when its secret is lost, and for a federated user.
+// textsOf returns every string that the holder of a key may have been given: one for each secret of this cluster,
+// and those from the clusters that the key was restored from. It returns nil if the key is lost, and for a federated
+// user.
 func textsOf(k *api.Keyring, key *access.Key) []string {
 	opened, err := k.Open(key)
 	if err != nil || key.User != nil {
@@ -94,7 +95,8 @@ func textsOf(k *api.Keyring, key *access.Key) []string {
 	return texts
 }
 
-// formsOf writes a key down under each secret of this cluster, the newest first.
+// formsOf returns the string of a key under each secret of this cluster, the newest first. The strings differ in the
+// CA that they name.
 func formsOf(k *api.Keyring, key credential.Key) (texts []string) {
 	for _, secret := range slices.Backward(k.Policy.Secrets) {
 		key.CA = secret.Fingerprint
@@ -103,7 +105,8 @@ func formsOf(k *api.Keyring, key credential.Key) (texts []string) {
 	return texts
 }
 
-// adaptDetails leaves of an archived user what the state can keep.
+// adaptDetails validates the name and email of an archived user, and clears a login time that the state cannot
+// store.
 func adaptDetails(details *dfs.UserDetails) error {
 	for _, text := range []string{details.Name, details.Email} {
 		if err := dfs.CheckClaimValue("the name or address of a user", text); text != "" && err != nil {
@@ -124,7 +127,7 @@ func (s *Security) restoreKey(c *api.Request) (api.Reply, error) {
 	if (len(request.Texts) == 0) == (request.User == nil) || len(request.Maker) > dfs.MaxNameLength {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "key %s has no text, or a maker that is no key", request.ID)
 	}
-	secret := credential.NewKeySecret() // of a federated user
+	secret := credential.NewKeySecret() // stays only for a federated user, who has no Texts
 	var forms []access.KeyForm
 	for _, text := range request.Texts {
 		key, err := credential.ParseKey(text)

@@ -19,7 +19,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// bucketsDir returns the directory of the buckets that a policy names, unless its request has another.
+// bucketsDir returns the setting s3-root. Bucket names in a policy refer to that directory, unless the request names
+// another.
 func (s *Security) bucketsDir() (dir string) {
 	s.State.Read(func(state *fsm.State) {
 		values, _ := state.Config()
@@ -64,7 +65,7 @@ func (s *Security) importKey(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// isImported tells whether the state has all that an import brings.
+// isImported tells whether the state already has the key, the policy and the credentials of an import.
 func isImported(state *fsm.State, command *fsm.ImportKey) bool {
 	isPolicy := func(policy access.KeyPolicy, text string) bool {
 		return policy.Policy.String() == text && (text == "" || policy.Root == command.Buckets)
@@ -79,7 +80,7 @@ func isImported(state *fsm.State, command *fsm.ImportKey) bool {
 	})
 }
 
-// checkNewKeyPolicy is stricter than checkKeyPolicy.
+// checkNewKeyPolicy validates a policy that is being set, more strictly than checkKeyPolicy. No policy is valid.
 func checkNewKeyPolicy(text *string) error {
 	if text == nil || *text == "" {
 		return nil
@@ -87,7 +88,8 @@ func checkNewKeyPolicy(text *string) error {
 	return iam.CheckNewKeyPolicy(*text)
 }
 
-// checkKeyPolicy spares the log what Apply would refuse. It is for policies that a restore may bring.
+// checkKeyPolicy refuses a policy that Apply would refuse, to keep it out of the log. It is the lenient check, for
+// policies that may come from a restore.
 func checkKeyPolicy(text *string) (err error) {
 	if text != nil && *text != "" {
 		_, err = iam.ParseKeyPolicy(*text)
@@ -95,8 +97,8 @@ func checkKeyPolicy(text *string) (err error) {
 	return err
 }
 
-// sealCredential keeps the sealed text of a secret that has not changed. The credential then keeps
-// its generation, and requests under way go on.
+// sealCredential seals the secret of an imported credential. If the secret has not changed, it returns the stored
+// sealed text, so that the credential keeps its generation and requests under way go on.
 func (s *Security) sealCredential(k *api.Keyring, id, secret string) (access.Sealed, error) {
 	var old *access.Credential
 	if s.State.Read(func(state *fsm.State) { old = state.Credential(id) }); old != nil && old.Secret.By == k.Policy.InUse() {

@@ -39,8 +39,8 @@ func (s *Security) whoami(c *api.Request) (api.Reply, error) {
 // maxCredentialGrantBytes bounds what a listed key tells of its credentials, since clients bound the size of an entry.
 const maxCredentialGrantBytes = 8 << 10
 
-// addCredentialGrants adds what the credentials of a key have besides its own grants. They are given
-// as fsm.State.KeysOf returns them.
+// addCredentialGrants lists the grants that the temporary credentials of a key have beyond the key's own.
+// credentials is in the form that fsm.State.KeysOf returns.
 func addCredentialGrants(listed *protocol.ListedKey, credentials []*access.Key) {
 	bytes := 0
 	for _, key := range credentials {
@@ -86,7 +86,8 @@ func (s *Security) listKeys(c *api.Request) (api.Reply, error) {
 	}}), err
 }
 
-// revealKey gives a key to whoever could also renew it. To check a signature of S3 takes the secret.
+// revealKey returns a key with its secret to a caller who could also renew it. Checking an S3 signature needs the
+// secret.
 func (s *Security) revealKey(c *api.Request) (api.Reply, error) {
 	id, err := dfs.ParseKeyID(c.PathValue("id"))
 	if err != nil {
@@ -110,7 +111,8 @@ func (s *Security) revealKey(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.AccessReply{ID: id, Key: key.Text()}), err
 }
 
-// decodeAbout decodes a request about the key that id points to.
+// decodeAbout decodes a request, validates the key ID in it, and makes that ID the request's subject. id points into
+// request.
 func decodeAbout(c *api.Request, request any, id *dfs.KeyID) error {
 	if err := c.Decode(request); err != nil {
 		return err
@@ -144,8 +146,8 @@ func (s *Security) addKey(c *api.Request) (api.Reply, error) {
 	return api.Created(protocol.AccessReply{ID: request.ID, Key: text, Warnings: s.grantWarnings(request.ID, grants)}), err
 }
 
-// textOf writes down the key that a command has made. It takes the secret from the state:
-// the call may be a retry, whose own secret was not used.
+// textOf returns the string of the key that a command has made, or "" for a federated user. It takes the secret from
+// the state, because the request may be a retry, whose newly generated secret was not used.
 func (s *Security) textOf(id dfs.KeyID, made fsm.Result) (string, error) {
 	var known *access.Key
 	s.State.Read(func(state *fsm.State) { known = state.Key(id) })
@@ -185,9 +187,9 @@ func (s *Security) renewKey(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// endCredentials removes the S3 credentials of a key, and returns their IDs. That comes before the
-// renewal, which a caller who renews its own key cannot repeat. The lost ones do not work, and stay as
-// the list of what has to be imported again.
+// endCredentials removes the S3 credentials of a key, and returns their IDs. It runs before the renewal, because a
+// caller who has renewed its own key cannot repeat the request. Lost credentials (see doc.go) are kept: they do not
+// work anyway, and they show what has to be imported again.
 func (s *Security) endCredentials(c *api.Request, renewal *fsm.RenewKey) (ids []string, _ error) {
 	k := s.Guard.Keyring()
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
@@ -212,8 +214,8 @@ func (s *Security) endCredentials(c *api.Request, renewal *fsm.RenewKey) (ids []
 	return ids, nil
 }
 
-// checkNotLastAdmin keeps the only working admin key from locking itself out. Whoever else takes its
-// rights is an admin too, or has the secret of the cluster.
+// checkNotLastAdmin keeps the only working admin key from removing, disabling or demoting itself. Other callers need
+// no check: they are admins too, or have the secret of the cluster.
 func (s *Security) checkNotLastAdmin(c *api.Request, command fsm.Command) error {
 	isAdmin := func(g dfs.Grant) bool { return g.Right == dfs.RightAdmin }
 	var loser dfs.KeyID
@@ -290,7 +292,7 @@ func (s *Security) setUnixUser(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// withPrimaryGroup gives a user without groups, who may be nil, the one of its own ID.
+// withPrimaryGroup gives a user without groups the group whose ID equals the user ID. user may be nil.
 func withPrimaryGroup(user *dfs.UnixUser) *dfs.UnixUser {
 	if user != nil && len(user.Groups) == 0 {
 		user.Groups = []uint32{user.UID}

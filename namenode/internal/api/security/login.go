@@ -14,7 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api/federation"
 )
 
-// loginTries is how often a login is proposed while others take the name that it expects.
+// This file serves sign-in through OpenID Connect, with an authorization code from a browser or with a provider's
+// token. Both ways end in logIn, which maps the verified claims to a key and issues a temporary credential.
+
+// loginTries is how often a login is proposed, if concurrent logins keep taking the key name that it has chosen.
 const loginTries = 3
 
 func (s *Security) loginOptions(c *api.Request) (api.Reply, error) {
@@ -145,7 +148,8 @@ func namesGroups(p *access.Provider) bool {
 	return slices.ContainsFunc(p.Rules, func(rule access.Rule) bool { return rule.Group != "" })
 }
 
-// userFor returns the key that a login would leave, and the key as it is; nil for a new one.
+// userFor returns the user's key as it would be after a login with these claims, and the key as it is now. old is
+// nil for a new user.
 func (s *Security) userFor(p *access.Provider, claims federation.Verified) (next access.Key, old *access.Key, err error) {
 	s.State.Read(func(state *fsm.State) {
 		next, err = state.UserFor(p, claims.Claims)
@@ -157,7 +161,7 @@ func (s *Security) userFor(p *access.Provider, claims federation.Verified) (next
 	return next, old, err
 }
 
-// noRule says why claims give no grants.
+// noRule returns the error for claims that give no grants, with the most specific explanation.
 func (s *Security) noRule(p *access.Provider, claims federation.Verified) error {
 	switch {
 	case claims.Caveat != "":
@@ -177,7 +181,8 @@ func (s *Security) noRule(p *access.Provider, claims federation.Verified) error 
 		p.Name, claims.Subject, claims.Groups[:min(len(claims.Groups), 8)])
 }
 
-// logIn issues a credential for claims that were verified.
+// logIn issues a temporary credential for verified claims. With login it is a full sign-in; without, the credential
+// opens S3 only.
 func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.Verified, session protocol.Session, login bool) (api.Reply, error) {
 	c.Person.Sub = claims.Subject
 	usual := defaultS3TTL
@@ -208,7 +213,9 @@ func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.V
 	return api.Created(reply), err
 }
 
-// proposeLogin completes a command by the state. It spares the log a rejection that changes nothing.
+// proposeLogin fills in the user's key from the state, and proposes the command. A result with ID 0 means that the
+// claims give no grants. Such a login is proposed only if it updates the groups of an existing user; otherwise it
+// would change nothing, and is kept out of the log.
 func (s *Security) proposeLogin(c *api.Request, p *access.Provider, claims federation.Verified, command *fsm.LogIn) (fsm.Result, error) {
 	key, old, err := s.userFor(p, claims)
 	if old != nil || len(key.Grants) > 0 {

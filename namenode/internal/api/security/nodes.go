@@ -49,7 +49,8 @@ func inBase64(all [][]byte) (texts []string) {
 	return texts
 }
 
-// pin puts a key into the state that is not there yet, if it comes with a join string.
+// pin records a DataNode's public key in the state, unless the key is known already. One of the proofs must show
+// that the DataNode has a valid join string.
 func (s *Security) pin(c *api.Request, node dfs.NodeID, key dfs.Fingerprint, proofs []string) error {
 	k := s.Guard.Keyring()
 	if known, _ := k.Policy.Node(node); known.Key == key || slices.Contains(known.Waiting, key) {
@@ -86,7 +87,8 @@ func (s *Security) allowNode(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// revokeNode also ends all access tokens: the DataNode has some for others, from its orders.
+// revokeNode locks a DataNode out. It also ends all chunk access tokens, because the DataNode's commands have given
+// it tokens for other DataNodes.
 func (s *Security) revokeNode(c *api.Request) (api.Reply, error) {
 	request, err := decodeNode(c)
 	if err != nil {

@@ -144,7 +144,7 @@ func (s *Security) changeRule(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// checkToken goes through a login up to the point where it would change something.
+// checkToken is a dry run of a login: it reports the key and the grants that a token would get, and changes nothing.
 func (s *Security) checkToken(c *api.Request) (api.Reply, error) {
 	var request protocol.CheckRequest
 	if err := c.Decode(&request); err != nil {
@@ -184,7 +184,7 @@ func (s *Security) ProviderHealth() (all []health.Provider) {
 	return all
 }
 
-// probeProviders keeps their signing keys fresh while this NameNode leads, until ctx ends.
+// probeProviders refreshes the providers' signing keys while this NameNode leads, until ctx ends.
 func (s *Security) probeProviders(ctx context.Context) {
 	var probes sync.WaitGroup
 	_ = leader.Every(ctx, probeRound, func() { // ends only with ctx

@@ -15,6 +15,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// This file rotates the secret of a cluster of servers. The command repeats its request, and each request advances
+// as far as it can through these steps. Check: all servers report, and can follow. Distribute: a new secret is
+// offered until every server has it, and is then put into use. Switch: once every gateway has a certificate from the
+// new secret, the old secret is dropped. Retire: the servers remove the old secret from their files. servers.go has
+// the reports and the offer.
+
 const (
 	// reportTimeout is how long a DataNode that is up may go without a server's report.
 	reportTimeout = 20 * time.Second
@@ -46,7 +52,7 @@ func (s *Security) rotateSecret(c *api.Request) (api.Reply, error) {
 	switch previous := undropped(policy); {
 	case r.request.Old != "" && policy.NeverUsed(r.request.Old):
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "this cluster has never used the secret that the request calls old")
-	case r.request.Old != "":
+	case r.request.Old != "": // the command has named the secret to replace
 	case previous != "" && !r.request.NewCA: // an interrupted rotation is completed
 		r.request.Old = previous
 	default:
@@ -63,7 +69,7 @@ func (s *Security) rotateSecret(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.RotateReply{Old: r.request.Old, InUse: policy.InUse(), NewCA: len(chainOf(policy)) == 0, Step: step, Waiting: waiting}), err
 }
 
-// undropped returns the secret before the one in use, "" if that is dropped.
+// undropped returns the previous secret if it has not been dropped yet, and else "".
 func undropped(policy *access.Policy) dfs.Fingerprint {
 	if n := len(policy.Secrets); n > 1 && !policy.Secrets[n-2].Dropped {
 		return policy.Secrets[n-2].Fingerprint
@@ -71,7 +77,9 @@ func undropped(policy *access.Policy) dfs.Fingerprint {
 	return ""
 }
 
-// advance returns the step that the rotation is at, and the servers that it waits for.
+// advance performs the steps that are possible now. It returns the step that the rotation is at, and the servers
+// that it waits for. The end of a rotation comes first in the code, so that an unfinished rotation is completed
+// before a new secret is offered.
 func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.NodeID, err error) {
 	policy := r.look()
 	inUse := policy.InUse()
@@ -106,7 +114,8 @@ func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.Node
 	return protocol.RotationSwitch, nil, nil
 }
 
-// look keeps the rotation open, and reads the reports.
+// look refreshes r's copy of the servers' reports, keeps the rotation from timing out, and returns the current
+// policy.
 func (r *rotation) look() *access.Policy {
 	r.nodes = r.takingPart(r.Guard.Keyring().Policy)
 	v := r.known
@@ -133,7 +142,8 @@ func (r *rotation) waitingFor(done func(report) bool) (waiting []dfs.NodeID) {
 	return waiting
 }
 
-// checkCluster refuses what the state alone tells against.
+// checkCluster refuses a rotation in a cluster of separate daemons. It also refuses one that would invalidate the
+// oldest keys and CA files, unless the request accepts that.
 func (r *rotation) checkCluster(policy *access.Policy) error {
 	if !r.InServer {
 		return dfs.Errorf(dfs.Conflict, "this cluster runs separate daemons, which do not write their secret files; %s", byHand)
@@ -146,8 +156,8 @@ func (r *rotation) checkCluster(policy *access.Policy) error {
 	return nil
 }
 
-// checkServers refuses a rotation that somebody cannot follow, and returns the servers that have
-// not reported since it began.
+// checkServers refuses a rotation that some server or NameNode cannot follow. It returns the servers that have not
+// reported since the rotation began.
 func (r *rotation) checkServers(inUse dfs.Fingerprint) (waiting []dfs.NodeID, err error) {
 	var nameNodes []dfs.NodeID
 	for _, node := range r.nodes {
@@ -192,7 +202,7 @@ func (r *rotation) makeOffer(inUse dfs.Fingerprint) *offer {
 	return v.offer
 }
 
-// use has the secret on offer sign, unless DataNodes do not know it yet.
+// use puts the offered secret into use. If some DataNodes do not know it yet, it returns those instead.
 func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err error) {
 	if err := r.allHave(ctx, o.name); err != nil {
 		return nil, err
@@ -226,7 +236,7 @@ func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err
 	return nil, err
 }
 
-// drop ends the previous secret, unless DataNodes still work by it.
+// drop drops the previous secret. If some DataNodes still depend on it, it returns those instead.
 func (r *rotation) drop(ctx context.Context, previous, inUse dfs.Fingerprint) (waiting []dfs.NodeID, err error) {
 	if err := cmp.Or(r.allHave(ctx, inUse), r.reseal(ctx)); err != nil {
 		return nil, err
@@ -242,8 +252,8 @@ func (r *rotation) drop(ctx context.Context, previous, inUse dfs.Fingerprint) (w
 	return nil, err
 }
 
-// awaitRetired returns the servers whose files still have the secrets before the one in use. It
-// waits a while, because the caller's credential may have ended with them, and allow no further request.
+// awaitRetired returns the servers whose secret files still contain earlier secrets. It waits up to nodeTimeout for
+// them, because the caller's credential may have ended with the old secret, so that it can send no further request.
 func (r *rotation) awaitRetired(ctx context.Context, inUse dfs.Fingerprint) (waiting []dfs.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()

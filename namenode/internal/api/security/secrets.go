@@ -51,7 +51,7 @@ func (s *Security) describeNodes(policy *access.Policy) []protocol.GuardedNode {
 	return nodes
 }
 
-// allHave refuses unless every NameNode says that it has a secret.
+// allHave returns an error unless every NameNode confirms that it has the wanted secret.
 func (s *Security) allHave(ctx context.Context, wanted dfs.Fingerprint) error {
 	members, err := s.askMembers(ctx)
 	for _, m := range members {
@@ -67,7 +67,7 @@ func (s *Security) allHave(ctx context.Context, wanted dfs.Fingerprint) error {
 	return err
 }
 
-// require closes the cluster, unless that would lock out one of its own daemons.
+// require makes the cluster require credentials, unless that would lock out one of its own daemons.
 func (s *Security) require(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
@@ -86,7 +86,8 @@ func (s *Security) require(c *api.Request) (api.Reply, error) {
 	return s.changeEverywhere(c, new(fsm.RequireCredentials))
 }
 
-// named finds the secret that a request names.
+// named returns the secret that a request names, either by its number in the secret file (from 1) or by a prefix of
+// its fingerprint.
 func (s *Security) named(c *api.Request, k *api.Keyring) (dfs.Fingerprint, error) {
 	var request protocol.SecretRequest
 	if err := c.Decode(&request); err != nil {
@@ -107,7 +108,7 @@ func (s *Security) named(c *api.Request, k *api.Keyring) (dfs.Fingerprint, error
 	return "", dfs.Errorf(dfs.NotFound, "NameNode %s, the leader, does not have that secret: its file had %d when it was read; add the line on every NameNode, send each SIGHUP, and name the secret by its number or its fingerprint", s.Guard.ID, lines)
 }
 
-// useCommand puts next in the place of previous. The signer vouches for it.
+// useCommand returns the command that replaces the secret previous with next. The CA of signer signs the CA of next.
 func useCommand(signer, next credential.Secret, previous dfs.Fingerprint) (*fsm.UseSecret, error) {
 	der, err := signer.Endorse(next)
 	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: previous, Certificate: base64.StdEncoding.EncodeToString(der)}, err
@@ -140,7 +141,7 @@ func (s *Security) dropSecret(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	// A NameNode may have joined since, with a file of before.
+	// A NameNode may have joined since, with an older secret file.
 	inUse := s.Guard.Keyring().Policy.InUse()
 	if err := cmp.Or(s.allHave(c.Context(), inUse), s.serversHave(c.Context(), inUse)); err != nil {
 		return api.Reply{}, err
@@ -152,7 +153,7 @@ func (s *Security) dropSecret(c *api.Request) (api.Reply, error) {
 	return s.changeEverywhere(c, &fsm.DropSecret{Fingerprint: name})
 }
 
-// reseal puts all keys under the secret in use, except those whose secret is lost.
+// reseal encrypts the secrets of all keys again, under the cluster secret in use. It skips lost keys (see doc.go).
 func (s *Security) reseal(ctx context.Context) error {
 	k := s.Guard.Keyring()
 	var keys []*access.Key

@@ -31,7 +31,7 @@ type Config struct {
 	Network        network.Network // to identity providers; nil is TCP
 }
 
-// Security answers the calls for keys, enrolments and secrets.
+// Security serves the requests about keys, enrolments and secrets.
 type Security struct {
 	Config
 	stamps    sync.Map // by dfs.NodeID, the string that an enrolled DataNode has reported last
@@ -47,7 +47,7 @@ func New(config Config) *Security {
 	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, config.Guard.Time)}
 }
 
-// Endpoints says which calls are answered here.
+// Endpoints lists the routes that Security serves.
 func (s *Security) Endpoints() []api.Endpoint {
 	return []api.Endpoint{
 		{Route: protocol.Whoami, Serve: s.whoami},
@@ -96,8 +96,8 @@ func (s *Security) Endpoints() []api.Endpoint {
 	}
 }
 
-// secured serves what needs a secret. It needs credentials even while the cluster is still
-// open: a stranger must not leave a key behind for later.
+// secured wraps a handler that works only if the cluster has a secret. It demands credentials even while the cluster
+// is still open, so that a stranger cannot create a key for later use.
 func (s *Security) secured(serve api.Handler) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
 		switch {
@@ -113,8 +113,9 @@ func (s *Security) secured(serve api.Handler) api.Handler {
 	}
 }
 
-// Establish has the state say which secret is in use, and whether credentials are required.
-// A leader calls it before it answers anybody. A NameNode that lacks the secret in use ends.
+// Establish records in the state which secret is in use, and whether credentials are required. A leader calls it
+// before it serves anybody. A NameNode that lacks the secret in use exits, unless Guard.AdoptSecret lets it switch
+// to a secret that the cluster has never used.
 func (s *Security) Establish(ctx context.Context) error {
 	k := s.Guard.Keyring()
 	if len(k.Issuer.Secrets) == 0 {
@@ -150,9 +151,9 @@ func (s *Security) Establish(ctx context.Context) error {
 	return nil
 }
 
-// Run settles the guard and, while this NameNode leads, advances the epoch, until ctx ends.
-// Followers time the epoch too, so that access tokens expire however often the leader changes.
-// The leader also deletes expired credentials, and probes the identity providers.
+// Run does the background work until ctx ends. It calls Guard.Settle regularly, which applies and saves changes of
+// the keyring. The leader also advances the epoch of access tokens, deletes expired credentials, and probes the
+// identity providers. Followers time the epoch too, so that access tokens expire however often the leader changes.
 func (s *Security) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()

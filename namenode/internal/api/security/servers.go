@@ -37,15 +37,17 @@ type report struct {
 	at time.Time
 }
 
-// offer is a new secret on its way to the servers. They remove it again when a leader no longer
-// offers it, so once it is proposed, it stays on offer until the log or the term has moved on.
+// offer is a new secret that is being distributed to the servers. A server removes it from its file again when the
+// leader no longer offers it. So once its use has been proposed, it stays on offer until another secret is in use or
+// the term ends.
 type offer struct {
 	next           credential.Secret
 	name, replaces dfs.Fingerprint
 	proposed       bool
 }
 
-// serversOfTerm returns those of the present term, once the state has all that earlier leaders did.
+// serversOfTerm returns the servers' reports of the current term. It first waits until the state has everything that
+// earlier leaders committed.
 func (s *Security) serversOfTerm(ctx context.Context) (*servers, error) {
 	term := s.Raft.LeaderTerm()
 	if err := s.State.ReadIndex(ctx); err != nil {
@@ -62,11 +64,11 @@ func (s *Security) serversOfTerm(ctx context.Context) (*servers, error) {
 	return s.servers, nil
 }
 
-// rotating tells whether a command drives a rotation. The caller holds mu.
+// rotating tells whether 'dfs admin secret rotate' has sent a request recently. The caller holds mu.
 func (v *servers) rotating() bool { return time.Since(v.requestedAt) < commandTimeout }
 
-// currentOffer forgets an offer that is used or abandoned. The caller holds mu, and has read the
-// policy while holding it.
+// currentOffer returns the offer, or nil. It first forgets an offer that is in use by now, or was abandoned. The
+// caller holds mu, and has read the policy while holding it.
 func (v *servers) currentOffer(policy *access.Policy) *offer {
 	if o := v.offer; o != nil && (o.replaces != policy.InUse() || !o.proposed && !v.rotating()) {
 		v.offer = nil
@@ -118,8 +120,8 @@ func (s *Security) syncSecret(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-// chainOf returns the certificates that lead from the CA in use back to the last one that nobody
-// has signed. They reach as far as those by which keys know their cluster.
+// chainOf returns the certificates that lead from the CA in use back to the last CA that no other has signed. The
+// chain is limited by credential.MaxLineage, like the one by which keys recognize their cluster.
 func chainOf(policy *access.Policy) (chain []string) {
 	for _, used := range slices.Backward(policy.Secrets) {
 		if len(chain) == credential.MaxLineage-1 || !isEndorsed(used) {
@@ -148,9 +150,9 @@ func (s *Security) takingPart(policy *access.Policy) []protocol.NodeInfo {
 	})
 }
 
-// serversHave refuses a step of a manual rotation that would stop the gateway of a server. One
-// that has not reported to this leader cannot be told from a separate DataNode, which needs no
-// new secret; the status names its gateway afterwards.
+// serversHave refuses a step of a manual rotation if a server lacks the wanted secret, because its gateway would
+// stop. A server that has not reported to this leader passes: it cannot be told from a separate DataNode, which
+// needs no new secret. The status reports its gateway afterwards.
 func (s *Security) serversHave(ctx context.Context, wanted dfs.Fingerprint) error {
 	v, err := s.serversOfTerm(ctx)
 	if err != nil {

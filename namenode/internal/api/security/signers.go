@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// getSigners gives a gateway the secrets that may sign for an access key ID: those of a temporary or an
-// imported credential, and the key of this name as it was printed under each secret of the cluster.
+// getSigners gives a gateway the secrets with which a request under an access key ID may be signed. The ID can name
+// a temporary credential, an imported credential, or a key. A key has several valid strings; see textsOf.
 func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
 	id := c.Query.Get(protocol.QueryAccessKey)
 	if err := dfs.CheckAccessKeyID(id); err != nil {
@@ -79,8 +79,8 @@ func withSecrets(signer protocol.S3Signer, secrets []string) (all []protocol.S3S
 	return all
 }
 
-// temporarySigners returns the S3 form of a temporary credential. A login also signs with its text and
-// without a token, as a key does.
+// temporarySigners returns the ways to sign with a temporary credential: its S3 secret with a session token. The
+// credential of a login can also sign with its own string and no token, as a key does.
 func temporarySigners(k *api.Keyring, key *access.Key, t *access.Temporary) []protocol.S3Signer {
 	opened, err := k.Open(key)
 	if err != nil {

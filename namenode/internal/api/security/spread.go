@@ -20,9 +20,11 @@ const (
 	nodePoll      = 20 * time.Millisecond
 )
 
-// change carries a command out, and waits until the NameNodes know it that can be reached. A command
-// that takes rights away also ends all access tokens, since an access token does not say whose it is. The DataNodes
-// learn of that with their next heartbeat; with now, it waits for them too.
+// change proposes a command, and waits until the reachable NameNodes have applied it.
+//
+// A command that takes rights away also ends all chunk access tokens, because a token does not say whose it is.
+// Tokens are valid in their own epoch and the next, so the epoch advances by two. DataNodes learn of that with their
+// next heartbeat. With now, the tokens end whatever the command is, and change waits for the DataNodes too.
 func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result fsm.Result, response protocol.AccessReply, err error) {
 	ctx := c.Context()
 	if err := s.checkNotLastAdmin(c, command); err != nil {
@@ -62,7 +64,7 @@ func takesRights(command fsm.Command) bool {
 	return false
 }
 
-// changeEverywhere is change for what DataNodes have to know, too.
+// changeEverywhere is like change, and also waits until the DataNodes know of the change.
 func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Reply, error) {
 	_, response, err := s.change(c, command, false)
 	if err != nil {
@@ -72,8 +74,8 @@ func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Re
 	return api.OK(response), nil
 }
 
-// askMembers asks all NameNodes how they guard themselves, once they have applied as much
-// as this one.
+// askMembers asks all NameNodes for their security mode and their secrets. Each responds once it has applied the log
+// as far as this NameNode.
 func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, error) {
 	members, err := s.MemberTargets()
 	if err != nil {
@@ -116,7 +118,8 @@ func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// describeSelf says only what holds for all connections, and after a restart.
+// describeSelf returns this NameNode's security mode and secrets. It calls Guard.Settle, so that the response holds
+// for connections that are already open, and after a restart.
 func (s *Security) describeSelf() (protocol.GuardedMember, error) {
 	tlsIdentity := s.Guard.TLSIdentity()
 	self := protocol.GuardedMember{ID: s.Guard.ID, Mode: tlsIdentity.Mode, Believed: tlsIdentity.Believed}
@@ -126,14 +129,15 @@ func (s *Security) describeSelf() (protocol.GuardedMember, error) {
 	return self, s.Guard.Settle()
 }
 
-// Stamp notes by which enrolment a DataNode works, and returns the one that is current.
+// Stamp records the stamp that a DataNode has reported, and returns the current one. A stamp is a version of the
+// security settings that DataNodes must know. A DataNode with an outdated stamp enrols again.
 func (s *Security) Stamp(node dfs.NodeID, its string) string {
 	s.stamps.Store(node, its)
 	return s.Guard.Keyring().Stamp
 }
 
-// awaitNodes waits until the enrolled DataNodes that are up work by the current keyring,
-// and returns those that do not, up or not.
+// awaitNodes waits up to nodeTimeout until every enrolled DataNode that is up has reported the current stamp. It
+// returns the DataNodes that have not, including those that are not up.
 func (s *Security) awaitNodes(ctx context.Context) (behind []dfs.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()

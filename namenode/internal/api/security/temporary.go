@@ -81,8 +81,8 @@ func (s *Security) newTemporary(session protocol.Session, usual, longest time.Du
 	}, nil
 }
 
-// issued returns the credential that a command has made, with its secrets. It goes by the state: the
-// call may be a retry, whose own ID was not used.
+// issued returns the credential that a command has made, with its secrets. It reads the credential from the state,
+// because the request may be a retry, whose newly generated ID was not used.
 func (s *Security) issued(c *api.Request, made fsm.Result) (protocol.Issued, error) {
 	id := dfs.TemporaryID(made.ID).String()
 	var t *access.Temporary
@@ -163,7 +163,7 @@ func (s *Security) endTemporary(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	id := dfs.ParseTemporaryID(request.Name)
-	if id == 0 { // it is not repeated: it may be a secret
+	if id == 0 { // the error does not quote the name, which may be a secret
 		return api.Reply{}, dfs.Errorf(dfs.NotFound, "that is not the ID of a temporary credential; 'dfs admin credential ls --temporary' lists them")
 	}
 	c.Subject = request.Name

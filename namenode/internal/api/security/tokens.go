@@ -17,8 +17,9 @@ func tokenInfo(t access.Token) protocol.TokenInfo {
 	return protocol.TokenInfo{ID: t.Hash.Short(), Expires: time.UnixMilli(t.Expires).UTC()}
 }
 
-// addToken is for those who have the secret. A token yields it, so a key that could make one would
-// be worth as much as the secret, and a stolen one would outlive every rotation.
+// addToken creates a token with which a server can join. Only holders of the cluster's secret may do so. A token is
+// exchanged for that secret, so a key that could create tokens would be worth as much as the secret, and a stolen
+// key would outlive every rotation.
 func (s *Security) addToken(c *api.Request) (api.Reply, error) {
 	var request protocol.TokenRequest
 	if err := c.Decode(&request); err != nil {
