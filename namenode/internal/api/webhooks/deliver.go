@@ -57,8 +57,8 @@ func (w *Webhooks) Run(ctx context.Context) {
 	w.client.CloseIdleConnections()
 }
 
-// drain delivers until the queue of a webhook is empty. A failed event is tried again until an
-// admin skips it: to pass it would break the order.
+// drain delivers events until the queue of a webhook is empty. A failed event is retried until an admin skips it,
+// because delivering later events first would break the order.
 func (w *Webhooks) drain(ctx context.Context, name string) {
 	defer w.problems.Delete(name)
 	for pause := pollInterval; ctx.Err() == nil && w.Leads(); {

@@ -81,7 +81,9 @@ func (w *Webhooks) listen(c *api.Request) (api.Reply, error) {
 	return api.OK(page), nil
 }
 
-// register has the events made that the listener wants. Errors: dfs.TooLate if saves went unannounced while it was away.
+// register records the listener's interest in the onDemand events, so that those are generated. It returns
+// dfs.TooLate if the listener resumes after its interest has expired, because files that were saved through a mount
+// in between have no events.
 func (w *Webhooks) register(c *api.Request, l *fsm.Listener, resumed bool) error {
 	if _, _, err := w.Machine.Listen(c.By, l, ""); err != nil {
 		return err

@@ -28,7 +28,8 @@ type interest struct {
 	dir   dfs.Path
 }
 
-// reader is a listener for reads. The leader keeps its caller, to record no read that it may not hear.
+// reader is a listener for read events. The leader keeps its identity, so as to record only reads that some listener
+// is allowed to see.
 type reader struct {
 	by       access.Caller
 	listener *fsm.Listener
@@ -49,8 +50,9 @@ type listeners struct {
 	readers map[readerID]reader
 }
 
-// follow is called while this NameNode does not lead. A new leader does not know the listeners of the
-// old one, so it takes the saves in all buckets for wanted until they have had time to come back.
+// follow resets the listeners, and is called while this NameNode does not lead. A new leader does not know the
+// listeners of the old one. So it assumes an interest in iam.ObjectPut for all buckets, until those listeners have
+// had time to come back.
 func (l *listeners) follow(buckets dfs.Path) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

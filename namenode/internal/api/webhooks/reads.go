@@ -11,8 +11,8 @@ const (
 	readsPerEntry = 32 // each has 32 KiB at most
 )
 
-// RecordRead has a read announced, if anybody would get the event. It waits only while the queue is full. Reads are not in the log when
-// they are answered, so a leader that fails loses the last ones.
+// RecordRead queues an event for a read, if anybody would receive it. It blocks only while the queue is full. A read
+// is served before its event is in the log, so a leader that fails loses the last events.
 func (w *Webhooks) RecordRead(ctx context.Context, read *fsm.ObjectRead) {
 	if !w.Machine.WantsRead(read, w.listeners.allReaders) {
 		return

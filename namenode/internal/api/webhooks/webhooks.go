@@ -25,7 +25,7 @@ const (
 	maxToken = 4 << 10
 )
 
-// Config is a NameNode, as far as its webhooks need it.
+// Config is what Webhooks needs of its NameNode.
 type Config struct {
 	api.Backend
 	Guard          *api.Guard
@@ -33,7 +33,7 @@ type Config struct {
 	Network        network.Network // nil is TCP
 }
 
-// Webhooks is safe for concurrent use.
+// Webhooks serves the requests about webhooks and listeners, and delivers events. It is safe for concurrent use.
 type Webhooks struct {
 	Config
 	client *http.Client
@@ -88,7 +88,8 @@ func (w *Webhooks) list(*api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-// parseName also takes MinIO's name for a webhook that has none.
+// parseName validates the name of a webhook, and makes it the request's subject. It also accepts "_", which is
+// MinIO's name for an unnamed webhook.
 func parseName(c *api.Request, name string) error {
 	if _, err := dfs.ParseNodeID(name); err != nil && name != "_" {
 		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a webhook: use 1 to %d letters, digits, '.', '_' or '-'", name, dfs.MaxNodeIDLength)
