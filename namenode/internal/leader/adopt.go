@@ -20,8 +20,9 @@ const (
 	adoptBackoff  = time.Minute // the longest pause between tries
 )
 
-// adopter finds parity among the chunks that are kept aside after a restore, has it proved, and gives
-// it back to the files. Those were coded after the backup, and may have one replica or none.
+// adopter is the task that recovers erasure coding after a restore. Files that were coded after the backup was taken
+// may have one replica or none, and the restored state does not know their parity. The adopter finds that parity
+// among the unknown chunks that the restore has retained, has a DataNode verify it, and records the stripes.
 type adopter struct {
 	*group
 	repair  *Repair
@@ -38,7 +39,7 @@ type foundStripe struct {
 	stored map[dfs.ChunkID]dfs.Checksum // of the parity chunks that were found
 	pause  time.Duration
 	retry  time.Time
-	done   bool // adopted, or never to be
+	done   bool // adopted, or found to be useless
 }
 
 func (d *adopter) round() {
@@ -131,6 +132,7 @@ func (d *adopter) due(s *fsm.State) []*foundStripe {
 	return append(urgent, others...)
 }
 
+// try attempts to adopt a stripe, and schedules the next attempt. dfs.Conflict means "not yet", and is not returned.
 func (d *adopter) try(f *foundStripe) error {
 	err := d.adopt(f)
 	f.done = err == nil || dfs.CodeOf(err) == dfs.Invalid
@@ -142,7 +144,8 @@ func (d *adopter) try(f *foundStripe) error {
 	return err
 }
 
-// adopt fails with dfs.Invalid for a stripe that is of no use.
+// adopt has a DataNode compute the checksums of a stripe's parity, and records the stripe if they match the chunks
+// that were found. It returns dfs.Invalid for a stripe that can never be adopted.
 func (d *adopter) adopt(f *foundStripe) (err error) {
 	command := f.command()
 	var prover protocol.Target

@@ -27,9 +27,9 @@ type assembler struct {
 	repair  *Repair
 }
 
-// assemble stores the bytes of ranges, one after the other, as a chunk of a pool; a range without a
-// chunk is zeros. One DataNode puts it together, and the others fetch it from there. If no command
-// names the chunk, it is garbage when its pool expires.
+// assemble stores the concatenated bytes of ranges as a new chunk, with an ID from a pool (see doc.go). A range
+// without a chunk stands for zeros. One DataNode builds the chunk, and the other targets fetch it from there. Unless
+// the caller commits the chunk to a file, it becomes garbage when its pool expires.
 func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool) (pool dfs.UploadID, stored fsm.StoredChunk, err error) {
 	for _, r := range ranges {
 		stored.Size += int64(r.Length)
@@ -74,7 +74,7 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 			stored.Nodes = append(stored.Nodes, num)
 		}
 	}
-	if len(stored.Nodes) < len(targets) { // nobody waits for it, so the bytes do not move to fewer replicas
+	if len(stored.Nodes) < len(targets) { // no client waits, so fail rather than lose redundancy
 		return 0, stored, dfs.Errorf(dfs.Unavailable, "a new chunk reached only %d of %d DataNodes: %w", len(stored.Nodes), len(targets), cmp.Or(failures...))
 	}
 	if len(targets) < replication {
@@ -98,7 +98,7 @@ func (a *assembler) recordContent(pool dfs.UploadID, holder protocol.Target, inf
 	return err
 }
 
-// reserve waits for a chunk in stock.
+// reserve takes a chunk ID from the stock, and waits up to stockWait if the stock is empty.
 func (a *assembler) reserve(targets []fsm.NodeNum, size int64) (pool dfs.UploadID, id dfs.ChunkID, err error) {
 	for began := time.Now(); time.Since(began) < stockWait && a.ctx.Err() == nil; a.rest(stockPoll) {
 		var ok bool

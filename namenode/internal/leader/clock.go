@@ -21,7 +21,7 @@ import (
 // An outage is assumed if no voter that responds has been running since the previous leadership. It
 // is over when a majority first confirms the clock.
 //
-// A jump is a step forward by more than MaxJump. It is remembered across restarts, until the
+// A jump is a step forward by more than MaxClockJump. It is remembered across restarts, until the
 // operator or a majority confirms the clock, or the clock goes back to where it was.
 //
 // Only Accept takes the cluster's time back. While the time is ahead of a clock that it follows,
@@ -58,7 +58,7 @@ type ClockConfig struct {
 	State func() time.Time
 	// JumpedFrom is the last time that was given to SaveJump, also by an earlier process.
 	JumpedFrom time.Time
-	// SaveJump stores Reading.JumpedFrom durably.
+	// SaveJump stores ClockReading.JumpedFrom durably.
 	SaveJump func(from time.Time) error
 }
 
@@ -95,9 +95,9 @@ func NewClock(config ClockConfig) *Clock {
 
 func (c *Clock) moment() moment { return moment{c.wall().Round(0), time.Now()} }
 
-// Compare takes in a new vote. It lasts until the next one, or until the wall clock is stepped. Alone
-// outlasts such a step, so the caller must take a new vote when the voters change.
-// Skews is how far the clock of each voter is ahead of the wall clock, if a majority has responded.
+// Compare calls vote and records its result. The result lasts until the next vote, or until the wall clock is
+// stepped. ClockAlone outlasts such a step, so the caller must take a new vote when the voters change. skews is how
+// far each voter's clock is ahead of the wall clock, and is nil unless a majority has responded.
 func (c *Clock) Compare(vote func() (result ClockVote, skews []time.Duration)) {
 	began := c.moment()
 	result, skews := vote()
@@ -149,7 +149,7 @@ type ClockReading struct {
 	Ahead time.Duration
 	// Uncontested says that a majority confirms the wall clock, or that there is nobody to ask.
 	Uncontested bool
-	// JumpedFrom is the time from which a lone NameNode has followed its clock by more than MaxJump.
+	// JumpedFrom is the time from which a lone NameNode has followed its clock by more than MaxClockJump.
 	// It is zero once the operator or a majority has confirmed the clock.
 	JumpedFrom time.Time
 }
@@ -169,7 +169,7 @@ func (r ClockReading) JumpUndone() bool {
 	return passed >= -ClockTolerance && passed <= MaxClockJump
 }
 
-// Read returns the present Reading. It must not be called with the state machine's lock held.
+// Read returns the current reading. It must not be called with the state machine's lock held.
 func (c *Clock) Read() ClockReading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,6 +182,7 @@ func (c *Clock) stepped(now moment) bool {
 	return step.Abs() > ClockTolerance
 }
 
+// advance brings the cluster's time up to date, by the table at the top of this file. The caller holds mu.
 func (c *Clock) advance() ClockReading {
 	now := c.moment()
 	elapsed := now.monotonic.Sub(c.read)
@@ -206,7 +207,8 @@ func (c *Clock) advance() ClockReading {
 	return ClockReading{Time: c.time, Ahead: c.time.Sub(now.wall), Uncontested: confirmed || c.vote == ClockAlone, JumpedFrom: c.jumpedFrom}
 }
 
-// setJump tells whether the change is durable. After a failure nothing expires, and the next reading tries again.
+// setJump stores the time from which the clock has jumped (zero for no jump), and tells whether that succeeded.
+// After a failure nothing expires, and the next reading tries again.
 func (c *Clock) setJump(from time.Time) bool {
 	if !from.Equal(c.jumpedFrom) && c.saveJump(from) != nil {
 		return false
@@ -222,8 +224,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// Accept makes the wall clock the cluster's time, and returns the Reading from before. Commit has
-// to make the state follow. If that fails, the time is as it was. A trusted time stays as it is.
+// Accept makes the wall clock the cluster's time, and returns the reading from before. commit must write the new
+// time to the state; if it fails, the time stays as it was. Accept does nothing if the time is trusted already.
 func (c *Clock) Accept(commit func() error) (ClockReading, error) {
 	before, err := c.beginAccept()
 	if err != nil || before.Trusted() {

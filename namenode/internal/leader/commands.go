@@ -29,10 +29,10 @@ func (d *Repair) UnderWay() (copies, trims int) {
 	return pending.Count(protocol.CommandCopy), pending.Count(protocol.CommandTrim)
 }
 
-// Beat returns how long a DataNode may wait before its next heartbeat. Commands
-// travel with the responses, so it is less while there are commands or may be some soon.
+// Beat returns how long a DataNode may wait before its next heartbeat. Commands travel in heartbeat responses, so
+// the interval is shorter while there are commands, or may be some soon.
 func (d *Leader) Beat() time.Duration {
-	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
+	imminent := d.Repair.imminent() // read first: a survey stores its report before this turns false
 	report := d.Repair.Surveyed()
 	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
 	if len(d.queue.Pending().Open) > 0 || lacking || imminent || d.Stripes.busy.Load() {
@@ -46,7 +46,8 @@ func (d *Leader) RecordResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatReq
 	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
 }
 
-// Commands returns what a DataNode is to do. It is told only when this NameNode is known to lead still.
+// Commands returns the commands for a DataNode's heartbeat response. It returns none unless a quorum confirms that
+// this NameNode still leads.
 func (d *Leader) Commands(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Command {
 	if !d.queue.Waiting(d.running.Now(), target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
@@ -69,12 +70,14 @@ type response struct {
 	retainedOf func(*repair.Trim) []fsm.NodeNum
 	deleted    *atomic.Int64 // counts replicas
 
-	// onlyAdds is set while the state may be rolled back: what differs from it may be the only replica of the lost history.
+	// onlyAdds withholds the commands that delete. It is set while the state may have been rolled back: a replica
+	// that the state does not know may then be the only one of a file in the lost history.
 	onlyAdds               bool
 	mayTrim, mayTrimShards bool // no replication has changed since the planner's scan began
 	copies, trims, stripes int  // how many more fit
 }
 
+// build turns a queued command into its wire form. ok is false if the command must not be sent in this response.
 func (r *response) build(c *commands.Command) (command protocol.Command, ok bool) {
 	if command.Kind = c.Kind; r.onlyAdds && !command.Additive() {
 		return command, false

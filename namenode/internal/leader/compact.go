@@ -22,7 +22,8 @@ const (
 	compactRetry    = 15 * time.Second
 )
 
-// compactor rewrites the fragmented parts of files.
+// compactor is the task that rewrites the fragmented parts of files. Each window, a run of extents that plan.Compact
+// chooses, becomes one new chunk.
 type compactor struct {
 	*assembler
 	idleAfter time.Duration
@@ -79,7 +80,9 @@ func (d *compactor) round() {
 	d.seen, d.next = seen, time.Now().Add(compactShare*(time.Since(began)-waited))
 }
 
-// spared tells of a file whether a caller without protocol.HeaderExtents may be using the positions of its chunks.
+// spared returns a function that tells whether a client may rely on the current chunk positions of a file. That is
+// so if the file is open, or has or is getting a plain copy (see PlainCopies) for callers without
+// protocol.HeaderExtents. Such a file is compacted only if that is urgent.
 func (d *compactor) spared(s *fsm.State) func(*fsm.Entry) bool {
 	layouts, pinned := make(map[uint64]bool), make(map[uint64]bool)
 	for _, c := range s.PlainCopies() {
@@ -99,6 +102,7 @@ func isUrgent(e *fsm.Entry) bool {
 	return (&plan.FragmentedFile{Size: e.Size, ChunkSize: e.ChunkSize}).Urgent(e.Chunks)
 }
 
+// layoutOf returns the number that identifies the current arrangement of a file's chunks.
 func layoutOf(e *fsm.Entry) uint64 { return cmp.Or(e.Layout, e.Version) }
 
 // compact rewrites the windows of a file, or notes when to look again if there is none.
@@ -151,7 +155,8 @@ func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 	return d.plain.unlessCopied(e.Inode, commit) // a client may have come since the plan was made
 }
 
-// assembleWindow compresses what was compressed, or is to be.
+// assembleWindow builds the new chunk of a window. It compresses the chunk if a source chunk is compressed, or if
+// the file's storage policy asks for it.
 func (d *compactor) assembleWindow(e *fsm.Entry, window []dfs.Extent) (dfs.UploadID, fsm.StoredChunk, error) {
 	var compress bool
 	d.Read(func(s *fsm.State) { compress = hasCompressed(s, window) || s.FragmentedPolicy(e.Inode).Compresses() })

@@ -7,21 +7,20 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// Config is how often a leader performs its tasks, how fast, and how long it
-// waits for others, on this machine. The settings of the cluster are in clusterconfig.Values.
-// SetDefaults fills in what is left empty.
+// Config holds the intervals, limits and timeouts of the leader's tasks on this machine. The settings of the whole
+// cluster are in clusterconfig.Values. SetDefaults fills in the zero fields. A survey is a scan of all chunks.
 type Config struct {
 	HeartbeatInterval time.Duration // asked of DataNodes
 	SuspectAfter      time.Duration // silence of a DataNode after which it gets no new chunks
 	ReachInterval     time.Duration // between two looks at whether a DataNode answers at its URL
-	UnreachableAfter  time.Duration // for which nobody has reached a DataNode that reports, before that no longer counts
+	UnreachableAfter  time.Duration // after which the heartbeats of a DataNode that nobody reaches are refused
 	ForgetDrained     time.Duration // after which a drained DataNode that is down is forgotten
 
 	RepairInterval time.Duration // between looks at whether something is to be repaired
-	RepairBeat     time.Duration // between heartbeats while there is: commands travel with the responses
-	SurveyPause    time.Duration // between looks at all chunks while some lack replicas
-	SurveyCalm     time.Duration // between them when replicas are only to be removed or moved
-	SurveyAnyway   time.Duration // when nothing seems to be wrong
+	RepairBeat     time.Duration // between heartbeats during repair: commands travel with the responses
+	SurveyPause    time.Duration // between surveys while some lack replicas
+	SurveyCalm     time.Duration // between surveys when replicas are only to be removed or moved
+	SurveyAnyway   time.Duration // between surveys when nothing seems to be wrong
 
 	Copies repair.Limits // of batches of copies under way at once for chunks that lack replicas
 
@@ -34,14 +33,13 @@ type Config struct {
 	LifecycleDay      time.Duration // the length of a day in those rules; only tests change it
 }
 
-// DefaultConfig is what a leader goes by when nobody has said anything else.
+// DefaultConfig returns a Config with all defaults.
 func DefaultConfig() (c Config) {
 	c.SetDefaults()
 	return c
 }
 
-// SetDefaults fills in what is left empty. How long silence is borne follows from
-// how often DataNodes are to report.
+// SetDefaults fills in the zero fields. The timeouts for silent DataNodes are multiples of HeartbeatInterval.
 func (c *Config) SetDefaults() {
 	set(&c.HeartbeatInterval, 2*time.Second)
 	set(&c.SuspectAfter, 3*c.HeartbeatInterval)
@@ -53,8 +51,8 @@ func (c *Config) SetDefaults() {
 	set(&c.SurveyPause, 500*time.Millisecond)
 	set(&c.SurveyCalm, 2*time.Second)
 	set(&c.SurveyAnyway, time.Minute)
-	// A DataNode has commands in hand for as long as its report of the first takes to
-	// be answered: it carries out few at a time.
+	// These limits count queued commands. A DataNode runs few at a time, and needs enough in its queue to stay busy
+	// until the response to its next report.
 	set(&c.Copies, repair.Limits{PerTarget: 16, PerSource: 16, InCluster: 256, TargetBytes: 128 << 20})
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
 	set(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
@@ -70,7 +68,7 @@ func set[T comparable](field *T, value T) {
 	}
 }
 
-// Faults returns what cannot work, given the setting down-after.
+// Faults returns an error for each value that cannot work, given the setting down-after.
 func (c *Config) Faults(downAfter time.Duration) (faults []error) {
 	if c.ReachInterval < 0 || c.UnreachableAfter < 0 {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "the probe interval and the time after which a DataNode counts as unreachable cannot be negative"))

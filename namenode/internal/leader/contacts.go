@@ -15,19 +15,18 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// Contacts are how a leader makes sure that the other daemons of a cluster
-// are reached where they say they are, and that it is reached itself. Nobody is
-// believed: whoever is to be let in is dialled, and another daemon is asked to do
-// the same (decision 0018).
+// The contacts files verify that the other daemons can be reached at the addresses that they advertise, and that
+// the leader can be reached itself. No advertised address is trusted: the leader dials a daemon before admitting
+// it, and asks another daemon, a witness, to do the same (docs/decisions/0018-addresses-are-probed.md).
 //
 //   - contacts_sightings.go: what follows from who reached a daemon and who did not
 //   - this file: dials somebody, and asks witnesses
-//   - contacts_datanodes.go: whose heartbeats count
+//   - contacts_datanodes.go: which DataNodes' heartbeats are accepted
 //   - contacts_namenodes.go: the other members of the group, and when to hand over to one
 
 const (
 	maxWitnessMembers = 4 // NameNodes asked about one daemon
-	maxWitnessNodes   = 2 // DataNodes asked besides, and dialled to see what a witness is worth
+	maxWitnessNodes   = 2 // DataNodes asked besides; also the number of controls for one witness
 )
 
 // Dialer reaches daemons where they are said to be, and has others do so.
@@ -45,8 +44,8 @@ type Prober struct {
 	ownDataNode      dfs.NodeID      // in the leader's process; "" for none
 	runningTime      *runclock.Clock // stands still while the leader is stalled; nil until its tasks are prepared
 	suspectAfter     time.Duration   // silence after which a DataNode says nothing about whom the leader reaches
-	unreachableAfter time.Duration   // for which nobody has reached a DataNode that reports, before that no longer counts
-	maxWaiting       int             // heartbeats that wait for their DataNode to be dialled; more come again
+	unreachableAfter time.Duration   // see Config.UnreachableAfter
+	maxWaiting       int             // see Options.MaxWaiting
 }
 
 func (p *Prober) running() time.Time {
@@ -86,7 +85,7 @@ func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Response, probe.Pro
 	return response, problem
 }
 
-// See dials a daemon that is to be let in, and asks witnesses.
+// See dials a daemon that is to be admitted, and asks witnesses to dial it too.
 func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Response) {
 	response, problem := p.Dial(ctx, s)
 	seen := p.sighting(s, response, problem)
@@ -100,8 +99,8 @@ func (p *Prober) sighting(s Subject, response probe.Response, problem probe.Prob
 	return Sightings{leader: p.self.ID, own: problem, starved: isOwn && response.Slow}
 }
 
-// askWitnesses asks other daemons to reach the Subject, until enough of them
-// have. A witness that cannot, and cannot reach others either, is none.
+// askWitnesses asks other daemons to dial the subject, and stops once enough of them have reached it. A witness that
+// fails is ignored unless it is credible.
 func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reachedBy, deniedBy []dfs.NodeID) {
 	witnesses := p.witnesses(s)
 	ctx, cancel := context.WithCancel(ctx)
@@ -136,8 +135,8 @@ func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reach
 	return reachedBy, deniedBy
 }
 
-// credible tells whether a witness reaches anybody: another DataNode, or when
-// there is none, this leader.
+// credible tells whether a witness's failure to reach a daemon means anything. It does if the witness reaches a
+// control: another DataNode or, if there is none, this leader.
 func (p *Prober) credible(ctx context.Context, w probe.Witness, about Subject) bool {
 	controls := p.controls(w.ID, about.Want.ID)
 	if len(controls) == 0 {
@@ -185,15 +184,14 @@ func (p *Prober) controls(witness, about dfs.NodeID) (controls []Subject) {
 	return some(controls, maxWitnessNodes)
 }
 
-// some chooses at most so many of a list.
+// some shuffles list in place, and returns up to most of its elements.
 func some[T any](list []T, most int) []T {
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list[:min(len(list), most)]
 }
 
-// MustReach refuses to take an address at which the leader, and one more when
-// there is any, does not meet the daemon that is meant. An operator is told what
-// was met, as far as it is of the cluster.
+// MustReach returns dfs.Unreachable unless the expected daemon is verified at the subject's address, by the rule of
+// Sightings.Admits. The error names another daemon that responds there only if it belongs to this cluster.
 func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Response, error) {
 	seen, response := p.See(ctx, s)
 	if seen.Admits() {
@@ -215,8 +213,7 @@ func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Response, erro
 	return response, dfs.Errorf(dfs.Unreachable, "%s could not be verified at %s: %s; nothing was changed", s.Want.ID, where, why)
 }
 
-// knows tells whether a daemon of this ID is, or was, of the cluster: what it is
-// called may be said to anybody.
+// knows tells whether a daemon with this ID is, or was, in the cluster. Only such an ID may be quoted in an error.
 func (p *Prober) knows(id dfs.NodeID) (known bool) {
 	p.self.Machine.Read(func(s *fsm.State) {
 		if _, known = s.Node(id); !known {

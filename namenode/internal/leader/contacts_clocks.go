@@ -40,7 +40,8 @@ func (f *NameNodeContacts) DialForClock() {
 	dialling.Wait()
 }
 
-// forgetClocks has no NameNode count until it is reached again: this one's clock may have been stepped since.
+// forgetClocks discards the clock readings of the other NameNodes until they are reached again, because this
+// NameNode's clock may have been stepped since.
 func (f *NameNodeContacts) forgetClocks() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

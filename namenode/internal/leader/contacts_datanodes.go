@@ -16,17 +16,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
+// This file decides whose heartbeats are accepted. A DataNode "counts" once it has been reached at the URL that it
+// advertises (Admit). Round keeps dialling it, and it stops counting when nobody has reached it for
+// unreachableAfter. A stranger is a sender of heartbeats whose ID is not registered.
+
 const (
 	admissionTimeout = time.Second // that a heartbeat waits for its DataNode to be dialled
 	admissionRetry   = time.Second // before a DataNode that was refused is dialled again
 	maxDials         = 64          // of DataNodes that are not let in yet, or that somebody complains of
 	maxContacts      = 1 << 13     // DataNodes that are not registered included
-	maxLooks         = 64          // contacts that are looked at, in no order, when there is no room for another
+	maxLooks         = 64          // contacts that hasCapacity examines for eviction
 	strangerAge      = time.Minute // after which one that is not registered and unresponsive is forgotten
 
-	hintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
-	hintAge   = 30 * time.Second // for which a complaint is shown
-	maxHints  = 16               // of one DataNode
+	complaintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
+	complaintAge   = 30 * time.Second // for which a complaint is shown
+	maxComplaints  = 16               // of one DataNode
 )
 
 // Claim is who a DataNode says it is, and where.
@@ -49,44 +53,44 @@ func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
 	}}
 }
 
-// contact is what a leader knows of how a DataNode is reached. It is about one
-// claim: whoever claims something else is another until it was dialled.
+// contact is what the leader knows about reaching one DataNode. It belongs to one Claim: a heartbeat with another
+// URL, instance or incarnation starts a new contact.
 type contact struct {
 	claim     Claim
-	counts    bool          // its heartbeats do
+	counts    bool          // its heartbeats are accepted
 	heard     time.Time     // last heartbeat
 	reached   time.Time     // last by anybody, or when the leader began to look; in running time
 	tried     time.Time     // last attempt
 	lost      time.Time     // when the leader ceased to reach it
-	own       bool          // the leader itself reached it then
+	own       bool          // the leader itself reached it in the last attempt
 	rejection error         // why it does not count
 	dialing   chan struct{} // closed when the attempt under way is over; nil when there is none
 
 	stranger bool // its ID was not registered when it was last heard
 	outdated bool // its heartbeats are refused for its version
 
-	problem string
-	reason  string        // why it takes no chunks, as it said last; "" while it takes some
-	vitals  health.Vitals // as it said last
-	version string
-	skew    time.Duration
-	hints   map[string]time.Time // who complained, and when
+	problem    string
+	reason     string        // why it takes no chunks, as it said last; "" while it takes some
+	vitals     health.Vitals // as it said last
+	version    string
+	skew       time.Duration
+	complaints map[string]time.Time // who complained, and when
 }
 
-// DataNodeContacts are the contacts of a leader with them.
+// DataNodeContacts tracks which DataNodes the leader and its witnesses can reach.
 type DataNodeContacts struct {
 	*Prober
 	ctx      context.Context // ends with the leadership
-	dials    chan struct{}   // one for each attempt outside the rounds
-	attempts chan func()     // that Run is to make; never full, as each has one of the dials
+	dials    chan struct{}   // a semaphore for the probes outside Round
+	attempts chan func()     // probes for Run to start; never full, as each holds a slot of dials
 
 	mu      sync.Mutex // guards all that follows, and each contact
 	nodes   map[dfs.NodeID]*contact
 	moves   map[dfs.NodeID]string // where operators have said that DataNodes are
-	waiting int                   // heartbeats
+	waiting int                   // heartbeats that are blocked in Admit
 }
 
-// newDataNodeContacts returns those of a leadership that lasts until ctx ends.
+// newDataNodeContacts returns the contacts of a term that lasts until ctx ends.
 func newDataNodeContacts(ctx context.Context, p *Prober) *DataNodeContacts {
 	return &DataNodeContacts{
 		Prober: p, ctx: ctx, dials: make(chan struct{}, maxDials), attempts: make(chan func(), maxDials),
@@ -109,10 +113,11 @@ func (c *DataNodeContacts) Run() error {
 	}
 }
 
-// Admit lets a heartbeat count, or says why it does not: a DataNode counts when
-// it was reached where it says it is. Known means that the state has its ID, and
-// settled that it has all of the claim, and up: what an earlier leader has let in
-// stays. The dialling goes on when the heartbeat has been answered.
+// Admit returns nil if the heartbeat of a DataNode is accepted, and else the reason. A new claim is probed first.
+// Admit waits up to admissionTimeout for that, and the probe goes on after Admit has returned.
+//
+// known says that the state has the DataNode's ID. settled says that the state has the whole claim and lists the
+// DataNode as up. An earlier leader has then admitted it, and it needs no probe.
 func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled bool) error {
 	timeout := time.NewTimer(admissionTimeout)
 	defer timeout.Stop()
@@ -144,8 +149,8 @@ func (c *DataNodeContacts) leaveQueue() {
 	c.waiting--
 }
 
-// look decides on a heartbeat, or returns what to wait for before that can be
-// done.
+// look is one try of Admit. It returns either the decision, with a nil channel, or a channel that is closed when the
+// probe ends. After waiting on the channel, the caller must call leaveQueue.
 func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan struct{}, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,8 +180,8 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	return k.dialing, nil
 }
 
-// hasCapacity tells whether there is room for another contact. Strangers that were dialled
-// in vain make room for those that were not dialled yet. The caller holds mu.
+// hasCapacity tells whether another contact fits. If the table is full, it first evicts strangers whose probes have
+// failed. The caller holds mu.
 func (c *DataNodeContacts) hasCapacity() bool {
 	looks := 0
 	for id, k := range c.nodes {
@@ -210,7 +215,7 @@ func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
 	}
 }
 
-// admission dials a DataNode that does not count.
+// admission probes a DataNode that does not count yet, and admits or refuses it.
 func (c *DataNodeContacts) admission(k *contact) {
 	seen, response := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
 	if c.ctx.Err() != nil {
@@ -229,7 +234,7 @@ func (c *DataNodeContacts) admission(k *contact) {
 	c.refuse(k, &seen)
 }
 
-// record takes over what a response tells besides. The caller holds mu.
+// record notes the version and the clock skew from a probe's response. The caller holds mu.
 func (c *DataNodeContacts) record(k *contact, response probe.Response) {
 	if response.ID == k.claim.ID {
 		c.recordClock(k.claim.ID, k.skew, response.Skew)
@@ -237,7 +242,7 @@ func (c *DataNodeContacts) record(k *contact, response probe.Response) {
 	}
 }
 
-// refuse has the heartbeats count no more. The caller holds mu.
+// refuse makes Admit reject the DataNode's heartbeats. The caller holds mu.
 func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
 	news := k.rejection == nil
 	k.counts, k.problem = false, seen.Problem(k.claim.URL)
@@ -265,7 +270,7 @@ func (c *DataNodeContacts) RecordOutdated(who Claim) {
 		c.nodes[who.ID] = k
 	}
 	k.heard, k.counts, k.outdated = time.Now(), false, true
-	if k.version == "" && k.dialing == nil && time.Since(k.tried) >= hintPause {
+	if k.version == "" && k.dialing == nil && time.Since(k.tried) >= complaintPause {
 		c.begin(k, func(k *contact) { c.dialOwn(k) })
 	}
 }
@@ -289,8 +294,8 @@ func (c *DataNodeContacts) Moved(who Claim, response probe.Response) {
 	c.nodes[who.ID], c.moves[who.ID] = k, who.URL
 }
 
-// Superseded refuses a DataNode that goes on saying that it is where it was
-// before an operator said where it is, unless it was started again since.
+// Superseded refuses heartbeats that still carry the old URL after an operator has readdressed the DataNode, unless
+// the DataNode has restarted since.
 func (c *DataNodeContacts) Superseded(request *protocol.HeartbeatRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -301,7 +306,7 @@ func (c *DataNodeContacts) Superseded(request *protocol.HeartbeatRequest) error 
 	return dfs.Errorf(dfs.Conflict, "DataNode %s was readdressed to %s; start it again with -self %s (on a server, --advertise with that host), or readdress it back", request.ID, url, url)
 }
 
-// Round dials all DataNodes that count, and judges those that nobody reaches.
+// Round dials all DataNodes that count, and asks witnesses about those that the leader does not reach.
 func (c *DataNodeContacts) Round() {
 	due := c.due()
 	dialling := new(errgroup.Group)
@@ -324,7 +329,7 @@ func (c *DataNodeContacts) Round() {
 	_ = dialling.Wait() // always nil
 }
 
-// due lists the DataNodes that count, and forgets those that are nowhere.
+// due returns the contacts of the DataNodes that count. It also forgets the strangers that have fallen silent.
 func (c *DataNodeContacts) due() (due []*contact) {
 	var known []fsm.Node
 	c.self.Machine.Read(func(s *fsm.State) { known = s.Nodes() })
@@ -374,8 +379,8 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 	return c.sighting(subject, response, problem)
 }
 
-// askAbout asks witnesses about a DataNode that the leader does not reach, and
-// judges it.
+// askAbout asks witnesses about a DataNode that the leader does not reach. It refuses the DataNode once nobody has
+// reached it for unreachableAfter.
 func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	begun := c.running()
 	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.self.ClusterID()), 1))
@@ -398,7 +403,7 @@ func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	}
 }
 
-// cutOff tells whether the leader should doubt itself. The caller holds mu.
+// cutOff tells whether the leader reaches so few DataNodes that its own network is suspect. The caller holds mu.
 func (c *DataNodeContacts) cutOff() bool {
 	reached, reporting := 0, 0
 	for _, k := range c.nodes {
@@ -424,14 +429,14 @@ func (c *DataNodeContacts) Complain(from string, ids []dfs.NodeID) {
 		if k == nil || string(id) == from {
 			continue
 		}
-		k.forgetHints(now)
-		if _, again := k.hints[from]; again || len(k.hints) < maxHints {
-			if k.hints == nil {
-				k.hints = make(map[string]time.Time)
+		k.forgetComplaints(now)
+		if _, again := k.complaints[from]; again || len(k.complaints) < maxComplaints {
+			if k.complaints == nil {
+				k.complaints = make(map[string]time.Time)
 			}
-			k.hints[from] = now
+			k.complaints[from] = now
 		}
-		if k.counts && k.dialing == nil && now.Sub(k.tried) >= hintPause {
+		if k.counts && k.dialing == nil && now.Sub(k.tried) >= complaintPause {
 			c.begin(k, func(k *contact) {
 				if seen := c.dialOwn(k); seen.own != "" {
 					c.askAbout(k, seen)
@@ -441,10 +446,10 @@ func (c *DataNodeContacts) Complain(from string, ids []dfs.NodeID) {
 	}
 }
 
-func (k *contact) forgetHints(now time.Time) {
-	for from, at := range k.hints {
-		if now.Sub(at) > hintAge {
-			delete(k.hints, from)
+func (k *contact) forgetComplaints(now time.Time) {
+	for from, at := range k.complaints {
+		if now.Sub(at) > complaintAge {
+			delete(k.complaints, from)
 		}
 	}
 }

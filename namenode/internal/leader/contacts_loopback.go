@@ -8,8 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// farMember finds a member of the group, other than id, that is on another
-// machine than one that others reach by a loopback address.
+// farMember finds a member of the Raft group, other than id, whose URL is not a loopback address.
 func (p *Prober) farMember(id dfs.NodeID) (far fsm.Member, found bool) {
 	p.self.Machine.Read(func(s *fsm.State) {
 		for _, m := range s.Members() {
@@ -21,8 +20,8 @@ func (p *Prober) farMember(id dfs.NodeID) (far fsm.Member, found bool) {
 	return far, found
 }
 
-// CheckNotLoopback refuses addresses that mean another machine on each machine
-// of the group. Setting is the flag that sets the address.
+// CheckNotLoopback refuses loopback addresses if some member has a URL that is not loopback, because on that
+// member's machine they would lead elsewhere. addresses maps the name of a flag to the address that it sets.
 func (p *Prober) CheckNotLoopback(id dfs.NodeID, addresses map[string]string) error {
 	far, found := p.farMember(id)
 	if !found {

@@ -12,15 +12,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
-// handOverPause is how long a leader that has handed over, because nobody reaches it
-// or its clock is wrong, leads, when it is elected again, before it does so again for the same fault.
+// handOverPause is the shortest time between two handovers of the leadership for the same fault: nobody reaches this
+// NameNode, or its clock is wrong. It matters when the NameNode is elected again.
 const handOverPause = 30 * time.Second
 
 // witnessDelay is how long one witness has to reach the leader before the next is asked as well.
 const witnessDelay = 100 * time.Millisecond
 
-// fellow is what a leader knows of how another NameNode is reached.
-type fellow struct {
+// nameNodeContact is what a leader knows of how another NameNode is reached.
+type nameNodeContact struct {
 	reached     bool
 	problem     string
 	incarnation uint64
@@ -29,11 +29,11 @@ type fellow struct {
 	skew        time.Duration
 }
 
-// Peers are the NameNodes of the group, this one included, as only it knows them: a *member.Self.
+// Peers is this NameNode's view of the Raft group, itself included: a *member.Self.
 type Peers interface {
 	Members() ([]cluster.Member, error)
 	URLOf(id dfs.NodeID) string
-	// GuessedURL is where this NameNode takes itself to be, "" when somebody has told it.
+	// GuessedURL returns the URL that this NameNode has guessed for itself, or "" if one was configured.
 	GuessedURL() string
 	// RecordURL has the group know where this NameNode is.
 	RecordURL(ctx context.Context, url string) error
@@ -43,7 +43,7 @@ type Peers interface {
 	HandedOver() time.Time
 }
 
-// NameNodeContacts are the contacts of a leader with the others.
+// NameNodeContacts tracks whether the leader and the other NameNodes reach each other, and compares their clocks.
 type NameNodeContacts struct {
 	*Prober
 	ctx   context.Context // ends with the leadership
@@ -54,10 +54,10 @@ type NameNodeContacts struct {
 	wasReached bool // by a witness, in this leadership and since its last attempt to hand over; only LookAround uses it
 
 	mu    sync.Mutex
-	known map[dfs.NodeID]fellow // guarded by mu
+	known map[dfs.NodeID]nameNodeContact // guarded by mu
 }
 
-// newNameNodeContacts returns those of a leadership that lasts until ctx ends.
+// newNameNodeContacts returns the contacts of a term that lasts until ctx ends.
 func newNameNodeContacts(ctx context.Context, p *Prober, peers Peers) *NameNodeContacts {
 	seated := make(map[dfs.NodeID]uint64)
 	p.self.Machine.Read(func(s *fsm.State) {
@@ -65,17 +65,17 @@ func newNameNodeContacts(ctx context.Context, p *Prober, peers Peers) *NameNodeC
 			seated[m.ID] = m.Incarnation.Nonce
 		}
 	})
-	return &NameNodeContacts{Prober: p, ctx: ctx, peers: peers, seated: seated, known: make(map[dfs.NodeID]fellow)}
+	return &NameNodeContacts{Prober: p, ctx: ctx, peers: peers, seated: seated, known: make(map[dfs.NodeID]nameNodeContact)}
 }
 
-// LookAround dials the other NameNodes, and has them dial this one: a leader
-// that clients cannot reach is worse than an election.
+// LookAround dials the other NameNodes, and has them dial this one. It hands the leadership over if this NameNode's
+// clock is wrong or nobody reaches it: a leader that clients cannot reach is worse than an election.
 func (f *NameNodeContacts) LookAround() {
 	members, err := f.peers.Members()
 	if err != nil {
 		return
 	}
-	known := make(map[dfs.NodeID]fellow)
+	known := make(map[dfs.NodeID]nameNodeContact)
 	var mu sync.Mutex
 	var dialling sync.WaitGroup
 	for _, m := range members {
@@ -100,24 +100,24 @@ func (f *NameNodeContacts) LookAround() {
 	f.handOverIfUnreachable(members)
 }
 
-func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) fellow {
+func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) nameNodeContact {
 	url := f.peers.URLOf(id)
 	if url == "" {
-		return fellow{problem: "it has not announced its URL yet"}
+		return nameNodeContact{problem: "it has not announced its URL yet"}
 	}
 	var record fsm.Member
 	f.self.Machine.Read(func(s *fsm.State) { record, _ = s.Member(id) })
 	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.self.ClusterID(), Instance: record.Instance}
 	response, problem := f.Dial(ctx, Subject{URL: url, Want: want})
 	if problem != "" {
-		return fellow{problem: (&Sightings{leader: f.self.ID, own: problem}).Problem(url)}
+		return nameNodeContact{problem: (&Sightings{leader: f.self.ID, own: problem}).Problem(url)}
 	}
 	f.recordClock(id, f.of(id).skew, response.Skew)
-	return fellow{reached: true, problem: clockProblem(response.Skew, f.self.ID), incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
+	return nameNodeContact{reached: true, problem: clockProblem(response.Skew, f.self.ID), incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
 }
 
 // of returns what was last seen of a NameNode.
-func (f *NameNodeContacts) of(id dfs.NodeID) fellow {
+func (f *NameNodeContacts) of(id dfs.NodeID) nameNodeContact {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.known[id]
@@ -136,7 +136,7 @@ func (f *NameNodeContacts) AddSkews(skews map[dfs.NodeID]time.Duration) {
 func (f *NameNodeContacts) Joined(id dfs.NodeID, response probe.Response) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.known[id] = fellow{reached: true, incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
+	f.known[id] = nameNodeContact{reached: true, incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
 }
 
 // handOverIfUnreachable hands the leadership over when all that can be asked say that they do not
@@ -184,9 +184,9 @@ func (f *NameNodeContacts) handOverToOneOf(successors []dfs.NodeID) {
 	}
 }
 
-// ask has witnesses reach this NameNode, until one does, and counts those that
-// say they do not, though they reach DataNodes if there are any.
-// Behind a firewall each witness takes a whole timeout, so a question does not wait long for the one before it.
+// ask has witnesses dial this NameNode until one succeeds. denied counts the witnesses that fail although they reach
+// a DataNode, or have none to try. Behind a firewall each witness takes a whole timeout, so the requests overlap,
+// and start witnessDelay apart.
 func (f *NameNodeContacts) ask(witnesses []probe.Witness, self Subject) (denied int, reached bool) {
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
@@ -214,8 +214,8 @@ func (f *NameNodeContacts) ask(witnesses []probe.Witness, self Subject) (denied 
 	return denied, reached
 }
 
-// correctGuess records the URL that this NameNode guesses when nobody has told
-// it another, nobody reaches it where it is recorded, and somebody does there.
+// correctGuess is for a leader that nobody reaches at its recorded URL. If it has no configured URL and a witness
+// reaches it at the URL that it guesses now, correctGuess records that URL and returns true.
 func (f *NameNodeContacts) correctGuess(witnesses []probe.Witness, recorded string) bool {
 	url := f.peers.GuessedURL()
 	if url == "" || url == recorded {
@@ -233,7 +233,7 @@ func (f *NameNodeContacts) correctGuess(witnesses []probe.Witness, recorded stri
 	return true
 }
 
-// Show adds what is known of another NameNode to what is told of it.
+// Show adds to the description of another NameNode what the last probe has found.
 func (f *NameNodeContacts) Show(m *protocol.Member) {
 	known := f.of(m.ID)
 	m.Incarnation, m.Version, m.Problem = known.incarnation, known.version, known.problem

@@ -15,7 +15,7 @@ func (threePeers) Members() ([]cluster.Member, error) {
 
 func TestAMajorityConfirmsTheClock(t *testing.T) {
 	f := newNameNodeContacts(t.Context(), newFakeNet(t).prober(), threePeers{})
-	for seen, want := range map[fellow]bool{
+	for seen, want := range map[nameNodeContact]bool{
 		{}:                                 false,
 		{reached: true, skew: time.Second}: true,
 		{reached: true, skew: -time.Hour}:  false,

@@ -12,9 +12,8 @@ import (
 // This file decides, and does nothing else: what follows from who reached a
 // daemon at its address and who did not.
 
-// Sightings is what came of one attempt at a daemon by the leader, and of the
-// witnesses that it asked. Only witnesses that reach somebody are in it: of one
-// that reaches nobody, nothing is learnt.
+// Sightings is the result of one probe of a daemon, by the leader and by the witnesses that it asked. It leaves out
+// witnesses that reach nobody at all, since their failure says nothing about the daemon.
 type Sightings struct {
 	leader    dfs.NodeID
 	own       probe.Problem // "" when the leader reached it
@@ -23,8 +22,8 @@ type Sightings struct {
 	deniedBy  []dfs.NodeID
 }
 
-// confirm adds what the witnesses have said. A starved server is both ends of its own probe, so that
-// probe's timeout counts only if a witness fails, too.
+// confirm adds the witnesses' results. When an overloaded (starved) leader probes the DataNode in its own process, a
+// timeout may be due to the load alone. So it counts only if a witness fails too.
 func (s *Sightings) confirm(reachedBy, deniedBy []dfs.NodeID) {
 	s.reachedBy = reachedBy
 	s.deniedBy = deniedBy
@@ -61,9 +60,8 @@ const (
 	notEvaluated // it may be the leader that is cut off
 )
 
-// evaluate is slower to condemn than Admits is to refuse: one who reaches the
-// daemon is enough. A leader that is cut off itself needs somebody who is not to
-// confirm what it sees.
+// evaluate decides about a daemon that was admitted before. It is more lenient than Admits: it is enough that
+// anybody reaches the daemon. If the leader seems cut off itself, its failure counts only when a witness fails too.
 func (s *Sightings) evaluate(cutOff bool) verdict {
 	switch {
 	case s.own == "" || len(s.reachedBy) > 0:
@@ -108,11 +106,11 @@ func DescribeProblem(problem probe.Problem) string {
 	return "nothing responds there"
 }
 
-// cutOff tells whether a leader that reaches so many of the DataNodes that
-// report to it is to doubt itself rather than them.
+// cutOff tells whether the leader's own network is suspect: it reaches none, or less than half, of the DataNodes
+// that send it heartbeats.
 func cutOff(reached, reporting int) bool { return reached == 0 || 2*reached < reporting }
 
-// maxSkew is how much the clocks of a cluster may differ before it is said.
+// maxSkew is how much the clocks of a cluster may differ before that is reported as a problem.
 const maxSkew = time.Second
 
 // clockProblem is a sentence about a clock that is so far ahead of the leader's.

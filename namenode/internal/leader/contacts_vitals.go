@@ -22,8 +22,9 @@ const (
 	maxFingerprint = 16 // digits of that of a master key
 )
 
-// Heard notes what a heartbeat says besides what goes into the state: why the DataNode takes no
-// chunks, and its vitals. What cannot be so is left out.
+// Heard keeps the parts of a heartbeat that do not go into the state: why the DataNode takes no chunks, and its
+// vitals (the health of its disks and its server). They are shown to users, so invalid values are dropped and long
+// texts are cut.
 func (c *DataNodeContacts) Heard(request *protocol.HeartbeatRequest) {
 	var vitals health.Vitals
 	if request.Vitals != nil {
@@ -124,12 +125,13 @@ func cleanEncryption(said health.Encryption) health.Encryption {
 	return said
 }
 
-// printable keeps the beginning of a text, and nothing of the request that it came in.
+// printable returns the first limit bytes of a text in printable form. It copies them, so that the request's memory
+// is not retained.
 func printable(text string, limit int) string {
 	return strings.Clone(dfs.Printable(text[:min(len(text), limit)]))
 }
 
-// word is a reason, or "" for what is no single word.
+// word returns reason if it is one short lower-case word, and else "".
 func word(reason string) string {
 	if len(reason) > maxReason || strings.Trim(reason, "abcdefghijklmnopqrstuvwxyz_") != "" {
 		return ""
@@ -171,14 +173,14 @@ func (c *DataNodeContacts) Show(info *protocol.NodeInfo) {
 	if !info.Writable {
 		info.Reason = k.reason
 	}
-	k.forgetHints(time.Now())
+	k.forgetComplaints(time.Now())
 	var problems []string
 	if k.outdated {
 		problems = append(problems, "it is refused, because its version is older than "+dfs.FloorVersion)
 	} else if k.problem != "" {
 		problems = append(problems, k.problem)
-	} else if len(k.hints) > 0 {
-		problems = append(problems, listed(slices.Sorted(maps.Keys(k.hints)))+" cannot reach it")
+	} else if len(k.complaints) > 0 {
+		problems = append(problems, listed(slices.Sorted(maps.Keys(k.complaints)))+" cannot reach it")
 	}
 	if problem := clockProblem(k.skew, c.self.ID); problem != "" {
 		problems = append(problems, problem)

@@ -26,7 +26,7 @@ type Current struct {
 	clock  atomic.Pointer[Clock] // that of leader, and set before it
 }
 
-// NewCurrent returns that of a NameNode that does not lead yet.
+// NewCurrent returns the Current of a NameNode that does not lead yet.
 func NewCurrent(self *member.Self) *Current {
 	return &Current{self: self, Surveys: make(chan struct{}, 1)}
 }
@@ -67,8 +67,9 @@ func (c *Current) ClusterTime() time.Time {
 	return c.self.StateTime()
 }
 
-// TimeOfDay is the best guess at the true time, for credentials and the status. It is the wall clock,
-// unless the others do not confirm that of a leader, or that of a follower is far ahead of its state.
+// TimeOfDay returns the best guess at the true time, for credentials and the status. That is the wall clock, with
+// two exceptions. A leader whose clock the others do not confirm uses the cluster's time. A follower that is up to
+// date, and whose clock is far ahead of its state, uses the state's time.
 func (c *Current) TimeOfDay() (now time.Time, leads bool) {
 	clock := c.clock.Load()
 	if clock == nil {
@@ -85,15 +86,16 @@ func (c *Current) TimeOfDay() (now time.Time, leads bool) {
 	return reading.Time, true
 }
 
-// MakeWay is that of the Leader, if there is one.
+// MakeWay calls Leader.MakeWay if this NameNode leads.
 func (c *Current) MakeWay(command fsm.Command, request fsm.RequestInfo) {
 	if l := c.Leading(); l != nil {
 		l.MakeWay(command, request)
 	}
 }
 
-// CheckCommand refuses what must not enter the log now. The recovery from a rollback continues from the NameNode
-// that proves it, and so would lose each change that this one acknowledges.
+// CheckCommand refuses a command that must not enter the log now. Once a member's log has proved that most NameNodes
+// were rolled back, user data cannot be changed: the recovery continues from that member's log, and would lose every
+// change that this leader acknowledges. See also checkTime.
 func (c *Current) CheckCommand(command fsm.Command) error {
 	conflicts, changes := c.self.Conflicts(), false
 	if len(conflicts) > 0 {
@@ -117,7 +119,7 @@ func (c *Current) checkTime(command fsm.Command) error {
 	return nil
 }
 
-// Recall returns when delegations have ended.
+// Recall asks mounts to return the delegations with these tokens, and waits until they have ended.
 func (c *Current) Recall(ctx context.Context, tokens []uint64) error {
 	l := c.Leading()
 	if l == nil {

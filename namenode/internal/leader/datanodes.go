@@ -13,8 +13,8 @@ import (
 // that is down: after an outage of the whole cluster, all of them have been unresponsive for long.
 const goneSeen = 10 * time.Minute
 
-// dataNodes returns the DataNodes of a frozen state, with all that the leader knows of them, for the
-// planners of commands. WithShards is as for Flights.nodesIn.
+// dataNodes returns the DataNodes of a frozen state, with all that the leader knows of them, for the planners of
+// commands. withShards counts the shards that are on their way to a DataNode as taking space.
 func (d *Repair) dataNodes(state *fsm.State, withShards bool) []plan.Node {
 	nodes := d.flights.nodesIn(state, withShards)
 	rows := plan.NodeRows(nodes)
@@ -40,10 +40,10 @@ func (d *Repair) dataNodes(state *fsm.State, withShards bool) []plan.Node {
 	return nodes
 }
 
-// watch notes the coming and going of DataNodes.
+// watch notes DataNodes that have come, gone or restarted, and then asks for a survey.
 func (d *Repair) watch() {
 	if d.watched.look(d.group.nodes(), time.Now()) {
-		d.Unsettle() // what was too few may be too many
+		d.Unsettle() // a DataNode that returns may bring surplus replicas
 	}
 }
 

@@ -11,9 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// This file has the leader's index from digests to chunks. It is only a hint: Apply judges each
-// claim, and a miss costs space. The index of a scope is built when an upload first asks, and is
-// dropped when nobody has asked for a while.
+// This file has the leader's index from digests to chunks. It is only a hint: Apply validates each
+// claim, and a miss only costs space. A scope is a directory tree whose files may share chunks. Its index is built
+// when an upload first asks, and is dropped when nobody has asked for a while. A witness is a file that is thought
+// to have a chunk.
 
 const (
 	// MaxDedupEntries bounds all scopes together: 5 TiB in chunks of the usual size. An entry takes at most
@@ -25,7 +26,7 @@ const (
 	// takes memory too.
 	returnDelay = 10 * time.Second
 
-	buildTimeout = 2 * time.Second // then a question is answered from what is there
+	buildTimeout = 2 * time.Second // then a lookup uses the incomplete index
 	// rebuildFactor is how many times as long as its last build took a scope waits for the next.
 	rebuildFactor = 20
 	maxDedupAge   = 10 * time.Minute // after which a miss has the scope searched for files that were moved in
@@ -44,7 +45,7 @@ type DedupEntry struct {
 	Witness  *fsm.Witness
 }
 
-// DedupIndex is safe for concurrent use. Run must be running.
+// DedupIndex maps the digests of chunks to files that have them. It is safe for concurrent use. Run must be running.
 type DedupIndex struct {
 	state  dedupReader
 	limit  int
@@ -94,8 +95,8 @@ func (ix *DedupIndex) Find(ctx context.Context, scopeID uint64, digest dfs.SHA25
 	return DedupEntry{}, false
 }
 
-// current returns the index of a scope; a new one if there is none, or only the stale one. It is
-// nil while too many wait to be built.
+// current returns the index of a scope. It starts building a new one if there is none, or if the existing one is
+// stale and may be rebuilt by now. It returns nil while too many scopes wait to be built.
 func (ix *DedupIndex) current(id uint64, stale *dedupScope) *dedupScope {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -139,8 +140,8 @@ func (ix *DedupIndex) Record(path dfs.Path) {
 	var id uint64
 	var found []keyed
 	ix.state.Read(func(state *fsm.State) {
-		if file, dedupScope, ok := state.WitnessAt(path); ok {
-			id, found = dedupScope, entriesOf(state, file)
+		if file, scopeID, ok := state.WitnessAt(path); ok {
+			id, found = scopeID, entriesOf(state, file)
 		}
 	})
 	ix.mu.Lock()
@@ -243,10 +244,10 @@ func (ix *DedupIndex) build(ctx context.Context, s *dedupScope) {
 // dropUnused returns how many entries it has dropped.
 func (ix *DedupIndex) dropUnused() (dropped int) {
 	for _, id := range ix.inUse() {
-		var dedupScope uint64
-		ix.state.Read(func(state *fsm.State) { dedupScope, _ = state.ScopeIn(id) })
+		var scopeID uint64
+		ix.state.Read(func(state *fsm.State) { scopeID, _ = state.ScopeIn(id) })
 		ix.mu.Lock()
-		if s := ix.scopes[id]; s != nil && (dedupScope != id || time.Since(s.requestedAt) > maxDedupIdle) {
+		if s := ix.scopes[id]; s != nil && (scopeID != id || time.Since(s.requestedAt) > maxDedupIdle) {
 			dropped += len(s.entries)
 			ix.drop(id)
 		}

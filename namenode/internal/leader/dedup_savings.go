@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// tallyFactor is how many times as long as it took a count is reused.
+// tallyFactor limits the cost of counting: a result is reused for so many times as long as the count took.
 const tallyFactor = 200
 
 // DedupTally tells what compression and dedup save in the whole cluster. The zero value is ready.

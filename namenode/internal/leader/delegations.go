@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// revokeAfter is how long a holder must have gone without a renewal. It relies on a delegation for two seconds from
-	// when it has sent one; the third is for clocks that run at different rates.
+	// revokeAfter is how long a recalled holder may go without a renewal. A holder relies on its delegation for two
+	// seconds after sending a renewal; the third second allows for clocks that run at different rates.
 	revokeAfter = 3 * time.Second
 	// returnWithin is how long the holder of a write delegation that still asks may go without storing any of its queue.
 	returnWithin = 10 * time.Second
@@ -21,8 +21,9 @@ const (
 	longestReturn = 5 * time.Minute
 	// abandonedAfter ends the delegation of an unresponsive holder that is in nobody's way.
 	abandonedAfter = time.Hour
-	// coolDown is how long a subtree that was recalled from a writer is not granted, nor one above it. After a read
-	// delegation it is coolDownFactor times what the recall has taken, so that recalls take a fiftieth of a writer's time.
+	// coolDown is how long neither a subtree nor one above it is delegated after the recall of a write delegation.
+	// After the recall of a read delegation, the pause is coolDownFactor times as long as the recall took, from
+	// shortestCoolDown to coolDown. So a writer spends at most about a fiftieth of its time on recalls.
 	coolDown, shortestCoolDown, coolDownFactor = time.Minute, time.Second, 50
 	// recallLead is the time that a request has for its next try, before new delegations can be in its way.
 	recallLead = 250 * time.Millisecond
@@ -32,8 +33,9 @@ const (
 	delegationInterval = 100 * time.Millisecond
 )
 
-// Delegations renews, recalls and revokes those of mounts. It measures this leader's running time, and takes
-// each holder to have renewed at the election.
+// Delegations renews, recalls and revokes delegations. A delegation is a mount's lease on a subtree, which lets it
+// cache reads or queue writes. A recall asks the holder to give it back, and a revocation ends it by force. Timeouts
+// are in running time (see doc.go), and each holder counts as having renewed at the election.
 type Delegations struct {
 	*group
 	elected time.Time
@@ -61,7 +63,7 @@ func (d *Delegations) all() (all []fsm.Delegation) {
 	return all
 }
 
-// holderOf is for who holds mu.
+// holderOf returns the record of a delegation's holder, and creates it if needed. The caller holds mu.
 func (d *Delegations) holderOf(token uint64) *holder {
 	if d.holders[token] == nil {
 		d.holders[token] = &holder{heard: d.elected, notice: make(chan struct{})}
@@ -69,7 +71,8 @@ func (d *Delegations) holderOf(token uint64) *holder {
 	return d.holders[token]
 }
 
-// Admit refuses a subtree that others have just wanted. Errors: dfs.Locked.
+// Admit refuses a new delegation while a request waits for a recall (dfs.Unavailable), or while the directory
+// contains a subtree that was recalled recently (dfs.Locked).
 func (d *Delegations) Admit(dir dfs.Path) error {
 	now := d.running.Now()
 	d.mu.Lock()
@@ -85,8 +88,8 @@ func (d *Delegations) Admit(dir dfs.Path) error {
 	return nil
 }
 
-// Renew notes a sign of life, and returns a channel that is closed by a recall. The holder may rely on the
-// delegation only if the channel is open and, after a look at that, the state still has the delegation.
+// Renew records a sign of life, and returns a channel that a recall closes. The caller must check that the channel
+// is open, and after that, that the state still has the delegation. Only then may the holder rely on it.
 func (d *Delegations) Renew(token uint64) (recalled <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -164,6 +167,7 @@ func (h *holder) recall(now time.Time) {
 	}
 }
 
+// overdue tells whether a recalled holder has run out of time to return its delegation.
 func (h *holder) overdue(now time.Time, write bool) bool {
 	if h.recalled.IsZero() {
 		return false

@@ -84,7 +84,8 @@ func workingDisks(heartbeat *protocol.HeartbeatRequest) (working int) {
 	return working
 }
 
-// hasDiskAway cannot tell a disk that is not mounted from a dead one, until the operator removes that.
+// hasDiskAway tells whether a heartbeat lists a disk that is broken or hangs. Such a disk may only be unmounted, so
+// it is expected back until the operator removes it.
 func hasDiskAway(heartbeat *protocol.HeartbeatRequest) bool {
 	if heartbeat.Vitals == nil {
 		return false
@@ -124,7 +125,7 @@ func (d *Disks) BytesOnFailing(num fsm.NodeNum) int64 {
 	return max(d.nodes[num].onFailing, d.nodes[num].onFailingBefore)
 }
 
-// mark adds what the DataNodes have said of their disks.
+// mark copies into nodes what the DataNodes have reported of their disks.
 func (d *Disks) mark(nodes []plan.Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -15,12 +15,23 @@
 //
 // Start with leader.go, current.go and group.go. config.go has the rates and defaults.
 //
+// Terms:
+//
+//   - The state is the replicated state machine. A frozen state is an immutable copy of it.
+//   - The cluster's time dates log entries (clock.go). Running time stands still while the leader is stalled, and
+//     measures the timeouts of other daemons and clients, so that they are not blamed for the leader's pauses.
+//   - A survey is a scan of all chunks for missing or surplus replicas. A trim deletes a surplus replica.
+//   - A DataNode is healed if it is down and all its chunks have their replicas elsewhere.
+//   - A pool is a range of chunk IDs that one log entry reserves. The stock is the IDs not yet handed out.
+//   - A pair is two shards of one erasure-coded stripe on the same DataNode.
+//   - A server is a 'dfs server' process. A spare is a server that is not in the Raft group.
+//
 // The DataNode table:
 //
-//   - contacts.go: whose heartbeats count; histories.go: who has followed a later leader
+//   - contacts.go: probing the other daemons; histories.go: DataNodes that have followed a newer leader
 //   - reports.go: how the reports of a tick become one log entry; idlereports.go: those that can wait
-//   - liveness.go: who is unresponsive; watchednodes.go: who comes and goes; healed.go: who is missed by nobody
-//   - service.go: who is drained; maintenance.go: who is expected back; forget.go: who never comes back
+//   - liveness.go: unresponsive DataNodes; watchednodes.go: restarts and flapping; healed.go: healed DataNodes
+//   - service.go: draining; maintenance.go: planned absences; forget.go: removal from the table
 //   - datanodes.go: the record of each DataNode that planners get
 //
 // Chunks:

@@ -10,7 +10,7 @@ import (
 )
 
 // This file remembers, in the memory of a leader, which chunks it has located for readers.
-// A download outlasts the replacement of its file by that: its chunks are held back from garbage
+// That lets a download finish even if its file is replaced: its chunks are held back from garbage
 // collection, and its reader gets new access tokens for them.
 
 const (
@@ -49,7 +49,7 @@ type located struct {
 }
 
 type readerBlock struct {
-	reader uint64 // the hash of a Reader
+	reader uint64 // the hash of a Downloader
 	block  dfs.ChunkID
 }
 
@@ -59,8 +59,8 @@ func newLocated() located {
 
 func bitOf(id dfs.ChunkID) (block dfs.ChunkID, bit uint64) { return id / 64, 1 << (id % 64) }
 
-// newDownloads returns the table of a new leader. For one Period, every chunk below nextChunk counts as being
-// downloaded, because an earlier leader may have located it.
+// newDownloads returns the table of a new leader. For one DownloadPeriod, every chunk below nextChunk counts
+// as being downloaded, because an earlier leader may have located it.
 func newDownloads(nextChunk dfs.ChunkID) *Downloads {
 	return &Downloads{seed: maphash.MakeSeed(), created: time.Now(), inherited: nextChunk, current: newLocated()}
 }

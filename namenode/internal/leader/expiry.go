@@ -9,8 +9,9 @@ import (
 
 const trashInterval = time.Second
 
-// sparing is a period in which an earlier expiry still applies to the items from before it. The zero
-// sparing spares nothing.
+// sparing is the grace period after a change of the setting trash-expiry. Items that were deleted up to Since keep
+// the Earlier expiry, at most until Until. So shortening the setting by mistake deletes nothing at once. The zero
+// value covers no item.
 type sparing struct {
 	Earlier      time.Duration
 	Since, Until time.Time
@@ -32,11 +33,11 @@ func TrashExpires(settings *clusterconfig.Values, deleted time.Time) time.Time {
 	return deleted.Add(expiry)
 }
 
-// trash deletes for good what has been in the trash long enough, and holds no snapshots.
+// trash is the task that permanently deletes expired items of the trash. It leaves those that hold snapshots.
 type trash struct {
 	*group
-	after       string // up to here there is only what holds snapshots
-	afterSpared string // likewise, or what a recent change of the expiry spares
+	after       string // a cursor: all items up to this ID hold snapshots, and stay
+	afterSpared string // a second cursor, which also passes the items in a grace period
 }
 
 func (d *trash) round() {

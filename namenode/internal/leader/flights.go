@@ -22,8 +22,8 @@ const flightRefresh = time.Second
 // It also bounds for how long uploads that find no space are told to wait for that.
 const codingWait = 10 * time.Second
 
-// Flights is the writes in flight: what clients have been told to store and have not stored yet. It
-// decides where chunks go, because that depends on it.
+// Flights places new chunks on DataNodes. For that it tracks the writes in flight: chunks that clients have been
+// told to store and have not stored yet, and whose space must be reserved.
 type Flights struct {
 	*group
 	uploads *uploads
@@ -53,10 +53,13 @@ func (f *Flights) forget(num fsm.NodeNum) {
 	delete(f.inFlight, num)
 }
 
-// Place decides where chunks go and takes note that the first of them are on their
-// way, to an upload that has stored some, or to one that has not. If only garbage
-// or undo is in the way, the error is dfs.OverLimit, and what is held back is released if that is needed.
-// So it is for a short time while erasure coding frees space.
+// Place chooses the DataNodes for new chunks, and reserves space for the first few. moving says that the upload has
+// stored a chunk already.
+//
+// If the chunks do not fit, Place looks for space that can be freed: garbage, garbage that is held back (see
+// HeldBack), undo snapshots, and replicas that erasure coding is about to replace. If that helps, it starts the
+// freeing where needed and returns dfs.OverLimit, which clients retry. Otherwise it returns dfs.NoSpace. Nothing is
+// freed for the announced FileSize alone, but only when the upload's chunks need the space.
 func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
 	targets, err := f.place(request, moving)
 	if dfs.CodeOf(err) == dfs.NoSpace && f.placedSinceRefresh.Load() {
@@ -131,7 +134,8 @@ func (f *Flights) unlessCoding(noSpace error) error {
 	return dfs.Errorf(dfs.OverLimit, "erasure coding is freeing space for this upload; try again in a moment")
 }
 
-// fitsWithout tells whether there is space for a request once the garbage is deleted, except for a part that is kept.
+// fitsWithout tells whether a request would fit after deleting garbage, except for the part kept. Both are bytes by
+// DataNode. It returns false if nothing would be freed.
 func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request plan.PlaceRequest) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -173,7 +177,8 @@ func (f *Flights) placeable() []plan.Node {
 	return f.view(f.shards)
 }
 
-// nodesIn is placeable for a frozen state. The planner of stripes counts the shards on their way itself.
+// nodesIn is placeable for a frozen state. withShards reserves space for the shards that are on their way. The
+// planner of stripes passes false, because it counts those itself.
 func (f *Flights) nodesIn(s *fsm.State, withShards bool) []plan.Node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -222,8 +227,9 @@ func (f *Flights) shareFreedByCoding(nodes []plan.Node) float64 {
 	return max(0, 1-float64(f.afterCoding.Load())/used)
 }
 
-// freeNow takes off what was committed since the last heartbeat, if a DataNode is nearly full. The last
-// chunks of a cluster fit only if the emptiest nodes get their share, and a burst can use up the others.
+// freeNow returns the free space of a DataNode. If the DataNode is nearly full, it subtracts the chunks that were
+// committed since the last heartbeat. The last chunks of a cluster fit only if the emptiest DataNodes get their
+// share, and a burst of writes could otherwise fill the others first.
 func freeNow(s *fsm.State, node *fsm.Node) int64 {
 	const lastChunks = 256
 	if node.Free > lastChunks*dfs.DefaultChunkSize {
@@ -232,14 +238,13 @@ func freeNow(s *fsm.State, node *fsm.Node) int64 {
 	return max(0, node.Free-s.UnreportedBytes(node.Num, lastChunks))
 }
 
-// flight is what is on its way to a DataNode, in bytes: from uploads that store chunks,
-// and to such as have stored none yet.
+// flight is the bytes on their way to a DataNode: moving from uploads that have stored a chunk, and idle from
+// uploads that have stored none yet.
 type flight struct{ moving, idle int64 }
 
-// kept returns how much of the free room of a DataNode is kept for what is on its way.
-// Whoever only says that something will come gets no more than a quarter of it, and
-// all together no more than three, so that nobody who begins an upload can keep all
-// others out. These are shares of what the leader's copies leave.
+// kept returns how much of a DataNode's free space is reserved. The leader's own copies (copying) are reserved in
+// full. Of the space that they leave, idle uploads get at most a quarter, and all uploads together at most three
+// quarters, so that merely beginning uploads cannot keep other clients out.
 func (f flight) kept(free, copying int64) int64 {
 	free = max(0, free-copying)
 	return copying + min(f.moving+min(f.idle, free/4), free/4*3)
@@ -276,9 +281,9 @@ func (f flight) with(moving bool, size int64) flight {
 	return f
 }
 
-// stillToCopy returns the bytes that copies will yet take of a DataNode's free space. One that is reported
-// stays pending until the next round of planning, but is no longer part of the free space. That is
-// looked up only where it could make the node seem full.
+// stillToCopy returns the bytes that pending copies will still take of a DataNode's free space. A finished copy
+// stays pending until the next round of planning, although the reported free space already reflects it. Such copies
+// are subtracted only if the DataNode could otherwise seem full.
 func stillToCopy(pending *commands.Pending, node *fsm.Node, chunkOf func(dfs.ChunkID) (fsm.Chunk, bool)) int64 {
 	bytes := pending.Incoming[node.Num]
 	if 2*bytes <= node.Free {

@@ -12,14 +12,13 @@ import (
 
 const (
 	forgetInterval = time.Second
-	// forgetSeen bounds how long a leader must itself have seen a DataNode down
-	// before it forgets it: the state's clock, which says the rest, may have been
-	// moved by a NameNode whose own is wrong.
+	// forgetSeen bounds how long this leader must itself have seen a DataNode down before it forgets it. The rest of
+	// the absence is measured by the state's clock, which a NameNode with a wrong clock may have moved.
 	forgetSeen = time.Hour
 )
 
-// Forget takes a DataNode out of the node table, unless it may come back or is
-// needed. Lose is how many chunks may be lost with it; nil for none.
+// Forget removes a DataNode that is down from the node table. lose must be exactly the number of chunks that have no
+// live replica elsewhere; nil means none.
 func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.RequestInfo) error {
 	if err := v.lock.take(ctx); err != nil {
 		return err
@@ -41,7 +40,7 @@ func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, reque
 		return err
 	}
 	v.logger.Warn("a DataNode is forgotten", "id", id, "number", node.Num, "service", ServiceOf(node.Service), "last_heartbeat", node.LastHeartbeat.UTC(), "chunks_lost", lost)
-	// Whoever gets the number begins anew.
+	// The number may be reused for another DataNode.
 	v.liveness.forget(node.Num)
 	v.flights.forget(node.Num)
 	v.healed.forget(node.Num)
@@ -50,18 +49,18 @@ func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, reque
 	return nil
 }
 
-// lostWith returns how many chunks no other DataNode has that answers, or why
-// the node must not be forgotten.
+// lostWith returns how many chunks have no live replica but on this DataNode, or an error that says why it must not
+// be forgotten.
 func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (int64, error) {
 	if node.Liveness != fsm.Down {
-		// Whoever sees another state than that is asked again: it may be stale.
+		// Refuse only after confirming the leadership: this state may be stale.
 		if err := v.ReadIndex(ctx); err != nil {
 			return 0, err
 		}
 		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s is %s: stop it first, and forget it when 'dfs nodes' says that it is down", node.ID, StateOf(node))
 	}
 	select {
-	case v.surveys <- struct{}{}: // it costs as much as one
+	case v.surveys <- struct{}{}: // counting costs as much as a scan of all chunks
 		defer func() { <-v.surveys }()
 	case <-ctx.Done():
 		return 0, dfs.Errorf(dfs.Timeout, "timed out waiting for a replication scan; try again: %w", ctx.Err())
@@ -80,9 +79,8 @@ func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (i
 	return count, nil
 }
 
-// forgetNodes returns the task that forgets DataNodes which nobody waits for any
-// more: those that were drained and switched off, and those that are healed and
-// have been down for long.
+// forgetNodes returns the task that forgets DataNodes automatically: those that were drained and switched off, and
+// those that are healed (see doc.go) and have been down for long.
 func (v *Services) forgetNodes() func() {
 	type absence struct {
 		heartbeat time.Time // the last
@@ -113,9 +111,11 @@ func (v *Services) forgetNodes() func() {
 	}
 }
 
-// mayForget tells whether a DataNode that is down may be forgotten without being
-// asked to: seen is for how long this leader has known that it is down, unresponsive for
-// how long it has said nothing.
+// mayForget tells whether a DataNode that is down may be forgotten automatically. seen is how long this leader has
+// known it to be down, and unresponsiveFor is the time since its last heartbeat.
+//
+// A drained DataNode only has to wait for ForgetDrained. Any other must be healed, not needed by the last survey,
+// and silent for the setting forget-after (0 means never), while the cluster's time and settings are certain.
 func (v *Services) mayForget(node *fsm.Node, seen, unresponsiveFor time.Duration) bool {
 	if node.Service == fsm.Drained {
 		return seen >= v.config.ForgetDrained

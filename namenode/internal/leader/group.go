@@ -59,7 +59,8 @@ type DataNodeClient interface {
 	Assemble(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (protocol.ChunkInfo, error)
 }
 
-// group is the group that is led, as each task knows it.
+// group is what all tasks of a term share: access to the Raft group's state and log, the clocks, and the queue of
+// commands for DataNodes.
 type group struct {
 	Reader
 	Proposer
@@ -69,7 +70,7 @@ type group struct {
 	current   *Current
 	dataNodes DataNodeClient
 	Clock     *Clock          // the cluster's time
-	running   *runclock.Clock // for each timeout that is held against others
+	running   *runclock.Clock // running time (see doc.go), for the timeouts of others
 	queue     *commands.Queue // it goes by the running time
 }
 

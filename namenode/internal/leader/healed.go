@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// healed is the DataNodes that are down but fully re-replicated, as far as only the
-// leader knows it.
+// healed remembers the DataNodes that are down and whose chunks are all fully replicated elsewhere, until the state
+// records that too. An entry is tied to the DataNode's last heartbeat, so a new heartbeat voids it.
 type healed struct {
 	*group
 
@@ -34,7 +34,7 @@ func (h *healed) forget(num fsm.NodeNum) {
 	delete(h.since, num)
 }
 
-// mark adds to nodes of the state what only the leader knows of them.
+// mark sets Healed on the nodes that only the leader knows to be healed.
 func (h *healed) mark(nodes []fsm.Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -45,7 +45,7 @@ func (h *healed) mark(nodes []fsm.Node) {
 	}
 }
 
-// knownNodes is the node table, marked.
+// knownNodes returns the node table, with Healed set as mark does.
 func (h *healed) knownNodes() []fsm.Node {
 	nodes := h.nodes()
 	h.mark(nodes)
@@ -57,9 +57,9 @@ func MissedByNobody(node *fsm.Node) bool {
 	return node.Liveness == fsm.Down && (node.Service == fsm.Drained || node.Healed)
 }
 
-// heal takes note of the DataNodes that were down when a survey was taken, and
-// without which every chunk has its replicas. Until they report again they do not
-// count as down. Before the state can hold that, it is the leader's own knowledge.
+// heal marks as healed the DataNodes that were down during a survey, and without which every chunk has its replicas.
+// Until they report again they do not count as down. The leader notes that at once, and then proposes it to the
+// state.
 func (d *Repair) heal(surveyed []fsm.Node, report *repair.Report) {
 	spare := make(map[fsm.NodeNum]time.Time)
 	for i := range surveyed {

@@ -50,7 +50,8 @@ func newHeldBack(g *group) *HeldBack {
 	return h
 }
 
-// hold returns what is held back in a state, if a log index is the last that was released.
+// hold returns the rule for which garbage is held back. Garbage up to the log index released is not. The less memory
+// the namespace has left, the less is held back.
 func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 	memoryShare := h.memoryShare(s.Weight())
 	if memoryShare > newestMemoryShare {

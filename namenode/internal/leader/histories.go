@@ -7,23 +7,25 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// askHistoryAgain is how long a DataNode is not asked again whom it has believed.
+// askHistoryAgain is the shortest time between two requests to a DataNode for the newest leader that it has
+// followed.
 const askHistoryAgain = time.Second
 
-// Histories is what DataNodes have said in one leadership of whom they have believed.
+// Histories records, for one term, the DataNodes that have followed a newer leader than this one: of a later
+// generation (the cluster was restored or recovered since), or of a later term.
 type Histories struct {
 	mu          sync.Mutex
 	requestedAt map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
-	deserted    map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
-	ahead       map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
+	deserted    map[fsm.NodeNum]bool      // they have followed a leader of a later generation; guarded by mu
+	ahead       map[fsm.NodeNum]bool      // they have followed a later term than a quorum knows; guarded by mu
 }
 
-// newHistories returns those of a leadership that begins.
+// newHistories returns empty Histories for a new term.
 func newHistories() *Histories {
 	return &Histories{requestedAt: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
 }
 
-// forget has whoever gets the number of a DataNode begin anew.
+// forget drops what is known of a DataNode, whose number may be reused.
 func (h *Histories) forget(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -39,8 +41,8 @@ func (h *Histories) KnowsLaterTerm(num fsm.NodeNum) bool {
 	return h.ahead[num]
 }
 
-// MayAsk bounds how often a DataNode is dialled because of what is said
-// in its name.
+// MayAsk tells whether a DataNode may be dialled now to confirm its heartbeat. It limits the rate, because anybody
+// can send heartbeats in a DataNode's name.
 func (h *Histories) MayAsk(num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -51,8 +53,8 @@ func (h *Histories) MayAsk(num fsm.NodeNum) bool {
 	return false
 }
 
-// RecordDeserted takes note that a DataNode has believed a later generation, and tells
-// whether most of those that are not gone for good have.
+// RecordDeserted records that a DataNode has followed a leader of a later generation, and tells whether a majority
+// of the DataNodes has. Of the others, only those count that are in service and not healed.
 func (h *Histories) RecordDeserted(state Reader, num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

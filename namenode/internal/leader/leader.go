@@ -23,7 +23,7 @@ type Options struct {
 	Dialer    Dialer
 
 	OwnDataNode dfs.NodeID // in the leader's process; "" for none
-	MaxWaiting  int        // heartbeats that wait for their DataNode to be dialled; more come again
+	MaxWaiting  int        // heartbeats that may wait for their DataNode to be probed; further ones must retry
 }
 
 // Leader is one term of this NameNode as the leader, from its election to its loss. What it knows is
@@ -177,8 +177,8 @@ func (d *Leader) WatchNodes(tasks *errgroup.Group) {
 	})
 }
 
-// tick keeps the clock of running time going while the leader can hear others. It cannot
-// while a long Apply holds the state, and renews no delegation without a majority.
+// tick advances the running time (see doc.go), but only while the leader can hear others. So it blocks while a long
+// Apply holds the state. During a recall it also needs a quorum, without which no delegation can be renewed.
 func (d *Leader) tick() {
 	d.Read(func(*fsm.State) {})
 	if d.Delegations.anyRecalled() && d.ReadIndex(d.ctx) != nil {

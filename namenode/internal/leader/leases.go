@@ -15,17 +15,18 @@ const (
 	keepPins      = 12 * time.Hour // for which an unresponsive session keeps its open files
 )
 
-// leases ends those without a sign of life. It measures this leader's running time, from
-// when it first saw the last sign. So a lease never ends early, and a new leader gives each its
-// full time.
+// leases is the task that ends leases which are not renewed. It measures running time (see doc.go) from when this
+// leader first saw the last renewal. So a lease never ends early, and a new leader gives each its full time.
 //
-// A session that is past its time becomes unresponsive, and a renewal revives it. An unresponsive session loses
-// what somebody asks for: one file with its locks, or, if it is exclusive, its whole lease. Unasked, it ends:
+// A session holds a client's open files and locks. An exclusive one has locked a directory, its root. A session past
+// its time becomes unresponsive, and a renewal revives it. An unresponsive session loses what another client asks
+// for: one file with its locks, or, if it is exclusive, its whole lease. If nobody asks, it ends:
 //
 //   - if it is exclusive, when its root is deleted;
 //   - at once, if it has no open files;
 //   - after keepPins, unless it holds a lock and keeps no deleted file;
-//   - unless it is exclusive, when a limit of leases or open files is nearly reached; the longest unresponsive goes first.
+//   - unless it is exclusive, when a limit of leases or open files is nearly reached; the longest unresponsive
+//     goes first.
 type leases struct {
 	*group
 	seen map[fsm.ExpireLease]time.Time
@@ -85,7 +86,8 @@ func staysWhileUnresponsive(s *fsm.State, l *lease.Lease, unresponsiveFor time.D
 	return pins && unresponsiveFor <= keepPins || locks && !deleted
 }
 
-// longestCrowding returns the session that has been unresponsive for longest among those that take room which is running out.
+// longestCrowding picks a session to end when a limit of leases or open files is nearly reached: of those that count
+// against the limit and are not exclusive, the one that has been unresponsive for longest.
 func longestCrowding(s *fsm.State, unresponsive map[uint64]fsm.ExpireLease, seen map[fsm.ExpireLease]time.Time) (oldest fsm.ExpireLease, found bool) {
 	if len(unresponsive) == 0 {
 		return oldest, false

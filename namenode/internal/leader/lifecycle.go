@@ -33,7 +33,8 @@ func (d *lifecycle) expire(now time.Time) {
 	}
 }
 
-// inBatches has next judge a batch by the rules as they are then, until it says that there is no more.
+// inBatches calls next until it reports no more, and proposes the deletions that each batch has found. The rules are
+// read again for each batch.
 func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool)) {
 	for more := true; more && d.ctx.Err() == nil; {
 		began := time.Now()
@@ -74,7 +75,7 @@ type expiryPass struct {
 	after       fsm.ObjectCursor
 	key         string      // of the last version
 	newer       int         // noncurrent versions of that key that came before
-	marker      *fsm.Object // that is all that has come of it
+	marker      *fsm.Object // the delete marker of that key, while no other version of it has been seen
 }
 
 // begin tells whether the directory still has rules.
@@ -140,6 +141,7 @@ func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
 	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
 }
 
+// evaluate applies the rules to one version. Versions arrive by key, the newest first.
 func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 	if o.Name != p.key {
 		p.endKey()
@@ -168,7 +170,7 @@ func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 	}
 }
 
-// endKey deletes a marker that hides nothing.
+// endKey finishes a key. If its only version is a delete marker, and a rule covers that, it deletes the marker.
 func (p *expiryPass) endKey() {
 	if m := p.marker; m != nil {
 		if rule := p.expiring(m, func(r *dfs.LifecycleRule) bool { return r.ExpiredObjectDeleteMarker || p.aged(m.MTime, r) }); rule != nil {

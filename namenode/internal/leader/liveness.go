@@ -33,8 +33,8 @@ func (l *Liveness) Saw(num fsm.NodeNum) {
 	l.seen[num] = l.running.Now()
 }
 
-// excuse keeps a DataNode from counting as unresponsive until end is called. It sends no
-// further heartbeat while the leader keeps one waiting.
+// excuse keeps a DataNode from counting as unresponsive until end is called. A DataNode sends no further heartbeat
+// while the leader has not responded to the last one.
 func (l *Liveness) excuse(num fsm.NodeNum) (end func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,11 +12,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// pairReport is what a DataNode has said about pairs.
+// pairReport is what a DataNode has reported about pairs: two shards of one stripe that it keeps on different disks.
+// Slots is 2 if it has two disks for that, and else 1.
 type pairReport struct {
 	protocol.PairReport
 	heard      bool
-	hadTwo     bool      // slots, as far as this leader can tell
+	hadTwo     bool      // it has had two slots, as far as this leader can tell
 	singleFrom time.Time // zero while it has two
 }
 
@@ -36,7 +37,7 @@ func (r pairReport) next(said protocol.PairReport, diskAway bool, now time.Time)
 	return r
 }
 
-// recovering is plan.PairNode.Recovering.
+// recovering tells whether the DataNode has lost its second slot too recently to re-encode stripes for that.
 func (r pairReport) recovering(now time.Time, recodeAfter time.Duration) bool {
 	return r.hadTwo && r.Slots < 2 && now.Sub(r.singleFrom) < recodeAfter
 }

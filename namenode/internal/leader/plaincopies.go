@@ -29,8 +29,10 @@ const (
 	plainRate = 1 << 20
 )
 
-// PlainCopies gives callers without protocol.HeaderExtents files as whole chunks. A copy is
-// made on demand, is held by a lease, and goes on where an earlier leader has left it.
+// PlainCopies serves files with extents (byte ranges of chunks) to callers that understand only whole chunks, and so
+// do not send protocol.HeaderExtents. Such a caller gets a plain copy: the same content as whole chunks. A copy is
+// made on demand, is held by a lease, and goes on where an earlier leader has left it. It belongs to one layout of
+// the file; see layoutOf.
 type PlainCopies struct {
 	*assembler
 	queue chan *plainJob

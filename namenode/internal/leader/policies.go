@@ -17,14 +17,14 @@ const (
 	policyBudget   = 3 * time.Second // for the commands of one plan
 )
 
-// Policies gives files the replication of their storage policy, however they came into its directory.
-// By itself it only raises.
+// Policies gives files the replication of their storage policy, however they came into its directory. The background
+// task only raises the replication; lowering it takes Apply.
 type Policies struct {
 	*group
 	repair  *Repair
 	stripes *Stripes
 	noSpace atomic.Int64
-	next    time.Time // of the task alone
+	next    time.Time // only the task's goroutine uses it
 }
 
 // NoSpace returns the bytes of the files that stay below their policy for lack of free space.

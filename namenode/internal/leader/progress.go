@@ -10,16 +10,16 @@ import (
 // durable than the state knows.
 const progressInterval = 2 * time.Second
 
-// progress has the state know what each member has made durable, so that whoever
-// leads next refuses one that comes back with less.
+// progress is the task that records in the state how much of the log each member has made durable. Any later leader
+// can then refuse a member that comes back with less.
 type progress struct {
 	*group
 	members Members
 	told    uint64 // index of the last entry that said so
 }
 
-// record is one round of the task. The entry that says how far members are would itself
-// be progress: it is not told of alone.
+// record is one round of the task. The entry that records progress is itself progress, so it does not cause another
+// entry: otherwise an idle cluster would write for ever.
 func (p *progress) record() {
 	var command fsm.NoteProgress
 	members := p.members.Progress()

@@ -17,13 +17,13 @@ const (
 	reclaimCommands = dfs.MaxChunksPerReport / protocol.MaxCommandChunks // for small chunks, under way on a node: one heartbeat reports them
 )
 
-// reclaimer finds what no file and no upload uses, and orders it to be deleted.
+// reclaimer is the task that finds chunks which no file and no upload uses, and queues commands to delete them.
 type reclaimer struct {
 	*group
 	held  *HeldBack
 	stock *Stock
 
-	// Of the task alone.
+	// Only the task's goroutine uses these.
 	grace  *gc.Grace
 	period time.Duration // of grace
 	cursor gc.Cursor
@@ -41,7 +41,7 @@ func newReclaimer(g *group, held *HeldBack) *reclaimer {
 	}
 }
 
-// round is one of the task.
+// round is one round of the task.
 func (d *reclaimer) round() {
 	if d.queue.Pending().Count(protocol.CommandDelete) > 0 {
 		state := d.Freeze()
@@ -78,8 +78,8 @@ func (d *reclaimer) round() {
 
 func (d *reclaimer) paused() bool { return d.self.RolledBack() }
 
-// recordBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
-// back. It is safe for concurrent use.
+// recordBackups records in the state the namespace backups that members have reported, so that their chunks are held
+// back. It returns false if that fails. It is safe for concurrent use.
 func (d *reclaimer) recordBackups() bool {
 	for _, note := range d.self.MemberBackups() {
 		known := false

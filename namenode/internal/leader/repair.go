@@ -16,17 +16,21 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
+// Repair works in two stages. A survey scans all chunks and fills a backlog of problems. Planning turns the backlog
+// into commands: copies for missing replicas, trims that delete surplus replicas, and moves for balance. Planning
+// runs in each round, and again after heartbeats (a refill), to keep the DataNodes busy.
+
 const (
 	surveyShare = 10   // a survey takes at most one part in so many of the time
 	surveyLimit = 1000 // problems listed for Outlook; the backlog has all
 
 	refillShare = 10                     // refills take at most one part in so many of the time
 	refillBurst = 100 * time.Millisecond // of that time they may use in advance: DataNodes often report together
-	refillRest  = time.Second            // the longest that one refill is paid for: the process may have been stopped in it
+	refillRest  = time.Second            // caps the pause after one refill, in case the process was suspended
 )
 
-// Repair finds chunks that have too few replicas, or too many, or have them in the
-// wrong places, and orders copies and trims.
+// Repair finds chunks that have too few replicas, or too many, or have them in the wrong places, and queues copies
+// and trims.
 type Repair struct {
 	*group
 	config   Config
@@ -41,7 +45,7 @@ type Repair struct {
 	surveyedDown atomic.Int64                  // DataNodes that were down then
 	scanTime     atomic.Int64                  // nanoseconds
 
-	// Of the task alone.
+	// Only the task's goroutine uses these.
 	began      time.Time
 	random     *rand.Rand // for surveys
 	last, next time.Time  // surveys
@@ -68,7 +72,7 @@ func newRepair(g *group, config Config, f *Flights, h *healed) *Repair {
 
 func newDice() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
 
-// Unsettle has the next round look at all chunks.
+// Unsettle asks for a survey in the next round, because replicas may be missing or surplus.
 func (d *Repair) Unsettle() { d.unsettled.Store(true) }
 
 // ReplicationChanged is Unsettle that also suspends trimming until that survey: the backlog
@@ -81,7 +85,7 @@ func (d *Repair) ReplicationChanged() {
 // ScanTime returns how long the last survey of all chunks took; 0 before the first.
 func (d *Repair) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
 
-// Surveyed is what was found when all chunks were looked at last, nil before that.
+// Surveyed returns the report of the last survey, or nil before the first.
 func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
 
 func (d *Repair) round() {
@@ -128,9 +132,9 @@ func countDown(nodes []fsm.Node) (down int) {
 	return down
 }
 
-// Refill plans again when a DataNode has reported: there may be
-// room for more commands, and its response can carry them. A DataNode that goes without
-// may run out of work until its next heartbeat, so only their cost limits refills.
+// Refill plans more copies after a DataNode has reported, so that the heartbeat's response can carry them. Without
+// that, the DataNode may run out of work before its next heartbeat. So refills are limited only by the time that
+// they take.
 func (d *Repair) Refill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -168,8 +172,9 @@ func (d *Repair) settleTrims(view repair.View) {
 	}
 }
 
-// due tells whether it is time to look at all chunks: when there is or may be
-// something to do, and now and then anyway. The caller holds mu.
+// due tells whether it is time for a survey. Never during the pause after the last one; at once if replicas may be
+// missing; after SurveyCalm if replicas are only surplus, misplaced or unbalanced; and after SurveyAnyway in any
+// case. The caller holds mu.
 func (d *Repair) due(now time.Time) bool {
 	if now.Before(d.next) {
 		return false
@@ -193,7 +198,7 @@ func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
 	return d.balancer.Look(view)
 }
 
-// survey looks at all chunks. Nothing waits for it.
+// survey scans all chunks, and replaces the report and the backlog. It holds no lock during the scan.
 func (d *Repair) survey(now time.Time) {
 	d.outdated.Store(false) // before the view is taken
 	view := d.view()
@@ -216,20 +221,19 @@ func (d *Repair) survey(now time.Time) {
 	d.last, d.next = now, began.Add(d.config.surveyRest(took))
 }
 
-// surveyRest is how long after the beginning of a survey the next may begin,
-// when looking at all chunks took so long. Waiting for other members or for a
-// disk is no part of that: then the next one is needed all the sooner.
+// surveyRest returns the shortest time from the start of one survey to the next, given how long the scan took. took
+// must not include waiting for other members or for a disk, since the next survey is then needed all the sooner.
 func (c *Config) surveyRest(took time.Duration) time.Duration {
 	return min(max(c.SurveyPause, surveyShare*took), c.SurveyAnyway)
 }
 
-// plan puts commands down for the heartbeats of the DataNodes. Trims are planned
-// only right after this NameNode is known to lead. The caller holds mu.
+// plan queues commands for the DataNodes' next heartbeats. trims may be true only right after the leadership was
+// confirmed. The caller holds mu.
 func (d *Repair) plan(now time.Time, trims bool) {
 	view := d.view()
 	d.report = repair.Refresh(d.report, view)
-	// Nodes that an earlier leader took for dead get the time to show up that a
-	// new leader gives to all.
+	// A new leader waits for down-after before it replaces replicas, so that the DataNodes which an earlier leader
+	// marked as down get the same time to report as all others.
 	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().Duration(clusterconfig.DownAfter) {
 		copies := d.backlog.PlanCopies(view, d.config.Copies, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(copies)...)
@@ -334,7 +338,7 @@ func (d *Repair) Plans(state *fsm.State, view *repair.View) Plans {
 	return plans
 }
 
-// Outlook is how repair stands, for those who watch.
+// Outlook summarizes the state of repair for the status.
 type Outlook struct {
 	Report *repair.Report // of the last survey; nil before the first
 	Stuck  bool           // one of the worst problems needs another replica, and no DataNode can take one

@@ -14,7 +14,8 @@ type replaced struct {
 	since map[fsm.NodeNum]time.Time // last heartbeat, as the state has it
 }
 
-// add takes a new DataNode for the replacement of one of nodes, if one lacks it.
+// add counts a newly registered DataNode as the replacement of one unresponsive DataNode that has none yet. It
+// prefers one that is down to one that is suspect.
 func (r *replaced) add(nodes []fsm.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,7 +16,7 @@ const (
 	maxReportsLen = 192 << 10              // bytes of reports in one entry
 )
 
-// Reports turns those of DataNodes into log entries.
+// Reports turns the chunk reports in DataNodes' heartbeats into log entries.
 type Reports struct {
 	*group
 	liveness *Liveness
@@ -214,8 +214,8 @@ func split(report fsm.NodeReport) []fsm.NodeReport {
 	return append(parts, part)
 }
 
-func take(ids []dfs.ChunkID, freeSpace *int) (taken, rest []dfs.ChunkID) {
-	count := min(len(ids), *freeSpace)
-	*freeSpace -= count
+func take(ids []dfs.ChunkID, remaining *int) (taken, rest []dfs.ChunkID) {
+	count := min(len(ids), *remaining)
+	*remaining -= count
 	return ids[:count], ids[count:]
 }

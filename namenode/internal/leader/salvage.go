@@ -98,7 +98,8 @@ func (d *salvager) round() {
 	d.attempts = attempts
 }
 
-// sourcesOf names what commands read, so that a new source is tried at once.
+// sourcesOf returns a string that changes when the DataNodes that the commands read from change, so that a new
+// source is tried at once.
 func sourcesOf(commands []protocol.Command) string {
 	var holders []dfs.NodeID
 	for _, command := range commands {

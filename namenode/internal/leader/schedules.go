@@ -76,7 +76,8 @@ func autoSnapshots(names []string) (taken []time.Time) {
 	return taken
 }
 
-// surplus returns the snapshots that a schedule does not keep. They come oldest first.
+// surplus returns the snapshots that a schedule does not keep. It keeps the newest Keep, and the first snapshot of
+// each of the last KeepDaily days that have one. taken is sorted, oldest first.
 func surplus(taken []time.Time, s dfs.Schedule) (drop []time.Time) {
 	days := s.KeepDaily
 	for i, t := range slices.Backward(taken) {

@@ -22,7 +22,7 @@ type Services struct {
 	*group
 	config    Config
 	lock      contextLock   // for whoever changes something
-	surveys   chan struct{} // one place for whoever is asked for a look at all chunks
+	surveys   chan struct{} // Current.Surveys: allows one requested scan of all chunks at a time
 	stock     *Stock
 	repair    *Repair
 	stripes   *Stripes
@@ -32,8 +32,8 @@ type Services struct {
 	histories *Histories
 }
 
-// Change sets the service of a DataNode to what change makes of it, and returns
-// the node. To ask for what is so already is no error.
+// Change sets the service state of a DataNode (in service, draining or drained) to what change returns, and returns
+// the node. Asking for the current state is no error.
 func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Service) fsm.Service, request fsm.RequestInfo) (node fsm.Node, err error) {
 	if err := v.lock.take(ctx); err != nil {
 		return node, err
@@ -73,8 +73,8 @@ func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
 	return v.stripes.mayDrain(&node, true)
 }
 
-// dataNode returns a row of the node table by ID. That there is none counts only
-// when the state is known not to be stale.
+// dataNode returns a row of the node table by ID. It returns dfs.NotFound only after confirming that the state is
+// current.
 func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, err error) {
 	known := false
 	look := func(s *fsm.State) { node, known = s.Node(id) }
@@ -90,8 +90,8 @@ func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, 
 	return node, nil
 }
 
-// evaluateDrains returns the task that finds out which of the nodes that are to be
-// emptied are empty, and which of those that were are not any more.
+// evaluateDrains returns the task that marks draining DataNodes as drained once they are empty, and drained ones as
+// draining again if they hold chunks.
 func (v *Services) evaluateDrains() func() {
 	empty := make(map[fsm.NodeNum]time.Time) // since when
 	return func() {
@@ -156,7 +156,7 @@ func (t contextLock) take(ctx context.Context) error {
 
 func (t contextLock) release() { <-t }
 
-// ServiceOf is what users read of a service.
+// ServiceOf returns the name of a service state, as users see it.
 func ServiceOf(service fsm.Service) string {
 	switch service {
 	case fsm.Draining:
@@ -167,8 +167,8 @@ func ServiceOf(service fsm.Service) string {
 	return protocol.InService
 }
 
-// StateOf is the one word that an operator sees: what is wrong comes before
-// what is wanted.
+// StateOf returns the one word that an operator sees for a DataNode. Down and suspect take precedence over draining
+// and drained.
 func StateOf(node *fsm.Node) string {
 	switch {
 	case node.Liveness == fsm.Down:

@@ -20,7 +20,7 @@ type SnapshotSizes struct {
 
 	counting sync.Mutex
 	applied  uint64    // the log index of last; guarded by counting
-	next     time.Time // of the task alone
+	next     time.Time // only the task's goroutine uses it
 }
 
 // Counted returns the present sizes if they are quick to count, and else those of the task's last round.

@@ -16,9 +16,9 @@ const (
 	stockPause = time.Second    // after a reservation that was not possible
 )
 
-// Stock is the chunks that a leader has reserved for small files and may hand
-// out without a log entry. It is the leader's alone and goes with it, so nobody
-// else hands out the same; what has been handed out stays good.
+// Stock holds chunk IDs that the leader has reserved for small files, and may hand out without a log entry. One
+// entry reserves a pool of stockBatch IDs. The stock ends with the term, so no other leader hands out the same IDs.
+// IDs that were handed out stay valid.
 //
 // Its mutex may be taken while the state is read, and never the other way round.
 type Stock struct {
@@ -31,7 +31,7 @@ type Stock struct {
 	out   map[dfs.ChunkID]destination // handed out, and in no file when last looked at; guarded by mu
 }
 
-// span is chunks of a pool in a row.
+// span is a range of consecutive chunk IDs of one pool.
 type span struct {
 	pool        dfs.UploadID
 	first, last dfs.ChunkID
@@ -44,19 +44,17 @@ type destination struct {
 	size    int64     // bytes it may have
 	since   uint64    // log index of the state in which the chunk was handed out
 	at      time.Time // when
-	ahead   bool      // of a file, which may never come
+	ahead   bool      // handed out by TakeAhead, for a file that may never come
 }
 
 func newStock(g *group, life time.Duration) *Stock {
 	return &Stock{group: g, life: life, wanted: make(chan struct{}, 1), out: make(map[dfs.ChunkID]destination)}
 }
 
-// Life is for how long a chunk is good at least that is handed out: as long as the
-// rest of its pool's time.
+// Life returns how long a chunk ID stays valid at least, after it was handed out.
 func (k *Stock) Life() time.Duration { return min(k.life, poolAge) }
 
-// Take hands out a chunk of a pool that is open in s, and that no node holds.
-// When there is none, the caller has to do without.
+// Take hands out a chunk ID whose pool is open in s, and that no DataNode holds. ok is false if the stock is empty.
 func (k *Stock) Take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
 	return k.take(s, targets, chunkSize, false)
 }
@@ -132,9 +130,8 @@ func (k *Stock) has(pool dfs.UploadID) bool {
 	return slices.ContainsFunc(k.spans, func(sp span) bool { return sp.pool == pool && !now.After(sp.until) })
 }
 
-// inFlight calls fn with each chunk that is in no file yet, when it was handed out, and
-// each of its targets that does not hold it. Those that never will be in one are
-// forgotten.
+// inFlight calls fn for each target that does not yet hold a chunk which was handed out and is in no file. It
+// forgets the chunks that can no longer become part of a file.
 func (k *Stock) inFlight(s *fsm.State, fn func(target fsm.NodeNum, size int64, at time.Time)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -28,10 +28,10 @@ type Stripes struct {
 	toSplit      atomic.Int64
 	scanTime     atomic.Int64 // nanoseconds
 
-	// Of the task alone.
+	// Only the task's goroutine uses these.
 	inUse       bool           // the last scan met codes or stripes
 	surveyed    *repair.Report // when the last scan began
-	pause, rest time.Time      // no scan begins before the first, and one does at the second
+	pause, rest time.Time      // the earliest and the latest time for the next scan
 
 	mu      sync.Mutex // guards all that follows
 	planner *striping.Planner
@@ -90,7 +90,7 @@ func (d *Stripes) needed(now time.Time) bool {
 	return d.inUse
 }
 
-// scan looks at all files. Nothing waits for it.
+// scan scans all files, and gives the findings to the planner. It holds no lock while it scans.
 func (d *Stripes) scan() {
 	d.woken.Store(false)
 	changed := d.outdated.Swap(false) // before the view is taken
@@ -177,8 +177,9 @@ func (d *Stripes) viewWithGarbage(state *fsm.State) *striping.View {
 	return view
 }
 
-// mayDrain refuses to empty a DataNode if the drain could not end. Unless strict, it refuses only for
-// lack of room in a cluster with stripes, and has undo give way if the drain can end only so.
+// mayDrain returns an error if the drain of a DataNode could never finish. With strict, it refuses for too few
+// DataNodes and for lack of space. Without, it refuses only for lack of space in a cluster with stripes, and it
+// deletes the undo snapshots if that lets the drain finish.
 func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
 	state := d.Freeze()
 	lenient := !strict && state.StripeCount() == 0

@@ -13,8 +13,8 @@ const (
 	sweepLimit    = 2000 // chunks looked at by one entry: a millisecond of everybody's time
 )
 
-// purge works off what was deleted. Nobody waits for that, so it takes a third of the
-// log's time at most.
+// purge removes deleted names and chunks from the state, in batches. No client waits for that, so it pauses between
+// batches, and takes about a third of the log's time at most.
 func (g *group) purge() {
 	for more := true; more && g.ctx.Err() == nil; {
 		g.Read(func(s *fsm.State) { more = s.Purgeable() })

@@ -22,14 +22,15 @@ const (
 // undoFreeing is how long after the sweep the space of a snapshot may take to come back.
 var undoFreeing = defaultGrace + 30*time.Second
 
-// Undo keeps snapshots of the root, which give way to whatever needs their space. Each is taken an
-// interval after the last, and they go by count, so a wrong clock deletes none early.
+// Undo takes periodic snapshots of the root directory, so that users can undo mistakes. They "give way", that is,
+// are deleted early, whenever their disk space or memory is needed. Each is taken an interval after the last, and a
+// fixed number is kept, so a wrong clock deletes none early.
 type Undo struct {
 	*group
 	held  *HeldBack
 	sizes *SnapshotSizes
 
-	// Of the task alone.
+	// Only the task's goroutine uses these.
 	last, retry, shortSince time.Time
 
 	mu         sync.Mutex // guards what follows
@@ -141,8 +142,10 @@ func (u *Undo) giveWay(names []string, why string) error {
 	return u.delete(names)
 }
 
-// settle ends what giveWay has begun, if the state showed no sweep at a later time. There is one backup
-// when the last snapshot has given way, because each displaces an older backup.
+// settle finishes what giveWay has begun, once the deleted snapshots are swept from the state. It then releases
+// their garbage if Release has asked for that, and requests a new namespace backup, because the newest one still
+// needs their chunks. Each backup displaces an older one, so it waits until done says that no more snapshots will
+// give way. looked is when the state was read, and sweeping whether a sweep was due then.
 func (u *Undo) settle(looked time.Time, shortage string, sweeping, done bool) {
 	u.mu.Lock()
 	u.shortage = shortage
@@ -219,8 +222,8 @@ func (u *Undo) freeable() map[fsm.NodeNum]int64 {
 	return all
 }
 
-// makeRoom tells whether a request that garbage does not make room for should be tried again. All snapshots
-// go if it fits without them.
+// makeRoom is for a request that does not fit even without the garbage. It deletes all undo snapshots if the request
+// fits without them, and tells whether the client should try again.
 func (u *Undo) makeRoom(fitsWithout func(map[fsm.NodeNum]int64) bool) bool {
 	if !u.mayYield() {
 		return false

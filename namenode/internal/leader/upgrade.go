@@ -19,8 +19,8 @@ const (
 	foundingTimeout = 2 * time.Second        // for a new group to agree on the highest level
 )
 
-// Upgrade raises the level when all members have supported a higher one for
-// long enough. That is in the leader's memory only, so a new one waits anew.
+// Upgrade raises the cluster's feature level once all members have supported a higher one for the setting
+// finalize-after. Only the leader's memory has that timer, so a new leader starts it again.
 type Upgrade struct {
 	*group
 	members     Members
@@ -107,8 +107,8 @@ func (u *Upgrade) RaiseFounded() {
 	}
 }
 
-// Raise raises the level as far as all members allow. It is a Conflict that
-// says why when they do not. Nobody joins between the question and the entry.
+// Raise raises the feature level as far as all members allow. If members prevent any raise, it returns dfs.Conflict
+// with the reason. No NameNode can join between asking the members and proposing the entry.
 func (u *Upgrade) Raise(ctx context.Context) error {
 	return u.members.Steady(ctx, func() error {
 		level := u.level()

@@ -10,27 +10,25 @@ import (
 )
 
 const (
-	// firstByte is how long an upload lives without a sign of life, and a chunk for a
-	// small file that was handed out, while nothing of it is stored.
+	// firstByte is how long an upload that has stored nothing lives without a sign of life. It also applies to a
+	// chunk that was handed out for a small file.
 	firstByte = time.Minute
-	// crowdedByte is the same when half as many uploads are open, or chunks promised, as can be, and
-	// crowdedAge how long such an upload lives then, whatever signs of life it gives.
+	// crowdedByte replaces firstByte once half of the limit of open uploads or promised chunks is used. An upload
+	// that has stored nothing then ends after crowdedAge, even if it gives signs of life.
 	crowdedByte = 25 * time.Second
 	crowdedAge  = 5 * time.Minute
-	// poolAge is how long a pool stays open of which nothing is handed out any more.
+	// poolAge is how long a pool (see Stock) stays open after the leader has stopped handing out its chunk IDs.
 	poolAge = time.Minute
 
 	expiryTick   = 5 * time.Second
 	expiryBatch  = 1024     // uploads in one entry
 	expiryChunks = 16 << 10 // chunks of theirs in one entry, if it is for more than one upload
 
-	// movingAge is how long after a chunk was stored the next ones of the upload are
-	// taken to be on their way; as long as that, and for as many chunks as idleWindow,
-	// after it was begun. Then one chunk is, of an upload that has stored any, until
-	// it is over.
+	// movingAge is how long an upload counts as active after it began or last stored a chunk. Space is reserved for
+	// at least idleWindow chunks of an active upload; see window.
 	movingAge  = 10 * time.Second
 	idleWindow = 4
-	maxWindow  = 16       // chunks of one upload for which room is kept
+	maxWindow  = 16       // chunks of one upload for which space is reserved
 	smallChunk = 64 << 10 // bytes kept for a chunk that was handed out for a small file
 )
 
@@ -62,7 +60,7 @@ type sighting struct {
 	touched int64     // last sign of life, by the state's clock
 	alive   time.Time // when that was seen first
 	stored  int       // chunks
-	moved   time.Time // when there were fewer last; when it was seen first
+	moved   time.Time // when stored last changed, or else when the upload was first seen
 	recent  int       // chunks that were stored when it moved last
 }
 
@@ -83,9 +81,9 @@ func (o *uploads) record(u fsm.Open, now time.Time) *sighting {
 	return known
 }
 
-// window is for how many chunks of an upload room is kept, before and behind the last
-// that was stored: for none if it has stored nothing within seconds, and otherwise
-// for as many as it has lately been seen to store at once.
+// window returns for how many chunks of an upload space is reserved, before and behind the last one that was stored.
+// An active upload (see movingAge) gets twice as many as it last stored at once, from idleWindow to maxWindow. An
+// inactive upload gets one, or none if it has never stored a chunk.
 func (o *uploads) window(u fsm.Open, now time.Time) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()

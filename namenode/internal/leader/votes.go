@@ -18,7 +18,9 @@ import (
 
 // Votes is how the leader decides which servers are members of the Raft group.
 //
-// A vote moves in one order: the leader invites a spare, the spare joins without a vote, package
+// A spare is a server that is not a member. A member is "well" if it follows the leader and is fit to vote.
+//
+// A vote always moves in this order: the leader invites a spare, the spare joins without a vote, package
 // cluster gives it one when it is fit, and only then is the old member removed. So a spare
 // that cannot join costs nothing, and no step lowers the number of voters that may fail.
 //
@@ -181,7 +183,8 @@ func (k *Votes) joinProblem(status *health.Status, s *health.ServerStatus, now t
 	return "it has not asked to be added"
 }
 
-// describe turns a status into what the rule needs.
+// describe turns a status into the input of raftGroup.next. It also updates for how long each member has been
+// unresponsive or unwell.
 func (k *Votes) describe(status *health.Status, setting *health.Setting, servers []health.ServerStatus, now time.Time) *raftGroup {
 	unresponsiveBefore, unwellBefore, absentBefore := k.unresponsiveSince, k.unwellSince, k.absences
 	if now.Sub(k.observed) > maxStatusGap {
@@ -251,8 +254,9 @@ func catchesUp(status *health.Status, n *health.NameNode, stepsBefore uint64) bo
 	return isBehind(status, n) && n.Steps > stepsBefore
 }
 
-// wantedVoters returns the number of voters to keep. A group that is larger than the flags of its servers
-// say keeps its margin; only the setting of the cluster takes that away.
+// wantedVoters returns the number of voters to keep, normally the setting voters. If that value comes only from the
+// servers' flags, and the group has at least two voters more, the group keeps its size, rounded down to an odd
+// number. For example, 5 voters stay 5 although the flags say 3. Only a cluster-wide setting shrinks such a group.
 func wantedVoters(setting *health.Setting, status *health.Status) int {
 	value, voters := int(clusterconfig.Voters.Number(setting.Value)), 0
 	for _, n := range status.NameNodes {

@@ -61,7 +61,10 @@ type voteStep struct {
 	why    string // of the removal; it completes a sentence
 }
 
-// next returns what the leader should do now.
+// next returns the next change of the Raft group. While a member is still joining, it waits, or removes that member
+// after joinTimeout. Otherwise it grows or shrinks the group to the wanted size. To replace a member that is gone or
+// gives up its vote, it grows the group, and a later step shrinks it. With nothing else to do, it spreads the votes
+// over the racks.
 func (g *raftGroup) next() voteStep {
 	if i := slices.IndexFunc(g.members, func(m raftMember) bool { return !m.votes }); i >= 0 {
 		if joining := g.members[i]; g.mayReplace && joining.unwell >= joinTimeout {
@@ -84,7 +87,7 @@ func (g *raftGroup) next() voteStep {
 	return g.spread()
 }
 
-// grow invites a spare, unless a voter would miss that.
+// grow invites the best spare, unless a voter that stays is unreachable.
 func (g *raftGroup) grow() voteStep {
 	if g.missesOneThatStays() {
 		return voteStep{}
@@ -159,8 +162,9 @@ func (g *raftGroup) spread() voteStep {
 	return voteStep{invite: gaining.bestSpare().name}
 }
 
-// shrink ends a move. The member that has been unresponsive longest leaves, or else the one that has been
-// unwell longest, or else one of the fullest rack. One that responds may still count for the quorum.
+// shrink chooses the member to remove from a group that is too large. It prefers the one that has been unresponsive
+// longest, then one that gives up its vote, then the one that has been unwell longest, and last one of the rack with
+// the most votes. Unresponsive members go first because one that responds may still count for the quorum.
 func (g *raftGroup) shrink() voteStep {
 	followers := slices.DeleteFunc(slices.Clone(g.members), func(m raftMember) bool { return m.leads })
 	worst := slices.MaxFunc(followers, func(a, b raftMember) int {

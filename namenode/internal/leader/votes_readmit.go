@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// recordKeptOut follows which servers say that they are kept out. A command to readmit one ends when it
-// has become a spare.
+// recordKeptOut tracks the servers that report being kept out of the Raft group (see server/rejoin.go). An
+// operator's request to readmit a server is forgotten once that server has become a spare.
 func (k *Votes) recordKeptOut(servers []health.ServerStatus) {
 	before := k.keptOut
 	k.keptOut = make(map[string]bool)
@@ -19,8 +19,8 @@ func (k *Votes) recordKeptOut(servers []health.ServerStatus) {
 	}
 }
 
-// Readmit takes an operator's order to let a server vote again. It returns false unless that server is
-// kept out. The order is lost with the leadership, so the command repeats it.
+// Readmit records an operator's request to let a server vote again. It returns false unless that server is kept out.
+// The request is lost with the leadership, so the command line repeats it.
 func (k *Votes) Readmit(server string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
