@@ -10,9 +10,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Each transfer has leanBytes, so that slow clients take little, and there can be many. It takes the
-// rest of mediumBytes from the gateway's reserve, and what it wants beyond that from the shared memory. A
-// file keeps small chunks for good, so the chunks of uploads shrink last:
+// This file divides the gateway's memory among uploads, downloads and copies. Every transfer is guaranteed
+// leanBytes, so that slow clients take little memory and there can be many. Two pools supply more: Gateway.reserve
+// up to mediumBytes, and Gateway.shared beyond that. An upload with less memory writes smaller chunks, which its
+// file keeps for good. So uploads are the last to go short:
 //
 //   - Downloads get only the first half of the reserve.
 //   - The first half of the shared memory serves all, also the buffers that only add speed, and chunks
@@ -38,11 +39,11 @@ type Allowance struct {
 	Chunks    int
 	ChunkSize int64 // bytes
 
-	lender     *sharedMemory // of further buffers; may be nil
-	borrowsAll bool          // it owns only leanBytes
+	lender     *sharedMemory // lends further buffers; nil if the upload borrows none
+	borrowsAll bool          // the upload owns only leanBytes, and borrows the buffer of every chunk
 }
 
-// Bytes returns all of it, without what the upload may borrow.
+// Bytes returns the memory that the upload owns, without what it may borrow.
 func (a Allowance) Bytes() int64 {
 	if a.borrowsAll {
 		return leanBytes
@@ -50,7 +51,7 @@ func (a Allowance) Bytes() int64 {
 	return int64(a.Chunks) * a.ChunkSize
 }
 
-// Shape keeps an upload within the allowance.
+// Shape sets the buffers and the chunk size of an upload, so that it stays within the allowance.
 func (a Allowance) Shape(options *client.UploadOptions) {
 	options.Buffers, options.ChunkSize = a.Chunks, a.ChunkSize
 	if a.lender != nil {
@@ -66,9 +67,10 @@ func (x *Exchange) Allowance(size, least int64) (Allowance, error) {
 	return x.AllowanceFor(x.gateway.Own, size, least)
 }
 
-// AllowanceFor returns the memory for a user's upload of size bytes, -1 for unknown, until the exchange ends.
-// That is one chunk of the cluster's size, or a smaller one when none is left, so nobody waits for slow
-// clients. If least says that chunks must be larger, the upload borrows them. Errors: dfs.OverLimit.
+// AllowanceFor reserves the memory for a user's upload of size bytes, -1 for unknown, until the exchange ends.
+// Normally that is one chunk of the cluster's chunk size. When memory is short the upload gets a smaller chunk, so
+// that it need not wait for slow clients. The parameter least is the smallest chunk size that the upload can use:
+// if it cannot own that much, it borrows the buffer of each chunk. Errors: dfs.OverLimit.
 func (x *Exchange) AllowanceFor(user User, size, least int64) (Allowance, error) {
 	return x.gateway.AllowanceFor(x.Context, user, x.Address, size, least, x.Defer)
 }
@@ -78,8 +80,8 @@ func (g *Gateway) Allowance(ctx context.Context, remote string, size, least int6
 	return g.AllowanceFor(ctx, g.Own, remote, size, least, later)
 }
 
-// AllowanceFor is Exchange.AllowanceFor for a protocol without HTTP. What later is given must be called when the
-// transfer is over, also after an error.
+// AllowanceFor is Exchange.AllowanceFor for a protocol without HTTP. It passes cleanup functions to later. The
+// caller must run them when the transfer is over, also after an error.
 func (g *Gateway) AllowanceFor(ctx context.Context, user User, remote string, size, least int64, later func(undo func())) (Allowance, error) {
 	chunk := max(dfs.DefaultChunkSize, (least+mediumBytes-1)/mediumBytes*mediumBytes)
 	whole := Allowance{Chunks: 1, ChunkSize: chunk}
@@ -111,7 +113,8 @@ func (g *Gateway) AllowanceFor(ctx context.Context, user User, remote string, si
 	return whole, nil
 }
 
-// ownLargeChunk tells whether an upload of size bytes gets to keep a chunk above the default size.
+// ownLargeChunk tries to reserve a chunk above the default size for an upload of size bytes, and tells whether it
+// has succeeded.
 func (g *Gateway) ownLargeChunk(ctx context.Context, chunk, size int64, later func(undo func())) bool {
 	if size >= 0 {
 		chunk = min(chunk, size)
@@ -123,8 +126,8 @@ func (g *Gateway) ownLargeChunk(ctx context.Context, chunk, size int64, later fu
 	return true
 }
 
-// ownChunk returns how many bytes an upload that wants a buffer gets to keep: all, mediumBytes or leanBytes.
-// It takes nothing for chunks that would be smaller than least.
+// ownChunk reserves memory for an upload that wants buffer bytes, and returns how many the upload owns: buffer,
+// mediumBytes or leanBytes. It reserves nothing for chunks that would be smaller than least.
 func (g *Gateway) ownChunk(ctx context.Context, buffer, least int64, later func(undo func())) int64 {
 	medium := min(buffer, mediumBytes)
 	if buffer > dfs.DefaultChunkSize || !g.reserve.takeAny(medium-leanBytes) {
@@ -164,7 +167,7 @@ func (x *Exchange) ReserveCopy(bytes int64) error {
 // It does not wait.
 func (g *Gateway) borrowForDownload(size int64) (memory int64, giveBack func()) {
 	if size <= leanBytes {
-		return dfs.DefaultChunkSize, func() {} // it holds no more than it has
+		return dfs.DefaultChunkSize, func() {} // the download cannot hold more than its size
 	}
 	reserved := min(size, mediumBytes) - leanBytes
 	if !g.reserve.takeSpare(reserved) {
@@ -186,6 +189,7 @@ func (g *Gateway) borrowForDownload(size int64) (memory int64, giveBack func()) 
 	return mediumBytes, giveReserve
 }
 
+// admitTransfer waits for one of the gateway's slots for large transfers, and passes its release to later.
 func (g *Gateway) admitTransfer(ctx context.Context, remote string, later func(undo func())) error {
 	address := admission.Address(remote)
 	if err := g.transfers.Wait(ctx, address, allowanceTimeout); err != nil {
@@ -195,14 +199,14 @@ func (g *Gateway) admitTransfer(ctx context.Context, remote string, later func(u
 	return nil
 }
 
-// sharedMemory counts the bytes that transfers hold beyond their own.
+// sharedMemory is a pool of memory. It only counts the bytes that transfers hold beyond their guaranteed leanBytes.
 type sharedMemory struct {
 	size int64
-	lock chan struct{} // is full while a caller of awaitInTurn is next
+	lock chan struct{} // held by the caller of awaitInTurn that is first in line
 
 	mu       sync.Mutex // guards what follows
 	used     int64
-	lent     int64         // of used: it comes back once a chunk is stored, however slow its client is
+	lent     int64         // the part of used that comes back once a chunk is stored, however slow its client
 	released chan struct{} // closed when used shrinks
 }
 
@@ -210,7 +214,7 @@ func newSharedMemory(size int64) *sharedMemory {
 	return &sharedMemory{size: size, lock: make(chan struct{}, 1), released: make(chan struct{})}
 }
 
-// takeSpare takes bytes from the first half.
+// takeSpare takes bytes if the pool is then at most half used. It does not wait.
 func (m *sharedMemory) takeSpare(bytes int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -240,7 +244,8 @@ func (m *sharedMemory) lend(bytes int64) (giveBack func()) {
 	}
 }
 
-// takeBeforeLoans takes bytes from below a limit, and waits if loans are in the way.
+// takeBeforeLoans takes bytes if the pool then has at most limit bytes in use. It waits only if the bytes would fit
+// once the lent buffers have come back.
 func (m *sharedMemory) takeBeforeLoans(ctx context.Context, limit, bytes int64) bool {
 	return m.take(ctx, loanTimeout, limit, bytes, func() bool { return m.used-m.lent+bytes <= limit })
 }
@@ -266,7 +271,8 @@ func (m *sharedMemory) awaitInTurn(ctx context.Context, bytes int64) (giveBack f
 	return func() { m.release(bytes) }, nil
 }
 
-// take tries for as long as worthWaiting, which is called with mu held, says.
+// take takes bytes if the pool then has at most limit bytes in use. Otherwise it waits for releases, until the
+// timeout or until worthWaiting returns false. It calls worthWaiting with mu held.
 func (m *sharedMemory) take(ctx context.Context, timeout time.Duration, limit, bytes int64, worthWaiting func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -31,7 +31,8 @@ func (g *Gateway) EncryptionRequired(ctx context.Context, ask bool) (bool, error
 	return group.EncryptionRequired, nil
 }
 
-// recordEncryption never forgets: the requirement cannot be undone.
+// recordEncryption remembers that the cluster requires encryption. It never clears the flag, because the
+// requirement cannot be undone.
 func (g *Gateway) recordEncryption(group admin.Group) {
 	if group.EncryptionRequired {
 		g.encryptionRequired.Store(true)

@@ -28,25 +28,26 @@ import (
 )
 
 const (
-	// There are connections for all transfers, for the four times as many that may wait, and for others.
+	// Each transfer slot counts for six connections: its own, four that may wait for it, and one for other requests.
 	connectionsPerTransfer = 6
 	minConnections         = 1024
 
-	budgetBytes    = 96 << 20         // for documents and listings
-	maxDocument    = 4 << 20          // bytes of a body that is not the content of a file
-	freeDocument   = 32 << 10         // bytes of it that take nothing of the budget; a stranger may send no more
-	documentFactor = 8                // what it takes when it is decoded
+	budgetBytes    = 96 << 20         // of memory for all documents and listings
+	maxDocument    = 4 << 20          // bytes of a document, which is a body that is not the content of a file
+	freeDocument   = 32 << 10         // bytes of a document that cost no budget; the limit for a caller without a key
+	documentFactor = 8                // bytes of memory that one byte of a document takes when decoded
 	stopTimeout    = 10 * time.Second // for requests under way
 )
 
-// pace is lenient, because the time also runs while the cluster is what is slow.
+// pace is the minimum speed of bodies and responses. It is lenient, because its clock also runs while the cluster,
+// and not the client, is slow.
 var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10, Wide: true}
 
 // Protocol serves S3 or WebDAV on top of HTTP.
 type Protocol interface {
-	// Serve answers, or returns why it cannot. An error cuts off a response that has begun.
+	// Serve writes the response, or returns why it cannot. An error cuts off a response that has begun.
 	Serve(x *Exchange) error
-	// Refuse answers with an error.
+	// Refuse writes the response for an error.
 	Refuse(x *Exchange, err error)
 }
 
@@ -75,7 +76,7 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 		ErrorLog: g.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 	}
 	g.connections.Watch(server)
-	tellConns(server)
+	putConnInContext(server)
 	if listener = g.connections.Listen(corkingListener{listener}); g.config.CertFile != "" {
 		listener = edge.Listen(listener, &tls.Config{GetCertificate: g.certificate.Get, NextProtos: []string{"http/1.1"}})
 	}
@@ -95,11 +96,11 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 	return nil
 }
 
-// Exchange is one request and its response. It is the io.Reader of the body and the
-// http.ResponseWriter, and holds both to a pace. A transfer that fails may leave a Read or a Write
-// behind; that does no harm.
+// Exchange is one request and its response. It is the io.Reader of the body and the http.ResponseWriter, and
+// enforces a minimum speed on both. A transfer that fails may leave a goroutine behind that still calls Read or
+// Write; that does no harm.
 type Exchange struct {
-	Record  // the protocol says Operation
+	Record  // the protocol sets its Operation
 	Request *http.Request
 	// ReceivedHost is the header Host. The Host of Request differs if a trusted proxy has named another.
 	ReceivedHost string
@@ -114,9 +115,9 @@ type Exchange struct {
 	reading          iolock.Mutex // guards body, bodyErr and Record.In
 	body             admission.Body
 	bodyErr          error
-	expected         bool
-	streams          bool
-	whole, responded atomic.Bool
+	expected         bool        // see Expect
+	streams          bool        // see Stream
+	whole, responded atomic.Bool // the whole body has been read; the status has been written
 	stalled          atomic.Bool // the body has not kept the pace
 
 	writing  iolock.Mutex        // guards what follows, and Record.Out
@@ -124,7 +125,8 @@ type Exchange struct {
 	response *admission.Response
 }
 
-// run serves the request, unless there is a reason to refuse it already.
+// run serves the request and writes the response for any error. If rejection is not nil, it refuses the request
+// with that error instead.
 func (x *Exchange) run(protocol Protocol, rejection error) {
 	var err error
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
@@ -141,7 +143,7 @@ func (x *Exchange) run(protocol Protocol, rejection error) {
 	if err == nil {
 		err = protocol.Serve(x)
 	}
-	if err != nil && x.stalled.Load() { // whatever a parser or an upload has made of it
+	if err != nil && x.stalled.Load() { // report the slow body, not the error that a parser or an upload made of it
 		err = x.BodyErr()
 	}
 	if err != nil {
@@ -181,7 +183,8 @@ func (x *Exchange) RecordObject(bucket, key, version, note string) {
 // Defer has a function called when the exchange ends.
 func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
 
-// Admit says who asks. The connection of somebody with a key is not closed to make room for others.
+// Admit records who has sent the request. The connection of a user with a key is not closed to make room for other
+// connections.
 func (x *Exchange) Admit(user User) {
 	x.Key, x.Person = user.Name, user.Person
 	if x.Key != "" || x.gateway.Keyless() {
@@ -190,7 +193,8 @@ func (x *Exchange) Admit(user User) {
 	}
 }
 
-// Expect says that the body will be read only for somebody with a key. Admit implies it.
+// Expect allows a document above the small limit for anonymous callers. The protocol calls it when it will read the
+// body only for a user with a key. Admit implies it.
 func (x *Exchange) Expect() { x.expected = true }
 
 // Private tells whether a password may travel on this connection.
@@ -198,8 +202,8 @@ func (x *Exchange) Private() bool {
 	return x.Request.TLS != nil || x.gateway.config.Insecure || edge.CheckLocal(x.Request, x.gateway.hosts) == nil
 }
 
-// Stream says that the rest of the body is the content of a file. Until then it is taken for a
-// document, which is short and counts as memory.
+// Stream declares that the rest of the body is the content of a file. Until then the body is treated as a document,
+// such as XML, which is limited in size and charged to Account.
 func (x *Exchange) Stream() { x.streams = true }
 
 // Read implements io.Reader. Errors: dfs.Invalid when the body is cut off or too slow, and for a
@@ -277,17 +281,18 @@ func (x *Exchange) Write(p []byte) (int, error) {
 	}
 	n, err := x.response.Write(p)
 	x.Out += int64(n)
-	return n, untaken(err)
+	return n, clientWriteError(err)
 }
 
-func untaken(err error) error {
+// clientWriteError marks an error of writing the response as the client's fault. It returns nil for nil.
+func clientWriteError(err error) error {
 	if err != nil {
 		err = dfs.Errorf(dfs.Invalid, "the client does not read the response: %w", err)
 	}
 	return err
 }
 
-// Reply answers with a body that is at hand.
+// Reply sends a whole response whose body is in memory.
 func (x *Exchange) Reply(status int, contentType string, body []byte) {
 	x.Header().Set("Content-Type", contentType)
 	x.Header().Set("Content-Length", strconv.Itoa(len(body)))

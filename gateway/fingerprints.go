@@ -23,8 +23,9 @@ func (g *Gateway) learnFingerprints() error {
 	return err
 }
 
-// localForm returns a key as this cluster prints it, if it names another cluster: it may have been
-// restored from that one's off-site archive.
+// localForm returns the text of a key, with a fingerprint of this cluster. A key carries the fingerprint of the
+// cluster that issued it. If that is another cluster, localForm substitutes the current local fingerprint, because
+// this cluster may have been restored from the other's off-site archive, with its keys.
 func (g *Gateway) localForm(key credential.Key) string {
 	isLocal := func() bool { return slices.Contains(g.knownFingerprints(), string(key.CA)) }
 	if !isLocal() && g.HasCredential() && g.learnFingerprints() == nil {

@@ -54,29 +54,29 @@ type Config struct {
 	Memory admission.Memory
 }
 
-// Gateway is the way from the protocols of one process to a cluster. It is safe for concurrent use.
+// Gateway connects the protocols of one process to a cluster. It is safe for concurrent use.
 type Gateway struct {
 	Logger    hclog.Logger
 	Own       User // the gateway itself
-	Anonymous User // whoever shows no key
+	Anonymous User // a caller without a key
 
 	config      Config
 	mode        dfs.Mode
 	hosts       []string
 	certificate *edge.CertFiles // nil without TLS
 
-	users   lru.Cache[[sha256.Size]byte, User] // by the hash of the key
-	signers lru.Cache[string, signers]         // by access key ID
-	missed  lru.Cache[string, time.Time]       // when an access key ID was not found
-	lookups singleflight.Group
-	strange *semaphore.Weighted // lookups of keys that are not known yet
+	users       lru.Cache[[sha256.Size]byte, User] // by the hash of the key
+	signers     lru.Cache[string, signers]         // by access key ID
+	missed      lru.Cache[string, time.Time]       // when an access key ID was not found
+	lookups     singleflight.Group
+	lookupSlots *semaphore.Weighted // bounds the concurrent lookups of keys that are not known yet
 
 	unknownNames, unknownTemporary *rate.Limiter // see lookups.go
 
 	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
-	trusted      bool                     // the NameNodes believe what it says of a connection
+	trusted      bool                     // the NameNodes believe what the gateway says of a connection; see Vouch
 	health       healthCheck
-	outage       atomic.Pointer[chan struct{}] // closed at its end; nil while there is none
+	outage       atomic.Pointer[chan struct{}] // nil while the cluster has a quorum; closed when the outage ends
 
 	encryptionRequired atomic.Bool // see EncryptionRequired
 
@@ -100,12 +100,12 @@ type Gateway struct {
 	tasks sync.WaitGroup
 }
 
-// Open asks the cluster whether it is secured. The caller must call Close.
+// Open returns a gateway, after asking the cluster whether it is secured. The caller must call Close.
 func Open(ctx context.Context, config Config) (*Gateway, error) {
 	config.Client.Notice, config.Client.Relayed = nil, true
 	g := &Gateway{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
-		strange: semaphore.NewWeighted(maxLookups), auditStrangers: rate.NewLimiter(10, 500),
+		lookupSlots: semaphore.NewWeighted(maxLookups), auditStrangers: rate.NewLimiter(10, 500),
 		unknownNames: newLookupBudget(), unknownTemporary: newLookupBudget(),
 	}
 	g.divide(config.Memory)
@@ -118,7 +118,7 @@ func Open(ctx context.Context, config Config) (*Gateway, error) {
 		g.Close()
 		return nil, err
 	}
-	if g.Keyless() || g.HasCredential() { // the NameNodes would count each look as a rejection
+	if g.Keyless() || g.HasCredential() { // without a credential, the NameNodes would count each poll as a rejection
 		g.tasks.Go(g.watchQuorum)
 	}
 	return g, nil
@@ -186,7 +186,7 @@ func (g *Gateway) open(ctx context.Context) (err error) {
 	return err
 }
 
-// Close is called when no face is served any more.
+// Close stops the gateway's background tasks and closes its clients. Call it when no protocol is served any more.
 func (g *Gateway) Close() {
 	g.end()
 	g.tasks.Wait()
@@ -243,10 +243,10 @@ func (g *Gateway) ServeMetrics(ctx context.Context, listener net.Listener) error
 
 // Record is one request, for the metrics and the audit log.
 type Record struct {
-	Protocol, Operation string // from small sets
-	Code                string // of the response; likewise
+	Protocol, Operation string // labels of metrics, so they must have few values
+	Code                string // of the response; also a label
 	ID                  string // the trace ID
-	Key                 string // name of the one that was proved
+	Key                 string // the name of the authenticated key; "" for none
 	Address, Subject    string
 	Began               time.Time
 	In, Out             int64 // bytes
@@ -275,7 +275,7 @@ func (g *Gateway) record(r *Record, objects []audit.Object) {
 	case g.Logger.IsDebug():
 		g.Logger.Debug("request answered", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)
 	}
-	if g.audit.On() && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
+	if g.audit.On() && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // anonymous requests must not flood the log
 		g.audit.Add(audit.Record{
 			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Protocol + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
 			Person: r.Person, RoleARN: r.RoleARN, Reason: r.Reason,
@@ -283,8 +283,8 @@ func (g *Gateway) record(r *Record, objects []audit.Object) {
 	}
 }
 
-// ETag returns that of a file, in quotes. One that did not come through S3 has no MD5; the "-1"
-// tells tools not to take its ETag for one.
+// ETag returns the ETag of a file, in quotes. A file that was not written through S3 has no MD5, so its ETag is
+// made from its version and ends in "-1", which tells tools not to take it for an MD5.
 func ETag(e client.Entry) string {
 	if tag, ok := e.Attributes.Get(dfs.AttrETag); ok {
 		return `"` + tag + `"`

@@ -14,7 +14,7 @@ import (
 
 const (
 	healthTimeout  = 3 * time.Second // outlasts a failover, and not the timeout of a usual probe
-	healthCacheTTL = time.Second     // everybody may ask, so few requests reach the cluster
+	healthCacheTTL = time.Second     // anybody may probe; the cache keeps most probes from the cluster
 )
 
 const noLeader = "no NameNode leader responds; see 'dfs status'"

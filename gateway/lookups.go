@@ -9,9 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Each lookup goes into the audit log of a NameNode under the name of the gateway, and a stranger is
-// not to flush that log. So the lookups of names that the gateway does not know have a budget, which
-// only those spend that find nothing.
+// A lookup asks the NameNodes for the secrets of an access key ID. Each lookup goes into the audit log of a
+// NameNode under the name of the gateway, and an unauthenticated caller must not be able to flood that log. So
+// lookups of IDs that the gateway does not know are rate limited. Only a lookup that finds nothing (a miss) spends
+// a token of that budget.
 
 const (
 	maxLookups    = 64 // of unknown keys, at once
@@ -24,7 +25,8 @@ var errTooManyLookups = dfs.Errorf(dfs.OverLimit, "this gateway is asked for too
 
 func newLookupBudget() *rate.Limiter { return rate.NewLimiter(missesPerSec, missesAtFirst) }
 
-// admitLookup waits for the turn of a name. The caller tells done how its lookup has ended.
+// admitLookup waits until an unknown access key ID may be looked up, or fails if the budget is spent. The caller
+// must pass the result of its lookup to done.
 func (g *Gateway) admitLookup(name string) (done func(error), _ error) {
 	budget := g.unknownNames
 	if dfs.IsTemporaryID(name) { // new ones come all the time, and must not wait for a program with a wrong key
@@ -32,24 +34,25 @@ func (g *Gateway) admitLookup(name string) (done func(error), _ error) {
 	}
 	ctx, cancel := context.WithTimeout(g.ctx, lookupWait)
 	defer cancel()
-	if g.strange.Acquire(ctx, 1) != nil {
+	if g.lookupSlots.Acquire(ctx, 1) != nil {
 		return nil, errTooManyLookups
 	}
 	if budget.Tokens() < 1 {
-		g.strange.Release(1)
+		g.lookupSlots.Release(1)
 		return nil, errTooManyLookups
 	}
 	return func(err error) {
 		if dfs.Hidden(err) {
 			budget.Reserve() // lookups that ran side by side may leave a debt
 		}
-		g.strange.Release(1)
+		g.lookupSlots.Release(1)
 	}, nil
 }
 
-// staysMissing tells whether an access key ID that was not found needs no further lookup. Its program
-// may go on trying, and must neither spend the budget nor be told to try again. A temporary credential
-// never comes back. A key may be made at any moment, so it is looked up while the budget is ample.
+// staysMissing tells whether an access key ID that was recently not found can be refused without another lookup. A
+// program with a wrong key may go on trying, and must neither spend the budget nor be told to try again. A
+// temporary credential never comes back, so its miss is remembered for signersFor. A key may be created at any
+// moment, so its miss counts only for a second, and only while less than half of the budget is left.
 func (g *Gateway) staysMissing(accessKey string) bool {
 	at, missed := g.missed.Get(accessKey)
 	if !missed {

@@ -10,21 +10,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A request waits for a leader, so that a failover fails none. Once the cluster has had none for
-// longer than a failover takes, waiting only keeps clients from trying elsewhere.
+// Normally a request waits for a leader, so that a failover fails no request. Once the cluster has had no leader
+// for longer than a failover takes, waiting only keeps clients from trying elsewhere. The gateway then declares an
+// outage, and refuses requests until a leader responds again.
 
 const (
-	quorumInterval = 2 * time.Second // between two looks at the leader
+	quorumInterval = 2 * time.Second // between two polls of the leader
 	shortestOutage = 5 * time.Second
 	retryPause     = 50 * time.Millisecond
 	usualTimeout   = 20 * time.Second
-	// recoveryWait lets a request pass that comes just after the leader, and before the gateway has found it.
+	// recoveryWait is how long a request waits for an outage to end. The leader may be back although the gateway
+	// has not noticed it yet.
 	recoveryWait = 2 * time.Second
 )
 
 var errNoQuorum = dfs.Errorf(dfs.Unavailable, "the cluster has no quorum: no NameNode leader responds; see 'dfs status'")
 
-// watchQuorum notes outages until the gateway is closed.
+// watchQuorum sets and clears g.outage until the gateway is closed.
 func (g *Gateway) watchQuorum() {
 	timeout := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
 	for {
@@ -50,7 +52,8 @@ func (g *Gateway) watchQuorum() {
 	}
 }
 
-// hearsOfLeader asks in a way that leaves no line in the audit log of a NameNode.
+// hearsOfLeader tells whether a NameNode knows of a leader, or at least responds with a rejection. Unlike
+// leaderResponds, it leaves no line in the audit log of a NameNode.
 func (g *Gateway) hearsOfLeader() bool {
 	ctx, cancel := context.WithTimeout(g.ctx, quorumInterval)
 	defer cancel()
@@ -81,7 +84,7 @@ func isUnresponsive(err error) bool {
 	return code == dfs.Unavailable || code == dfs.Timeout || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// CheckQuorum refuses a request while the cluster is known to have none. Errors: dfs.Unavailable.
+// CheckQuorum refuses a request while the cluster is known to have no quorum. Errors: dfs.Unavailable.
 func (x *Exchange) CheckQuorum() error {
 	over := x.gateway.outage.Load()
 	if over == nil {

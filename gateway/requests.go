@@ -30,8 +30,8 @@ func (m *s3Meter) record(r *Record) {
 	}
 }
 
-// isOverload tells whether a request was refused because of the others. Strangers can cause too many
-// lookups, which more memory would not help.
+// isOverload tells whether a request was refused because the gateway was full. Too many lookups do not count:
+// unauthenticated callers can cause them, and more memory would not help.
 func isOverload(err error) bool {
 	return dfs.CodeOf(err) == dfs.OverLimit && !errors.Is(err, errTooManyLookups) && !errors.Is(err, dfs.ErrTableFull)
 }

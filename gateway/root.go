@@ -12,8 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// plenty is the free bytes that somebody is told who may not know them. With none, desktops
-// would not even try to write.
+// plenty is the most free bytes that are reported, and so what a user is told who may not know the real number. If
+// they were told zero, desktop clients would not even try to write.
 const plenty = 1 << 50
 
 // ChunkRecord is about how many bytes of memory an open file takes for each of its chunks.
@@ -35,9 +35,9 @@ func (r Root) join(name string) (dfs.Path, error) {
 	return dfs.ParsePath(path.Join(r.dir.String(), path.Clean("/"+name)))
 }
 
-// Resolve returns the path in the cluster for one of the protocol. Neither ".." nor a symbolic link
-// leads out of the root; last says whether a link at the end will be followed. A link that is made
-// just after this call is not seen, so what binds a user is the grants of the key.
+// Resolve returns the path in the cluster for a path of the protocol. Neither ".." nor a symbolic link leads out of
+// the root; last says whether a link in the last component will be followed. A link that is made just after this
+// call is not seen, so the root is no security boundary: only the grants of the user's key are.
 func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
 	full, err := r.join(name)
 	if err != nil || r.dir.IsRoot() || full == r.dir {
@@ -49,8 +49,8 @@ func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (d
 	return full, err
 }
 
-// Reach is Resolve for a protocol that compares paths: also without a root, the result has no link on
-// the way, unless the user may not look at the directories there.
+// Reach is Resolve for a protocol that compares paths. It also resolves symbolic links when the root is "/", where
+// Resolve skips that. If the user may not look at the directories on the way, the links stay in the result.
 func (r Root) Reach(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
 	full, err := r.Resolve(ctx, user, name, last)
 	if err != nil || !r.dir.IsRoot() || full == r.dir {
@@ -63,8 +63,8 @@ func (r Root) Reach(ctx context.Context, user User, name string, last bool) (dfs
 	return reached, err
 }
 
-// ReachFile is Reach for a file that may be created. With no further request, it also tells whether
-// the user sees a directory there that lacks the name.
+// ReachFile is Reach for a file that may be about to be created. The result free, which costs no further request,
+// says that the user can see the parent directory and that the name does not exist in it.
 func (r Root) ReachFile(ctx context.Context, user User, name string) (full dfs.Path, free bool, err error) {
 	if full, err = r.join(name); err != nil {
 		return full, false, err
@@ -82,6 +82,7 @@ func (r Root) ReachFile(ctx context.Context, user User, name string) (full dfs.P
 	return full, false, err
 }
 
+// reach resolves the symbolic links in a path. It follows a link in the last component only if last is set.
 func (u User) reach(ctx context.Context, full dfs.Path, last bool) (dfs.Path, error) {
 	followed, kept := full, ""
 	if !last {
@@ -94,7 +95,7 @@ func (u User) reach(ctx context.Context, full dfs.Path, last bool) (dfs.Path, er
 	return dfs.ParsePath(path.Join(reached, kept))
 }
 
-// Name undoes Resolve. What lies outside is the root.
+// Name undoes Resolve. It returns "/" for a path outside the root.
 func (r Root) Name(full string) string {
 	if rest, ok := strings.CutPrefix(full, strings.TrimSuffix(r.dir.String(), "/")+"/"); ok {
 		return "/" + rest
@@ -105,8 +106,9 @@ func (r Root) Name(full string) string {
 // Is tells whether a path in the cluster is the root.
 func (r Root) Is(full dfs.Path) bool { return full == r.dir }
 
-// ExplainMissing is for a download that has found nothing. It returns the rejection of a key that may only
-// upload there, or else missing. Clients look before they upload, so a look of that key never finds anything.
+// ExplainMissing chooses the error for a download that has found nothing. Clients check a path before they upload,
+// so a key that may only upload there is told "not found" for every path. For such a key, ExplainMissing returns
+// the NameNodes' rejection. Otherwise it returns missing.
 func (u User) ExplainMissing(ctx context.Context, path string, missing error) error {
 	if _, err := u.Usage(ctx, path); errors.Is(err, client.ErrForbidden) {
 		return err

@@ -15,16 +15,16 @@ import (
 // client turns out slow, and goes on in steps of leanBytes. After each leanRound it may borrow again.
 const (
 	slowRate   = 1 << 20     // bytes a second
-	rateWindow = time.Second // of waiting for the client, after which its rate is judged
+	rateWindow = time.Second // of waiting for the client, after which its rate is measured
 	leanRound  = 16 << 20    // bytes
-	freeLayout = 64 << 10    // bytes of a file's list of chunks that a transfer has for sure
+	freeLayout = 64 << 10    // bytes for a file's list of chunks that every download is guaranteed
 )
 
 // errSlowClient ends a round of a download.
 var errSlowClient = errors.New("the client is slow")
 
-// Send answers with a range of a file. The status waits for the first bytes, so that a file that
-// cannot be read gets a rejection.
+// Send responds with a range of a file. The status is written only with the first bytes, so that a file that cannot
+// be read still gets an error response.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
 	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
 		whole := shortBodies.Get().(*bytes.Buffer)
@@ -48,8 +48,9 @@ func (x *Exchange) Send(status int, file *client.File, offset, length int64) err
 	return nil
 }
 
-// admitDownload counts the list of chunks as memory of transfers. In the request's account, slow
-// downloads would use up what listings need.
+// admitDownload waits for a transfer slot, and moves the memory of the file's list of chunks (layout bytes) from
+// the request's account to the reserve of transfers. If it stayed in the account, slow downloads would use up the
+// budget that listings need.
 func (x *Exchange) admitDownload(layout int64) error {
 	if err := x.gateway.admitTransfer(x.Context, x.Address, x.Defer); err != nil {
 		return err
@@ -64,7 +65,8 @@ func (x *Exchange) admitDownload(layout int64) error {
 	return nil
 }
 
-// replaced has the caller try again when the content is gone: the path may well have a newer file.
+// replaced turns "not found" during a download into an error that clients retry: the content is gone, but the path
+// may well have a newer file.
 func replaced(err error) error {
 	if errors.Is(err, client.ErrNotFound) {
 		return dfs.Errorf(dfs.Unavailable, "%w", err)
@@ -72,7 +74,8 @@ func replaced(err error) error {
 	return err
 }
 
-// download is the writer of a response's body. A round that fails may leave a Write behind.
+// download is the writer of a response's body. It works in rounds, each of which is one File.WriteRange with a
+// fixed amount of memory. A round that fails may leave a goroutine behind that still calls Write.
 type download struct {
 	x      *Exchange
 	status int
@@ -83,7 +86,7 @@ type download struct {
 	borrowed bool // this round has more than leanBytes
 	slow     bool
 
-	waited time.Duration // for the client, since its rate was last judged
+	waited time.Duration // for the client, since its rate was last measured
 	taken  int64         // bytes in that time
 }
 
@@ -127,7 +130,7 @@ func (w *download) Write(p []byte) (written int, _ error) {
 	return written, nil
 }
 
-// evaluate notes that the client has taken some bytes in some time.
+// evaluate records that the client has received some bytes in some time, and updates w.slow at the end of a window.
 func (w *download) evaluate(bytes int64, took time.Duration) {
 	w.taken += bytes
 	w.waited += took

@@ -27,15 +27,16 @@ type connKey struct{}
 // shortBodies are buffers for what is sent in one piece.
 var shortBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// tellConns lets sendWhole find the connection of a request.
-func tellConns(server *http.Server) {
+// putConnInContext lets sendWhole find the connection of a request.
+func putConnInContext(server *http.Server) {
 	earlier := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(earlier(ctx, conn), connKey{}, conn)
 	}
 }
 
-// sendWhole answers with a short body, whose length the headers say.
+// sendWhole responds with a short body, whose length the caller has put into the headers. On a connection without
+// TLS, it holds the output back and sends headers and body in one write.
 func (x *Exchange) sendWhole(status int, body []byte) error {
 	conn, plain := x.Context.Value(connKey{}).(*edge.CorkedConn)
 	if plain = plain && x.whole.Load(); plain { // else a reader may write "100 Continue"
@@ -52,5 +53,5 @@ func (x *Exchange) sendWhole(status int, body []byte) error {
 	}
 	flushed := http.NewResponseController(x.w).Flush()
 	lost := conn.Release()
-	return untaken(cmp.Or(err, flushed, lost))
+	return clientWriteError(cmp.Or(err, flushed, lost))
 }

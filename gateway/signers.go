@@ -21,8 +21,9 @@ import (
 const (
 	// signersFor is how long the secrets of an access key ID are used while signatures match.
 	signersFor = time.Minute
-	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
-	// each call shows it to the NameNodes.
+	// revealedFor is how old the cached secrets may be when a signature matches none of them. So the new secret of
+	// a renewed key may fail for this long. The old secret stops working at once, since each call shows it to the
+	// NameNodes.
 	revealedFor = time.Second
 )
 
@@ -35,18 +36,19 @@ type Signer struct {
 	person audit.Person
 }
 
-// HasToken tells whether a request of the signer has the right session token. For a key that is "".
+// HasToken tells whether a request has the signer's session token. A permanent key has the token "".
 func (s Signer) HasToken(token string) bool {
 	return subtle.ConstantTimeCompare([]byte(s.token), []byte(token)) == 1
 }
 
+// signers is the cached result of a lookup: one Signer for each secret of an access key ID.
 type signers struct {
 	all []Signer
 	at  time.Time
 }
 
-// FindSigner returns the one whose secret signs accepts, of those that an access key ID has.
-// Errors: dfs.NotFound when it has none, and those of any call.
+// FindSigner returns the signer whose secret the function signs accepts. An access key ID may have several secrets,
+// and FindSigner tries each. Errors: dfs.NotFound when the ID has no secret, and those of any call.
 func (g *Gateway) FindSigner(accessKey string, signs func(secret string) bool) (_ Signer, found bool, _ error) {
 	for _, age := range []time.Duration{signersFor, revealedFor} { // a key may have been renewed
 		all, err := g.signersOf(accessKey, age)
@@ -62,11 +64,11 @@ func (g *Gateway) FindSigner(accessKey string, signs func(secret string) bool) (
 	return Signer{}, false, nil
 }
 
-// ForgetSigner is for an access key ID that the NameNodes have refused.
+// ForgetSigner drops the cached secrets of an access key ID that the NameNodes have refused.
 func (g *Gateway) ForgetSigner(accessKey string) { g.signers.Remove(accessKey) }
 
-// ExpectSigner is for the access key ID of a credential that was just issued. Its first use here
-// then works even if strangers have spent the budget for lookups.
+// ExpectSigner marks the access key ID of a newly issued credential as known. Its first use at this gateway then
+// works even if unauthenticated callers have spent the budget for lookups.
 func (g *Gateway) ExpectSigner(accessKey string) { g.signers.Add(accessKey, signers{}) }
 
 func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, error) {
@@ -110,8 +112,9 @@ func (g *Gateway) askSigners(accessKey string, known bool) (all []Signer, err er
 	return withShortSecret(all), err
 }
 
-// withShortSecret lets a key also sign with the secret that 'dfs admin key show --short' prints. That
-// is the same for all forms of the key. A login gets none: it would be its S3 secret without the session token.
+// withShortSecret adds a signer for the secret that 'dfs admin key show --short' prints. That short secret is the
+// same for all forms of the key, so it is added once. A temporary credential gets none: the short secret would be
+// its S3 secret, usable without the session token.
 func withShortSecret(all []Signer) []Signer {
 	for i, signer := range all {
 		if key, err := credential.ParseKey(signer.secret); err == nil && signer.person.Credential == "" {
@@ -124,9 +127,9 @@ func withShortSecret(all []Signer) []Signer {
 
 var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()
 
-// ActFor returns the user for a signer, and the context that each of its calls must have: with any
-// other they may have the rights of the gateway. Facts are what policies may ask of the request, as
-// an iam.Context.
+// ActFor returns the user for a signer, and the context that each call of that user must have. The user shares the
+// gateway's own client, so a call with any other context may have the rights of the gateway. Facts is an
+// iam.Context: the properties of the request that conditions of policies may test.
 func (g *Gateway) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User) {
 	switch {
 	case signer.behalf != "":
@@ -156,7 +159,8 @@ func (g *Gateway) Vouch(ctx context.Context, user User, password, remote string,
 	if err != nil {
 		return ctx, user, err
 	}
-	// The generation in the password proves nothing: that of the signer belongs to this very secret.
+	// Match by the secret alone. The generation in the password proves nothing, while the signer that has
+	// this secret carries the right generation.
 	signer, found, err := g.FindSigner(string(shown.ID), func(text string) bool {
 		known, err := credential.ParseKey(text)
 		return err == nil && known.Secret.Equal(shown.Secret)

@@ -11,8 +11,8 @@ import (
 // maxSubscriptions bounds the responses that never end. Each keeps a request waiting at the leader.
 const maxSubscriptions = 64
 
-// Subscribe is for a response that never ends by itself. The context ends with the request, and as soon
-// as the gateway is to stop. Errors: dfs.OverLimit.
+// Subscribe takes a slot for a response that never ends by itself, such as a stream of events. The returned context
+// ends with the request, or as soon as the gateway begins to stop. Errors: dfs.OverLimit.
 func (x *Exchange) Subscribe() (context.Context, error) {
 	address := admission.Address(x.Address)
 	if err := x.gateway.subscriptions.Take(address); err != nil {
@@ -44,5 +44,5 @@ func (x *Exchange) Push(part []byte) error {
 	if err == nil {
 		err = http.NewResponseController(x.w).Flush()
 	}
-	return untaken(err)
+	return clientWriteError(err)
 }

@@ -38,7 +38,8 @@ func (g *Gateway) newUser(name, proof string) (User, error) {
 	return User{Client: c, Name: name}, err
 }
 
-// Login returns the user who has a key. Errors: dfs.Unauthenticated, and those of any call.
+// Login verifies the text of a key and returns its user, which is cached. Errors: dfs.Unauthenticated, and those of
+// any call.
 func (g *Gateway) Login(ctx context.Context, text string) (User, error) {
 	if g.Keyless() {
 		return g.Anonymous, nil
@@ -51,10 +52,10 @@ func (g *Gateway) Login(ctx context.Context, text string) (User, error) {
 	if err != nil {
 		return User{}, dfs.Errorf(dfs.Unauthenticated, "the password must be a key, as 'dfs admin key new' prints it: %w", err)
 	}
-	if err := g.strange.Acquire(ctx, 1); err != nil {
+	if err := g.lookupSlots.Acquire(ctx, 1); err != nil {
 		return User{}, err
 	}
-	defer g.strange.Release(1)
+	defer g.lookupSlots.Release(1)
 	user, err := g.newUser(string(key.ID), g.localForm(key))
 	if err != nil {
 		return User{}, err
@@ -64,7 +65,7 @@ func (g *Gateway) Login(ctx context.Context, text string) (User, error) {
 		user.Close()
 		return User{}, err
 	}
-	if who.Temporary != nil { // its text has its own ID, and not the name of its key
+	if who.Temporary != nil { // the text of a temporary credential has its own ID, not the name of its key
 		user.Name = who.Temporary.Key
 		user.Person = PersonOf(*who.Temporary, who.User)
 	}
