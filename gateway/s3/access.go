@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
-// The owner of a bucket, its policy, ownership controls and public access block. The NameNodes keep
-// and enforce them; this only translates.
+// This file serves the owner of a bucket, its policy, ownership controls, public access block and notifications.
+// The NameNodes store and enforce these settings; the gateway only translates.
 
 // access returns a setting of a bucket; for "", only its owner and ownership.
 func (b bucket) access(setting iam.Setting) (admin.BucketAccess, error) {
@@ -25,7 +25,8 @@ func (b bucket) access(setting iam.Setting) (admin.BucketAccess, error) {
 	return found, b.hidden(err)
 }
 
-// hidden tells a bucket that is gone from one whose settings the caller may not see.
+// hidden explains a "not found" from a request for a bucket's settings. The result is NoSuchBucket if the bucket is
+// gone, and AccessDenied if it exists, since the caller then may not see the settings.
 func (b bucket) hidden(err error) error {
 	if missing(err) {
 		_, err = b.entry()
@@ -39,13 +40,14 @@ func (b bucket) setAccess(setting iam.Setting, value string) error {
 	return b.hidden(admin.New(b.user.Client).SetBucketAccess(b.Context, b.dir, string(setting), value))
 }
 
-// owner returns the key that made a bucket. One that nobody has made is shown as the caller's.
+// owner returns the key that created the bucket. A bucket without a recorded owner is shown as the caller's.
 func (b bucket) owner() (string, error) {
 	found, err := b.access("")
 	return cmp.Or(found.Owner, nameOf(b.user)), err
 }
 
-// checkOwner judges a header that says whose a bucket must be.
+// checkOwner refuses the request if a header like x-amz-expected-bucket-owner names another owner than the
+// bucket's.
 func (c *request) checkOwner(header, bucket string) error {
 	expected := c.header.Get(header)
 	if expected == "" || c.op.on == onService || c.op.name == "CreateBucket" {
@@ -81,6 +83,7 @@ func (c *request) makeBucket(attributes client.Attributes) error {
 	return withOwnership(admin.New(c.user.Client).CreateBucket(c.Context, c.bucket.dir, maps.Collect(attributes.All()), ownership, acl))
 }
 
+// withOwnership translates the rejection of an ACL for a bucket whose ownership setting disables ACLs.
 func withOwnership(err error) error {
 	if errors.Is(err, client.ErrACLsDisabled) {
 		return s3err.New(http.StatusBadRequest, "InvalidBucketAclWithObjectOwnership", "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting")

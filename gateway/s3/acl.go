@@ -32,7 +32,7 @@ var (
 	errMalformedACL = s3err.New(http.StatusBadRequest, "MalformedACLError", "The XML you provided was not well-formed or did not validate against our published schema.")
 )
 
-// grantee reads one of a kind: id, uri or emailAddress.
+// grantee returns the name under which a grantee is stored. Its kind is id, uri or emailAddress.
 func grantee(kind, name string) (string, error) {
 	switch kind = strings.ToLower(kind); {
 	case kind == "emailaddress":
@@ -70,8 +70,9 @@ func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 	return acl, true, nil
 }
 
-// addACL adds what the headers wish for a new object. Only the NameNodes know whether its bucket has
-// ACLs, and so whether a wish is kept, ignored or refused: they also get one that makes no sense.
+// addACL adds the ACL that the headers request to the metadata of a new object. Only the NameNodes know whether the
+// bucket has ACLs, and so whether the ACL is kept, ignored or refused. So an invalid ACL is not refused here: it is
+// passed on as a text that describes the mistake.
 func (c *request) addACL(m s3meta.Metadata) {
 	acl, given, bad := headerACL(c.header)
 	if !given || acl.Canned == iam.Private && bad == nil {
@@ -121,7 +122,7 @@ func (c *request) requestACL() (iam.ACL, error) {
 		acl.Grants = append(acl.Grants, iam.Grant{Permission: g.Permission, Grantee: who})
 	}
 	if slices.Equal(acl.Grants, []iam.Grant{{Permission: iam.FullControl, Grantee: cmp.Or(document.Owner.ID, nameOf(c.user))}}) {
-		acl = iam.ACL{Canned: iam.Private} // as it is shown
+		acl = iam.ACL{Canned: iam.Private} // this single grant is how a private ACL is shown
 	}
 	return acl, nil
 }
@@ -174,13 +175,13 @@ func (b bucket) aclOf(e client.Entry) (acl, bucketOwner string, _ error) {
 
 // ownerIn returns the owner that an ACL names, or else that of the bucket.
 func ownerIn(text, bucketOwner string) string {
-	acl, _ := iam.ParseACL(text) // what is none names nobody
+	acl, _ := iam.ParseACL(text) // an invalid ACL names no owner
 	return cmp.Or(acl.Owner, bucketOwner)
 }
 
 func (out *response) replyACL(text, bucketOwner string) error {
 	acl, err := iam.ParseACL(text)
-	if err != nil { // an attribute that came another way; it gives nothing
+	if err != nil { // the attribute was not set through S3, and grants nothing
 		acl = iam.ACL{Canned: iam.Private}
 	}
 	w := s3xml.NewDocument("AccessControlPolicy", 512)

@@ -12,14 +12,15 @@ const (
 
 var besideBuffers = sync.Pool{New: func() any { return new([besideBlock]byte) }}
 
-// besideHash hashes on another processor while the next bytes arrive. MD5 takes longer than all
-// else that is done with a large body. Its goroutines wait only for each other, and Sum for them.
+// besideHash is a hash.Hash that hashes on another processor while the next bytes arrive, because MD5 takes longer
+// than all other work on a large body. Each full block gets a goroutine, which waits only for the goroutine of the
+// previous block. Sum waits for the last one.
 type besideHash struct {
 	inner  hash.Hash
 	block  *[besideBlock]byte // being filled; nil when used is 0
 	used   int
 	queued chan struct{} // holds a token for each block that is not hashed yet
-	last   chan struct{} // closed when the latest of them is
+	last   chan struct{} // closed when the latest block has been hashed
 }
 
 func hashBeside(inner hash.Hash) *besideHash {

@@ -98,10 +98,11 @@ func (c *request) parseCreateBucket() (document bucketConfiguration, _ error) {
 	return document, err
 }
 
-// mayRecreate tells whether CreateBucket succeeds for a bucket that the caller owns, as it does in
-// Amazon's us-east-1. Nothing is changed, so it must ask for no setting and have no ACL to reset.
+// mayRecreate tells whether CreateBucket succeeds for a bucket that the caller already owns, as it does in Amazon's
+// us-east-1. The bucket is left unchanged, so the request must ask for no setting, and the bucket must have no ACL
+// that the request would reset.
 func (c *request) mayRecreate(document bucketConfiguration) bool {
-	_, hasACL, _ := headerACL(c.header) // one that is wrong counts too
+	_, hasACL, _ := headerACL(c.header) // an invalid ACL counts too
 	asksForSettings := hasACL || document.Tags != nil || c.header.Get("X-Amz-Object-Ownership") != "" || c.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != ""
 	if asksForSettings || cmp.Or(document.Region, c.protocol.region()) != signature.DefaultRegion {
 		return false
@@ -193,8 +194,9 @@ func missing(err error) bool {
 	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || errors.Is(err, client.ErrIsSymlink)
 }
 
-// denied is for a change that makes what is missing. If it finds nothing, the caller may not see
-// the place, or the bucket is gone.
+// denied explains a "not found" from a change that would have created whatever is missing. Such an error can only
+// mean that the bucket is gone (NoSuchBucket), or that the caller may not see the path (Forbidden). Other errors
+// pass unchanged.
 func (b bucket) denied(err error) error {
 	if !errors.Is(err, client.ErrNotFound) {
 		return err
@@ -203,7 +205,7 @@ func (b bucket) denied(err error) error {
 	return cmp.Or(lacking, dfs.Errorf(dfs.Forbidden, "%w", err))
 }
 
-// setting returns an attribute of the bucket.
+// setting returns an attribute of the bucket, or the error lacking if the attribute is not set.
 func (b bucket) setting(name string, lacking s3err.Error) (string, error) {
 	entry, err := b.entry()
 	value, ok := entry.Attributes.Get(name)

@@ -17,7 +17,7 @@ func badChecksum(s s3meta.Checksum) s3err.Error {
 	return s3err.New(http.StatusBadRequest, "BadDigest", "The "+string(s.Algorithm)+" you specified did not match the calculated checksum.")
 }
 
-// tellChecksum puts that of a whole object into the response.
+// tellChecksum puts the checksum of a whole object into the response.
 func (out *response) tellChecksum(s s3meta.Checksum) {
 	out.set(s.Header(), s.Value)
 	out.set("x-amz-checksum-type", s.Type())
@@ -44,7 +44,8 @@ func checksumKind(h http.Header) (string, error) {
 	return kind, nil
 }
 
-// checksumInHeader returns the one that a request gives, without a look at its value.
+// checksumInHeader returns the checksum in a request's x-amz-checksum-ALGORITHM header, without validating its
+// value. It returns the zero Checksum if there is no such header.
 func checksumInHeader(h http.Header) (given s3meta.Checksum, _ error) {
 	for name, values := range h {
 		rest, ok := strings.CutPrefix(name, "X-Amz-Checksum-")
@@ -63,8 +64,8 @@ func checksumInHeader(h http.Header) (given s3meta.Checksum, _ error) {
 	return given, nil
 }
 
-// promised returns the checksum of the body that a header gives. One that is announced for the
-// trailer has no value yet.
+// promised returns the checksum that the headers promise for the body, or the zero Checksum. If the checksum is
+// announced for the trailer, the result has an algorithm but no value yet.
 func (c *request) promised() (s3meta.Checksum, error) {
 	named, err := algorithmIn(c.header, "X-Amz-Sdk-Checksum-Algorithm")
 	if err != nil {

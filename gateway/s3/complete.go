@@ -21,6 +21,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file serves CompleteMultipartUpload. It checks the listed parts against the stored ones, and composes the
+// object from their chunks. The type upload in multipart.go says how an upload is stored.
+
 const (
 	minPart   = 5 << 20 // bytes, but for the last one
 	partBytes = 2 << 10 // about the memory that an open part takes
@@ -77,7 +80,7 @@ func (c *request) parseCompletion() (q completion, err error) {
 	return q, err
 }
 
-// etag returns that of the object, without quotes, or "" if that of a part is no MD5.
+// etag returns the ETag of the completed object, without quotes. It returns "" if the ETag of a part is not an MD5.
 func (q *completion) etag() string {
 	all := md5.New()
 	for _, part := range q.Parts {
@@ -93,15 +96,18 @@ func (q *completion) etag() string {
 	return fmt.Sprintf("%x-%d", all.Sum(nil), len(q.Parts))
 }
 
-// completeUpload has the object take over the chunks of the parts. One entry of the log shows the
-// object and deletes the upload.
+// completeUpload has the object take over the chunks of the parts. One entry of the Raft log publishes the object
+// and deletes the upload.
+//
+// A retry of this request fails at first, because the upload is gone. So after an error completeUpload looks at the
+// object: if that was made from this upload ID and has the expected ETag, the request succeeds.
 func (c *request) completeUpload() error {
 	q, err := c.parseCompletion()
 	if err != nil {
 		return err
 	}
 	made, err := c.complete(&q)
-	if err != nil { // it may be a repetition, also of one that was still under way
+	if err != nil { // this may be a retry, also of a request that was still under way
 		if gateway.Status(err) != http.StatusServiceUnavailable {
 			made, _ = c.bucket.stat(c.key, "") // else the first error stands
 		}
@@ -135,7 +141,7 @@ func (c *request) complete(q *completion) (out client.Object, _ error) {
 		return out, err
 	}
 	want := c.conditions()
-	if want == (conditions{}) { // MinIO judges them at the start, so its clients may send them only there
+	if want == (conditions{}) { // MinIO checks them at CreateMultipartUpload, so its clients may send them only there
 		for name, value := range want.byHeader() {
 			*value = attribute(u.Entry, name)
 		}
@@ -158,13 +164,13 @@ func (c *request) complete(q *completion) (out client.Object, _ error) {
 	made, err := c.bucket.compose(to, parts)
 	if err != nil {
 		_, ended := c.upload()
-		return out, cmp.Or(ended, c.verdict(to, c.bucket.denied(err)))
+		return out, cmp.Or(ended, c.explainCommit(to, c.bucket.denied(err)))
 	}
-	_ = c.user.Remove(c.Context, c.bucket.uploads()) // it stays while it holds others
+	_ = c.user.Remove(c.Context, c.bucket.uploads()) // fails while the directory holds other uploads
 	return client.Object{Size: made.Size, MTime: time.Now(), Attributes: to.Attributes, VersionID: made.VersionID}, nil
 }
 
-// openParts makes sure that the parts are those that the request names.
+// openParts opens the parts that the request names, and checks their order, sizes, ETags and checksums.
 func (b bucket) openParts(u upload, named []namedPart) (out []client.Part, _ error) {
 	for i, part := range named {
 		switch {
@@ -228,7 +234,8 @@ func (u upload) checkPart(e client.Entry, named namedPart) error {
 	return nil
 }
 
-// describe returns the attributes of the object, if it is what the request says.
+// describe returns the attributes of the completed object. It fails if the size or the checksum that the request
+// gives does not match the parts. A composite checksum may be given with or without its "-N" count of parts.
 func (u upload) describe(q *completion, parts []client.Part) (out client.Attributes, _ error) {
 	sizes, total := make([]int64, len(parts)), int64(0)
 	for i, part := range parts {

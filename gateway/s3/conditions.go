@@ -15,6 +15,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file evaluates headers like If-Match. For a read, the gateway checks them itself. For a change, it turns
+// them into an expectation, which the NameNodes check atomically with the change.
+
 func unquote(etag string) string { return strings.Trim(etag, `"`) }
 
 // matchesETag tells whether a header like If-Match names an ETag. Quotes may be left out.
@@ -37,8 +40,8 @@ func pastDate(h http.Header, name string) (time.Time, bool) {
 	return at, err == nil && !at.After(time.Now())
 }
 
-// checkRead judges the conditions of a read in the order of RFC 9110. Those of a copy's source have
-// a prefix, and fail with PreconditionFailed in place of NotModified.
+// checkRead evaluates the conditions of a read in the order of RFC 9110. For the source of a copy, prefix is
+// "X-Amz-Copy-Source-", and the conditions fail with PreconditionFailed in place of NotModified.
 func checkRead(h http.Header, e client.Entry, prefix string) error {
 	match, noneMatch := strings.Join(h[prefix+"If-Match"], ","), strings.Join(h[prefix+"If-None-Match"], ",")
 	if match != "" && !matchesETag(match, gateway.ETag(e)) {
@@ -68,8 +71,8 @@ func checkRead(h http.Header, e client.Entry, prefix string) error {
 	return response
 }
 
-// oneETag returns the ETag that the NameNodes are to compare for a header like If-Match. Of several it
-// is the one that the version has now.
+// oneETag reduces a header like If-Match to the single ETag that the NameNodes are to compare. From a list, it
+// picks the ETag that the version has now. If none matches, it returns the list as one value, which no object has.
 func (b bucket) oneETag(key, version, list string) (string, error) {
 	if strings.Contains(list, ",") {
 		o, err := b.stat(key, version)
@@ -106,7 +109,7 @@ func (c *request) conditions() conditions {
 type expectation struct {
 	client.ObjectMatch
 	absent     bool // there is no such object
-	optimistic bool // it is what the gateway has found, not what the request says
+	optimistic bool // the expectation is the state that the gateway has seen, not one that the request names
 }
 
 // forExisting returns the expectation for a change that has no effect on an absent object.
@@ -117,8 +120,9 @@ func (e expectation) forExisting() client.ObjectMatch {
 	return e.ObjectMatch
 }
 
-// expect turns conditions into an expectation. The NameNodes only compare for equality. So the gateway
-// judges the other conditions now, and has the change fail if the object changes meanwhile.
+// expect turns conditions into an expectation. The NameNodes only compare for equality. So the gateway itself
+// evaluates If-Unmodified-Since and an If-None-Match with ETags, against the object as it is now. It then expects
+// that very version of the content, so that the change fails if the object changes meanwhile.
 func (b bucket) expect(key, version string, want conditions) (out expectation, err error) {
 	if out.ObjectMatch, err = b.parseMatch(key, version, want); err != nil {
 		return out, err
@@ -146,7 +150,7 @@ func (b bucket) expect(key, version string, want conditions) (out expectation, e
 	return out, nil
 }
 
-// parseMatch returns the conditions that the NameNodes can judge.
+// parseMatch returns the conditions that the NameNodes can check by equality: ETag, size and time of modification.
 func (b bucket) parseMatch(key, version string, want conditions) (out client.ObjectMatch, err error) {
 	if want.modified != "" {
 		if out.MTime, err = signature.ParseDate(want.modified); err != nil {
@@ -162,9 +166,10 @@ func (b bucket) parseMatch(key, version string, want conditions) (out client.Obj
 	if out.ETag, err = b.oneETag(key, version, want.match); err != nil || want.modified == "" {
 		return out, err
 	}
-	// The NameNodes compare the time of the file, so they get the content version which has this Last-Modified.
+	// The NameNodes would compare the file's own time, which may differ from S3's Last-Modified. So compare the
+	// time here, and give them the content version that has it.
 	found, err := b.objects().Stat(b.Context, key, version)
-	if err != nil { // they have their own say about what is missing, or may not be read
+	if err != nil { // leave it to the NameNodes to reject an object that is missing or may not be read
 		return out, nil
 	}
 	if found.LastModified().Unix() != out.MTime.Unix() {

@@ -56,12 +56,12 @@ func incomplete(err error) error {
 	return err
 }
 
-// content reads the bytes of an object or a document. It ends with io.EOF only when they are as
-// many as was said, and have every digest and signature that the request gives.
+// content reads the bytes of an object or a document. It ends with io.EOF only if the bytes have the announced
+// length and match every digest and signature of the request.
 type content struct {
 	source      io.Reader
 	chunks      *signature.ChunkReader // the source, if its trailer has the checksum
-	size        int64                  // that was said; -1 if none was
+	size        int64                  // that the request has announced; -1 if unknown
 	least, most int64
 	count       int64 // read so far
 	end         error
@@ -94,8 +94,8 @@ func (c *request) verified(r io.Reader, size int64, promised s3meta.Checksum) (*
 	return body, nil
 }
 
-// content returns the body of PutObject or UploadPart, without the encoding aws-chunked. It gets a
-// checksum by the fallback, or else by CRC64NVME, if none is promised.
+// content returns the body of PutObject or UploadPart, decoded from aws-chunked. If the request promises no
+// checksum, one is computed with the algorithm fallback, or with CRC64NVME if that is "".
 func (c *request) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (*content, error) {
 	var source io.Reader = rawBody{c.Exchange}
 	var trailing *signature.ChunkReader
@@ -124,8 +124,9 @@ func (c *request) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (
 	return body, err
 }
 
-// provesLength tells whether a request without a body and a length surely means an empty object. Some
-// proxies drop a length of 0, but one that has dropped a body must not empty an object.
+// provesLength tells whether a request with neither a body nor Content-Length surely means an empty object: it has
+// a digest to verify, or its key ends in a slash. Some proxies drop a length of 0, but a proxy that has dropped a
+// body must not empty an object.
 func (c *request) provesLength(promised s3meta.Checksum) bool {
 	hasDigest := len(c.signed.Payload.Hash) == 2*sha256.Size || c.header["Content-Md5"] != nil || promised.Value != ""
 	return hasDigest || strings.HasSuffix(c.key, "/")
@@ -188,7 +189,7 @@ func (c *content) verify() error {
 	return nil
 }
 
-// etag and describe are asked after the end.
+// etag returns the ETag in quotes. Call it, and describe, only after the content was read to its end.
 func (c *content) etag() string { return `"` + hex.EncodeToString(c.md5.Sum(nil)) + `"` }
 
 func (c *content) describe(m s3meta.Metadata) (client.Attributes, error) {
@@ -204,7 +205,7 @@ func (c *request) document(limit int) ([]byte, error) {
 		return nil, tooLong
 	}
 	var promised s3meta.Checksum
-	if c.op.name != "CompleteMultipartUpload" { // there it is that of the object
+	if c.op.name != "CompleteMultipartUpload" { // whose checksum header describes the object, not the body
 		var err error
 		if promised, err = c.promised(); err != nil {
 			return nil, err

@@ -19,6 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file serves CopyObject and UploadPartCopy. A copy shares the chunks of its source where it can, so it reads
+// the data only to compute a checksum or to rewrite a chunk that cannot be shared.
+
 // copySource is what x-amz-copy-source names.
 type copySource struct{ bucket, key, version string }
 
@@ -51,7 +54,8 @@ func (c *request) parseCopy() (copySource, error) {
 	return s, c.checkOwner("X-Amz-Source-Expected-Bucket-Owner", s.bucket)
 }
 
-// source opens a range of what a copy is made from, if that meets the conditions. For all of it, ranges is "".
+// source opens a range of the source of a copy, if the source meets the x-amz-copy-source-if conditions. For the
+// whole object, ranges is "".
 func (c *request) source(s copySource, ranges string) (object, span, error) {
 	needed := func(e client.Entry) (span, error) {
 		if err := checkRead(c.header, e, "X-Amz-Copy-Source-"); err != nil {
@@ -93,7 +97,8 @@ func digestOf(o object, offset, length int64, algorithm s3meta.Algorithm) (out *
 	return out, err
 }
 
-// reserve takes the memory for what a copy has to read, or cannot share and has to write anew: one chunk.
+// reserve takes the memory of one chunk, for the data that a copy has to read or rewrite. Only the first call of a
+// request has an effect.
 func (c *request) reserve(size, chunkSize int64) (err error) {
 	if !c.reserved {
 		err = c.ReserveCopy(min(size, chunkSize))
@@ -102,7 +107,7 @@ func (c *request) reserve(size, chunkSize int64) (err error) {
 	return err
 }
 
-// share makes a file of a range of an object, whose chunks both then have.
+// share stores a range of an object as a new object or part, which shares the chunks of the source.
 func (c *request) share(to commit, from object, offset, length int64) (client.UploadResult, error) {
 	var parts []client.Part
 	if length > 0 {
@@ -165,6 +170,7 @@ func (c *request) copyObject() error {
 	return c.out.reply(w, "CopyObjectResult")
 }
 
+// copy makes one attempt at CopyObject. As at Amazon, a copy of an object onto itself must change something.
 func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 	from, wanted, err := c.source(q.source, c.header.Get("X-Amz-Copy-Source-Range"))
 	if err != nil {
@@ -182,7 +188,7 @@ func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 		if !q.replaceMetadata && !q.replaceTags && !namesOtherClass && c.header.Get(encryptionHeader) == "" {
 			return out, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
-		to.Match.Version = from.Version // or it could undo a write
+		to.Match.Version = from.Version // else the copy could undo a concurrent write
 	} else if !q.replaceTags {
 		c.requestTags(attribute(from.Entry, dfs.AttrTags))
 	}
@@ -203,10 +209,10 @@ func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 	}
 	made, err := c.share(to, from, 0, from.Size)
 	c.out.tellNewVersion(made.VersionID)
-	return client.Entry{Size: from.Size, MTime: time.Now(), Version: made.Version, Attributes: to.Attributes}, c.verdict(to, err)
+	return client.Entry{Size: from.Size, MTime: time.Now(), Version: made.Version, Attributes: to.Attributes}, c.explainCommit(to, err)
 }
 
-// metadata returns that of the copy, but for its checksum.
+// metadata returns the metadata of the copy, except for its checksum.
 func (q *copyRequest) metadata(from client.Entry) s3meta.Metadata {
 	m := s3meta.Given(from.Attributes)
 	if q.replaceMetadata {
@@ -253,7 +259,7 @@ func (c *request) uploadPartCopy() error {
 		return err
 	}
 	if _, err := c.share(to, from, s.offset, s.length); err != nil {
-		return u.verdict(err)
+		return u.explainGone(err)
 	}
 	c.tellEncryption()
 	w := s3xml.NewDocument("CopyPartResult", 256)

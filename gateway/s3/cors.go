@@ -37,7 +37,8 @@ func (c *request) getBucketCors() error {
 	return c.out.replyXML(s3meta.CORS{Rules: s3meta.DecodeCORS(text)})
 }
 
-// corsRules returns those of the bucket, or else the rule for the origins of the gateway's settings.
+// corsRules returns the CORS rules of the bucket. If it has none, the result is one rule for Config.CORSOrigins, if
+// that is set.
 func (c *request) corsRules() ([]s3meta.CORSRule, error) {
 	rules, err := c.ownCORSRules()
 	if origins := c.protocol.config.CORSOrigins; err != nil && origins != "" && s3err.From(err).Status < http.StatusInternalServerError {
@@ -46,7 +47,8 @@ func (c *request) corsRules() ([]s3meta.CORSRule, error) {
 	return rules, err
 }
 
-// ownCORSRules looks with the gateway's own key, because a browser asks without one.
+// ownCORSRules reads the bucket's rules with the gateway's own key, because a browser's preflight request has no
+// key.
 func (c *request) ownCORSRules() ([]s3meta.CORSRule, error) {
 	if !s3meta.IsBucketName(c.bucket.name) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
@@ -122,7 +124,8 @@ func (out *response) expose(name string) {
 	}
 }
 
-// allowOrigin comes before the signature, so that a web page can also read an error.
+// allowOrigin adds the CORS headers to the response. It runs before the signature is verified, so that a web page
+// can also read an error.
 func (c *request) allowOrigin() error {
 	if c.header.Get("Origin") == "" {
 		return nil

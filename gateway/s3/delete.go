@@ -17,8 +17,8 @@ import (
 
 const maxDeletes = 1000 // of one request
 
-// doomed is an item of DeleteObjects.
-type doomed struct {
+// deleteItem is an item of DeleteObjects.
+type deleteItem struct {
 	Key                          string
 	VersionID                    string `xml:"VersionId"`
 	ETag, LastModifiedTime, Size string
@@ -64,14 +64,14 @@ func (c *request) deleteObject() error {
 type deletion struct {
 	XMLName xml.Name `xml:"Delete"`
 	Quiet   bool
-	Objects []doomed      `xml:"Object"`
+	Objects []deleteItem  `xml:"Object"`
 	Ignored s3xml.Unknown `xml:",any"`
 }
 
 var errNotTried = s3err.New(http.StatusServiceUnavailable, "NotTried", "The request failed before it came to this object.")
 
-// removeItem has policies take the ETag of an item for its If-Match.
-func (c *request) removeItem(o doomed) (client.DeletedObject, error) {
+// removeItem deletes one item of DeleteObjects. Policies see the item's ETag as if it were an If-Match header.
+func (c *request) removeItem(o deleteItem) (client.DeletedObject, error) {
 	ctx := c.Context
 	if o.ETag != "" {
 		item := *c

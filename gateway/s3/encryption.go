@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// Encryption at rest is a matter of the nodes' directories. Where the cluster requires it, or the
-// operator has stated that the disks are encrypted, every object is, whether or not its request has
-// asked for it.
+// The gateway encrypts nothing: encryption at rest is done by the nodes' directories. If the cluster requires it,
+// or the operator has stated that the disks are encrypted, then every object is encrypted, whether or not its
+// request has asked for that.
 
 const (
 	encryptionHeader = "X-Amz-Server-Side-Encryption"
@@ -23,7 +23,7 @@ const (
 var errNotEncrypted = s3err.New(http.StatusNotImplemented, "NotImplemented",
 	"This cluster does not require encryption at rest. Run 'dfs admin encryption require', or start the gateway with --disks-encrypted if the disks are encrypted in another way; else do not ask for server-side encryption.")
 
-// needEncryption is for a request that asks for encryption. It returns rejection if there is none.
+// needEncryption returns the error rejection unless the cluster's data is known to be encrypted at rest.
 func (c *request) needEncryption(rejection error) error {
 	if c.protocol.config.DisksEncrypted {
 		return nil
@@ -35,8 +35,8 @@ func (c *request) needEncryption(rejection error) error {
 	return err
 }
 
-// checkEncryptionHeaders refuses a request for encryption that is not offered. Bucket policies
-// commonly deny the other methods, and for an upload that denial comes first.
+// checkEncryptionHeaders refuses a request for a method of encryption that is not offered. Bucket policies commonly
+// deny such methods too. For PutObject, a denial by policy takes precedence over that refusal.
 func (c *request) checkEncryptionHeaders() error {
 	for name, values := range c.header {
 		if !strings.HasPrefix(name, encryptionHeader) && !strings.HasPrefix(name, "X-Amz-Copy-Source-Server-Side-Encryption") {
@@ -56,7 +56,7 @@ func (c *request) checkEncryptionHeaders() error {
 	return nil
 }
 
-// checkEncryption judges a header that asks for some.
+// checkEncryption validates one header that asks for encryption.
 func (c *request) checkEncryption(name, value string) error {
 	switch {
 	case name == encryptionHeader+"-Bucket-Key-Enabled" && value == "false":
@@ -86,7 +86,8 @@ func (c *request) isEncryptionRequired() bool {
 	return required
 }
 
-// tellEncryption is for the responses that describe an object or a part.
+// tellEncryption adds x-amz-server-side-encryption to a response about an object or a part, if data is encrypted at
+// rest.
 func (c *request) tellEncryption() {
 	if c.isEncryptionRequired() || c.protocol.config.DisksEncrypted {
 		c.out.set("x-amz-server-side-encryption", aes256)

@@ -22,8 +22,8 @@ var (
 	copyObjects = []string{"CopyObject", "UploadPartCopy", "CreateMultipartUpload"}
 )
 
-// bindingHeaders has the headers that must not be ignored, with the operations that change something
-// and serve them. Any other change is refused with such a header.
+// bindingHeaders are the headers that must not be ignored, each with the writing operations that honor it. Any
+// other writing operation is refused if it has such a header.
 var bindingHeaders = map[string][]string{
 	"If-Match":                          changeObjects,
 	"If-None-Match":                     append(slices.Clip(changeObjects), "CreateBucket"),
@@ -50,7 +50,8 @@ var unsupportedHeaders = map[string]bool{
 	"X-Minio-Source-Mtime": true, "X-Minio-Source-Etag": true, "X-Minio-Source-Deletemarker": true, "X-Minio-Source-Replication-Request": true,
 }
 
-// isLockOrCondition recognizes such a header of S3 by its name, so also one that Amazon adds later.
+// isLockOrCondition recognizes a header of S3 for object lock or a condition by the pattern of its name, so that it
+// also covers headers that Amazon adds later.
 func isLockOrCondition(name string) bool {
 	if !strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "X-Amz-Meta-") {
 		return false
@@ -85,7 +86,7 @@ func isPartial(contentRange string) bool {
 	return parsed >= 2 && first > 0 || parsed == 3 && last+1 < size
 }
 
-// checkFeatures refuses a request for a promise that is not kept here.
+// checkFeatures refuses a request whose operation, headers or parameters ask for something that is not implemented.
 func (c *request) checkFeatures() error {
 	if c.op.handle == nil {
 		return s3err.ErrNotImplemented.With("additionalMessage", c.op.name+" is not supported by DFS-Go")
@@ -120,8 +121,8 @@ func (c *request) checkParameters() error {
 	return nil
 }
 
-// isUnservedRead judges the parameter x-id, by which SDKs name the operation. It reveals a read of a new
-// subresource, which otherwise looks like a parameter that only defeats a cache.
+// isUnservedRead tells whether the parameter x-id, by which SDKs name the operation, names an unknown read. Without
+// x-id, the read of a new subresource would look like a plain GET with a parameter that only defeats a cache.
 func isUnservedRead(id string) bool {
 	if !strings.HasPrefix(id, "Get") && !strings.HasPrefix(id, "List") || id == "ListObjectsV2" {
 		return false

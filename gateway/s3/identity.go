@@ -44,20 +44,20 @@ func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anon
 // anonymous tells whether the request lacks a signature in a cluster that has keys.
 func (c *request) anonymous() bool { return c.signed.AccessKey == "" && !c.protocol.gateway.Keyless() }
 
-// enter has all calls with c.user and c.Context act for the identity.
+// enter sets c.user, c.Context and c.bucket so that all further calls act for the signer, with the current facts.
 func (c *request) enter() {
 	c.Context, c.user = c.protocol.gateway.ActFor(c.Context, c.signed.Signer, string(c.facts()))
 	c.bucket = c.bucketNamed(c.bucket.name)
 }
 
-// restate has policies judge the rest of the request as if it had a header with this value.
+// restate makes policies evaluate the rest of the request as if it had a header with this value.
 func (c *request) restate(header, value string) {
 	c.header = c.header.Clone()
 	c.header.Set(header, value)
 	c.enter()
 }
 
-// requestTags has policies judge the tags that the object really gets, whatever x-amz-tagging says.
+// requestTags makes policies see the tags that the object really gets, whatever x-amz-tagging says.
 func (c *request) requestTags(tags string) { c.restate("X-Amz-Tagging", tags) }
 
 // policyHeaders are iam.Headers as net/http spells them.
@@ -68,7 +68,8 @@ var policyHeaders = func() (all []string) {
 	return all
 }()
 
-// facts returns what the conditions of policies may ask for. Requests with the same facts share batches.
+// facts returns the properties of the request that conditions of policies may test. Requests with the same facts
+// can share a batch of calls to the NameNodes.
 func (c *request) facts() iam.Context {
 	all := iam.Context("").With(iam.Address, dfs.HostOf(c.Request.RemoteAddr)).With(iam.Secure, strconv.FormatBool(c.Request.TLS != nil)).
 		With(iam.Operation, c.op.name).With(iam.Revision, "2").

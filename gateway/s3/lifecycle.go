@@ -79,8 +79,9 @@ func (c *request) deleteBucketLifecycle() error {
 	return c.bucket.configure(dfs.AttrLifecycle, "")
 }
 
-// rulesOf looks with the gateway's own key: a reader of objects need not see the bucket. The header
-// is only advice, so after a failure the last known rules stay.
+// rulesOf returns the cached lifecycle rules of a bucket. It reads them with the gateway's own key, because a
+// reader of objects may have no right to see the bucket. The header x-amz-expiration is only advisory, so after a
+// failure the last known rules stay.
 func (f *Protocol) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
 	cached, _ := f.lifecycles.Get(b.name)
 	if time.Since(cached.read) < rulesTTL {

@@ -60,7 +60,7 @@ func (l listing) writePrefixes(w *s3xml.Writer, prefixes []string) {
 	}
 }
 
-// page is one of a listing.
+// page is one page of a listing.
 type page struct {
 	objects     []client.Object
 	prefixes    []string
@@ -71,7 +71,7 @@ type page struct {
 
 func (p *page) count() int { return len(p.objects) + len(p.prefixes) }
 
-// size is about that of the XML.
+// size estimates the bytes of the page's XML.
 func (p *page) size() int { return p.bytes + 340*len(p.objects) + 56*len(p.prefixes) + 256 }
 
 // list returns a page. The options say where it begins, and whether it has versions.
@@ -107,7 +107,7 @@ func (b bucket) hasAny(options client.ListObjectsOptions) func(listing) (bool, e
 	}
 }
 
-// unlisted puts the result of a listing into the words of S3.
+// unlisted translates the error of a listing into an error of S3. It returns nil for nil.
 func (b bucket) unlisted(prefix string, err error) error {
 	rejection := b.notFound(client.Object{}, "", b.denied(err))
 	if dfs.CodeOf(rejection) == dfs.Forbidden {
@@ -116,7 +116,7 @@ func (b bucket) unlisted(prefix string, err error) error {
 	return rejection
 }
 
-// writeObject writes what listings say of one, after its key and its time. The owner may be "".
+// writeObject writes the elements of a listed object that follow its key and its time. The owner may be "".
 func writeObject(w *s3xml.Writer, e client.Entry, owner string) {
 	w.Text("ETag", gateway.ETag(e))
 	if sum := s3meta.ChecksumOf(e.Attributes); sum.Value != "" {
@@ -130,7 +130,7 @@ func writeObject(w *s3xml.Writer, e client.Entry, owner string) {
 	w.Text("StorageClass", storageClass)
 }
 
-// listObjects serves both versions.
+// listObjects serves ListObjects and ListObjectsV2.
 func (c *request) listObjects() error {
 	l, err := c.protocol.parseListing(c.query, "max-keys")
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 // pingInterval keeps proxies from closing a response that has no events.
 const pingInterval = 10 * time.Second
 
-// listen breaks the connection if the listener would miss an event. Clients take a proper end for
-// a reason to go on as if nothing had happened.
+// listen streams the events of a bucket, or of all buckets. It breaks the connection if the listener would miss an
+// event, because after a proper end of the response, clients go on as if nothing had happened.
 func (c *request) listen() error {
 	options := admin.ListenOptions{
 		Buckets: c.protocol.root.String(), Prefix: c.protocol.keyPrefix(c.query.Get("prefix")), Suffix: c.query.Get("suffix"), Events: c.query["events"],

@@ -58,8 +58,8 @@ func newLock(h http.Header) (client.ObjectLock, error) {
 	return lock, err
 }
 
-// authorizeLock refuses a bucket that has no object lock.
-func (c *request) authorizeLock() error {
+// requireObjectLock refuses a bucket that has no object lock.
+func (c *request) requireObjectLock() error {
 	config, err := c.bucket.config()
 	switch {
 	case err != nil || config.ObjectLock:
@@ -70,10 +70,11 @@ func (c *request) authorizeLock() error {
 	return s3err.InvalidRequest("Bucket is missing ObjectLockConfiguration") // Amazon has both spellings
 }
 
-// explainLock asks whether the bucket has object lock only when a request for a lock was refused.
+// explainLock replaces the NameNodes' rejection of a lock with Amazon's error, if the bucket has no object lock.
+// Checking only after a rejection saves successful requests that call.
 func (c *request) explainLock(err error) error {
 	if errors.Is(err, client.ErrInvalid) {
-		return cmp.Or(c.authorizeLock(), err)
+		return cmp.Or(c.requireObjectLock(), err)
 	}
 	return err
 }
@@ -93,8 +94,8 @@ func bypassesGovernance(h http.Header) bool {
 	return strings.EqualFold(h.Get("X-Amz-Bypass-Governance-Retention"), "true")
 }
 
-// lockNewBucket gives the bucket that CreateBucket has just made object lock, if that is asked for.
-// A bucket that cannot have it does not stay.
+// lockNewBucket enables object lock on the bucket that CreateBucket has just made, if the request asks for it. If
+// that fails, it removes the bucket again.
 func (c *request) lockNewBucket() error {
 	if !c.asksForBucketLock() {
 		return nil
@@ -144,11 +145,11 @@ func (c *request) putObjectLockConfiguration(document s3xml.LockConfiguration) e
 	return c.bucket.stateError(c.bucket.objects().SetObjectLock(c.Context, retention))
 }
 
-// lockOfVersion returns that of the version that the URL names, in a bucket with object lock.
+// lockOfVersion returns the lock of the version that the URL names. It fails in a bucket without object lock.
 func (c *request) lockOfVersion() (client.ObjectLock, error) {
 	o, err := c.version()
 	if err == nil && o.Lock == (client.ObjectLock{}) {
-		err = c.authorizeLock()
+		err = c.requireObjectLock()
 	}
 	return o.Lock, err
 }

@@ -17,7 +17,7 @@ import (
 // maxUserMetadata is the bytes of all names and values, as at Amazon.
 const maxUserMetadata = 2 << 10
 
-// newMetadata returns what the request gives for an object.
+// newMetadata collects the metadata, the tags and the ACL of a new object from the headers of the request.
 func (c *request) newMetadata() (s3meta.Metadata, error) {
 	m, size := make(s3meta.Metadata), 0
 	for name, header := range s3meta.Headers {
@@ -38,7 +38,7 @@ func (c *request) newMetadata() (s3meta.Metadata, error) {
 	if to := m[s3meta.AttrRedirect]; to != "" && !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") {
 		return nil, s3err.New(http.StatusBadRequest, "InvalidRedirectLocation", "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
 	}
-	if strings.Contains(m[s3meta.AttrEncoding], "aws-chunked") { // that is of the request
+	if strings.Contains(m[s3meta.AttrEncoding], "aws-chunked") { // this encoding belongs to the request, not to the object
 		kept := slices.DeleteFunc(strings.Split(m[s3meta.AttrEncoding], ","), func(one string) bool { return strings.TrimSpace(one) == "aws-chunked" })
 		m[s3meta.AttrEncoding] = strings.TrimSpace(strings.Join(kept, ","))
 	}
@@ -46,12 +46,12 @@ func (c *request) newMetadata() (s3meta.Metadata, error) {
 	m[dfs.AttrTags] = tags
 	c.addACL(m)
 	if err == nil {
-		_, err = client.NewAttributes(m.Stored()) // before the body comes
+		_, err = client.NewAttributes(m.Stored()) // validate now, before the body is read
 	}
 	return m, err
 }
 
-// tellMetadata gives the response what newMetadata has found.
+// tellMetadata sets the headers of the response from the metadata that is stored with an object.
 func (out *response) tellMetadata(e client.Entry) {
 	for name, value := range e.Attributes.All() {
 		switch header, text, isUser := s3meta.UserHeader(name, value); {

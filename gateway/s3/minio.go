@@ -13,7 +13,7 @@ import (
 
 // This file has what clients of MinIO expect beyond S3; listen.go has their stream of events.
 
-// keyPrefix returns the prefix of keys that a request means by one.
+// keyPrefix returns a prefix of keys without its leading slashes, if Config.TrimLeadingSlash is set.
 func (f *Protocol) keyPrefix(given string) string {
 	if f.config.TrimLeadingSlash {
 		return strings.TrimLeft(given, "/")
@@ -21,7 +21,7 @@ func (f *Protocol) keyPrefix(given string) string {
 	return given
 }
 
-// objectKey is keyPrefix for a key. One of only slashes stays: without it, the request would be for the bucket.
+// objectKey is keyPrefix for a key. A key of only slashes stays as it is: an empty key would address the bucket.
 func (f *Protocol) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
 
 // marker is objectKey for the key after which a listing begins. A listing without a prefix also shows keys

@@ -20,7 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// maxPartChunk bounds the chunks of a part, in bytes, and so an object to 2 TiB.
+// maxPartChunk bounds the chunk size of a part, in bytes, and thereby the size of an object to 2 TiB.
 const maxPartChunk = 16 << 20
 
 // upload is the directory of a multipart upload. Its name is the ID, its attributes are those of
@@ -34,21 +34,24 @@ func (u upload) algorithm() s3meta.Algorithm {
 
 func (u upload) kind() string { return attribute(u.Entry, s3meta.AttrChecksumType) }
 
-// part says where one goes. It cannot bring back an upload that has ended.
+// part returns where the part with this number is stored. The anchor requires the upload's directory to exist, so a
+// late part cannot bring back an upload that has ended.
 func (u upload) part(number int) commit {
 	return commit{path: fmt.Sprintf("%s/%05d", u.Path, number), Overwrite: true, Anchor: 1}
 }
 
-func (u upload) verdict(err error) error {
+// explainGone turns "not found" into NoSuchUpload.
+func (u upload) explainGone(err error) error {
 	if errors.Is(err, client.ErrNotFound) {
 		return s3err.ErrNoSuchUpload.With("UploadId", u.Name)
 	}
 	return err
 }
 
+// uploads returns the directory that holds the bucket's multipart uploads.
 func (b bucket) uploads() string { return b.dir + "/" + dfs.MultipartDir }
 
-// upload finds the one that the URL names.
+// upload finds the multipart upload that the URL names.
 func (c *request) upload() (upload, error) {
 	id := c.query.Get("uploadId")
 	gone := s3err.ErrNoSuchUpload.With("UploadId", id)
@@ -101,7 +104,7 @@ func (c *request) createUpload() error {
 		return err
 	}
 	if lock != (client.ObjectLock{}) {
-		if err := c.authorizeLock(); err != nil {
+		if err := c.requireObjectLock(); err != nil {
 			return err
 		}
 		for _, name := range []string{modeHeader, untilHeader, holdHeader} {
@@ -118,7 +121,7 @@ func (c *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // S3 lists them by age
+	id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // the time comes first, because S3 lists uploads by age
 	if err := c.user.MkdirWith(c.Context, c.bucket.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes}); err != nil {
 		return c.bucket.denied(err)
 	}
@@ -151,7 +154,7 @@ func (c *request) uploadPart() error {
 	}
 	// All parts together must not have more chunks than a file may.
 	if _, err := c.receive(u.part(number), body, s3meta.Metadata{}, min(body.size/(dfs.MaxChunksPerFile/s3meta.MaxParts)+1, maxPartChunk)); err != nil {
-		return u.verdict(err)
+		return u.explainGone(err)
 	}
 	c.out.set("ETag", body.etag())
 	if promised.Algorithm != "" || u.algorithm() != "" {
@@ -165,10 +168,10 @@ func (c *request) abortUpload(u upload) error {
 	if at, ok := pastDate(c.header, "X-Amz-If-Match-Initiated-Time"); ok && at.Unix() != s3bucket.Created(u.Entry).Unix() {
 		return s3err.PreconditionFailed("If-Match-Initiated-Time")
 	}
-	return u.verdict(c.user.Delete(c.Context, u.Path, client.DeleteOptions{Permanent: true, Recursive: true, Prune: true}))
+	return u.explainGone(c.user.Delete(c.Context, u.Path, client.DeleteOptions{Permanent: true, Recursive: true, Prune: true}))
 }
 
-// writeUpload writes what both listings say of one.
+// writeUpload writes the elements that ListParts and ListMultipartUploads both have for an upload.
 func writeUpload(w *s3xml.Writer, u upload, bucketOwner string) {
 	owner := ownerIn(attribute(u.Entry, dfs.AttrACL), bucketOwner)
 	w.Text("UploadId", u.Name)
@@ -202,11 +205,11 @@ func (c *request) listParts() error {
 	last, truncated := 0, false
 	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, s3meta.MaxParts))}) {
 		if err := cmp.Or(err, c.Account.Take(c.Context, listedBytes)); err != nil {
-			return u.verdict(err)
+			return u.explainGone(err)
 		}
 		number, err := strconv.Atoi(e.Name)
 		if err != nil {
-			continue // another face has put it there
+			continue // not a part: another protocol has put it there
 		}
 		if truncated = limit == 0; truncated {
 			break
@@ -291,7 +294,9 @@ func (c *request) listUploads() error {
 	return c.out.reply(w, "ListMultipartUploadsResult")
 }
 
-// firstUploads looks at all uploads that the caller may list, and keeps one more than the page takes, by key.
+// firstUploads returns the first l.limit+1 uploads and common prefixes after the marker, ordered by key and ID.
+// Uploads are stored by ID, so it has to scan all that the caller may list. The extra entry shows that the page is
+// truncated.
 func (b bucket) firstUploads(l listing, marker listedUpload) (first []listedUpload, _ error) {
 	order := func(a, b listedUpload) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id)) }
 	marker.id = cmp.Or(marker.id, "\xff") // above every ID
@@ -315,7 +320,8 @@ func (b bucket) firstUploads(l listing, marker listedUpload) (first []listedUplo
 	if found {
 		return first, nil
 	}
-	// What is hidden must not look empty. The NameNodes judge this listing as one of uploads.
+	// A listing that is forbidden must not look empty. So make a listing of no objects, only for its error: the
+	// NameNodes authorize it as a listing of uploads.
 	_, err := b.list(listing{prefix: l.prefix, delimiter: l.delimiter}, client.ListObjectsOptions{})
 	return nil, err
 }

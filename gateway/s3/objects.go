@@ -23,7 +23,8 @@ func checkVersionID(name, text string) error {
 	return nil
 }
 
-// dated gives an object the time that S3 shows. All that the gateway looks at have passed it.
+// dated replaces an object's MTime with the Last-Modified that S3 shows. The results of stat, open and list have
+// all been through it.
 func dated(o client.Object) client.Object {
 	o.MTime = o.LastModified()
 	return o
@@ -38,14 +39,14 @@ func (b bucket) stat(key, version string) (client.Object, error) {
 	return dated(o), b.notFound(o, version, err)
 }
 
-// object is one that is open until the end of the request.
+// object is an object that stays open until the end of the request.
 type object struct {
 	client.Object
 	file *client.File // nil for a directory
 }
 
-// open opens the bytes that needed returns. After an error of that, which the caller has to find again,
-// none can be read.
+// open opens a version of an object for reading the range that the function needed returns. If needed fails, open
+// still succeeds, but no bytes can be read; the caller must call needed again to get that error.
 func (b bucket) open(key, version string, needed func(client.Entry) (span, error)) (object, error) {
 	if err := checkVersionID("versionId", version); err != nil {
 		return object{}, err
@@ -105,7 +106,7 @@ func (c *request) update(change client.ObjectChange) error {
 	return c.bucket.denied(err)
 }
 
-// version finds the one that the URL names.
+// version finds the version of the object that the URL names.
 func (c *request) version() (client.Object, error) {
 	return c.bucket.stat(c.key, c.query.Get("versionId"))
 }

@@ -34,7 +34,7 @@ const (
 	anyRegion                     // clients send it to learn the region, signed for us-east-1
 )
 
-// operation is one of S3's. Without a handler it is answered with NotImplemented.
+// operation is an operation of S3. An operation without a handler gets the response NotImplemented.
 type operation struct {
 	name   string // Amazon's
 	method string // "" for any
@@ -249,9 +249,12 @@ func (c *request) route() (*operation, error) {
 	return nil, s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", on)
 }
 
-// isUnservedSubresource judges a parameter that selects no operation. In a read, an unknown one may only
-// defeat a cache, so there S3's own are listed; with a value, as in ?part=2, they are parameters of a web page.
-// A change is refused with one of S3's own, and with any other that has no value.
+// isUnservedSubresource tells whether a query parameter that selects no known operation must be refused.
+//
+// In a read, an unknown parameter may only be there to defeat a cache. So only S3's own subresources are refused,
+// and only without a value: ?part is refused, while ?part=2 is taken for a parameter of a web page.
+//
+// A change is refused with any of S3's own subresources, and with any unknown parameter that has no value.
 func isUnservedSubresource(method, name, value string) bool {
 	ofS3 := slices.Contains([]string{"annotation", "default-storage-class", "part"}, name)
 	switch {
@@ -263,7 +266,7 @@ func isUnservedSubresource(method, name, value string) bool {
 	return value == "" && name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name)
 }
 
-// checkMisuse names the mistakes for which S3 has a better answer than MethodNotAllowed.
+// checkMisuse names the mistakes for which S3 has a better error than MethodNotAllowed.
 func (c *request) checkMisuse(sub, source string) error {
 	method, on := c.Request.Method, c.resource()
 	put := method == http.MethodPut && on == onObject

@@ -14,7 +14,7 @@ import (
 type span struct {
 	offset, length int64
 	partial        bool
-	parts          int // of the object, when one was asked for
+	parts          int // how many the object has; set only when a part was asked for
 }
 
 func (s span) status() int {
@@ -57,7 +57,8 @@ func parseCopyRange(text string, size int64) (span, error) {
 	return span{offset: offset, length: length}, nil
 }
 
-// spanOfPart takes an object that was not uploaded in parts for one part.
+// spanOfPart returns the bytes of a part, numbered from 1. An object that was not uploaded in parts counts as one
+// part.
 func spanOfPart(e client.Entry, part int) (out span, _ error) {
 	sizes := s3meta.PartSizes(e.Attributes, e.Size)
 	if out.parts = len(sizes); sizes == nil {

@@ -80,7 +80,7 @@ func (c *request) parseRead() (want read, err error) {
 
 func lastModified(e client.Entry) string { return modifiedAt(e).UTC().Format(http.TimeFormat) }
 
-// spanOf judges the conditions of a read, and returns the bytes of the object that it asks for.
+// spanOf checks the conditions of a read, and returns the bytes of the object that it asks for.
 func (c *request) spanOf(e client.Entry, want read) (span, error) {
 	if err := checkRead(c.header, e, ""); err != nil {
 		return span{}, err
@@ -94,7 +94,7 @@ func (c *request) spanOf(e client.Entry, want read) (span, error) {
 	return parseRange(want.ranges, e.Size)
 }
 
-// describe judges the conditions of a read, sets the headers of its response, and returns the bytes to send.
+// describe checks the conditions of a read, sets the headers of its response, and returns the bytes to send.
 func (c *request) describe(o client.Object, want read) (s span, err error) {
 	e := o.Entry
 	if s, err = c.spanOf(e, want); err != nil {
@@ -138,7 +138,7 @@ func (out *response) tellChecksumOf(e client.Entry, part int, s span) {
 	}
 }
 
-// storageClass is that of every object.
+// storageClass is the storage class of every object.
 const storageClass = "STANDARD"
 
 func (c *request) getObjectAttributes() error {

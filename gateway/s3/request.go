@@ -27,7 +27,7 @@ const (
 	sideBySide = 32      // calls that one request makes at once
 )
 
-// request is one request. Its handler runs when the signature is verified.
+// request is the state of one S3 request. By convention its variable is c.
 type request struct {
 	*gateway.Exchange
 	protocol *Protocol
@@ -43,10 +43,11 @@ type request struct {
 	user       gateway.User    // acts for the signer
 	form       *signature.Form // of PostObject
 	constraint string          // the location that CreateBucket asks for
-	reserved   bool            // memory for a copy
+	reserved   bool            // the memory for a copy has been taken
 	out        response
 }
 
+// serve takes the request through all steps: parsing, CORS, routing, the signature, the checks, and the handler.
 func (c *request) serve() (err error) {
 	if err := c.parse(); err != nil {
 		return err
@@ -141,8 +142,8 @@ func (f *Protocol) bucketOf(host string) (bucket string, named bool) {
 	return strings.CutSuffix(strings.ToLower(host), "."+strings.ToLower(f.config.Domain))
 }
 
-// parseQuery takes a semicolon for text, as S3 does. It refuses a parameter with two values, whose
-// order no signature covers. The events to listen for are a set.
+// parseQuery treats a semicolon as text, as S3 does. It refuses a parameter with two different values, because no
+// signature covers their order. The exception is "events", whose values are a set.
 func parseQuery(raw string) (url.Values, error) {
 	if raw == "" {
 		return nil, nil
@@ -172,8 +173,8 @@ func checkKeyText(key string) error {
 	return nil
 }
 
-// explain names the cause of a failure. It asks whether the bucket exists only when something in
-// it was not found.
+// explain replaces a handler's error with the one that S3 clients expect for its cause. It asks whether the bucket
+// exists only when something in the bucket was not found.
 func (c *request) explain(err error) error {
 	if err == nil {
 		return nil
@@ -236,7 +237,7 @@ func pageSize(query url.Values, name string) (int, error) {
 	return min(n, maxPage), err
 }
 
-// retry does something again when another writer came between its look and its change.
+// retry repeats do, up to 32 times, while it fails because another writer came between its read and its change.
 func retry(do func() error) (err error) {
 	for range 32 {
 		if err = do(); !errors.Is(err, client.ErrConflict) {

@@ -11,7 +11,7 @@ import (
 type response struct {
 	*gateway.Exchange
 	version     string   // of the object, for the audit log
-	values      []string // of the headers, which so need no allocation each
+	values      []string // backs the values of all headers, to save an allocation for each
 	firstValues [16]string
 }
 

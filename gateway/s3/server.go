@@ -16,13 +16,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/lru"
 )
 
-// Config says how the protocol looks.
+// Config has the settings of the S3 protocol.
 type Config struct {
 	Root   string // the directory that holds the buckets; "" for /s3
 	Region string // that requests are signed for; "" for any
 	Domain string // for requests to BUCKET.DOMAIN; "" for none
 	// DisksEncrypted is the operator's statement that all disks of the cluster are encrypted.
-	// Only then are requests for server-side encryption with AES256 accepted.
+	// Requests for server-side encryption with AES256 are accepted only then, or if the cluster requires encryption.
 	DisksEncrypted bool
 	// ACLs gives new buckets the ownership ObjectWriter, so that the ACLs of objects count.
 	ACLs bool
@@ -56,12 +56,12 @@ func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 	return &Protocol{gateway: gw, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gw, config.Region)}, nil
 }
 
-// region returns the one that responses name.
+// region returns the region that responses name.
 func (f *Protocol) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
 
 // Serve implements gateway.Protocol.
 func (f *Protocol) Serve(x *gateway.Exchange) error {
-	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
+	x.Context = client.WithoutLinks(x.Context) // symbolic links would lead out of the bucket that a URL was signed for
 	c := &request{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
 	c.out.values = c.out.firstValues[:0]
 	c.out.set("X-Amz-Request-Id", x.ID)

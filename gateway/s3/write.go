@@ -21,15 +21,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// commit is how an object, or a part of a multipart upload, is to appear.
+// commit says where an object, or a part of a multipart upload, is stored, and under which conditions.
 type commit struct {
-	key      string // of an object
+	key      string // of an object; "" for a part
 	path     string // of a part
 	expected expectation
 	client.PutObjectOptions
 }
 
-// prepare turns the conditions of a write into those that the NameNodes judge with the commit.
+// prepare returns the commit of a write, with its conditions in the form that the NameNodes check atomically.
 func (c *request) prepare(lock client.ObjectLock, want conditions) (out commit, err error) {
 	if want.match != "" && want.noneMatch != "" {
 		return out, s3err.ErrNotImplemented.With("Header", "If-Match,If-None-Match").With("additionalMessage", "A write takes only one condition")
@@ -55,7 +55,7 @@ func (b bucket) put(to commit, content io.Reader) (client.UploadResult, error) {
 	return b.objects().Put(b.Context, to.key, content, to.PutObjectOptions)
 }
 
-// compose stores what other files have.
+// compose stores an object or a part that is made of ranges of existing files.
 func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, error) {
 	if to.Buffers = 1; to.key == "" {
 		return b.user.Compose(b.Context, to.path, parts, to.UploadOptions)
@@ -63,8 +63,8 @@ func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, er
 	return b.objects().Compose(b.Context, to.key, parts, to.PutObjectOptions)
 }
 
-// verdict names the condition that a commit has failed by.
-func (c *request) verdict(to commit, err error) error {
+// explainCommit translates the error of a commit into the S3 error for the condition or the lock that has failed.
+func (c *request) explainCommit(to commit, err error) error {
 	switch {
 	case to.expected.optimistic && errors.Is(err, client.ErrNoSuchKey):
 		return errChangedMeanwhile
@@ -152,7 +152,7 @@ func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int
 	if errors.Is(err, client.ErrNotFound) {
 		return made, c.explainLost(to, err)
 	}
-	return made, c.verdict(to, err)
+	return made, c.explainCommit(to, err)
 }
 
 // checkPut asks whether the caller may write the key of the request.
@@ -160,8 +160,9 @@ func (c *request) checkPut() error {
 	return c.user.Preflight(c.Context).PutObject(c.bucket.dir, c.key, true)
 }
 
-// explainLost is for a write that has found nothing. If its place is there for the caller, the leader
-// has given up the transfer, as it does after a long outage, and the client should send it again.
+// explainLost explains a write that has failed with "not found". If the upload still exists, or the caller may
+// write the key, the cause is that the leader has given up the transfer, as it does after a long outage. The result
+// is then an error that clients retry.
 func (c *request) explainLost(to commit, lost error) error {
 	var rejection error
 	if to.key == "" {
