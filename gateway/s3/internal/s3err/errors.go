@@ -17,7 +17,7 @@ type Error struct {
 	Code, Message string
 	Details       []Field // elements of the XML
 	Headers       []Field
-	BucketExists  bool // that is known, so nobody need ask
+	BucketExists  bool // the bucket is known to exist, so a missing key needs no check for it
 }
 
 // Field is a name with a value.
@@ -94,7 +94,7 @@ var errOfCaller = dfs.Errorf(dfs.Invalid, "the request is refused")
 // Unwrap tells the client library and the log that this is no failure of ours.
 func (e Error) Unwrap() error { return errOfCaller }
 
-// codes are S3's names for ours. The message stays ours.
+// codes maps error codes of DFS-Go to those of S3. The message is not translated.
 var codes = map[dfs.Code]string{
 	dfs.Invalid: "InvalidArgument", dfs.NotEmpty: "BucketNotEmpty", dfs.MethodNotAllowed: "MethodNotAllowed",
 	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.IsSymlink: "ObjectParentIsFile",
@@ -124,7 +124,7 @@ func From(err error) Error {
 		return AccessDenied(err.Error())
 	case code == dfs.TooLarge:
 		return New(http.StatusBadRequest, "EntityTooLarge", err.Error())
-	case status == http.StatusRequestTimeout: // SDKs repeat it by its code
+	case status == http.StatusRequestTimeout: // SDKs retry on this code
 		return New(http.StatusBadRequest, "RequestTimeout", err.Error())
 	case errors.Is(err, dfs.ErrTableFull):
 		return New(http.StatusBadRequest, "TooManyBuckets", err.Error())
