@@ -36,7 +36,8 @@ func schemaOf(t reflect.Type) *schema {
 	return known.(*schema)
 }
 
-// buildSchema takes the structs that it has begun, since a filter contains a filter.
+// buildSchema derives the schema of a type from its xml tags. The map begun holds the structs that are being built,
+// which ends the recursion for a type that contains itself, such as a filter.
 func buildSchema(t reflect.Type, begun map[reflect.Type]*schema) *schema {
 	switch {
 	case t == reflect.TypeFor[Unknown](), t == reflect.TypeFor[[]xml.Name]():
@@ -72,7 +73,7 @@ func buildSchema(t reflect.Type, begun map[reflect.Type]*schema) *schema {
 	return s
 }
 
-// add takes a name like "TagSet>Tag".
+// add registers a child under a name that may be nested, like "TagSet>Tag".
 func (s *schema) add(name string, child *schema) {
 	first, rest, nested := strings.Cut(name, ">")
 	if !nested {
@@ -85,7 +86,7 @@ func (s *schema) add(name string, child *schema) {
 	s.children[first].add(rest, child)
 }
 
-// openElement is one whose end has not been read yet.
+// openElement is an element whose end tag has not been read yet.
 type openElement struct {
 	*schema
 	name     string

@@ -66,7 +66,7 @@ type account struct {
 	Ignored               Unknown `xml:",any"` // such as DisplayName
 }
 
-// LockModes are ours for those of S3.
+// LockModes maps the object lock modes of S3 to those of package client.
 var LockModes = map[string]string{"GOVERNANCE": client.Governance, "COMPLIANCE": client.Compliance}
 
 type LockConfiguration struct {
@@ -85,7 +85,7 @@ type LockRule struct {
 	Other Unknown `xml:",any"`
 }
 
-// Parse takes a nil rule for none.
+// Parse validates the rule and returns its default retention. A nil rule gives no retention.
 func (r *LockRule) Parse() (out client.DefaultRetention, _ error) {
 	if r == nil {
 		return out, nil

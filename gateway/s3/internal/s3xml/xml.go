@@ -29,8 +29,8 @@ const (
 	TimeLayout   = "2006-01-02T15:04:05.000Z"
 )
 
-// Decode takes exactly one element, within the bounds, and no DOCTYPE. It refuses what into has no
-// place for, and names that.
+// Decode parses a document into a struct. It accepts exactly one root element, within the bounds, and no DOCTYPE.
+// It refuses anything that the struct has no field for, and names it in the error.
 func Decode(text []byte, into any) error {
 	text = textfile.TrimMark(text)
 	tokens := xml.NewDecoder(bytes.NewReader(text))
@@ -112,8 +112,8 @@ func (t Timestamp) MarshalText() ([]byte, error) {
 
 func (t *Timestamp) UnmarshalText(text []byte) error { return (*time.Time)(t).UnmarshalText(text) }
 
-// Writer writes listings, and whatever else has keys in it. It is many times as fast as
-// encoding/xml, which also replaces control characters.
+// Writer builds XML by appending. It is for listings and all other documents with object keys: it is many times as
+// fast as encoding/xml, which would also replace the control characters in a key.
 type Writer []byte
 
 func NewDocument(root string, size int) Writer {
