@@ -28,8 +28,8 @@ type ChunkReader struct {
 	kind    string       // x-amz-content-sha256
 	signer  *chunkSigner // nil if signatures are not verified
 	hash    hash.Hash    // of this chunk, for the signer
-	trailer string       // the name that was announced, or ""
-	Value   string       // that it has, after the end
+	trailer string       // the name of the trailing header that was announced, or ""
+	Value   string       // the value of that trailing header, once Read has returned io.EOF
 
 	left      int64 // bytes of this chunk
 	signature string
@@ -59,7 +59,8 @@ func (r *ChunkReader) Read(p []byte) (n int, _ error) {
 	return n, r.end
 }
 
-// cutShort keeps the error of the connection, which says more.
+// cutShort returns the error for a body that ends too early or is malformed: IncompleteBody, or the error of the
+// connection if there is one, since that says more.
 func cutShort(err error) error {
 	if err == nil || err == io.EOF || errors.Is(err, bufio.ErrBufferFull) {
 		return s3err.ErrIncompleteBody

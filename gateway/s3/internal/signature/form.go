@@ -22,7 +22,7 @@ const maxFormFields = 20 << 10 // bytes before the file, as at Amazon
 type Form struct {
 	Fields      map[string]string // before the file, by name in lower case
 	File        io.Reader
-	Least, Most int64 // its bytes
+	Least, Most int64 // the bounds of the file's size, in bytes
 }
 
 var (
@@ -41,7 +41,7 @@ func formError(err error) error {
 	return errMalformedForm
 }
 
-// ReadForm reads up to the file.
+// ReadForm reads the fields of a multipart/form-data body, and stops at the start of the file.
 func ReadForm(body io.Reader, contentType string) (*Form, error) {
 	kind, parameters, err := mime.ParseMediaType(contentType)
 	if err != nil || kind != "multipart/form-data" {
@@ -112,7 +112,8 @@ func (f *Form) hasAny(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { _, ok := f.Fields[name]; return ok })
 }
 
-// VerifyForm holds the fields, which take the place of the headers, to the policy that was signed.
+// VerifyForm verifies the signature of a form's policy, and checks the fields against that policy. The fields take
+// the place of the headers in r.Header. A form without a signature is anonymous.
 func (r *Request) VerifyForm(f *Form) (err error) {
 	if _, err := f.require("key"); err != nil {
 		return err

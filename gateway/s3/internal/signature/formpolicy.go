@@ -150,7 +150,8 @@ func (p *formPolicy) addList(list []any, text string) error {
 	return nil
 }
 
-// apply refuses a form unless each condition holds and each field has one. It bounds the file.
+// apply refuses a form unless each condition holds and each field is covered by a condition. It also sets the
+// bounds of the file's size.
 func (p *formPolicy) apply(f *Form, bucket string, now time.Time) error {
 	if now.After(p.expiration) {
 		return errPolicyExpired

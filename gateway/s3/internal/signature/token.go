@@ -20,8 +20,8 @@ var (
 	errExpiredMidway = s3err.New(http.StatusServiceUnavailable, "ExpiredToken", "The provided token has expired during the request. Repeat it with a new one.")
 )
 
-// sessionToken returns that of the request, or "", and sets r.expires. An expired one is refused
-// without a lookup: the NameNodes may have deleted its credential.
+// sessionToken returns the request's session token, or "", and sets r.expires. An expired token is refused without
+// a lookup, because the NameNodes may have deleted its credential.
 func (r *Request) sessionToken() (string, error) {
 	token := cmp.Or(r.Header.Get(tokenName), r.Query.Get(tokenName))
 	if token == "" {
@@ -41,9 +41,11 @@ func (r *Request) sessionToken() (string, error) {
 // expirySkew is how far the clock of a NameNode may be ahead for its rejection to be recognized.
 const expirySkew = 2 * time.Second
 
-// ExplainRejection words the NameNodes' rejection of the credential that has signed the request. A temporary
-// one may have been valid when the request began. Amazon would finish that request, so clients use a
-// credential up to its last second. Any other was removed or disabled after the gateway had learned it.
+// ExplainRejection translates the NameNodes' rejection of the credential that has signed the request.
+//
+// A temporary credential may expire during a request. Amazon would finish that request, so clients use a credential
+// up to its last second; they get an error that they retry. In any other case, the credential was removed or
+// disabled after the gateway had cached it.
 func (r *Request) ExplainRejection(err error) error {
 	switch {
 	case r.AccessKey == "" || dfs.CodeOf(err) != dfs.Unauthenticated:

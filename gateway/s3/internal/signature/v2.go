@@ -79,7 +79,8 @@ func (r *Request) verifyV2(accessKey, signature string, texts ...string) error {
 	return mismatch(accessKey, texts[0], signature)
 }
 
-// stringsToSignV2 returns the texts that clients sign for the request. Each names its subresource.
+// stringsToSignV2 returns the variants of the string to sign that clients compute for this request, the standard
+// one first. Every variant includes the subresource.
 func (r *Request) stringsToSignV2(date string) []string {
 	head := r.HTTP.Method + "\n" + r.Header.Get("Content-Md5") + "\n" + r.Header.Get("Content-Type") + "\n" + date + "\n"
 	var amz []field

@@ -27,7 +27,7 @@ const (
 	maxExpires  = 7 * 24 * 60 * 60 // seconds
 )
 
-// signatureV4 is what a header, a URL or a form says of one.
+// signatureV4 is a signature of Version 4, as parsed from a header, a URL or a form.
 type signatureV4 struct {
 	accessKey, day, region string
 	scope                  string // DAY/REGION/SERVICE/aws4_request
@@ -36,7 +36,8 @@ type signatureV4 struct {
 	value                  string
 }
 
-// parseCredential returns what is wrong with the text, or "". An access key may have slashes.
+// parseCredential reads ACCESSKEY/DAY/REGION/SERVICE/aws4_request into s, from the end, because an access key may
+// contain slashes. It returns what is wrong with the text, or "".
 func (s *signatureV4) parseCredential(text, service string) (mistake string) {
 	var parts [4]string
 	s.accessKey = text
@@ -266,7 +267,8 @@ func needsNoSignature(name string) bool {
 	return name == "X-Amz-Content-Sha256" || name == "X-Amz-User-Agent" || strings.HasPrefix(name, "X-Amz-Cf-")
 }
 
-// checkAllSigned keeps whoever holds a request or a URL from adding to its meaning.
+// checkAllSigned requires Host and the x-amz- headers to be signed. Otherwise whoever holds a signed request or URL
+// could change its meaning by adding headers.
 func checkAllSigned(header http.Header, signed string) error {
 	names := slices.AppendSeq(make([]string, 0, 16), strings.SplitSeq(strings.ToLower(signed), ";"))
 	listed := len(names)
@@ -363,7 +365,7 @@ func signs(key []byte, text, signature string) bool {
 	return hmac.Equal([]byte(signature), hex.AppendEncode(make([]byte, 0, 64), sign(key, text)))
 }
 
-// signingKey is the same for a day.
+// signingKey derives the key for a secret and a scope. The key is the same for a whole day, so it is cached.
 func (v *Verifier) signingKey(secret, scope string) []byte {
 	key, known := v.signingKeys.Get([2]string{secret, scope})
 	if !known {

@@ -39,14 +39,14 @@ var errMissingDate = s3err.AccessDenied("AWS authentication requires a valid Dat
 // DefaultRegion is what clients sign for while they know no other.
 const DefaultRegion = "us-east-1"
 
-// Verifier is safe for concurrent use.
+// Verifier holds what the verification of all requests shares. It is safe for concurrent use.
 type Verifier struct {
 	gateway     *gateway.Gateway
 	region      string
 	signingKeys lru.Cache[[2]string, []byte] // by secret and scope
 }
 
-// NewVerifier returns one for requests that are signed for a region, or for any if that is "".
+// NewVerifier returns a Verifier for requests that are signed for a region, or for any region if that is "".
 func NewVerifier(gw *gateway.Gateway, region string) *Verifier {
 	keys := lru.New[[2]string, []byte](1024, nil)
 	return &Verifier{gw, region, keys}
@@ -74,7 +74,7 @@ type Request struct {
 	expires time.Time // of the session token; zero without one
 }
 
-// service returns the one that the request must be signed for.
+// service returns the name of the service that the request must be signed for.
 func (r *Request) service() string {
 	if r.stsBody != "" {
 		return "sts"
@@ -88,7 +88,7 @@ const (
 	inForm   = "POST"
 )
 
-// Age returns that of a presigned URL or a form of Version 4.
+// Age returns how long ago a presigned URL or a form of Version 4 was signed. It returns false for other requests.
 func (r *Request) Age() (time.Duration, bool) {
 	if r.Algorithm != scheme || r.AuthType == inHeader {
 		return 0, false
@@ -97,8 +97,8 @@ func (r *Request) Age() (time.Duration, bool) {
 	return max(time.Since(at), 0), err == nil
 }
 
-// PayloadKind returns x-amz-content-sha256 for policies. All hashes are one word, so that their
-// requests can share a batch.
+// PayloadKind returns x-amz-content-sha256 as policies see it. Every hash becomes the word "SIGNED", so that
+// requests with different bodies can share a batch of calls to the NameNodes.
 func (r *Request) PayloadKind() string {
 	switch {
 	case r.AuthType == inQuery:
@@ -250,7 +250,8 @@ func (r *Request) adoptParameters() error {
 	return nil
 }
 
-// dropEmptyCRC32 follows the check of the signature, which covers that parameter too.
+// dropEmptyCRC32 removes the checksum emptyCRC32 if it came from the URL. It must run after the signature is
+// verified, because the signature covers that parameter too.
 func (r *Request) dropEmptyCRC32() {
 	if r.Header.Get("X-Amz-Checksum-Crc32") == emptyCRC32 && r.HTTP.Header.Get("X-Amz-Checksum-Crc32") == "" {
 		r.Header.Del("X-Amz-Checksum-Crc32")
@@ -258,7 +259,8 @@ func (r *Request) dropEmptyCRC32() {
 	}
 }
 
-// identify sets the identity if one of the secrets of an access key ID signs the request.
+// identify sets r.AccessKey and r.Signer if the function signs accepts one of the secrets of an access key ID, and
+// the session token is right. It returns false and no error if the signature just does not match.
 func (r *Request) identify(accessKey string, signs func(secret string) bool) (bool, error) {
 	token, err := r.sessionToken()
 	if err != nil {
