@@ -32,7 +32,7 @@ const (
 	maxRoleARN  = 2048           // bytes
 )
 
-// Request is one whose parameters are valid. Those that were not given are zero.
+// Request is a validated request. Parameters that were not given are zero.
 type Request struct {
 	Action      Action
 	RoleARN     string // selects nothing
@@ -52,7 +52,7 @@ var parameters = map[Action][]string{
 	GetCallerIdentity: {},
 }
 
-// lists are sent without a value when they are empty.
+// lists are the list parameters, which SDKs send without a value when the list is empty.
 var lists = []string{"PolicyArns", "Tags", "TransitiveTagKeys", "ProvidedContexts"}
 
 var sessionName = regexp.MustCompile(`^[\w+=,.@-]+$`)
