@@ -20,45 +20,48 @@ import (
 )
 
 const (
-	maxHead     = dfs.BlockSize // bytes of a new file that need no allowance
+	maxHead     = dfs.BlockSize // bytes of a new file that are buffered without a gateway.Allowance
 	tidyTimeout = 5 * time.Second
 )
 
-// file is one that is open. One that exists is a draft. A new one is a plain upload for as long as it
-// is written in order, which needs no more than the grant add; anything else takes a draft, and so
-// a file that exists. It is then stored as far as it has come, and removed if it is given up.
+// file is an open file. It is in one of two modes.
 //
-// sshfs would tell nobody of a conflict at the close. So a draft is shared: the last writer of a byte
-// wins, and appends go to the end that the file has at the commit.
+// An upload streams a new file for as long as the client writes it in order. That needs only the grant "add". A
+// draft (client.Draft) is a write buffer over a stored file, and serves reads, writes at any offset and truncation.
+// An existing file always has a draft. When a new file needs one, what has been uploaded so far is stored first.
+// That provisional file is removed again if the client gives up.
+//
+// sshfs reports no error of a close, so a conflict there would go unnoticed. The draft therefore merges with other
+// writers: the last writer of a byte wins, and appends go to the end that the file has at the commit.
 type file struct {
 	s                   *session
 	ctx                 context.Context
 	name, path          string // for the client, and in the cluster
 	writable, exclusive bool   // as it was first opened
 	appends             bool   // it was new, and opened to append by a key that may edit it
-	handles, writers    int    // that share it; those of them that may change it
+	handles, writers    int    // how many handles share the file, and how many of them may change it
 	gone                bool   // the session has removed or replaced it
 
 	entry      client.Entry      // as it was opened or first stored, with the size and time that it has now
 	attributes map[string]string // that go with the next commit
 	committed  uint64            // the version whose time the cluster has chosen, and entry lacks; 0 for none
-	failure    error             // by which changes were lost; nothing is published after it
+	failure    error             // the error that has lost changes; nothing is published after it
 
 	upload      *upload       // nil once the file exists
 	draft       *client.Draft // nil until it is needed
-	provisional bool          // it exists only for the sake of the draft
+	provisional bool          // the file was stored only so that a draft could be opened on it
 	emptied     bool          // the draft keeps nothing of the last commit
 
 	layout admission.Account // for the list of chunks that the draft holds
 
 	uncommitted int64 // bytes that were written since the last commit
 	credit      int64 // bytes that are known to fit; see admit
-	mayPut      bool  // the last check of that has found the right to put a file at the path
+	mayPut      bool  // the last check for space has found the right to put a file at the path
 }
 
 // upload is a new file.
 type upload struct {
-	head      []byte            // until there is a writer
+	head      []byte            // the first bytes, buffered until there is a writer
 	writer    *client.Writer    // nil while it is small
 	allowance gateway.Allowance // zero while it needs none
 	undo      []func()          // gives its allowance back
@@ -73,11 +76,11 @@ func (u *upload) end() {
 	}
 }
 
-// open finds the file, or else may create it. It tells whether it was there.
-// Free means that its directory has just been seen without the name.
+// open opens the existing file, or begins a new one if the flags allow that. It tells whether the file existed. The
+// parameter free says that the directory has just been seen without this name.
 func (f *file) open(flags sftp.FileOpenFlags, free bool) (existed bool, _ error) {
 	if free && flags.Creat && flags.Trunc && !flags.Append && !f.exclusive {
-		// A plain upload needs only the right to put, which the check of its room has tried.
+		// A plain upload needs only the right to put, which the check for space in beginUpload tests.
 		if f.beginUpload() == nil && f.mayPut {
 			return false, nil
 		}
@@ -99,7 +102,8 @@ func (f *file) open(flags sftp.FileOpenFlags, free bool) (existed bool, _ error)
 	return true, f.edit(opened, chunks)
 }
 
-// openStart fetches only the start of a long list of chunks. It also returns the length of all of it.
+// openStart opens the file, but fetches only the start of a long list of chunks. It also returns the total number
+// of chunks.
 func (f *file) openStart() (opened *client.File, chunks int, err error) {
 	partial := false
 	opened, err = f.s.user.OpenWith(f.ctx, f.path, client.OpenOptions{Range: func(client.Entry) client.Range {
@@ -119,7 +123,8 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 	return opened, entry.Chunks, nil
 }
 
-// create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
+// create begins a new file. Normally nothing is stored yet. An exclusive create is stored at once, if the key may
+// edit the file, because the file may be a lock that only one client must get.
 func (f *file) create(flags sftp.FileOpenFlags) error {
 	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a rejection at the close
 	writes := preflight.Edit(f.path) == nil
@@ -147,7 +152,8 @@ func (f *file) beginUpload() error {
 	return f.admit(0, 0)
 }
 
-// edit takes a file over, and reserves the memory for its whole list of so many chunks.
+// edit opens a draft over the stored file, and reserves the memory for its whole list of chunks. It takes ownership
+// of opened.
 func (f *file) edit(opened *client.File, chunks int) (err error) {
 	begin, scratch := f.s.user.Edit, f.s.reading
 	if f.writable {
@@ -164,6 +170,7 @@ func (f *file) edit(opened *client.File, chunks int) (err error) {
 	return err
 }
 
+// needDraft makes sure that the file has a draft. If the file is still an upload, it is published first.
 func (f *file) needDraft() error {
 	if f.failure != nil || f.draft != nil {
 		return f.failure
@@ -207,9 +214,10 @@ func (f *file) stat() client.Entry {
 	return e
 }
 
-// describe is stat for a client that asks for this file. An editor compares the time with that after the
-// close, and takes a difference for the change of somebody else. So a time that was shown is stored, unless
-// the file changes again. Other files get the time of their commit, which takes no memory at the NameNodes.
+// describe is stat for a client that asks for this very file. An editor compares the time that it sees now with the
+// time after the close, and takes a difference for somebody else's change. So a time that was shown is stored as an
+// attribute with the commit, unless the file changes again. Other files just get the time of their commit, which
+// takes no extra memory at the NameNodes.
 func (f *file) describe(ctx context.Context) (client.Entry, error) {
 	if f.changed() {
 		f.attributes[dfs.AttrMTime] = dfs.FormatTime(f.entry.MTime)
@@ -235,7 +243,7 @@ func (f *file) moved(to string) {
 // live tells whether the file is what the session sees at its path.
 func (f *file) live() bool { return f.writers > 0 && !f.gone && f.failure == nil }
 
-// write ignores the offset if it appends.
+// write writes p at the offset, or at the end of the file if appends is set.
 func (f *file) write(p []byte, offset int64, appends bool) error {
 	if appends {
 		offset = f.entry.Size
@@ -278,7 +286,8 @@ func (f *file) uploadOptions(size int64) client.UploadOptions {
 	return client.UploadOptions{Size: size, Overwrite: !f.exclusive && !f.appends, Anchor: 1, Describe: describe}
 }
 
-// send adds to the upload.
+// send adds bytes to the upload. It buffers them in the head while the file is small, and starts to stream once the
+// head exceeds both maxHead and a quarter of the allowance.
 func (f *file) send(p []byte) error {
 	u := f.upload
 	if u.writer == nil {
@@ -330,7 +339,8 @@ func (f *file) truncate(size int64) error {
 	return nil
 }
 
-// setAttributes lets them wait for the commit if there will be one, as that would remove the time.
+// setAttributes stores attributes. If the file has uncommitted changes, the attributes wait and go with the commit,
+// because the commit would remove a time that was set before it.
 func (f *file) setAttributes(set map[string]string) error {
 	if f.failure != nil {
 		return f.failure
@@ -389,7 +399,8 @@ func (f *file) commit() (err error) {
 	return err
 }
 
-// uploadIfReplaced turns a draft that has the whole content into an upload, if its file has left the path.
+// uploadIfReplaced handles a file that somebody else has removed or replaced while this session rewrote it from
+// scratch. The draft then has the whole content, which is turned into a new upload to the path.
 func (f *file) uploadIfReplaced() error {
 	now, err := f.s.user.Lstat(f.ctx, f.path)
 	if err == nil && now.Inode == f.entry.Inode || err != nil && !errors.Is(err, client.ErrNotFound) {
@@ -416,7 +427,7 @@ func (f *file) uploadIfReplaced() error {
 	}
 }
 
-// release is called for each handle. The last gives up what was not published.
+// release is called when a handle is closed. With the last handle, it discards all that was not published.
 func (f *file) release() {
 	if f.handles--; f.handles > 0 {
 		return
@@ -432,7 +443,7 @@ func (f *file) release() {
 	}
 }
 
-// withdraw removes what was stored only for the draft, unless somebody has changed it since.
+// withdraw removes the provisional file, unless somebody has changed it since.
 func (f *file) withdraw() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyTimeout)
 	defer cancel()

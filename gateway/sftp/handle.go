@@ -75,8 +75,8 @@ func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlag
 	return f, nil
 }
 
-// allow refuses what the handle was not opened for. The library would take any request with one
-// that is open for writing for a write.
+// allow refuses a read or a write that the handle was not opened for. It also checks the kind of the packet,
+// because the library would treat any request on a handle that is open for writing as a write.
 func (h *handle) allow(opened bool, kind byte) error {
 	if !opened || h.file.s.request.kind() != kind {
 		return dfs.Errorf(dfs.Forbidden, "%s was not opened for this; open it again", h.file.name)
@@ -129,6 +129,6 @@ func (h *handle) Close() (err error) {
 	}
 	h.file.release()
 	s.handles.Give(s.address)
-	_ = s.record(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
+	_ = s.record(h.record, cmp.Or(err, h.record.Err)) // a failed read is logged, but the client has had its error
 	return rejectionOf(err)
 }

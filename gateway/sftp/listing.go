@@ -52,13 +52,14 @@ func decodeAttributes(flags uint32, data []byte) (sftp.FileAttrFlags, *sftp.File
 	return given, values
 }
 
-// firstAttributes returns those of what an open or a mkdir makes. Clients leave the umask to the
-// server. The usual permissions are not stored, since they would take memory at the NameNodes.
+// firstAttributes returns the attributes of a new file or directory, from the packet of its open or mkdir. Clients
+// leave the umask to the server. The usual permissions are not stored, since they would take memory at the
+// NameNodes.
 func firstAttributes(request packet) map[string]string {
 	set, usual := make(map[string]string), "755"
 	_, rest := request.subject()
 	if request.kind() == kindOpen {
-		rest, usual = rest[min(4, len(rest)):], "644" // behind how it is opened
+		rest, usual = rest[min(4, len(rest)):], "644" // skip the flags of the open
 	}
 	if len(rest) >= 4 {
 		given, values := decodeAttributes(binary.BigEndian.Uint32(rest), rest[4:])
@@ -127,7 +128,7 @@ func (i fileInfo) id(attribute string) uint32 {
 	return 0
 }
 
-// single is how the library wants to be told of one entry.
+// single is a listing of one entry, which is how the library wants the result of a stat.
 type single client.Entry
 
 func (e single) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
@@ -188,7 +189,7 @@ func (l *listing) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
 		}
 		infos[i], l.failure = fileInfo{e.Info()}, rejectionOf(err)
 	}
-	return 0, l.failure // again and again, so that nobody takes a part for the whole
+	return 0, l.failure // on every call, so that no client takes a partial listing for a complete one
 }
 
 // Close implements io.Closer.

@@ -20,9 +20,9 @@ import (
 const (
 	protocolName = "sftp"
 
-	// The bounds follow from that of the gateway's transfers. A session counts as several of those, because
-	// it can have 2 MiB waiting, which is the window of SSH. There are as many connections, and as many more
-	// that have not logged in yet. Of each kind, one address gets three quarters at most.
+	// The limit on sessions follows from the gateway's limit on transfers. A session counts as several transfers,
+	// because it can have 2 MiB waiting, which is the window of SSH. The same limit applies to connections, and
+	// again to connections that have not logged in yet. One address gets at most three quarters of each limit.
 	transfersPerSession = 4
 	minSessions         = 128
 	minHandles          = 1024
@@ -102,15 +102,15 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	}
 }
 
-// connection is one of SSH.
+// connection is one SSH connection.
 type connection struct {
 	*Server
 	user            gateway.User
-	behalf          string // that the context of each call of user must have
+	behalf          string // for dfs.OnBehalf; the context of each call of user must have it
 	remote, address string // with and without the port
 }
 
-// serve is given a place among the logins.
+// serve runs one connection. The caller has taken a slot of s.logins, which serve gives back after the handshake.
 func (s *Server) serve(serving context.Context, conn net.Conn) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -132,7 +132,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	full := s.connections.Take(c.address)
 	if full == nil {
 		defer s.connections.Give(c.address)
-	} else { // long enough to be told why
+	} else { // keep the connection just long enough to tell the client why it is refused
 		defer time.AfterFunc(time.Second, end).Stop()
 	}
 	for wish := range channels {
@@ -148,7 +148,7 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	}
 }
 
-// turnAway refuses a session for which there is no room.
+// turnAway refuses a session because a limit is reached.
 func (c *connection) turnAway(wish ssh.NewChannel, full error) {
 	c.gateway.Record(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
 	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
@@ -200,7 +200,7 @@ func (c *connection) login(ctx context.Context, conn net.Conn, name, password st
 	if user.Name != name {
 		return dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
 	}
-	// The gateway remembers a key that was removed since, which is not to hold a connection.
+	// Login may have cached a key that was removed since. Such a key must not occupy a connection.
 	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func (c *connection) login(ctx context.Context, conn net.Conn, name, password st
 	return err
 }
 
-// serveChannel is given a place among the sessions.
+// serveChannel runs one SSH channel. The caller has taken a slot of c.sessions, which serveChannel gives back.
 func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
 	defer c.sessions.Give(c.address)
 	channel, requests, err := wish.Accept()

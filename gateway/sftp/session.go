@@ -26,13 +26,16 @@ const (
 	blockSize = 4096            // that statvfs counts in
 )
 
-// session is one channel that speaks SFTP. The turnstile has its methods called one at a time.
+// session is one channel that speaks SFTP. The turnstile (turnstile.go) has its methods called one at a time.
+//
+// The cluster sees what the session writes only when the file is published, at a close or an fsync. So a request
+// that names a path must also consider the session's open files, through written and writesBelow.
 type session struct {
 	*connection
 	ctx   context.Context
 	files map[string]*file // by handle
 
-	// Of the request that is being served. The library does not pass on all that is in it.
+	// These two describe the request that is being served, because the library does not pass all of it on.
 	request packet
 	file    *file // whose handle it names, or that it has opened
 }
@@ -70,6 +73,7 @@ func (c *connection) speak(ctx context.Context, channel io.ReadWriter) error {
 	return sftp.NewRequestServer(t, handlers, sftp.WithRSMaxTxPacket(maxPacket-1024)).Serve() // sshfs takes a short read for the end
 }
 
+// rest frees the read-ahead buffers of the files that have not been read lately.
 func (s *session) rest() {
 	for _, f := range s.files {
 		if f.draft != nil {
@@ -78,6 +82,8 @@ func (s *session) rest() {
 	}
 }
 
+// enter sees each request before the library. It returns a response for the requests that it serves itself, init
+// and fsync, and nil for all others.
 func (s *session) enter(request packet) packet {
 	s.request, s.file = request, nil
 	switch subject, rest := request.subject(); request.kind() {
@@ -95,6 +101,7 @@ func (s *session) enter(request packet) packet {
 	return nil
 }
 
+// leave sees each response, and learns from it which handle the library has given to a newly opened file.
 func (s *session) leave(response packet) {
 	if response.kind() == kindHandle && s.file != nil {
 		handle, _ := response.subject()
@@ -110,7 +117,7 @@ func (s *session) sync(f *file) error {
 	return err
 }
 
-// do serves a request, and notes it.
+// do serves a request, and records it for the metrics and the audit log.
 func do[T any](s *session, operation, subject string, serve func(context.Context) (T, error)) (T, error) {
 	ctx, record := s.begin(operation, subject)
 	result, err := serve(ctx)
@@ -122,7 +129,7 @@ func (s *session) begin(operation, subject string) (context.Context, *gateway.Re
 	return ctx, &gateway.Record{Protocol: protocolName, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
 }
 
-// record returns what the library is to be told.
+// record counts and logs a finished request, and returns its error in the form that the library needs.
 func (s *session) record(record *gateway.Record, err error) error {
 	record.Code, record.Err = codeOf(err), err
 	s.gateway.Record(record)
@@ -162,10 +169,10 @@ func (s *session) resolve(ctx context.Context, name string, follow bool) (string
 	return full.String(), err
 }
 
-// settle stores what the session has written at or below a path. sshfs goes on without waiting for
-// a close, so that may come after a rename. A request that will be refused must not get here: it
-// would publish half a file.
-func (s *session) settle(full string) (err error) {
+// publishWithin publishes the files that the session is writing at or below a path. sshfs does not wait for a
+// close, so the close may arrive after a rename. A request that will be refused must not get here: it would publish
+// half a file.
+func (s *session) publishWithin(full string) (err error) {
 	for _, f := range s.files {
 		if _, within := cutDir(f.path, full); within && f.live() {
 			err = cmp.Or(err, f.publish())
@@ -186,7 +193,8 @@ func (s *session) writesBelow(dir string) bool {
 
 func (s *session) occupies(full string) bool { return s.written(full) != nil || s.writesBelow(full) }
 
-// vacant is resolve for something new. The cluster may not know yet what the session has there.
+// vacant is resolve for a path at which something is to be created. It fails if the session is writing a file
+// there, which the cluster may not know yet.
 func (s *session) vacant(ctx context.Context, name string) (string, error) {
 	full, err := s.resolve(ctx, name, false)
 	if err == nil && s.occupies(full) {
@@ -199,7 +207,7 @@ func errExists(name string) error {
 	return dfs.Errorf(dfs.Exists, "%s exists; choose another name", name)
 }
 
-// cutDir returns what follows a directory in a path, and whether that is or lies in it.
+// cutDir returns the rest of the path full after dir, and whether full is dir or lies below it.
 func cutDir(full, dir string) (string, bool) {
 	rest, ok := strings.CutPrefix(full, dir)
 	return rest, ok && (rest == "" || rest[0] == '/')
@@ -215,7 +223,7 @@ func (s *session) written(full string) *file {
 	return nil
 }
 
-// forget is told of a path whose file was removed or replaced.
+// forget marks the open files at a path as gone, after the session has removed or replaced that path.
 func (s *session) forget(full string) {
 	for _, f := range s.files {
 		f.gone = f.gone || f.path == full
@@ -256,8 +264,8 @@ func (s *session) command(ctx context.Context, r *sftp.Request) error {
 	return dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
 }
 
-// forbidden returns the rejection of a path of a command that the user may not see, or nil. The
-// NameNodes refuse a change there as if nothing were found.
+// forbidden explains a command that has failed with "not found", which is also how the NameNodes refuse a change at
+// a path that the user may not see. It returns the rejection for such a path of the command, or nil.
 func (s *session) forbidden(ctx context.Context, r *sftp.Request) error {
 	for _, name := range []string{r.Filepath, r.Target} {
 		if name == "" {
@@ -286,7 +294,7 @@ func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 		return err
 	}
 	for _, full := range []string{from, to} {
-		if err := s.settle(full); err != nil {
+		if err := s.publishWithin(full); err != nil {
 			return err
 		}
 	}
@@ -302,7 +310,7 @@ func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 	return nil
 }
 
-// checkRename refuses what it can foresee, before open files are stored for the sake of a rename.
+// checkRename refuses a rename that is bound to fail, before open files are published for its sake.
 func (s *session) checkRename(ctx context.Context, r *sftp.Request, from, to string) error {
 	for _, f := range s.files {
 		if _, within := cutDir(f.path, from); within && f.writers > 0 && !f.gone && f.failure != nil {
@@ -393,7 +401,7 @@ func (s *session) link(ctx context.Context, existing, name string) error {
 		if _, err := s.user.Stat(ctx, path.Dir(to)); err != nil {
 			return err
 		}
-		if err := s.settle(from); err != nil {
+		if err := s.publishWithin(from); err != nil {
 			return err
 		}
 	}

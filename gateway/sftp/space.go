@@ -8,17 +8,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// sshfs reports the error of a write, and never that of a close. So the write that would not fit is
-// refused, and not only its commit. Nothing is reserved: another client can still take the space first.
+// sshfs reports the error of a write, and never that of a close. So a write that would exceed the free space or a
+// quota is refused at once, and not only at the commit. Nothing is reserved: another client can still take the
+// space first.
+//
+// To save requests, a check asks for more than the write needs. The surplus is the file's credit: the bytes that it
+// may write before the next check. If the surplus does not fit, the exact amount is checked, and there is no
+// credit.
 
 const (
-	// One check covers as many further bytes as the file has, within these bounds.
+	// A check gives a file as much credit as its size, within these bounds.
 	minCredit, maxCredit = 256 << 10, 16 << 20
 	// maxUnsent is about how many bytes of a file wait for its commit. The DataNodes refuse the others as they are sent.
 	maxUnsent = 4 * dfs.DefaultChunkSize
 )
 
-// admit refuses a change that writes so many bytes and leaves the file with a size, if its commit would not fit.
+// admit refuses a change whose commit would not fit. The change writes written bytes, and leaves the file with size
+// bytes.
 func (f *file) admit(written, size int64) error {
 	f.uncommitted += written
 	if f.credit -= max(written, size-f.entry.Size); f.credit > 0 || f.gone {
@@ -52,7 +58,8 @@ func (f *file) rivals() map[*file]bool {
 	return rivals
 }
 
-// checkWithCredit takes the worst case: all files of the session use up their credit, below the same quota.
+// checkWithCredit checks the worst case: all files of the session use up their credit, and all count toward the
+// same quota.
 func (f *file) checkWithCredit(own client.Amount) error {
 	extra := f.credit
 	for other := range f.rivals() {
@@ -66,7 +73,7 @@ func (f *file) checkWithCredit(own client.Amount) error {
 	return f.check(f.s.user.Preflight(f.ctx), own, f.uncommitted+extra)
 }
 
-// checkExactly leaves no file of the session with credit.
+// checkExactly checks only what has been written so far, and takes the credit from all files of the session.
 func (f *file) checkExactly(own client.Amount) error {
 	preflight, unsent := f.s.user.Preflight(f.ctx), f.uncommitted
 	f.credit = 0
@@ -78,6 +85,7 @@ func (f *file) checkExactly(own client.Amount) error {
 	return f.check(preflight, own, unsent)
 }
 
+// check asks whether the amount fits the quotas, and whether the DataNodes have space for the unsent bytes.
 func (f *file) check(preflight *client.Preflight, amount client.Amount, unsent int64) error {
 	err := preflight.Put(f.path, amount, true)
 	f.mayPut = err == nil

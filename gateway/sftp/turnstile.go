@@ -32,7 +32,7 @@ const (
 	fsync     = "fsync@openssh.com"
 )
 
-// packet is one without its length.
+// packet is an SFTP packet without its length prefix.
 type packet []byte
 
 func (p packet) kind() byte { return p[0] }
@@ -51,7 +51,7 @@ func cutString(data []byte) (string, []byte) {
 
 // turnstile stands between a channel and the library, and lets a request through only when the one
 // before is answered. Left to itself, the library serves reads and writes on eight goroutines: it
-// shuffles what was sent in order, lets fsetstat overtake writes, and piles up answers without bound
+// shuffles what was sent in order, lets fsetstat overtake writes, and piles up responses without bound
 // behind a slow one. Clients lose no speed, as their requests wait in the window of SSH.
 //
 // Read is for one goroutine, and Write for another.
@@ -59,7 +59,7 @@ type turnstile struct {
 	channel io.ReadWriter
 	// enter is told of each request. When it returns a response, the library does not get to see it.
 	enter func(request packet) (response packet)
-	// leave is told of each answer before it is sent.
+	// leave is told of each response before it is sent.
 	leave func(response packet)
 
 	lock          chan struct{} // has a token while a request is served
@@ -68,7 +68,7 @@ type turnstile struct {
 	response      []byte        // as far as the library has written it
 }
 
-// Read implements io.Reader. After an error it keeps the turn, since the library then closes files.
+// Read implements io.Reader. After an error it keeps the lock, since the library then closes files.
 func (t *turnstile) Read(p []byte) (int, error) {
 	for len(t.rest) == 0 && t.err == nil {
 		t.lock <- struct{}{} // wait until the last one is answered
@@ -118,7 +118,7 @@ func (t *turnstile) Write(p []byte) (int, error) {
 // Close implements io.Closer. The channel stays open for the exit status.
 func (t *turnstile) Close() error { return nil }
 
-// between does something unless a request is being served.
+// between runs do with the lock held. It does nothing while a request is being served.
 func (t *turnstile) between(do func()) {
 	select {
 	case t.lock <- struct{}{}:
@@ -128,7 +128,7 @@ func (t *turnstile) between(do func()) {
 	}
 }
 
-// version is the response to init. That of the library would promise no fsync.
+// version returns the response to init. The library's own response would not announce fsync.
 func version() packet {
 	response := packet{kindVersion, 0, 0, 0, 3}
 	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {"hardlink@openssh.com", "1"}, {fsync, "1"}} {
