@@ -12,8 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Conditions are judged here against what was just seen. What they rest on, the version and the
-// locks, then goes with the change, so that the NameNodes refuse it when that is no longer so.
+// The gateway evaluates conditions against the state that it has just read. It then sends the version and the lock
+// tokens that the result depends on with the change (request.condition), so that the NameNodes refuse the change if
+// that state has changed meanwhile.
 
 // state is what an If header can ask about a resource.
 type state struct {
@@ -21,7 +22,7 @@ type state struct {
 	locks []client.HeldLock // that cover it
 }
 
-// checkIf judges the If header, and collects the tokens that it submits.
+// checkIf evaluates the If header, and collects the tokens that it submits.
 func (c *request) checkIf() error {
 	lists, err := parseIf(c.header("If"))
 	if err != nil || len(lists) == 0 {
@@ -49,7 +50,9 @@ func (c *request) checkIf() error {
 	return nil
 }
 
-// lasts tells whether a list that holds now will hold at the commit, which checks locks and one version.
+// lasts tells whether a list that holds now can be relied on at the commit. The commit checks lock tokens, but the
+// version of the request's own resource only. So a list about another URL must either test no ETag, or name a lock
+// that the user holds on that URL.
 func (c *request) lasts(terms []term, s state) bool {
 	locked := func(t term) bool {
 		return slices.ContainsFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token && c.owns(l) })
@@ -72,7 +75,8 @@ func (c *request) stateOf(url string) (s state, err error) {
 	return s, err
 }
 
-// evaluate goes through all terms, as a token is submitted even by a list that does not hold.
+// evaluate tells whether all terms of a list hold. It does not stop at a false term, because a lock token counts as
+// submitted even in a list that does not hold.
 func (c *request) evaluate(terms []term, s state) bool {
 	holds, tagged := true, false
 	for _, t := range terms {
@@ -89,7 +93,8 @@ func (c *request) evaluate(terms []term, s state) bool {
 	return holds
 }
 
-// submit leaves out the lock of another key: everybody can read its token.
+// submit adds a lock's token to the conditions of the change. It ignores the lock of another key: everybody can
+// read a token, so knowing it proves nothing.
 func (c *request) submit(l client.HeldLock) {
 	if c.owns(l) && !slices.Contains(c.submitted, l) {
 		c.submitted, c.condition.Tokens = append(c.submitted, l), append(c.condition.Tokens, l.Token)
@@ -98,7 +103,7 @@ func (c *request) submit(l client.HeldLock) {
 
 func (c *request) owns(l client.HeldLock) bool { return l.Key == c.user.Name || c.user.Name == "" }
 
-// checkUnchanged judges If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2).
+// checkUnchanged evaluates If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2).
 func (c *request) checkUnchanged() error {
 	holds := true
 	if tags := c.tags("If-Match"); tags != nil {
@@ -114,14 +119,14 @@ func (c *request) checkUnchanged() error {
 	return nil
 }
 
-// known tells whether If-None-Match names what is there.
+// known tells whether If-None-Match matches the existing resource.
 func (c *request) known() bool {
 	return c.exists && slices.ContainsFunc(c.tags("If-None-Match"), func(tag string) bool {
 		return tag == "*" || strings.TrimPrefix(tag, "W/") == gateway.ETag(c.entry)
 	})
 }
 
-// checkChange judges the conditions of HTTP for a request that changes something.
+// checkChange evaluates the conditions of HTTP for a request that changes something.
 func (c *request) checkChange() error {
 	if c.known() {
 		return refuse(http.StatusPreconditionFailed, "%.200q exists; choose another name, or leave If-None-Match out", c.Request.URL.Path)
@@ -141,12 +146,12 @@ func (c *request) tags(header string) (tags []string) {
 	return tags
 }
 
-// modified is as exact as HTTP can say it.
+// modified returns the time of modification in whole seconds, as HTTP dates have it.
 func (c *request) modified() time.Time { return c.entry.MTime.Truncate(time.Second) }
 
-// verdict gives the rejection of a change the status that WebDAV wants. What was asked for has been
-// seen, so what is missing now is the directory of something new.
-func (c *request) verdict(err error) error {
+// explainChange gives the rejection of a change the status that WebDAV wants. The resource of the request was
+// looked up before, so "not found" now means that the parent directory of something new is missing, which is 409.
+func (c *request) explainChange(err error) error {
 	switch conditional := c.condition.Version != 0 || len(c.condition.Tokens) > 0; {
 	case errors.Is(err, client.ErrExists), conditional && errors.Is(err, client.ErrConflict):
 		return rejection{err, http.StatusPreconditionFailed}

@@ -1,8 +1,8 @@
 // Package webdav is the protocol that speaks WebDAV, class 2 (RFC 4918). Each change is one command at
-// the NameNodes, which also judge its locks and conditions; so gateways share nothing.
+// the NameNodes, which also check its locks and conditions; so gateways share nothing.
 // docs/connect/webdav.md has the mapping.
 //
-//   - protocol.go: who asks, for what, and how it is refused
+//   - protocol.go: authentication, dispatch by method, and error responses
 //   - conditions.go, ifheader.go: what must hold for a change
 //   - read.go: GET, and the listing for browsers
 //   - write.go: PUT, MKCOL, DELETE, COPY, MOVE

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxLockSeconds = 3600 // so long does the lock of a client that has died keep others out
+	maxLockSeconds = 3600 // bounds how long the lock of a dead client keeps others out
 	releaseTimeout = 5 * time.Second
 )
 
@@ -26,7 +26,7 @@ func tokenOf(l client.HeldLock) string {
 	return fmt.Sprintf("opaquelocktoken:%08x-0000-8000-8000-%012x", l.Token>>48, l.Token&(1<<48-1))
 }
 
-// locksAt returns those that cover a path or lie below it, as far as the user may see them.
+// locksAt returns the locks that cover a path or lie below it, as far as the user may see them.
 func (c *request) locksAt(path dfs.Path) ([]client.HeldLock, error) {
 	locks, err := c.user.Locks(c.Context, path.String())
 	if missing(err) || errors.Is(err, fs.ErrPermission) && c.user.Name != "" {
@@ -65,7 +65,7 @@ func (c *request) lock() error {
 			status = http.StatusCreated
 		} else if !errors.Is(err, client.ErrExists) {
 			c.release(l)
-			return c.verdict(err)
+			return c.explainChange(err)
 		}
 	}
 	c.Header().Set("Lock-Token", "<"+tokenOf(l)+">")
@@ -93,14 +93,14 @@ func (c *request) wantedLock(info node) (l client.HeldLock, err error) {
 	return l, err
 }
 
-// refresh begins the time of a lock anew. How long that is cannot be changed.
+// refresh restarts the timeout of a lock. The length of the timeout cannot be changed.
 func (c *request) refresh() error {
 	locks := covering(c.submitted, c.path.String())
 	if len(locks) != 1 {
 		return refuse(http.StatusPreconditionFailed, "a LOCK without a body refreshes one of your locks; name its token in the If header")
 	}
 	if err := c.user.Renew(c.Context, locks[0].Token); err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	}
 	c.replyLock(http.StatusOK, locks[0])
 	return nil
@@ -128,7 +128,8 @@ func (c *request) discovery(locks []client.HeldLock, e client.Entry) string {
 	return b.String()
 }
 
-// ownerOf returns the element that a client gave. The owner of another lock is a text.
+// ownerOf returns the owner element that a WebDAV client gave for its lock. Any other owner is plain text, and is
+// wrapped in such an element.
 func ownerOf(l client.HeldLock) string {
 	if l.Owner == "" {
 		return ""
@@ -163,7 +164,8 @@ func (c *request) unlock() error {
 	return nil
 }
 
-// releaseRemoved ends the locks of what has left its path. Those of the cluster would stay there.
+// releaseRemoved releases the submitted locks at or below the path that was just deleted or moved. The cluster's
+// locks are on paths, and would otherwise stay there.
 func (c *request) releaseRemoved() {
 	for _, l := range c.submitted {
 		if l.Path == c.path.String() || below(l.Path, c.path.String()) {
@@ -172,7 +174,7 @@ func (c *request) releaseRemoved() {
 	}
 }
 
-// release goes on when the client has gone, since nobody else would do it.
+// release ends a lock, also if the client has disconnected, since nobody else would do it.
 func (c *request) release(l client.HeldLock) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releaseTimeout)
 	defer cancel()

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// deadPrefix begins the attribute that keeps a property of a client. Its name goes on like
-	// {namespace}name, and its value is the whole element.
+	// deadPrefix begins the name of an attribute that stores a dead property, which is RFC 4918's term for a
+	// property that a client has set. The name goes on like {namespace}name, and the value is the whole element.
 	deadPrefix = "dav:"
 
 	maxProperties = dfs.MaxAttributes // of a request
@@ -33,7 +33,7 @@ const (
 	quotaUsed, quotaFree = "quota-used-bytes", "quota-available-bytes" // RFC 4331
 )
 
-// liveNames returns the properties that follow from an entry.
+// liveNames returns the live properties: those that the gateway computes from an entry.
 func liveNames() []string {
 	return []string{"resourcetype", "displayname", "getcontentlength", "getcontenttype", "getetag", "getlastmodified", "creationdate", "supportedlock", "lockdiscovery"}
 }
@@ -51,14 +51,14 @@ type query struct {
 	names          []xml.Name
 	all, onlyNames bool
 
-	lockable bool                         // the entry of the request
+	lockable bool                         // the user may lock the resource of the request
 	locks    map[string][]client.HeldLock // by their path
 	quota    map[string]string            // of the directory of the request, by the name of the property
 }
 
 func (c *request) propfind() error {
 	q := query{request: c}
-	if err := cmp.Or(q.parse(), c.authorizeVisible()); err != nil {
+	if err := cmp.Or(q.parse(), c.requireVisible()); err != nil {
 		return err
 	}
 	depth := strings.ToLower(cmp.Or(c.header("Depth"), "infinity"))
@@ -155,7 +155,7 @@ type member struct {
 	lockable bool
 }
 
-// write tells of some entries.
+// write writes the response elements for a batch of entries.
 func (q *query) write(w io.Writer, batch []member) error {
 	if err := q.checkMembers(batch); err != nil {
 		return err
@@ -179,7 +179,7 @@ func mayLock(preflight *client.Preflight, e client.Entry) (bool, error) {
 	return err == nil, nil
 }
 
-// fetchLockable asks about the entry of the request.
+// fetchLockable finds out whether the user may lock the resource of the request.
 func (q *query) fetchLockable() (err error) {
 	if q.wantsLockKinds() {
 		q.lockable, err = mayLock(q.user.Preflight(q.Context), q.entry)
@@ -187,9 +187,9 @@ func (q *query) fetchLockable() (err error) {
 	return err
 }
 
-// checkMembers asks about the others. The checks run at once, and so share requests. They would still double
-// the time of a listing, so what lies in a directory that the user may write is taken to be writable. A policy
-// that denies one such file shows in a PROPFIND of that file.
+// checkMembers finds out which entries of a batch the user may lock. The checks run concurrently, and so share
+// requests. They would still double the time of a listing, so an entry in a directory that the user may write is
+// assumed to be writable. A policy that denies one such file shows only in a PROPFIND of that file.
 func (q *query) checkMembers(batch []member) error {
 	if !q.wantsLockKinds() {
 		return nil
@@ -210,7 +210,7 @@ func (q *query) checkMembers(batch []member) error {
 	return checks.Wait()
 }
 
-// response tells of one entry.
+// response returns the response element for one entry.
 func (q *query) response(m member) string {
 	name, e := m.name, m.entry
 	dead, names := deadProperties(e), q.names
@@ -245,7 +245,8 @@ func appendNew(names []xml.Name, name xml.Name) []xml.Name {
 	return append(names, name)
 }
 
-// deadProperties leaves out what is none: attributes can be set in other ways, too.
+// deadProperties returns the properties that clients have stored on an entry. It skips attributes that are no valid
+// property, because attributes can also be set without WebDAV.
 func deadProperties(e client.Entry) (properties []node) {
 	for name, value := range e.Attributes.All() {
 		if !strings.HasPrefix(name, deadPrefix) {
@@ -271,6 +272,7 @@ func (q *query) property(m member, dead []node, wanted xml.Name) string {
 	return ""
 }
 
+// live returns the value of a live property, and whether the entry has that property.
 func (q *query) live(m member, local string) (string, bool) {
 	name, e := m.name, m.entry
 	switch local {
@@ -285,7 +287,7 @@ func (q *query) live(m member, local string) (string, bool) {
 		return strconv.FormatInt(e.Size, 10), !e.IsDir()
 	case "getcontenttype":
 		return escape(typeOf(e)), !e.IsDir()
-	case "getetag": // that of a directory would not change with what is in it, as clients believe
+	case "getetag": // not for a directory: clients would expect its ETag to change with its content
 		return strings.ReplaceAll(escape(gateway.ETag(e)), "&#34;", `"`), !e.IsDir()
 	case "getlastmodified":
 		return httpTime(e.MTime), true

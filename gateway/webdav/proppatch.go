@@ -24,7 +24,7 @@ func (c *request) proppatch() error {
 		return err
 	}
 	p, err := parsePatch(root)
-	if err := cmp.Or(err, c.authorize(), c.checkChange()); err != nil {
+	if err := cmp.Or(err, c.requireExists(), c.checkChange()); err != nil {
 		return err
 	}
 	var refused, others []string
@@ -41,7 +41,7 @@ func (c *request) proppatch() error {
 	} else if err := c.apply(p); errors.Is(err, client.ErrTooLarge) {
 		statuses = propstat(http.StatusInsufficientStorage, others, err)
 	} else if err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	} else {
 		statuses = propstat(http.StatusOK, others, nil)
 	}

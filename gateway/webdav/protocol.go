@@ -27,7 +27,7 @@ type Protocol struct {
 	root    gateway.Root
 }
 
-// New calls nobody. Errors: dfs.Invalid.
+// New returns the protocol. It makes no request to the cluster. Errors: dfs.Invalid.
 func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 	root, err := gateway.ParseRoot(config.Root)
 	if err != nil {
@@ -36,14 +36,14 @@ func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 	return &Protocol{gw, root}, nil
 }
 
-// request is one request.
+// request is the state of one WebDAV request.
 type request struct {
 	*gateway.Exchange
 	protocol *Protocol
 	user     gateway.User
 	resource
 
-	condition client.Condition  // of the change
+	condition client.Condition  // that the NameNodes check with the change; see conditions.go
 	submitted []client.HeldLock // that the If header names and the user holds
 }
 
@@ -54,7 +54,8 @@ type resource struct {
 	exists bool
 }
 
-// method returns what serves one, and whether it means a symbolic link itself.
+// method returns the handler of an HTTP method, or nil. The result ofLink says that the method acts on a symbolic
+// link itself, and not on its target.
 func method(name string) (serve func(*request) error, ofLink bool) {
 	switch name {
 	case http.MethodGet, http.MethodHead:
@@ -132,7 +133,7 @@ func (f *Protocol) login(x *gateway.Exchange) (gateway.User, error) {
 	return user, err
 }
 
-// find looks at the path of a URL. That nothing is there is no error.
+// find looks up the path of a URL. A missing entry is no error; the result then has exists false.
 func (c *request) find(name string, follow bool) (r resource, err error) {
 	if r.path, err = c.protocol.root.Resolve(c.Context, c.user, name, follow); err != nil {
 		return r, err
@@ -154,23 +155,24 @@ func missing(err error) bool {
 	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
 }
 
-// authorize refuses a request for what is not there.
-func (c *request) authorize() error {
+// requireExists refuses a request for a resource that does not exist.
+func (c *request) requireExists() error {
 	if !c.exists {
 		return dfs.Errorf(dfs.NotFound, "there is no %.200q", c.Request.URL.Path)
 	}
 	return nil
 }
 
-// authorizeVisible also asks a stranger for a key in a directory that only leads to what is published.
-// Clients send their password only when they are asked, and would never get to see the rest.
-func (c *request) authorizeVisible() error {
+// requireVisible is requireExists that also asks an anonymous caller to log in, in a directory that the caller sees
+// only because it leads to something public. Clients send their password only when they are asked, and would
+// otherwise never see the rest of the directory.
+func (c *request) requireVisible() error {
 	if c.entry.IsDir() && c.user.Name == "" && !c.protocol.gateway.Keyless() {
 		if _, err := c.user.Usage(c.Context, c.path.String()); err != nil && !errors.Is(err, client.ErrInvalid) { // as in a snapshot
 			return err
 		}
 	}
-	return c.authorize()
+	return c.requireExists()
 }
 
 func (c *request) header(name string) string { return c.Request.Header.Get(name) }

@@ -23,14 +23,14 @@ const (
 	inert = "default-src 'none'; style-src 'unsafe-inline'; img-src 'self'; media-src 'self'; frame-ancestors 'none'"
 
 	listingBytes = 512 << 10 // of a page of entries, about
-	bufferBytes  = 32 << 10  // of a long answer
+	bufferBytes  = 32 << 10  // of a long response
 )
 
 func (c *request) get() error {
 	if !c.exists && c.Request.Method == http.MethodGet {
-		return c.user.ExplainMissing(c.Context, c.path.String(), c.authorize())
+		return c.user.ExplainMissing(c.Context, c.path.String(), c.requireExists())
 	}
-	if err := c.authorizeVisible(); err != nil {
+	if err := c.requireVisible(); err != nil {
 		return err
 	}
 	c.Header().Set("Cache-Control", "private, no-cache")
@@ -161,8 +161,8 @@ func (c *request) members(visit func(name string, e client.Entry) error) error {
 	return nil
 }
 
-// respond returns the writer of one that may be long. The status goes with the first bufferBytes,
-// so what fails early is refused properly. Once a write has failed, all others do.
+// respond returns a buffered writer for a response that may be long. The status is sent with the first bufferBytes,
+// so an early failure still gets a proper error response. Once a write has failed, all later writes fail.
 func (c *request) respond(status int, contentType string) *bufio.Writer {
 	c.Header().Set("Content-Type", contentType)
 	return bufio.NewWriterSize(withStatus{c.Exchange, status}, bufferBytes)

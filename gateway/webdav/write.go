@@ -40,7 +40,8 @@ func (c *request) put() error {
 	if err != nil {
 		return err
 	}
-	// Not by its inode: the commit would follow a file that is pinned to wherever it is moved meanwhile.
+	// The file is addressed by its path. With its inode, the commit would follow a pinned file to wherever it is
+	// moved meanwhile.
 	options := client.UploadOptions{Size: size, ExactSize: true, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
 	if options.Attributes, err = lasting(c.entry.Attributes, c.header(mtimeHeader)); err != nil {
 		return err
@@ -58,7 +59,7 @@ func (c *request) put() error {
 	c.Stream()
 	result, err := c.user.Upload(c.Context, c.path.String(), &announcedBody{body: c.Exchange, size: size}, options)
 	if err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	}
 	c.Header().Set("ETag", gateway.ETag(client.Entry{Version: result.Version}))
 	if c.header(mtimeHeader) != "" {
@@ -118,7 +119,8 @@ func (c *request) announced() (int64, error) {
 	return size, nil
 }
 
-// placed answers a request that has put something in the place of what was seen.
+// placed responds to a request that has stored something: with 204 if the resource existed before, and else with
+// 201.
 func (c *request) placed(seen resource) {
 	if seen.exists {
 		c.WriteHeader(http.StatusNoContent)
@@ -138,13 +140,13 @@ func (c *request) mkcol() error {
 	if errors.Is(err, client.ErrExists) {
 		return rejection{err, http.StatusMethodNotAllowed}
 	} else if err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	}
 	c.WriteHeader(http.StatusCreated)
 	return nil
 }
 
-// checkRemoval judges a request that takes something away from its path.
+// checkRemoval validates a DELETE or a MOVE, which both take something away from its path.
 func (c *request) checkRemoval() error {
 	if c.protocol.root.Is(c.path) {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be deleted or moved; name something in it")
@@ -152,7 +154,7 @@ func (c *request) checkRemoval() error {
 	if whole, err := c.deep(); c.entry.IsDir() && (err != nil || !whole) {
 		return dfs.Errorf(dfs.Invalid, "a directory goes with all that is in it; leave the Depth header out")
 	}
-	return cmp.Or(c.authorize(), c.checkChange())
+	return cmp.Or(c.requireExists(), c.checkChange())
 }
 
 // deep reads a Depth header that may be 0 or infinity.
@@ -174,14 +176,14 @@ func (c *request) delete() error {
 	if missing(err) {
 		return err
 	} else if err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	}
 	c.releaseRemoved()
 	c.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// destination finds that of a COPY or MOVE.
+// destination looks up the destination of a COPY or MOVE, and returns how to place the result there.
 func (c *request) destination() (to resource, how client.Placing, err error) {
 	overwrite := strings.ToUpper(cmp.Or(c.header("Overwrite"), "T"))
 	if c.header("Destination") == "" || overwrite != "T" && overwrite != "F" {
@@ -207,7 +209,7 @@ func (c *request) move() error {
 		return err
 	}
 	if err := c.user.RenameWith(c.Context, c.path.String(), to.path.String(), how); err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	}
 	c.releaseRemoved()
 	c.placed(to)
@@ -216,7 +218,7 @@ func (c *request) move() error {
 
 func (c *request) copy() error {
 	whole, err := c.deep()
-	if err := cmp.Or(err, c.authorize(), c.checkChange()); err != nil {
+	if err := cmp.Or(err, c.requireExists(), c.checkChange()); err != nil {
 		return err
 	}
 	to, how, err := c.destination()
@@ -234,7 +236,7 @@ func (c *request) copy() error {
 		err = c.copyEmpty(to, how)
 	}
 	if err != nil {
-		return c.verdict(err)
+		return c.explainChange(err)
 	}
 	c.placed(to)
 	return nil
@@ -243,7 +245,7 @@ func (c *request) copy() error {
 // copyEmpty copies a directory without what is in it. No command replaces something with an empty
 // directory, so that takes two steps, and the first can be undone from the trash.
 func (c *request) copyEmpty(to resource, how client.Placing) error {
-	how.If.Version = 0 // is that of the source
+	how.If.Version = 0 // the version is the source's, and these steps change the destination
 	if to.exists && how.ReplaceAll {
 		if err := c.user.Delete(c.Context, to.path.String(), client.DeleteOptions{Recursive: true, If: how.If}); err != nil {
 			return err

@@ -36,7 +36,7 @@ type node struct {
 
 func inDAV(local string) xml.Name { return xml.Name{Space: dav, Local: local} }
 
-// child returns the first that has a name in the namespace DAV:.
+// child returns the first child with this name in the namespace DAV:.
 func (n node) child(local string) (node, bool) {
 	if i := slices.IndexFunc(n.children, func(c node) bool { return c.name == inDAV(local) }); i >= 0 {
 		return n.children[i], true
@@ -48,8 +48,8 @@ func (n node) elements() []node {
 	return slices.DeleteFunc(slices.Clone(n.children), func(c node) bool { return c.name.Local == "" })
 }
 
-// document reads the body of the request, whose outermost element must have a name. It tells
-// whether there is one.
+// document parses the body of the request, whose root must be the element local of the namespace DAV:. The result
+// given is false for an empty body.
 func (c *request) document(local string) (root node, given bool, err error) {
 	body, err := io.ReadAll(io.LimitReader(c.Exchange, maxBody+1))
 	switch {
@@ -64,7 +64,7 @@ func (c *request) document(local string) (root node, given bool, err error) {
 	return root, true, err
 }
 
-// parseXML takes only what write turns into well-formed XML again. Package xml is more lenient, and
+// parseXML accepts only XML that node.write can turn into well-formed XML again. Package xml is more lenient, and
 // one bad property would spoil the listing of its directory for everybody.
 func parseXML(text string) (node, error) {
 	p := parser{Decoder: xml.NewDecoder(strings.NewReader(text))}
