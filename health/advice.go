@@ -18,8 +18,9 @@ func (j *evaluator) either(servers, daemons string) string {
 	return daemons
 }
 
-// moreMachines is the advice for a cluster that lacks machines. Those that it has and that do not
-// respond come first, also if none of their chunks is needed.
+// moreMachines returns the advice for a cluster that lacks machines. It first suggests bringing back the DataNodes
+// that do not respond, even if none of their chunks is needed. If all respond, a cluster of separate daemons gets
+// the text forDaemons.
 func (j *evaluator) moreMachines(forDaemons string) string {
 	var unresponsive []string
 	for _, n := range j.DataNodes {
@@ -35,8 +36,8 @@ func (j *evaluator) moreMachines(forDaemons string) string {
 		j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode with `dfs datanode` on another machine"))
 }
 
-// process is what runs a NameNode or a DataNode: a server, or a separate daemon. Advice about a node
-// is worded by it.
+// process is what runs a NameNode or a DataNode: a server (`dfs server`, with all roles), or a separate daemon. Its
+// methods word the advice about the node, since the commands differ between the two.
 type process struct {
 	role   string // namenode or datanode
 	id     string // of the node
@@ -77,8 +78,8 @@ func (j *evaluator) ofNameNode(n *NameNode) process {
 	return p
 }
 
-// runsApart tells whether a DataNode in a cluster of servers is known to be a separate daemon: it
-// describes no server, although others of its version do.
+// runsApart tells whether a DataNode without a Server report, in a cluster of servers, is known to be a separate
+// daemon: it has reported its disks, and other DataNodes of the same version do send a Server report.
 func (j *evaluator) runsApart(n *DataNode) bool {
 	describes := func(other DataNode) bool { return other.Server != nil && other.Version == n.Version }
 	return len(n.Disks) > 0 && slices.ContainsFunc(j.DataNodes, describes)
@@ -127,7 +128,7 @@ func (p process) systemctl(verb string) string {
 	return "`systemctl " + verb + " " + p.unit() + "`"
 }
 
-// start is the advice for one that does not respond.
+// start returns the advice for a process that does not respond.
 func (p process) start() string {
 	if p.silence.advice != "" {
 		return p.silence.advice

@@ -12,7 +12,7 @@ const (
 	BalanceQueue = "balance"
 )
 
-// lostChunks is what matters most: that files cannot be read.
+// lostChunks reports the chunks that have no reachable replica, so that files cannot be read.
 func (j *evaluator) lostChunks() {
 	if j.Chunks.Missing == 0 {
 		return
@@ -20,18 +20,20 @@ func (j *evaluator) lostChunks() {
 	reason := counted(j.Chunks.Missing, "chunk has", "chunks have") + " no reachable replica, so some files cannot be read."
 	if absent := j.absent(); len(absent) > 0 {
 		back := fmt.Sprintf("Bring back %s; do not %s in the meantime. `dfs fsck` names the files.", listed(absent), j.either("wipe or remove any server", "wipe or forget any DataNode"))
-		j.add(ChunksMissing, AtRisk, "", reason, append([]string{back}, j.mending()...)...)
+		j.add(ChunksMissing, AtRisk, "", reason, append([]string{back}, j.restoreAdvice()...)...)
 		return
 	}
 	advice := []string{"`dfs fsck` names the files and what happened to their replicas.", "If a disk is not mounted or was dropped, bring it back first: it may still have them."}
-	if mending := j.mending(); len(mending) > 0 {
-		advice = append(advice, mending...)
+	if restoreAdvice := j.restoreAdvice(); len(restoreAdvice) > 0 {
+		advice = append(advice, restoreAdvice...)
 	} else {
 		advice[1] += " Otherwise restore the files from another copy, or delete them."
 	}
 	j.add(ChunksMissing, AtRisk, "", reason, advice...)
 }
 
+// repair reports the chunks that lack replicas or are misplaced, and whether the cluster can fix that by itself. Of
+// the cases in its switch, only the first that applies becomes a finding.
 func (j *evaluator) repair() {
 	c := &j.Chunks
 	if !c.Surveyed {

@@ -9,7 +9,7 @@ import (
 // usualReplication is how many replicas a file has unless somebody says otherwise.
 const usualReplication = 3
 
-// responds tells whether its heartbeats arrive.
+// responds tells whether the DataNode's heartbeats arrive.
 func (n *DataNode) responds() bool { return n.State != "down" && n.State != "suspect" }
 
 func (j *evaluator) dataNodes() {
@@ -52,7 +52,7 @@ func (j *evaluator) dataNode(n *DataNode) {
 		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and its chunks are fully re-replicated.", n.ID), p.start(), lost)
 	case n.State == "down" && p.server != "":
 		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start(), lost)
-	case n.State == "down": // it can be forgotten only when it has healed
+	case n.State == "down": // a separate daemon can be removed only once its chunks are re-replicated
 		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start())
 	case n.Unreported:
 		j.add(NotSurveyed, Repairing, n.ID, fmt.Sprintf("The cluster was restored or recovered, and what DataNode %s holds is not confirmed yet.", n.ID),
@@ -78,7 +78,7 @@ func (j *evaluator) maintenance(n *DataNode) {
 		fmt.Sprintf("To stop waiting, run `dfs admin server maintenance %s --end`.", n.ID))
 }
 
-// diskTroubles are the reasons why a disk takes no chunks that are worth a finding.
+// diskTroubles lists the values of Disk.Reason that are worth a finding. The field "is" completes "the disk ...".
 var diskTroubles = []struct {
 	reason, is string
 	cause      Cause
@@ -92,8 +92,8 @@ var diskTroubles = []struct {
 	{"full", "is full", DiskFull, Healthy},
 }
 
-// Fault says what is wrong with a disk that somebody has to repair, like "is read-only". It is ""
-// for one that works, even if that has no room.
+// Fault says what is wrong with a disk that somebody has to repair, like "is read-only". It is "" for a disk that
+// works, even if it has no free space.
 func (d Disk) Fault() string {
 	for _, trouble := range diskTroubles {
 		if trouble.reason == d.Reason && trouble.state == AtRisk {
@@ -103,7 +103,8 @@ func (d Disk) Fault() string {
 	return ""
 }
 
-// diskAdvice is for the directories of a DataNode that have one trouble. They may be unknown.
+// diskAdvice returns the advice for the directories of a DataNode that have the same trouble. If the DataNode has
+// not said which they are, dirs is empty.
 func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 	on := "On " + p.host + ", "
 	switch cause {
@@ -178,8 +179,8 @@ func (j *evaluator) diskless() (ids []string) {
 	return ids
 }
 
-// loading reports a DataNode that is reading its directories. Until it has, the cluster does not
-// learn of replicas that are gone from there.
+// loading reports a DataNode that is still reading its directories. Until it has finished, the cluster does not
+// learn of replicas that are missing there.
 func (j *evaluator) loading(n *DataNode) {
 	var dirs []string
 	least := 100

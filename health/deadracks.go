@@ -9,8 +9,8 @@ import (
 // RackDown is the cause of a finding whose subject is a rack.
 const RackDown Cause = "rack_down" // at risk: all servers of a rack are down, and not for maintenance; the subject is the rack
 
-// foldDeadRacks gives each dead rack one main finding. Those about its servers, and about their
-// replicas, stay for programs and alerts, marked as PartOf it. It returns the names of these servers.
+// foldDeadRacks gives each dead rack one main finding. The findings about the rack's servers and their replicas
+// stay for programs and alerts, and are marked as PartOf the rack. It returns the names of those servers.
 func (j *evaluator) foldDeadRacks() (folded []string) {
 	racks := j.byRack()
 	if len(racks) < 2 || j.Leader == "" {
@@ -24,6 +24,8 @@ func (j *evaluator) foldDeadRacks() (folded []string) {
 	return folded
 }
 
+// isDeadRack tells whether the servers of a rack get one finding together: all of them are down, and not all for
+// maintenance.
 func (j *evaluator) isDeadRack(servers []*ServerStatus) bool {
 	planned := true
 	for _, s := range servers {
@@ -33,10 +35,13 @@ func (j *evaluator) isDeadRack(servers []*ServerStatus) bool {
 		}
 		planned = planned && !n.MaintenanceUntil.IsZero()
 	}
-	// The finding about a rack's only server says more, as long as it keeps the cluster from being healthy.
+	// For a rack with one server, the finding about that server says more. The rack is reported only when that
+	// finding would be a mere notice: the server's chunks are re-replicated, and it has no vote.
 	return !planned && (len(servers) > 1 || servers[0].DataNode.Healed && !servers[0].Votes())
 }
 
+// foldRack adds the main finding of a dead rack, and returns the names of its servers. Findings about missing
+// replicas become part of it only if no DataNode outside the rack could be their cause.
 func (j *evaluator) foldRack(name string, servers []*ServerStatus) (names []string) {
 	var nameNodes []string
 	votes, healed := 0, true
@@ -77,7 +82,7 @@ func (j *evaluator) foldRack(name string, servers []*ServerStatus) (names []stri
 			main.include(f, true)
 		}
 	}
-	// It comes after what threatens data, and before all that follows from it.
+	// The main finding comes after those that threaten data, and before all that follow from the dead rack.
 	at := slices.IndexFunc(j.found, func(f Finding) bool {
 		return !slices.Contains([]Cause{RolledBack, KeyLost, ChunksMissing, RackDown}, f.Cause)
 	})

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// foldDeadServers gives each dead server one main finding that says it all. Those about its other
-// roles, and about its replicas, stay for programs and alerts, marked as PartOf it.
+// foldDeadServers gives each dead server one main finding that says it all. The findings about the server's other
+// roles and its replicas stay for programs and alerts, and are marked as PartOf the server.
 func (j *evaluator) foldDeadServers() {
 	inDeadRacks := j.foldDeadRacks()
 	for i := range j.servers {
@@ -25,6 +25,9 @@ func (j *evaluator) isDead(s *ServerStatus) bool {
 	return s.NameNode == nil || !s.NameNode.Reachable && !s.NameNode.Conflict
 }
 
+// fold makes the first finding about a dead server's NameNode or DataNode the main one, and merges the later ones
+// into it. It also merges the consequences: the server's maintenance and, if no other DataNode is absent, the
+// findings about missing replicas. A finding that is worse than the main one stays separate.
 func (j *evaluator) fold(s *ServerStatus) {
 	alone := slices.Equal(j.absent(), []string{s.Name})
 	var main *Finding
@@ -45,7 +48,7 @@ func (j *evaluator) fold(s *ServerStatus) {
 	}
 }
 
-// include takes over the advice of another finding, and its reason if that says something new.
+// include takes over the advice of another finding and, if withReason is set, its reason.
 func (f *Finding) include(part *Finding, withReason bool) {
 	if withReason {
 		f.Reason += " " + part.Reason
@@ -57,6 +60,7 @@ func (f *Finding) include(part *Finding, withReason bool) {
 	}
 }
 
+// deathOf returns the reason of a dead server's main finding.
 func (j *evaluator) deathOf(s *ServerStatus) string {
 	reason := fmt.Sprintf("Server %s is down.", s.Name)
 	switch silence := j.silenceOf(s.NameNode); {

@@ -13,11 +13,11 @@ package health
 //
 //   - status.go: the facts and the verdict, as GET /status sends them
 //   - server.go, servers.go: what a server reports, and which nodes make up each one
-//   - evaluate.go: the causes, and how findings become a verdict
+//   - evaluate.go: the causes, and how findings become a verdict; a notice is a finding with the state Healthy
 //   - namenodes.go, datanodes.go, chunks.go, gateways.go: the findings about each
-//   - fitness.go: which voters count, and what the others lack
+//   - fitness.go: which voters (NameNodes with a Raft vote) could lead, and what the others lack
 //   - silence.go: a name that does not resolve, and a link that is cut
-//   - advice.go: the words for a server, and for a separate daemon
+//   - advice.go: the wording for a server (one `dfs server` process with all roles), and for a separate daemon
 //   - stop.go: which machines may be stopped now
 //   - room.go: how much still fits, and for how long
 //   - history.go: events and traffic over time

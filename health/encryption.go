@@ -38,7 +38,7 @@ func (e Encryption) KeyLost() bool {
 // Encrypted tells whether the directory is known to be encrypted.
 func (e Encryption) Encrypted() bool { return e.Method == Fscrypt || e.Method == DMCrypt }
 
-// Directory is one in which a node keeps data.
+// Directory is a directory in which a node keeps data.
 type Directory struct {
 	Node       string     `json:"node"`
 	Role       string     `json:"role"` // server, namenode or datanode
@@ -46,7 +46,7 @@ type Directory struct {
 	Encryption Encryption `json:"encryption"`
 }
 
-// Directories lists those of all NameNodes and DataNodes. Only a leader knows the latter.
+// Directories lists the directories of all NameNodes and DataNodes. Only a leader knows those of the DataNodes.
 func (s *Status) Directories() []Directory {
 	dirs := []Directory{}
 	for _, n := range s.NameNodes {
@@ -101,7 +101,8 @@ func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
 	return fmt.Sprintf("a reboot would destroy %s, whose key is lost; stopping only the process does no harm; follow %s", listed(lost), rescueSection)
 }
 
-// lostKeys comes early, because the next reboot destroys data that can still be saved.
+// lostKeys reports the encrypted directories whose key is lost. Judge calls it early, so that its finding comes
+// first: the next reboot destroys data that can still be saved.
 func (j *evaluator) lostKeys() {
 	var lost []string
 	for _, d := range j.Directories() {
@@ -136,7 +137,8 @@ func (j *evaluator) keyProblems() {
 	}
 }
 
-// encryption is silent about a cluster in which nobody uses a master key.
+// encryption reports plain directories, and master keys on the disk that they protect. It is silent about a cluster
+// in which nobody uses a master key.
 func (j *evaluator) encryption() {
 	dirs := j.Directories()
 	wanted := slices.ContainsFunc(dirs, func(d Directory) bool { return d.Encryption.HasMasterKey || d.Encryption.Key != "" })

@@ -147,13 +147,16 @@ func (s *Status) Has(cause Cause) bool {
 	return slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Cause == cause })
 }
 
-// evaluator collects the findings of one status.
+// evaluator collects the findings of one status. Judge calls one of its methods for each topic, and that method
+// adds a finding for each problem that it sees.
 type evaluator struct {
 	*Status
 	servers []ServerStatus
 	found   []Finding
 }
 
+// add records a finding. The state Healthy makes it a notice, which leaves the cluster's state as it is. The
+// subject is "" for a finding about the whole cluster.
 func (j *evaluator) add(cause Cause, state State, subject, reason string, advice ...string) {
 	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: append([]string{}, advice...)})
 }
@@ -179,7 +182,7 @@ func listed(names []string) string {
 	}
 }
 
-// counted is a number and what follows it: one after 1, else many.
+// counted writes a number with the singular or the plural text, like "1 chunk is" or "2 chunks are".
 func counted[N int | int64](n N, one, many string) string {
 	if n == 1 {
 		return "1 " + one

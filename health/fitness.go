@@ -7,6 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
+// A voter is a NameNode with a vote in the Raft group. It counts toward the failures that the cluster can survive
+// only if it is fit, which means that it could become the leader. Package eligibility has that rule; this file
+// feeds it from a Status, and turns its result into findings.
+
 // NameNodeUnfit is the cause of a finding about a voter that runs, and does not count.
 const NameNodeUnfit Cause = "namenode_unfit" // at risk: a voter could not lead: it lacks memory for the namespace, space for two snapshots, or a link to another voter
 
@@ -21,8 +25,8 @@ type Fitness struct {
 	Reaches       []string `json:"reaches"`        // the other members whose Raft ports have responded to it in the last seconds
 }
 
-// Lacks says why a server could not be the next leader, in words that begin with "it". It returns ""
-// for a fit one. Of a server without a NameNode, it judges only the memory and the free space.
+// Lacks says why a server could not be the next leader, in words that begin with "it". It returns "" for a fit
+// server. For a server without a NameNode, it checks only the memory and the free space.
 func (s *Status) Lacks(server *ServerStatus) string {
 	needs := s.needs(nil)
 	if server.NameNode != nil {
@@ -39,8 +43,9 @@ func (s *Status) follows(n *NameNode) bool {
 	return n.Reachable && n.Problem == "" && !cutOff
 }
 
-// takesNoConnections tells whether a voter responds on an old connection, while no other NameNode can
-// open a new one. Between only two, the fault could be of either.
+// takesNoConnections tells whether no other NameNode can open a new connection to a voter, although that may still
+// respond on an old one. It needs two other NameNodes as witnesses: with only one, the fault could be on either
+// side.
 func (s *Status) takesNoConnections(n *NameNode) bool {
 	witnesses := 0
 	for _, other := range s.NameNodes {
@@ -55,7 +60,7 @@ func (s *Status) takesNoConnections(n *NameNode) bool {
 	return witnesses >= 2 && n.Role != "nonvoter"
 }
 
-// needs returns what the group asks of a member once these NameNodes have stopped.
+// needs returns the requirements that a member must meet to be fit, once the NameNodes in stopping have stopped.
 func (s *Status) needs(stopping []string) (needs eligibility.Needs) {
 	for _, l := range s.Limits {
 		if l.Name == NamespaceMemory {
@@ -75,7 +80,8 @@ func (s *Status) needs(stopping []string) (needs eligibility.Needs) {
 	return needs
 }
 
-// evaluated returns a NameNode as the rule sees it. The leader reaches all that follow it.
+// evaluated returns the inputs of package eligibility for a NameNode. The leader is exempt from the check of its
+// links, because it reaches all NameNodes that follow it.
 func (s *Status) evaluated(needs eligibility.Needs, n *NameNode) (eligibility.Needs, eligibility.Member) {
 	if n.ID == s.Leader {
 		needs.Voters = nil
@@ -103,7 +109,8 @@ func (s *Status) lacks(needs eligibility.Needs, n *NameNode) string {
 
 func (s *Status) isEligible(n *NameNode) bool { return s.lacks(s.needs(nil), n) == "" }
 
-// ineligible reports what a NameNode lacks that follows the leader.
+// ineligible adds a finding if a NameNode that follows the leader is behind, has no vote yet, or is not fit to
+// lead.
 func (j *evaluator) ineligible(n *NameNode) {
 	p := j.ofNameNode(n)
 	needs, member := j.evaluated(j.needs(nil), n)

@@ -18,7 +18,7 @@ const (
 // expiresSoon is less than the 30 days at which the usual ACME clients renew.
 const expiresSoon = 14 * day
 
-// gateways judges what the running servers report. Each cause is found once for a server.
+// gateways checks what the running servers report. Each cause is found once for a server.
 func (j *evaluator) gateways() {
 	for i := range j.DataNodes {
 		n := &j.DataNodes[i]
@@ -55,7 +55,7 @@ func (j *evaluator) gatewayFull(p process, turnedAway int64) {
 		fmt.Sprintf("Spread the clients over more servers, or give this one more memory. On %s, %s shows which limit was reached.", p.host, p.log()))
 }
 
-// certificate judges the one that expires first.
+// certificate reports the server's certificate that expires first, if it has expired or will soon.
 func (j *evaluator) certificate(p process, certificates []Certificate) {
 	known := slices.DeleteFunc(slices.Clone(certificates), func(c Certificate) bool { return c.NotAfter.IsZero() })
 	if len(known) == 0 {
@@ -76,5 +76,5 @@ func (j *evaluator) certificate(p process, certificates []Certificate) {
 	}
 }
 
-// quoted keeps text from elsewhere from being shown as a command.
+// quoted replaces the backticks in text from elsewhere, because backticks mark commands in advice.
 func quoted(text string) string { return strings.ReplaceAll(text, "`", "'") }

@@ -89,7 +89,8 @@ func (j *evaluator) memory(l Limit, cause Cause, state State) {
 		j.either("Or raise memory under namenode in the config.yaml of those servers, and restart them one at a time.", "Or raise -memory of those NameNodes, and restart them one at a time."))...)
 }
 
-// withChunkSize adds to the advice on the namespace's memory, if larger chunks would save much of it.
+// withChunkSize appends the advice to use larger chunks, if that would save much of the namespace's memory: there
+// are over four chunks for each name, and the average chunk has 4 MiB or less.
 func (j *evaluator) withChunkSize(advice ...string) []string {
 	const chunksPerName, usualChunk = 4, 4 << 20
 	chunks := int64(j.Totals.Chunks)

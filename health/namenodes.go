@@ -25,7 +25,7 @@ const waitForLoad = "Wait: a restart would begin the load again."
 // ElectionWindow is the time for which Status.Elections is counted.
 const ElectionWindow = 10 * time.Minute
 
-// voters counts the NameNodes with a vote, and names those of them that do not answer.
+// voters counts the NameNodes with a vote, and returns those of them that do not respond.
 func (j *evaluator) voters() (all int, down []*NameNode) {
 	for i := range j.NameNodes {
 		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
@@ -38,7 +38,7 @@ func (j *evaluator) voters() (all int, down []*NameNode) {
 	return all, down
 }
 
-// quorum says why nobody leads.
+// quorum adds the one finding that explains why the status has no leader.
 func (j *evaluator) quorum() {
 	all, down := j.voters()
 	if all == 0 {
@@ -88,13 +88,13 @@ func (j *evaluator) quorum() {
 			known += " " + n.ID + " " + p.silence.what
 		}
 	}
-	if known == "" { // or else they may all run, and a recovery would fork the cluster
+	if known == "" { // with a known network fault they may all run, and a recovery would fork the cluster
 		advice = append(advice, j.recovery())
 	}
 	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("There is no leader: %s cannot be reached, which leaves %d of %d. Nothing can be changed.%s", listed(ids), all-len(down), all, known), advice...)
 }
 
-// recovery is the advice to go on from the NameNode that answers.
+// recovery returns the advice to recover the cluster from the NameNode that has produced this status.
 func (j *evaluator) recovery() string {
 	own := &NameNode{ID: j.AnsweredBy}
 	if i := slices.IndexFunc(j.NameNodes, func(n NameNode) bool { return n.ID == j.AnsweredBy }); i >= 0 {
@@ -114,16 +114,16 @@ func (j *evaluator) recoverCommand(n *NameNode) string {
 
 // spareVotes is how many more voters may fail.
 func (j *evaluator) spareVotes() int {
-	voters, carrying := 0, 0
+	voters, fitVoters := 0, 0
 	for i := range j.NameNodes {
 		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
 			voters++
 			if j.isEligible(n) {
-				carrying++
+				fitVoters++
 			}
 		}
 	}
-	return carrying - (voters/2 + 1)
+	return fitVoters - (voters/2 + 1)
 }
 
 // voteMargin says in a sentence how many more voters may fail.
@@ -223,7 +223,7 @@ func (j *evaluator) backups() {
 	for i := range j.NameNodes {
 		n := &j.NameNodes[i]
 		b := n.Backup
-		kept = kept || b.Interval > 0 || n.Term == 0 // nothing is known of one that does not say
+		kept = kept || b.Interval > 0 || n.Term == 0 // a NameNode that has not reported may well keep backups
 		p := j.ofNameNode(n)
 		byHand := fmt.Sprintf("On %s, repair the place of the backups, or choose another with %s. Until then, take backups with `dfs admin backup FILE`.", p.host, p.setting("backup-dir"))
 		switch age := j.Time.Sub(b.At).Seconds() + n.ClockOffset; {
@@ -242,7 +242,8 @@ func (j *evaluator) backups() {
 	}
 }
 
-// clocks takes the median of all for the right time: the leader's clock may be the wrong one.
+// clocks reports the machines whose clock is off. It takes the median of all clocks for the right time, because the
+// leader's clock may be the wrong one.
 func (j *evaluator) clocks() {
 	type clock struct {
 		kind, id, url string

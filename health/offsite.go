@@ -9,13 +9,14 @@ import (
 // lateOffsite is how many intervals an off-site copy may lag.
 const lateOffsite = 2
 
+// oldByHand is the age at which a copy without a schedule counts as old.
 const oldByHand = 7 * 24 * time.Hour
 
 // maxMendCommands bounds the off-site copies that one finding names.
 const maxMendCommands = 8
 
-// NoOffsiteTarget is the target of the copy that a restore of a site reports, so that the status says
-// that the new cluster has none. No real target has this name.
+// NoOffsiteTarget is the target of a placeholder copy. The restore of a site reports it, so that the status says
+// that the new cluster has no off-site copy. No real target has this name.
 const NoOffsiteTarget = "(none)"
 
 // Offsite is an off-site copy of a directory.
@@ -30,7 +31,7 @@ type Offsite struct {
 	Gaps *OffsiteGaps `json:"gaps,omitempty"` // of Point; nil if it has none
 }
 
-// OffsiteGaps are the top directories and buckets within a copy that its last point lacks, or holds only
+// OffsiteGaps are the top directories and buckets within a copy that its last restore point lacks, or holds only
 // in part: they were excluded, could not be read, or are newer.
 type OffsiteGaps struct {
 	Unknown bool     `json:"unknown,omitempty"` // the run has not reported what its point holds
@@ -100,8 +101,8 @@ func (j *evaluator) offsite() {
 	}
 }
 
-// mending returns the advice to mend lost chunks from the off-site copies, if any has a restore point.
-func (j *evaluator) mending() []string {
+// restoreAdvice returns the advice to mend lost chunks from the off-site copies, if any has a restore point.
+func (j *evaluator) restoreAdvice() []string {
 	var commands []string
 	for _, c := range j.Offsite {
 		if c.Point != "" && len(commands) < maxMendCommands {

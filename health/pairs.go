@@ -2,7 +2,8 @@ package health
 
 import "fmt"
 
-// pairs reports the pairs of shards that are on one disk, or may be.
+// pairs reports the pairs of shards that are on one disk, or may be. With the setting shards-per-server 2, a
+// DataNode holds two shards of an erasure-coded stripe, and should keep them on different disks.
 func (j *evaluator) pairs() {
 	var unchecked []string
 	for i := range j.DataNodes {

@@ -11,7 +11,8 @@ type Provider struct {
 	Problem string `json:"problem,omitempty"` // why the leader's last request to it failed
 }
 
-// providers are no reason to call the cluster at risk: keys and issued credentials go on working.
+// providers reports the identity providers that fail. That is only a notice, because keys and issued credentials go
+// on working.
 func (j *evaluator) providers() {
 	for _, p := range j.Providers {
 		if p.Problem != "" {

@@ -53,19 +53,19 @@ func (j *evaluator) racks() (racks []Rack) {
 
 func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 	rack := Rack{Name: name}
-	carrying := 0
+	fitVoters := 0
 	for _, s := range servers {
 		rack.Servers = append(rack.Servers, s.Name)
 		if s.Votes() {
 			rack.Votes++
 			if j.isEligible(s.NameNode) {
-				carrying++
+				fitVoters++
 			}
 		}
 	}
 	slices.SortFunc(rack.Servers, compareNames)
 	rack.Down = !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() })
-	rack.KeepsQuorum = carrying <= j.spareVotes()
+	rack.KeepsQuorum = fitVoters <= j.spareVotes()
 	rack.KeepsFiles = j.chunksWithout(rack.Servers) == "" || j.spreadOverRacks()
 	effect := "stops nothing"
 	switch {
@@ -82,8 +82,9 @@ func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 	return rack
 }
 
-// spreadOverRacks tells whether every chunk is known to have live replicas in two racks. Stripes
-// count as well placed also where there are too few racks for them, so of those it cannot tell.
+// spreadOverRacks tells whether every chunk is known to have live replicas in two racks. It returns false if any
+// data is erasure-coded: a stripe counts as well placed even where there are too few racks for it, so the counts
+// prove nothing about stripes.
 func (j *evaluator) spreadOverRacks() bool {
 	c := &j.Chunks
 	complete := c.Surveyed && c.UnderReplicated+c.Misplaced+c.Draining == 0

@@ -6,9 +6,16 @@ import (
 	"strings"
 )
 
-// survivor returns the NameNode that has the changes which the others have lost; nil if none says so.
-// Of several, it is the one that has come furthest. Only a majority can forget, so if most of them report a
-// conflict, those are the ones that were rolled back: they went on by themselves, and then elected a survivor.
+// A rollback means that most NameNodes have returned to an earlier state, and have lost committed changes. There
+// are two kinds of evidence: a NameNode whose log conflicts with the leader's (NameNode.Conflict), and a DataNode
+// that has followed a later leader (DataNode.LaterTerm). This file reports a rollback and says how to recover.
+
+// survivor returns the NameNode that still has the changes which the others have lost, or nil if there is no sign
+// of one. Of several, it returns the one that has applied most.
+//
+// Normally the survivors are those that report a conflict. But only a majority can lose committed changes. So if
+// most voters, but not all, report a conflict, the roles are reversed: those voters were rolled back, went on by
+// themselves, and then elected a survivor.
 func (s *Status) survivor() (best *NameNode) {
 	voters, conflicts := 0, 0
 	for i := range s.NameNodes {
@@ -33,8 +40,8 @@ func (s *Status) survivor() (best *NameNode) {
 	return best
 }
 
-// undecided returns the voters that do not respond, if their logs could reverse what survivor says:
-// those that report a conflict are no majority, and would be one with these.
+// undecided returns the voters that do not respond, if their logs could reverse the result of survivor. That is so
+// when the voters with a conflict are no majority, but would be one together with the unresponsive voters.
 func (s *Status) undecided() (unresponsive []string) {
 	voters, conflicts := 0, 0
 	for i := range s.NameNodes {

@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/capacity"
 )
 
-// How full a cluster is. The share is that of its own chunks in all that they may take:
-// what others keep on the same disks makes the cluster smaller, not fuller.
+// The values of Capacity.Fullness. Fullness is the share that the cluster's own chunks have of all the space that
+// they may take. So what other programs keep on the same disks makes the cluster smaller, not fuller.
 const (
 	Roomy    = "roomy"
 	NearFull = "near_full" // more than NearFullShare is taken
@@ -26,7 +26,7 @@ const (
 	farFuture  = 100 * 365 * day // beyond which nobody is told a date
 )
 
-// CapacityOf adds up the room of DataNodes. Replication is the one in use, and usage is
+// CapacityOf adds up the space of DataNodes. Replication is the one in use, and usage is
 // earlier samples, the oldest first.
 func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time) Capacity {
 	c := Capacity{Replication: replication, Fullness: Roomy}
@@ -65,7 +65,7 @@ func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time)
 	return c
 }
 
-// plus adds sizes that DataNodes have claimed, without running over.
+// plus adds sizes that DataNodes have reported. It ignores a negative b, and saturates instead of overflowing.
 func plus(a, b int64) int64 { return a + min(max(b, 0), math.MaxInt64-a) }
 
 // pace is the slope of the least-squares line through the samples, in bytes a day. One
@@ -101,6 +101,7 @@ const (
 	LacksMemory = "memory"
 )
 
+// undo reports that undo snapshots, which the cluster takes by itself, are suspended for lack of space or memory.
 func (j *evaluator) undo() {
 	const reason = "No undo snapshots are taken, and the oldest are deleted, because "
 	switch j.NoUndo {

@@ -39,7 +39,7 @@ type Server struct {
 // MaxUnresolved bounds Server.Unresolved.
 const MaxUnresolved = 8
 
-// Requests counts those that a gateway has answered since it started.
+// Requests counts the requests that a gateway has served since it started.
 type Requests struct {
 	// Latency has at index i those that took under 2^i microseconds, and no less than half of that.
 	Latency      []int64 `json:"latency,omitempty" dfs:"max=32"`
@@ -55,7 +55,7 @@ type Gateway struct {
 	Problem  string `json:"problem,omitempty"` // why it does not serve; "" while it does
 }
 
-// Certificate is one that a server presents to users.
+// Certificate is a TLS certificate that a server presents to users.
 type Certificate struct {
 	File     string    `json:"file"`
 	NotAfter time.Time `json:"not_after"`

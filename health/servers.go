@@ -55,12 +55,14 @@ func reportsIt(s *ServerStatus, n *NameNode) bool { return s.Report.NameNode == 
 
 func sharesID(s *ServerStatus, n *NameNode) bool { return s.Name == n.ID }
 
-// sharesHost is all that is known of a server that took over separate daemons, and does not report.
+// sharesHost matches a NameNode to a server by their host. Nothing better is known for a server that took over
+// separate daemons, and so has other IDs, while it sends no report.
 func sharesHost(s *ServerStatus, n *NameNode) bool {
 	return s.DataNode.Server == nil && s.Host != "" && s.Host == hostName(n.URL)
 }
 
-// assign gives a NameNode to a server that has none, if exactly one fits.
+// assign gives the NameNode to the server that has none yet and for which together is true. It does nothing and
+// returns false unless there is exactly one such server.
 func assign(list []ServerStatus, n *NameNode, together func(*ServerStatus, *NameNode) bool) bool {
 	var fitting []*ServerStatus
 	for i := range list {

@@ -17,8 +17,8 @@ const SettingSpared Cause = "setting_spared" // notice: a setting was changed to
 // SettingsUnheard is the cause of a finding about Status.Unheard.
 const SettingsUnheard Cause = "settings_unheard" // notice: the trash does not expire, because a NameNode has never reported its settings
 
-// SparedSetting is a recent change to a value that keeps less. Until a time, the earlier value still
-// applies to what was stored before.
+// SparedSetting is a recent change of a setting to a value that keeps less data, such as a shorter trash-expiry.
+// What was stored before the change is spared: the earlier value still applies to it, up to the time Until.
 type SparedSetting struct {
 	Key     string    `json:"key"`
 	Value   string    `json:"value"`
@@ -138,7 +138,8 @@ func (j *evaluator) sparedSettings() {
 	}
 }
 
-// unheard gives notice of the NameNodes that may have promised to keep more than the others know of.
+// unheard gives notice of the NameNodes that have never reported their settings. Such a NameNode may have a longer
+// trash-expiry than the others know of.
 func (j *evaluator) unheard() {
 	for i := range j.NameNodes {
 		n := &j.NameNodes[i]

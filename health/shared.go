@@ -16,8 +16,9 @@ func (n *DataNode) fileSystems() map[string]Disk {
 	return found
 }
 
-// withSharedDisks completes the nodes that have not told this leader their disks, like the server of a
-// killed leader. If other nodes share a file system of exactly its capacity, such a node is on it too.
+// withSharedDisks returns a copy of the nodes with a guess for those that have not reported their disks to this
+// leader, like the server of a killed leader. If other nodes share a file system of exactly such a node's capacity,
+// the node is assumed to be on it too.
 func withSharedDisks(nodes []DataNode) []DataNode {
 	seen, shared := make(map[string]bool), make(map[int64]Disk)
 	for i := range nodes {

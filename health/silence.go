@@ -8,8 +8,8 @@ import (
 // NameUnresolved is the cause of a finding about an outage of DNS that the servers bridge.
 const NameUnresolved Cause = "name_unresolved" // notice: DNS does not resolve the name of a server, so the others use the address that it had
 
-// silence is what is known of why a NameNode does not respond. The zero value is nothing: a machine
-// that is off cannot be told from one that has lost all its links.
+// silence is the known reason why a NameNode does not respond. The zero value means that no reason is known: a
+// machine that is off cannot be told from one that has lost all its links.
 type silence struct {
 	what   string // completes a sentence that begins with its name
 	advice string

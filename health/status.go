@@ -13,8 +13,8 @@ const (
 	NoQuorum  State = "no_quorum" // no NameNode leads: nothing can be changed
 )
 
-// Status is the first screen. All sizes are bytes. Times are those of the daemon that
-// they are about, and the zero time means unknown.
+// Status is the state of a cluster, as 'dfs status' shows it. All sizes are bytes. Times are by the clock of the
+// daemon that they are about, and the zero time means unknown.
 type Status struct {
 	State    State     `json:"state"`
 	Reason   string    `json:"reason"`   // a sentence: that of the worst finding
@@ -98,7 +98,7 @@ type Finding struct {
 // Cause names a kind of finding, for programs.
 type Cause string
 
-// Capacity is the room on all DataNodes that are not down.
+// Capacity is the space on all DataNodes that are not down.
 type Capacity struct {
 	Raw         int64  `json:"raw"`
 	RawUsed     int64  `json:"raw_used"`
@@ -137,10 +137,10 @@ type Totals struct {
 	SavedByDedup       int64 `json:"saved_by_dedup"`       // likewise
 }
 
-// Chunks counts those that are not as they should be, as the leader last found them.
-// `dfs fsck` looks anew, and names them with their files.
+// Chunks counts the chunks that have a problem, as of the leader's last replication scan. `dfs fsck` scans anew,
+// and names them with their files.
 type Chunks struct {
-	Surveyed        bool  `json:"surveyed"`         // false: the leader has not looked yet
+	Surveyed        bool  `json:"surveyed"`         // false: the leader has not finished its first scan
 	UnderReplicated int64 `json:"under_replicated"` // the missing ones included
 	Missing         int64 `json:"missing"`
 	Corrupt         int64 `json:"corrupt"`
@@ -169,7 +169,7 @@ type Queue struct {
 	SecondsLeft int64   `json:"seconds_left"` // at that rate; 0 when unknown
 }
 
-// NameNode is a member of the group. All from Term on is what it said itself just now.
+// NameNode is a member of the Raft group. The fields from Term on are what the NameNode itself has just reported.
 type NameNode struct {
 	ID        string `json:"id"`
 	URL       string `json:"url"`
@@ -187,7 +187,7 @@ type NameNode struct {
 
 	Incarnation uint64 `json:"incarnation,omitempty"` // counts its starts; 0 while it is not reachable
 
-	// Of one that is not reachable, these two rule out that it has merely stopped.
+	// For a NameNode that is not reachable, these two show that the fault is in the network.
 	Unresolved bool   `json:"unresolved,omitempty"` // DNS does not resolve its name
 	ReachedBy  string `json:"reached_by,omitempty"` // another NameNode that reaches it
 
@@ -220,7 +220,7 @@ type NameNode struct {
 	FsyncLongest float64 `json:"fsync_longest_seconds"`
 }
 
-// Backup is how the backups go that a NameNode makes by itself.
+// Backup is the state of the backups that a NameNode takes on its schedule.
 type Backup struct {
 	Interval float64   `json:"interval_seconds"`  // 0: it makes none
 	At       time.Time `json:"at,omitzero"`       // of the state in the newest good one
@@ -231,7 +231,7 @@ type Backup struct {
 	CompleteIndex uint64 `json:"complete_index,omitempty"`
 }
 
-// DataNode is a DataNode. All from Version on is known to the leader alone.
+// DataNode is the state of one DataNode. The fields from Version on are known only to the leader.
 type DataNode struct {
 	ID            string    `json:"id"`
 	URL           string    `json:"url"`
@@ -255,7 +255,7 @@ type DataNode struct {
 	Version     string  `json:"version"`
 	Reason      string  `json:"reason,omitempty"`      // why it takes no chunks: full, inodes, quota, read_only, silent, broken or reading
 	Unreachable string  `json:"unreachable,omitempty"` // a sentence: who cannot reach it
-	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count: for that, or as it is Outdated
+	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, but are ignored because it is Unreachable or Outdated
 	Outdated    bool    `json:"outdated,omitempty"`    // it runs, and is refused because its version is too old
 	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of Status.Time, beyond doubt
 	Unreported  bool    `json:"unreported,omitempty"`  // after a restore or a recovery: the chunks were counted before it had confirmed what it holds

@@ -14,9 +14,9 @@ type Machine struct {
 	Obstacle string `json:"obstacle,omitempty"` // why not
 }
 
-// QuorumWithout says why the cluster would have no quorum if these NameNodes stopped; "" if it
-// would have one. Only voters that are fit to lead count. With lasting, it has too few members for that
-// even when all of them vote and are fit.
+// QuorumWithout says why the cluster would have no quorum if these NameNodes stopped; "" if it would have one. Only
+// voters that are fit to lead count. The result lasting says that waiting will not help: too few members would
+// remain even if all of them voted and were fit.
 func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting bool) {
 	if s.Leader == "" {
 		return "there is no leader", false
@@ -34,8 +34,8 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		return slices.Contains(nameNodes, n.ID) && n.Role != "nonvoter" && s.isEligible(&n)
 	}
 	if !slices.ContainsFunc(s.NameNodes, stopsEligibleVoter) {
-		// Whoever could lead stays, so the others only have to commit. Or else two voters that are too
-		// small could not be restarted with more.
+		// No voter that could lead is stopping, so the others only have to commit, and need not have the memory or
+		// the disk space to lead. Otherwise two voters that are too small could never be restarted with more.
 		needs.StateBytes = 0
 		needs.SnapshotBytes = 0
 	}
@@ -75,8 +75,8 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 	return obstacle, members-stopping <= members/2
 }
 
-// chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be.
-// It knows the margin of the last scan, and not which DataNodes hold the chunks that set it.
+// chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be. It assumes the
+// worst case, because it knows only Status.Margin of the last scan, and not which DataNodes hold which chunks.
 func (s *Status) chunksWithout(dataNodes []string) string {
 	stopping, unresponsive := 0, s.Chunks.NewlyDown
 	for _, n := range s.DataNodes {
@@ -104,7 +104,8 @@ type machineNodes struct {
 	running              bool
 }
 
-// machines judges each machine on which something runs, by name.
+// machines decides for each machine on which something runs whether it may be stopped. The result is sorted by
+// name.
 func (j *evaluator) machines() (machines []Machine) {
 	all := make(map[string]*machineNodes)
 	of := func(p process) *machineNodes {

@@ -23,7 +23,8 @@ type JoinFailure struct {
 	Problem string `json:"problem"`
 }
 
-// votes reports a Raft group that is too small, and the spares that could not complete it.
+// votes reports a Raft group that is too small, and the spares that could not complete it. A spare is a server
+// without a vote, which the leader can invite to become a voter.
 func (j *evaluator) votes() {
 	all, down := j.voters()
 	wanted, keptOut := 0, 0
@@ -47,6 +48,8 @@ func (j *evaluator) votes() {
 	}
 }
 
+// failedSpares reports the spare servers that could not take a vote. That is a risk if a voter is needed, and else
+// a notice.
 func (j *evaluator) failedSpares(needed bool) {
 	state := Healthy
 	if needed {

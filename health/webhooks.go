@@ -22,7 +22,8 @@ type Webhook struct {
 	Dropped int64     `json:"dropped"`         // from a full queue
 }
 
-// webhooks are no reason to call the cluster at risk: no file is.
+// webhooks reports webhooks that are behind or have lost events. These are only notices, because no file is at
+// risk.
 func (j *evaluator) webhooks() {
 	for _, w := range j.Webhooks {
 		if age := j.Time.Sub(w.Oldest); w.Queued > 0 && age > webhookDelay {
