@@ -13,12 +13,12 @@ import (
 type Session struct {
 	NameNodes *leader.Caller
 	Timeout   time.Duration // of one metadata call with all its retries
-	// Result makes an error one that programs outside this module can ask
-	// about. What a public package returns has gone through it.
+	// Result converts an internal error into one that programs outside this module can inspect. Every error that a
+	// public package returns has gone through Result.
 	Result func(error) error
 	// CheckDataNode asks the DataNode at a base URL whether it is well.
 	CheckDataNode func(ctx context.Context, baseURL string) error
-	// Metrics asks the daemon at a base URL what it measures of itself.
+	// Metrics returns the metrics of the daemon at a base URL.
 	Metrics func(ctx context.Context, baseURL string) (string, error)
 	// MendChunk stores a lost chunk again, as an admin. The bytes must have the size and the checksum
 	// that the namespace knows. The leader counts the replica after the DataNode's next heartbeat.
@@ -37,7 +37,8 @@ func (s *Session) RecordClusterTime(cluster time.Time) {
 	s.clock.Store(&clockReading{cluster, time.Now()})
 }
 
-// ClusterTimeAt converts a local time. The result is not known before RecordClusterTime.
+// ClusterTimeAt converts a local time to the clock of the cluster. Known is false until RecordClusterTime has been
+// called.
 func (s *Session) ClusterTimeAt(local time.Time) (_ time.Time, known bool) {
 	clock := s.clock.Load()
 	if clock == nil {

@@ -20,6 +20,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
+// Reads and writes of small chunks for the same DataNode share requests. A lane (batch.Lane) is the queue that
+// collects them for one DataNode. An item that fails with frame.ErrAlone was not carried out, and is sent again in
+// a request of its own.
+
 // maxLanes is more than a cluster has DataNodes.
 const maxLanes = 1024
 
@@ -69,7 +73,8 @@ func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 	return lane
 }
 
-// send makes one request. It returns nothing at all when the DataNode takes no batch.
+// send sends the items as one batch. It returns nil, nil if the DataNode does not accept the batch. The lane then
+// fails each item with frame.ErrAlone.
 func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Result[A], error) {
 	to.Ticket = items[0].accessToken
 	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Timeout: l.nodes.stall})
@@ -90,7 +95,7 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 		return nil, x.Failure(err)
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusTooManyRequests { // to ask for each alone would make it worse
+	if response.StatusCode == http.StatusTooManyRequests { // a request per item would add to the overload
 		return nil, rejectionOf(response)
 	}
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
@@ -103,9 +108,9 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 	return results, nil
 }
 
-// PutEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
-// says of each why it does not hold it: ErrSlow for a straggler. The data is not touched once
-// PutEach has returned.
+// PutEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time. It returns one error per
+// target: nil if the target holds the chunk, and ErrSlow for a straggler. The data is not touched once PutEach has
+// returned.
 func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target) []error {
 	began, limit := time.Now(), d.Slow.limit(len(c.Data))
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,7 +126,7 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.Ticket})
 	}
 	errs := make([]error, len(targets))
-	if !allStored(ctx, c, puts, limit/stragglerFactor) { // which needs no goroutines
+	if !allStored(ctx, c, puts, limit/stragglerFactor) { // the fast path, without goroutines
 		errs = d.race(race{
 			targets: targets, needed: c.Needed, began: began, grace: limit, cancel: cancel,
 			put: func(i int) error {

@@ -7,9 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// smallBuffer is the size, in bytes, of the smallest buffers that are made, so
-// that those of small files and pieces do for each other. The end of a small file
-// has to be seen, too.
+// smallBuffer is the size, in bytes, of the smallest buffers that are allocated, so that small files and short
+// ranges can reuse each other's buffers. The extra byte lets one read detect the end of a small file.
 const smallBuffer = dfs.BlockSize + 1
 
 // These sizes are for transfers that were told to do with little memory.
@@ -18,8 +17,8 @@ const (
 	mediumBuffer = 1<<20 + dfs.BlockSize
 )
 
-// BufferPool keeps buffers from one transfer to the next: small and large ones
-// apart, or small files would throw away what large ones need.
+// BufferPool keeps buffers from one transfer to the next. It has a pool per size class, because otherwise small
+// files would use up the buffers that large files need.
 type BufferPool struct{ small, lean, medium, large sync.Pool }
 
 func (p *BufferPool) of(size int) *sync.Pool {
@@ -38,9 +37,8 @@ func (p *BufferPool) of(size int) *sync.Pool {
 // Put keeps a buffer that is not given back to its Buffers. Nothing may use it any more.
 func (p *BufferPool) Put(buffer *[]byte) { p.of(cap(*buffer)).Put(buffer) }
 
-// Buffers are those of one transfer: only so many exist at once, and that bounds
-// its memory, whatever the size of the file. One goroutine takes them; any may
-// give them back.
+// Buffers hands out the buffers of one transfer. It limits how many exist at once, which bounds the memory of the
+// transfer, whatever the size of the file. One goroutine takes the buffers; any may give them back.
 type Buffers struct {
 	pool  *BufferPool
 	most  func() int    // that may exist at once; may change
@@ -68,14 +66,14 @@ func (p *BufferPool) LimitBy(most func() int, size int64) *Buffers {
 	return &Buffers{pool: p, most: most, size: int(size), freed: make(chan struct{}, 1)}
 }
 
-// Hoard keeps up to count buffers within a long transfer, until Release. The pool would hide one
-// for each processor, and as many more would be made.
+// Hoard makes a long transfer keep up to count returned buffers for itself, until Release. A sync.Pool would hold
+// back one buffer for each processor, and that many more would have to be allocated.
 func (b *Buffers) Hoard(count int) *Buffers {
 	b.spare = make(chan *[]byte, count)
 	return b
 }
 
-// BorrowFrom has all buffers but the first need a loan, unless lender is nil.
+// BorrowFrom makes each buffer but the first need a loan of memory from lender. A nil lender changes nothing.
 func (b *Buffers) BorrowFrom(lender Lender) *Buffers {
 	b.lender = lender
 	return b

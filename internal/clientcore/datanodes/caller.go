@@ -30,9 +30,9 @@ const (
 	maxConnections  = 256 // kept for each DataNode, for many transfers at once
 	maxRetryAfter   = 5 * time.Second
 	sendPiece       = 256 << 10 // bytes that must go out within the stall timeout
-	maxUnwanted     = 4 << 10   // bytes of a small chunk that are fetched in vain, so that it can travel in a batch
+	maxUnwanted     = 4 << 10   // extra bytes that a read may fetch, so that its small chunk can come whole in a batch
 	readPace        = 16 << 10  // bytes that must come within the stall timeout
-	shortPipeline   = 3         // nodes that can judge each other within the stall timeout
+	shortPipeline   = 3         // nodes of a pipeline for which the plain stall timeout is enough; see put
 )
 
 // Caller speaks with DataNodes. It makes one try at a time; what to do about
@@ -40,7 +40,7 @@ const (
 type Caller struct {
 	Slow  *SlowNodes
 	Local *Local // may be nil; set before any transfer
-	// Replicas, unless nil, opens those of the DataNode that Local knows by its ID.
+	// Replicas, unless nil, opens replicas of the DataNode that runs in this process. Local has that DataNode's ID.
 	Replicas byterange.LocalOpener
 
 	peers     *peer.Client
@@ -136,8 +136,8 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	if response.StatusCode/100 != 2 {
 		return reply, rejectionOf(response)
 	}
-	// The response is short: that some of it comes is no progress, or a node could
-	// spend days on it.
+	// The response is short, so its bytes do not reset the stall timeout. Otherwise a node could
+	// trickle it out for days.
 	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
 		if x.Stalled() {
 			return reply, x.Failure(err)
@@ -172,11 +172,12 @@ func rejectionOf(response *http.Response) error {
 	if dfs.CodeOf(err) != dfs.OverLimit {
 		return err
 	}
-	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // none, or a date: as we like
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if it is missing or a date
 	return &BusyError{err, min(time.Duration(seconds)*time.Second, maxRetryAfter)}
 }
 
-// checkReply believes only what can be true of the chunk that was sent.
+// checkReply fails unless the reply describes the chunk that was sent, lists the first target as a holder, and
+// lists no node outside the pipeline.
 func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) error {
 	if reply.ID != id || reply.Size != int64(len(data)) || reply.CRC32C != sum {
 		return dfs.Errorf(dfs.Internal, "it confirmed another chunk than was sent")
@@ -277,8 +278,8 @@ func pipelineOf(targets []protocol.Target) string {
 	return strings.Join(ids, ",")
 }
 
-// moving is a request body in memory. Each piece that the connection takes is
-// movement.
+// moving is a request body in memory. It reports each piece that the connection takes to the stall guard and to
+// progress.
 type moving struct {
 	guard    *peer.StallGuard
 	data     []byte    // that is left
@@ -313,13 +314,12 @@ func (m *moving) WriteTo(w io.Writer) (all int64, err error) {
 // Close implements io.Closer.
 func (m *moving) Close() error { return nil }
 
-// Suspect asks a DataNode to read its replica again.
+// Suspect asks a DataNode to verify its replica of a chunk, which has looked damaged to this client.
 func (d *Caller) Suspect(ctx context.Context, id dfs.ChunkID, target protocol.Target) error {
 	return d.peers.Ask(ctx, peer.Request{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
 }
 
-// MismatchError is what a replica is found out by when it is compared with the
-// namespace.
+// MismatchError says that a replica differs from the size or the checksum that the namespace records.
 type MismatchError struct{ error }
 
 // Unwrap returns what does not match.

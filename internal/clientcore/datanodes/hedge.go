@@ -18,10 +18,10 @@ const maxHedges = 2
 // PutPipeline sends a chunk to the first of targets, which forwards it to the others. The error
 // is about the first one; the reply says what became of the rest.
 //
-// A pipeline does not show which of its nodes holds it up. So when it is late and lags, the chunk
-// is also sent to each target directly. If that decides first, direct says of each target why it
-// does not hold the chunk, as PutEach does, and the other results are void. The data is not
-// touched once PutPipeline has returned.
+// A pipeline does not show which of its nodes holds it up. So when it is late and lags, it is hedged:
+// the chunk is also sent to each target directly. If the direct writes finish first, direct has one
+// error per target, as from PutEach, and the caller must ignore reply and err. Otherwise direct is nil.
+// The data is not touched once PutPipeline has returned.
 func (d *Caller) PutPipeline(ctx context.Context, c Chunk, targets []protocol.Target) (reply protocol.ChunkReply, direct []error, err error) {
 	sending := newProgress(targets[0].ID, d.Local.Has(targets[0]), len(c.Data))
 	send := func(ctx context.Context) (protocol.ChunkReply, error) {
@@ -112,7 +112,7 @@ func (d *Caller) pipelineLags(p *progress, trialPeriod time.Duration) bool {
 	return moved < p.Size && d.Slow.knowsUsual(int(p.Size)) && d.writes.Lags(&p.Transfer, moved, time.Since(p.Began), trialPeriod)
 }
 
-// progress is how the body of a request gets on. A nil one notes nothing.
+// progress tracks how much of a request body the connection has taken, and when. A nil progress records nothing.
 type progress struct {
 	Transfer
 	last  atomic.Int64  // nanoseconds from Began to the last movement

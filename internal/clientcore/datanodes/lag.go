@@ -35,7 +35,8 @@ type Transfers struct {
 	trial    time.Time                // when a hedge last began without a comparison
 }
 
-// Track has others compared with a transfer. The caller calls end when it is over.
+// Track registers a transfer, so that Lags can compare other transfers with it. The caller calls end when the
+// transfer is over.
 func (ts *Transfers) Track(t *Transfer) (end func()) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -59,9 +60,12 @@ func (ts *Transfers) finish(t *Transfer) {
 	}
 }
 
-// Lags tells whether another DataNode would move the whole chunk much sooner than a transfer will
-// end, which has lately moved so many bytes in a time. When there is nothing to compare it with, only
-// a trial tells a slow DataNode from a slow link: one transfer in each trialPeriod is said to lag.
+// Lags tells whether the transfer t is worth a hedge. Moved is how many bytes t has moved in the recent period
+// within. The transfer lags if it has moved nothing, or if its rest would take over lagFactor times as long as the
+// other DataNodes need for the whole chunk.
+//
+// Without another transfer to compare with, only a trial hedge tells a slow DataNode from a slow link. Lags then
+// returns true once in each trialPeriod.
 func (ts *Transfers) Lags(t *Transfer, moved int64, within, trialPeriod time.Duration) bool {
 	if moved == 0 {
 		return true

@@ -15,8 +15,8 @@ const firstPenalty = 10 * time.Second
 
 const maxDoublings = 3 // of the penalty, for a DataNode that fails each new trial
 
-// Record remembers which DataNodes failed a transfer. One that did is bad
-// until it succeeds again, for which it gets a trial from time to time.
+// Record remembers which DataNodes have failed a transfer. Such a node is "bad", and is avoided until it succeeds
+// again. From time to time it gets a trial: one chunk with which to show that it has recovered.
 type Record struct {
 	mu         sync.Mutex
 	bad        map[dfs.NodeID]*badNode // guarded by mu
@@ -61,8 +61,8 @@ func (r *Record) Succeed(ids ...dfs.NodeID) {
 	}
 }
 
-// TakeTrial returns the bad nodes whose time is over, each to one caller: the
-// next trial is twice as far away, in case this one fails.
+// TakeTrial returns the bad nodes whose penalty is over. It doubles their penalty at once, in case the trial fails.
+// So only one caller gets each trial.
 func (r *Record) TakeTrial(now time.Time) []dfs.NodeID {
 	r.mu.Lock()
 	defer r.mu.Unlock()

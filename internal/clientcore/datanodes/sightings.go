@@ -18,9 +18,8 @@ const (
 	maxSightings    = protocol.MaxUnreachable
 )
 
-// sightings tells the NameNodes, in the background, of DataNodes that this
-// client cannot reach, so that they look for themselves. It does not matter
-// whether that arrives.
+// sightings reports to the NameNodes, in the background, the DataNodes that this client cannot reach, so that the
+// NameNodes probe them. A lost report does no harm.
 type sightings struct {
 	names *leader.Caller
 	log   hclog.Logger

@@ -15,11 +15,11 @@ import (
 
 const (
 	// leastWriteLimit is how long a replica may always take. A client whose stall timeout is
-	// more than stallsPerLimit times that asks for more patience.
+	// more than stallsPerLimit times that gets a longer limit; see newSlowNodes.
 	leastWriteLimit = time.Second
 	stallsPerLimit  = 10
 
-	usualFactor = 8                // times as long as is usual, a replica may take
+	usualFactor = 8                // a replica may take this many times as long as is usual
 	slowMemory  = 30 * time.Second // for which a slow DataNode is remembered without new evidence
 	sizeClasses = 16               // of chunks, each four times as large as the one before
 )
@@ -63,9 +63,9 @@ func (s *SlowNodes) observe(size int, took time.Duration) {
 	}
 }
 
-// limit is how long a replica of a chunk may take, however fast the others are. When one
-// DataNode after the other was slow, the cluster is overloaded: each doubles the limit, up to
-// three times.
+// limit is how long the write of a replica may take, however fast the other replicas are. Several slow DataNodes
+// mean that the cluster is overloaded, so each slow DataNode after the first doubles the limit, at most three
+// times.
 func (s *SlowNodes) limit(size int) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,6 +79,7 @@ func (s *SlowNodes) forget() {
 	maps.DeleteFunc(s.reads, func(_ dfs.NodeID, at time.Time) bool { return time.Since(at) > slowMemory })
 }
 
+// mark records that a DataNode was slow to write.
 func (s *SlowNodes) mark(id dfs.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,7 +118,7 @@ func (s *SlowNodes) Among(targets []protocol.Target) (slow []protocol.Target) {
 	return slow
 }
 
-// MarkRead has a DataNode read from last for a while.
+// MarkRead records that a DataNode was slow to read from. For slowMemory, reads then try it last.
 func (s *SlowNodes) MarkRead(id dfs.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,8 +170,9 @@ func (s *SlowNodes) endTrial(n *slowNode, limit time.Duration) (inTime bool) {
 	return n.recovered
 }
 
-// Try sends a chunk to a slow DataNode in the background, unless it is still busy with another.
-// Recovered is called if it stores the chunk in time. Lasting says that it was more than a hiccup.
+// Try gives a slow DataNode a trial: it sends the chunk in the background, unless an earlier trial still runs. It
+// calls recovered if the DataNode stores the chunk in time. Lasting says that an earlier trial was slow too, so the
+// slowness is more than a hiccup.
 func (d *Caller) Try(c Chunk, target protocol.Target, recovered func()) (lasting bool) {
 	limit := d.Slow.limit(len(c.Data))
 	node, lasting := d.Slow.beginTrial(target.ID, limit)

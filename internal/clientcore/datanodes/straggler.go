@@ -12,7 +12,8 @@ import (
 // may still store the chunk.
 var ErrSlow = dfs.Errorf(dfs.Timeout, "it is much slower than the other DataNodes")
 
-// stragglerFactor is how many times as long as the other replicas a straggler gets at least.
+// stragglerFactor is how many times as long as the other replicas a write may take, at least, before it is given up
+// as a straggler.
 const stragglerFactor = 4
 
 // race is the writes of one chunk to several DataNodes, each by a request of its own.
@@ -28,9 +29,8 @@ type race struct {
 	local dfs.NodeID
 }
 
-// race runs the puts, and returns their errors when all have ended. Stragglers get ErrSlow and
-// are remembered. They are never more than those that hold the chunk: when most are slow, the
-// cluster is. It returns nil when the race was called off.
+// race runs the puts, and returns their errors when all have ended, or nil if the race was called off. A straggler
+// that is given up gets ErrSlow, and is remembered in SlowNodes.
 func (d *Caller) race(r race) []error {
 	type result struct {
 		at  int
@@ -67,6 +67,9 @@ func (d *Caller) race(r race) []error {
 				errs[got.at] = ErrSlow
 				d.Slow.mark(id)
 			}
+			// The remaining puts get a deadline once enough targets hold the chunk, and the witnesses (the remote
+			// targets that hold it) are at least as many as the remaining puts. If most targets are slow, the
+			// cluster is slow. So with three remote targets, the third gets a deadline when two have succeeded.
 			if deadline == nil && left > 0 && stored >= r.needed && witnesses >= left {
 				took := time.Since(r.began)
 				grace := max(r.grace, stragglerFactor*took)

@@ -7,15 +7,15 @@ import (
 
 const (
 	longStream  = 64 // pieces; a shorter stream is over before much is known of its reader
-	firstPieces = 16 // say little: connections are made, and buffers touched for the first time
+	firstPieces = 16 // not evaluated: connections are made then, and buffers touched for the first time
 	hungryShare = 3  // a reader is hungry when it waits for more than a third of the time
 )
 
-// appetite tells whether the last buffer of a stream would make its reader faster. A reader that
-// writes to a pipe, a disk or a network is mostly slower than the DataNodes, and all that is
-// fetched ahead of it only lies in memory. The reader calls took; anybody may call ahead.
+// appetite measures how much the reader of a long stream waits, and saves one read-ahead buffer if it seldom does.
+// A reader that writes to a pipe, a disk or a network is mostly slower than the DataNodes, so what is fetched ahead
+// of it only takes memory. The reader calls took; anybody may call ahead.
 type appetite struct {
-	sated atomic.Bool
+	sated atomic.Bool // the reader seldom waits
 
 	long   bool
 	pieces int           // that the reader has taken

@@ -17,10 +17,10 @@ type Cursor struct {
 	v       *Version
 	end     int64 // of what it may read
 	offset  int64
-	window  int64    // bytes that were fetched at once last; 0 after a jump
-	ahead   *Stream  // that goes on at offset, behind rest; nil when nothing is fetched
-	fetched *Fetched // that rest is of; nil when rest is empty
-	rest    []byte   // that was fetched and comes next
+	window  int64    // size of the last read-ahead, in bytes; 0 after a jump
+	ahead   *Stream  // gives the bytes that follow rest; nil when nothing is fetched
+	fetched *Fetched // the piece that holds rest; nil when rest is empty
+	rest    []byte   // the fetched bytes at offset, which Read returns next
 }
 
 // NewCursor returns a cursor for the bytes of a version before end. The caller must call Stop.
@@ -31,7 +31,8 @@ func NewCursor(ctx context.Context, v *Version, end int64) *Cursor {
 // Offset returns where the next Read begins.
 func (c *Cursor) Offset() int64 { return c.offset }
 
-// Enter has the cursor go on in a window, as far ahead as it was reading.
+// Enter switches the cursor to a window, unless it can already read all of it. What was fetched ahead is dropped,
+// but the size of the read-ahead is kept.
 func (c *Cursor) Enter(w Window) {
 	if w.Version == c.v && w.To <= c.end {
 		return
@@ -80,7 +81,7 @@ func (c *Cursor) Stop() {
 	c.window = 0
 }
 
-// fill sees to it that there is a rest, if the caller wants any bytes.
+// fill fetches until rest is not empty, unless wanted is 0.
 func (c *Cursor) fill(wanted int) error {
 	for len(c.rest) == 0 && wanted > 0 {
 		if c.offset >= c.end {
@@ -96,14 +97,14 @@ func (c *Cursor) fill(wanted int) error {
 		}
 		c.ahead.Close()
 		c.ahead = nil
-		if err != io.EOF { // which is only the end of what was begun
+		if err != io.EOF { // io.EOF ends only this stream; the loop begins the next
 			return err
 		}
 	}
 	return nil
 }
 
-// widen returns up to where the next stream reads.
+// widen grows the read-ahead, and returns the offset at which the next stream ends.
 func (c *Cursor) widen(wanted int64) (end int64) {
 	c.window = max(wanted, firstRead, min(4*c.window, steadyRead))
 	if c.window >= steadyRead && c.window > wanted {

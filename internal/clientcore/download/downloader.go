@@ -19,7 +19,7 @@ type Config struct {
 	Log         hclog.Logger
 	Notice      func(message string) // is told once in a download that a chunk is waited for
 	Parallelism int                  // chunks in flight in each download
-	Timeout     time.Duration        // with a chunk that nobody can give
+	Timeout     time.Duration        // how long a chunk that no DataNode can serve is waited for
 	CacheSize   int64                // bytes; 0 for no cache
 	HedgeAfter  time.Duration        // 0 for the default, negative for never
 }

@@ -98,8 +98,8 @@ func (v *Version) Ranges(from, to int64) []byterange.Range {
 	return list
 }
 
-// holdsBytesOf tells whether a file has all the bytes that it had in an older description, in
-// whichever chunks: it was only compacted since, or appended to.
+// holdsBytesOf tells whether the file described by now still has all the bytes described by old, in whichever
+// chunks. That is so if it is the same inode, and was at most compacted or appended to since.
 func holdsBytesOf(now, old *protocol.File) bool {
 	return now.Inode == old.Inode && (now.Content() == old.Content() || now.GrownFrom != 0 && now.GrownFrom <= old.Content() && old.Content() < now.Content())
 }

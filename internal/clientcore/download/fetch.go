@@ -19,8 +19,8 @@ const (
 	firstFetchPause   = 100 * time.Millisecond
 	longestFetchPause = 3 * time.Second
 	noticeAfter       = 2 * time.Second
-	// damageTimeout bounds the timeout with a chunk that no absent DataNode could give. It is long
-	// enough for the leader to notice a DataNode that has just stopped.
+	// damageTimeout replaces a longer timeout for a chunk that is damaged (see isDamaged), since no returning
+	// DataNode would help. It is long enough for the leader to notice a DataNode that has just stopped.
 	damageTimeout = 30 * time.Second
 )
 
@@ -51,8 +51,9 @@ func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (
 				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Timeout, ""))
 			})
 		}
-		// A layout that is kept for long names chunks that compaction has replaced. No wait brings them back.
-		if outdated := v.follows && pause == firstFetchPause && failures.Only(dfs.NotFound); !outdated {
+		// A reader that keeps its layout for long meets chunks that compaction has replaced. No wait brings those
+		// back, so its first refresh comes without a pause.
+		if outdated := v.tracksChanges && pause == firstFetchPause && failures.Only(dfs.NotFound); !outdated {
 			if err := dfs.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
 				return nil, err
 			}
@@ -68,6 +69,9 @@ func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (
 			return nil, v.unreadable(p.ID, failures)
 		}
 		gone, superseded := v.isGone(p.ID)
+		// Give up if the chunk has left the file and no successor has its bytes. A reader that tracks changes does
+		// so at once. Any other first uses the old locations, until the DataNodes have deleted the chunk or reject
+		// the access token.
 		if gone && v.successorFor(p.ID) == nil && (superseded || failures.Only(dfs.NotFound, dfs.Unauthenticated)) {
 			return nil, dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.Path)
 		}
@@ -94,7 +98,7 @@ func (v *Version) tryReplicas(ctx context.Context, p byterange.Range, buffer []b
 			return nil, ctx.Err()
 		}
 		log := v.d.Log.Warn
-		if v.follows && dfs.CodeOf(err) == dfs.NotFound { // usual after a compaction
+		if v.tracksChanges && dfs.CodeOf(err) == dfs.NotFound { // usual after a compaction
 			log = v.d.Log.Debug
 		}
 		log("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
@@ -124,7 +128,8 @@ func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p byter
 	return err
 }
 
-// isDamaged tells whether a chunk that could not be read is not merely on DataNodes that do not answer.
+// isDamaged tells whether a chunk that could not be read is damaged, and not just unreachable: the NameNode knows
+// no replica of it, or every replica that was tried is corrupt.
 func (v *Version) isDamaged(id dfs.ChunkID, failures datanodes.Failures) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -178,11 +183,12 @@ func (v *Version) isGone(id dfs.ChunkID) (gone, superseded bool) {
 	return v.gone[id], v.superseded
 }
 
-// refresh asks the NameNode for the locations anew, unless another chunk's
-// trouble has made that happen since. If compaction has moved the bytes of chunks, the
-// file as it is now becomes the successor. If a versioned bucket has kept them, the
-// locations are those of that noncurrent version. Other chunks that the file no longer
-// has are relocated, or keep their old locations, because deleted chunks are kept for a while.
+// refresh asks the NameNode again where the chunks lie. Since is the refreshCount that the caller saw before its
+// read failed; if another reader has refreshed meanwhile, refresh does nothing. For chunks that have left the file:
+//
+//   - If compaction has moved their bytes, the file as it is now becomes the successor.
+//   - If a versioned bucket has kept them, they get the locations of that noncurrent version.
+//   - Otherwise they are relocated, or keep their old locations, because deleted chunks are kept for a while.
 func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
@@ -204,7 +210,7 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 		}
 	}
 	sameBytes := exists && holdsBytesOf(&file, &v.File)
-	if !sameBytes && !v.follows {
+	if !sameBytes && !v.tracksChanges {
 		if err := v.relocate(ctx, now); err != nil {
 			return err
 		}
@@ -213,7 +219,7 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	defer v.mu.Unlock()
 	v.noReplica = noReplica
 	v.refreshes++
-	v.superseded = v.follows && exists
+	v.superseded = v.tracksChanges && exists
 	for _, chunk := range v.File.Chunks { // also those not read yet: their access tokens are as old
 		id := chunk.ID
 		if locations, there := now[id]; there {
@@ -229,8 +235,8 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	return err
 }
 
-// relocate adds the chunks of the version that are not located yet, as far as the leader still gives them
-// to this reader. An error means that it may do so later.
+// relocate asks the leader by ID for the chunks of v that located lacks, and adds those that this reader may still
+// read. It returns an error only if a later try may succeed.
 func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protocol.Target) error {
 	var missing []dfs.ChunkID
 	for _, chunk := range v.File.Chunks {
@@ -240,7 +246,7 @@ func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protoc
 	}
 	for some := range slices.Chunk(missing, protocol.MaxRelocated) {
 		chunks, err := v.d.Names.Relocate(ctx, v.File.Path, some)
-		if err != nil && isFinal(err) { // the right is gone
+		if err != nil && isFinal(err) { // the reader has lost the right to them
 			return nil
 		}
 		if err != nil {

@@ -19,7 +19,7 @@ const (
 
 // hedging asks a second replica when a read is late and lags; see datanodes.Transfers.
 type hedging struct {
-	least time.Duration // negative for never
+	least time.Duration // the shortest wait before a hedge; negative for no hedging
 	local *datanodes.Local
 	usual [2]atomic.Int64 // nanoseconds of a small and of a large read, on a moving average
 	slots waiting.Semaphore
@@ -53,12 +53,12 @@ func (h *hedging) usualOf(r *read) *atomic.Int64 {
 	return &h.usual[0]
 }
 
-// fetch fills buffer from the first of the targets and, while that lags, also asks the others.
-// The faster one wins; rescued says that it was not the first. An error is that of the first.
+// fetch fills buffer from the first of the targets and, while that read lags, also asks the others. The faster read
+// wins; rescued says that another target has won. An error is always that of the first target.
 func (h *hedging) fetch(ctx context.Context, targets []protocol.Target, buffer []byte, get getter) (rescued bool, err error) {
 	first := h.newRead(targets[0], buffer)
 	usual := h.usualOf(first)
-	var spare []byte // what another has sent
+	var spare []byte // the bytes that a hedge has fetched
 	if h.least < 0 || len(targets) == 1 {
 		err = h.run(ctx, first, buffer, get)
 	} else {
@@ -88,7 +88,7 @@ func (h *hedging) fetch(ctx context.Context, targets []protocol.Target, buffer [
 	return false, err
 }
 
-// run makes a read, which others can be compared with.
+// run makes a read, and registers a large one so that other reads can be compared with it.
 func (h *hedging) run(ctx context.Context, r *read, buffer []byte, get getter) error {
 	if r.large() {
 		defer h.reads.Track(&r.Transfer)()
@@ -129,7 +129,8 @@ type hedge struct {
 	data   []byte // set before it ends; nil when nobody has sent the piece
 }
 
-// begin asks the targets in turn. A replica that fails gets its own turn later.
+// begin starts a hedge, which asks the targets one after the other. It drops their errors: tryReplicas asks each of
+// them again if it comes to that.
 func (h *hedging) begin(ctx context.Context, targets []protocol.Target, size int64, get getter) *hedge {
 	ctx, cancel := context.WithCancel(ctx)
 	begun := &hedge{cancel: cancel, ended: make(chan struct{})}

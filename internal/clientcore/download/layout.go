@@ -51,7 +51,8 @@ type Window struct {
 	Version  *Version
 }
 
-// expired is never true of a whole version: its reader may have no pin, and could not fetch it again.
+// expired tells whether a window is so old that its access tokens may soon be invalid. A window of a whole version
+// never expires: its reader may have no pin on the file, and could then not fetch the layout again.
 func (w Window) expired() bool { return w.Version.Partial() && time.Since(w.Version.made) > windowLife }
 
 // Layout is what is known of where the bytes of one file are, while that file changes. Its user keeps
@@ -92,7 +93,7 @@ func (l *Layout) FetchWhole(ctx context.Context) (*Version, error) {
 	return l.VersionOf(file, false)
 }
 
-// Fetch returns a part of the file as it is now, for a reader that follows its changes. The
+// Fetch returns a part of the file as it is now, for a reader that tracks its changes. The
 // arguments are those of Describe.
 func (l *Layout) Fetch(ctx context.Context, from, to int64, limit int) (*Version, error) {
 	file, err := l.d.Describe(ctx, *l.path.Load(), l.inode, from, to, limit)
@@ -121,18 +122,19 @@ func (l *Layout) FetchMore(ctx context.Context, v *Version, from, to int64, whol
 	return l.VersionOf(file, false)
 }
 
-// VersionOf makes a Version of a description. A reader that follows the file's changes gets NotFound
-// from it as soon as a chunk that cannot be read turns out to have left the file.
-func (l *Layout) VersionOf(file protocol.File, follows bool) (*Version, error) {
+// VersionOf makes a Version from the NameNode's description of the file. TracksChanges is for a reader that wants
+// the file's newest content, and not the content that it has opened. Such a reader gets NotFound as soon as an
+// unreadable chunk turns out to have left the file, so that it can fetch the layout again.
+func (l *Layout) VersionOf(file protocol.File, tracksChanges bool) (*Version, error) {
 	if err := checkFile(file); err != nil {
 		return nil, err
 	}
 	v := l.d.newVersion(*l.path.Load(), file, l.nodes, l.reports)
-	v.pinned, v.moved, v.follows = l.inode, &l.path, follows
+	v.pinned, v.moved, v.tracksChanges = l.inode, &l.path, tracksChanges
 	return v, nil
 }
 
-// Add lays all that a Version describes over the windows.
+// Add makes the range that v describes a window, in place of the windows that it overlaps.
 func (l *Layout) Add(v *Version) {
 	w := Window{To: v.End(), Version: v}
 	if v.File.Window != nil {

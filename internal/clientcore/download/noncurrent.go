@@ -8,26 +8,28 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// A versioned bucket keeps a file that is replaced or deleted as a noncurrent version. That is another
-// inode with the same chunks and content version, so a reader has to find it to renew its access tokens.
+// This file lets a download go on after its object was replaced or deleted in a versioned bucket. The bucket keeps
+// the old content as a noncurrent version: another inode with the same chunks and the same content version. The
+// reader has to find that inode to renew its access tokens.
 
-// Object names a file by its bucket and key. The zero value leaves that to its path.
+// Object names a file by its bucket and key. For the zero Object, both are derived from the file's path.
 type Object struct{ Bucket, Key string }
 
-// describer asks the NameNode for some extents of the file with an inode, or of that at the path if it is 0.
+// describer asks the NameNode for some extents of the file with an inode. Inode 0 means the file at the path.
 type describer func(ctx context.Context, inode uint64) (protocol.File, error)
 
-// describeContent returns the file as it is now, or the noncurrent version that has the bytes of v if
-// the file has them no more. It is no error that neither exists.
+// describeContent returns the file as it is now if that still has the bytes of v, or if the reader tracks changes
+// (see Layout.VersionOf). Otherwise it returns the noncurrent version that has those bytes, and failing that the
+// changed file. If there is no file either, exists is false and err is nil.
 func (v *Version) describeContent(ctx context.Context, describe describer) (file protocol.File, exists bool, err error) {
 	file, err = describe(ctx, v.pinned)
 	switch dfs.CodeOf(err) {
-	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
+	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict: // found, or gone
 		exists = err == nil
 	default:
 		return file, false, err
 	}
-	if v.follows || exists && holdsBytesOf(&file, &v.File) {
+	if v.tracksChanges || exists && holdsBytesOf(&file, &v.File) {
 		return file, exists, nil
 	}
 	noncurrent, found, err := v.describeNoncurrent(ctx, describe)
@@ -37,12 +39,12 @@ func (v *Version) describeContent(ctx context.Context, describe describer) (file
 	return file, exists, err
 }
 
-// describeNoncurrent returns the noncurrent version that has the content of v, as if it were v's file.
-// An error means that it may be found later.
+// describeNoncurrent returns the noncurrent version that has the content of v, under the inode number of v.
+// It returns an error only if a later try may succeed.
 //
-// The user of a gateway may have no right to versions, as the readers of a public bucket have not. That
-// user was allowed to begin this download, and still may ask for its path. So the gateway looks with its
-// own credential, and uses nothing but the locations of the content that it was sending already.
+// A gateway acts on behalf of a user who may lack the right to list versions, such as a reader of a public
+// bucket. That user was allowed to begin this download, and may still ask for its path. So the gateway tries
+// again with its own credential, and uses nothing but the locations of the content that it was sending already.
 func (v *Version) describeNoncurrent(ctx context.Context, describe describer) (file protocol.File, found bool, err error) {
 	file, found, err = v.findNoncurrent(ctx, describe)
 	if err != nil && dfs.BehalfIn(ctx) != "" {
@@ -51,6 +53,7 @@ func (v *Version) describeNoncurrent(ctx context.Context, describe describer) (f
 	if err != nil && !isFinal(err) {
 		return file, false, err
 	}
+	// Take v's inode number, because the callers check the result with holdsBytesOf, which compares inodes.
 	file.Inode = v.File.Inode
 	return file, found && err == nil, nil
 }
@@ -64,6 +67,7 @@ func isFinal(err error) bool {
 	return true
 }
 
+// findNoncurrent pages through the versions of v's key, and describes the one that has the content version of v.
 func (v *Version) findNoncurrent(ctx context.Context, describe describer) (file protocol.File, found bool, err error) {
 	object, err := v.object(ctx)
 	if err != nil || object.Key == "" {
@@ -76,8 +80,11 @@ func (v *Version) findNoncurrent(ctx context.Context, describe describer) (file 
 			return file, false, err
 		}
 		for _, o := range page.Objects {
-			hidden := o.Latest && o.Inode == v.File.Inode // it was not replaced: the user may read it no more
-			if o.Name == object.Key && !o.DeleteMarker && !hidden && o.Entry.Content() == v.File.Content() {
+			// If v's own inode is still the latest version, the object was not replaced: the first lookup failed
+			// because the user may no longer read it. Skip that version, so that the gateway's credential does not
+			// bypass the revocation.
+			accessRevoked := o.Latest && o.Inode == v.File.Inode
+			if o.Name == object.Key && !o.DeleteMarker && !accessRevoked && o.Entry.Content() == v.File.Content() {
 				file, err = describe(ctx, o.Inode)
 				return file, true, err
 			}

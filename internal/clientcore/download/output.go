@@ -10,7 +10,7 @@ import (
 )
 
 // Write writes the bytes of the file from one offset to another. Progress, when
-// set, is told of each bytes that were written.
+// set, is called with the length of each write.
 func (v *Version) Write(ctx context.Context, w io.Writer, from, to int64, progress func(int64)) error {
 	return v.drain(ctx, v.Stream(ctx, from, to), w, progress)
 }
@@ -48,7 +48,7 @@ func (v *Version) drain(ctx context.Context, s *Stream, w io.Writer, progress fu
 	}
 }
 
-// Interrupted is err, unless that is only what came of the end of ctx.
+// Interrupted returns an error that says the download was interrupted if ctx has ended, and otherwise err.
 func (v *Version) Interrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return waiting.Interrupted(ctx, "the download of "+v.Path.String()+" was interrupted")
@@ -67,7 +67,8 @@ func writeOut(ctx context.Context, w io.Writer, data []byte) error {
 	return Unwritable(err)
 }
 
-// Unwritable is the error of an output, nil for nil.
+// Unwritable wraps an error of the download's output in a dfs.Error, unless it has a code already. It returns nil
+// for nil.
 func Unwritable(err error) error {
 	if coded := (*dfs.Error)(nil); errors.As(err, &coded) {
 		return err // the output says itself what is wrong

@@ -58,10 +58,11 @@ func (v *Version) fetchPart(ctx context.Context, p part, buffer []byte) error {
 	return group.Wait()
 }
 
-// fetchSpan puts the parts of a span into file, which holds the bytes from an offset on.
+// fetchSpan fetches a span, which is nearby pieces of one chunk, with one request. It copies the pieces to their
+// places in the buffer file, whose first byte is the file's byte at offset.
 func (v *Version) fetchSpan(ctx context.Context, s byterange.Span, file []byte, offset int64) error {
 	placeOf := func(p byterange.Range) []byte { return file[p.At-offset:][:p.Length()] }
-	if s.ID == 0 {
+	if s.ID == 0 { // a hole
 		for _, hole := range s.Parts {
 			clear(placeOf(hole))
 		}

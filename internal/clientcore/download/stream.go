@@ -19,8 +19,8 @@ type Stream struct {
 	ctx       context.Context // of the fetching; ends with its first failure
 	end       context.CancelFunc
 	buffers   *datanodes.Buffers
-	only      []part // in place of what follows, when nothing is fetched ahead
-	rejection error  // why it gives nothing
+	only      []part // the parts left, if nothing is fetched ahead; queue and group are then nil
+	rejection error  // why the range cannot be read; nil if it can
 
 	queue    chan *Fetched
 	group    *errgroup.Group
@@ -67,9 +67,9 @@ func (v *Version) streamWithin(ctx context.Context, from, to int64, most int) *S
 	return s
 }
 
-// ahead is how many chunks each download may hold now. A single one is fast only
-// with some ahead of its reader; many keep each other's DataNodes busy, and
-// memory that was never touched is slow, so they share what four may have.
+// ahead is how many chunks each download may hold now. A single download needs read-ahead to be fast. Many
+// downloads keep the DataNodes busy anyway, and fresh memory is slow to touch, so together they get the buffers of
+// four.
 func (d *Downloader) ahead() int {
 	const sharers = 4
 	share := sharers * d.Parallelism / max(int(d.downloads.Load()), 1)

@@ -24,17 +24,17 @@ type Version struct {
 
 	Object Object // when it was opened by its key
 
-	d       *Downloader
-	pinned  uint64                    // its inode, when a session has pinned it
-	moved   *atomic.Pointer[dfs.Path] // where the NameNode is asked again, unless nil
-	follows bool                      // see Layout.VersionOf
-	made    time.Time
-	nodes   *datanodes.Record
-	reports *reports
+	d             *Downloader
+	pinned        uint64                    // the inode by which the NameNode is asked; 0 to ask by path
+	moved         *atomic.Pointer[dfs.Path] // the current path, shared with a Layout; nil to use Path
+	tracksChanges bool                      // the reader wants the newest content; see Layout.VersionOf
+	made          time.Time
+	nodes         *datanodes.Record
+	reports       *reports
 
 	noticed sync.Once // tells the user that a chunk is waited for
 
-	refreshing iolock.Mutex // held while the NameNode is asked: one question serves all who wait
+	refreshing iolock.Mutex // held while the NameNode is asked: one request serves all who wait
 
 	mu         sync.Mutex                        // never held during a call
 	locations  map[dfs.ChunkID][]protocol.Target // of the chunks that were read; guarded by mu
@@ -42,7 +42,7 @@ type Version struct {
 	noReplica  map[dfs.ChunkID]bool              // as of the last refresh; see protocol.LocatedChunk; guarded by mu
 	damaged    map[dfs.ChunkID]time.Time         // since when; guarded by mu
 	successor  *Version                          // has the same bytes in place of those that are gone, or nil; guarded by mu
-	superseded bool                              // the file was there at the last refresh, and its reader follows it; guarded by mu
+	superseded bool                              // with tracksChanges: the file still exists; guarded by mu
 	refreshes  int                               // guarded by mu
 }
 
@@ -71,7 +71,7 @@ func (v *Version) sibling(file protocol.File) (*Version, error) {
 	}
 	next := v.d.newVersion(v.Path, file, v.nodes, v.reports)
 	next.Object = v.Object
-	next.pinned, next.moved, next.follows = v.pinned, v.moved, v.follows
+	next.pinned, next.moved, next.tracksChanges = v.pinned, v.moved, v.tracksChanges
 	return next, nil
 }
 
@@ -100,7 +100,8 @@ func endsOf(file *protocol.File) []int64 {
 	return ends
 }
 
-// Pin has the file asked for by its inode from now on, which a session has pinned.
+// Pin makes later refreshes ask for the file by its inode, and not by its path. A session must have pinned the
+// inode.
 func (v *Version) Pin(inode uint64) {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
@@ -114,7 +115,8 @@ func (v *Version) Close() {
 	}
 }
 
-// checkFile refuses a description that no buffer should be made for.
+// checkFile rejects a directory, and a description with impossible sizes, before buffers are allocated by those
+// sizes.
 func checkFile(file protocol.File) error {
 	if file.Type == protocol.TypeDirectory {
 		return dfs.Errorf(dfs.IsDirectory, "%s is a directory", file.Path)

@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	openNotice = time.Second // that somebody is waited for at the other end of a pipe before it is said
+	openNotice = time.Second // the wait for the other end of a named pipe after which the user is told
 	maxLinks   = 40          // symbolic links that are followed from one name
 )
 
-// Write has a local file written by write, which must call Begin first. A regular file is
-// written beside its place and renamed when it is whole and on disk; anything else is written to
-// as it is. Only a new regular file asks for its permissions, of which the umask takes some. Notice is
-// told when a named pipe is waited for.
+// Write opens the local file and calls write, which must call Writer.Begin first. A regular file is written as a
+// partial file, and renamed when it is complete and synced. Anything else, such as a pipe or a device, is written
+// to directly. The permissions, less the umask, apply only to a new regular file. Notice is called when Write has
+// to wait for the reader of a named pipe.
 func Write(ctx context.Context, local string, permissions func() fs.FileMode, notice func(string), write func(*Writer) error) error {
 	if local == "" {
 		return dfs.Errorf(dfs.Invalid, "the name of the file to write is empty")
@@ -61,10 +61,10 @@ func writeInto(f *os.File, local string, write func(*Writer) error) error {
 	return err
 }
 
-// inherit gives a file what the one has that it replaces: owner, group, permissions
-// and extended attributes. What the process may not give, and what a file system
-// does not know, stays as it is. Nobody gets a right by that which he had not.
-// A file that brings its own permissions gets only the owner, and what it is not going to bring.
+// inherit gives f the owner, group, permissions and extended attributes of the file that it replaces. It skips what
+// the process may not set or the file system does not support, but never so that somebody gains a right. If the
+// download preserves the metadata of its source (own), f inherits only the owner, the group, and the attributes
+// that own does not cover.
 func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) error {
 	permissions := replaced.Mode().Perm()
 	old, ok := replaced.Sys().(*syscall.Stat_t)
@@ -74,7 +74,7 @@ func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) err
 	}
 	if now, known := info.Sys().(*syscall.Stat_t); ok && known && (now.Uid != old.Uid || now.Gid != old.Gid) {
 		if f.Chown(int(old.Uid), int(old.Gid)) != nil && now.Gid != old.Gid && f.Chown(-1, int(old.Gid)) != nil {
-			permissions &^= 0o070 &^ (permissions << 3) // another group gets what everybody has
+			permissions &^= 0o070 &^ (permissions << 3) // the group differs: it gets no more than others have
 		}
 	}
 	if own != nil && !own.Bare {
@@ -90,9 +90,8 @@ func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) err
 	return nil
 }
 
-// inheritAttributes hands on what is the owner's to give: his own attributes, lists
-// of who may do what, labels. The rest, like the rights of a program, is about the
-// old content.
+// inheritAttributes copies the user attributes, the access ACL and the SELinux label of the file at place to f,
+// unless except names them. Other attributes, such as the capabilities of a program, belong to the old content.
 func inheritAttributes(f *os.File, place string, except func(name string) bool) {
 	names := make([]byte, 64<<10) // Linux has no longer list
 	n, err := unix.Listxattr(place, names)
@@ -105,7 +104,7 @@ func inheritAttributes(f *os.File, place string, except func(name string) bool) 
 			continue
 		}
 		if n, err := unix.Getxattr(place, name, value); err == nil {
-			_ = unix.Fsetxattr(int(f.Fd()), name, value[:n], 0) // where it cannot be, it cannot be
+			_ = unix.Fsetxattr(int(f.Fd()), name, value[:n], 0) // best effort
 		}
 	}
 }
@@ -134,9 +133,9 @@ func Descriptor(name string) (number int, ok bool) {
 	return 0, false
 }
 
-// inherited returns another descriptor of a file that the process was started
-// with, as it is: at the same place, and appending if it does. What the process
-// has opened itself, like its connections, is nobody else's business.
+// inherited duplicates a descriptor that the process was started with, so the offset and the append mode are
+// shared. It rejects descriptors that the process has opened itself, such as its connections, which it recognizes
+// by FD_CLOEXEC.
 func inherited(number int, local string) (*os.File, error) {
 	flags, err := unix.FcntlInt(uintptr(number), unix.F_GETFD, 0)
 	if err != nil || flags&unix.FD_CLOEXEC != 0 {
@@ -253,8 +252,8 @@ func openError(name string, err error) error {
 	return localError(name, err)
 }
 
-// SyncDirectory makes a rename last. Where files may be made but not listed,
-// it cannot, and leaves that to the file system.
+// SyncDirectory makes a rename in a directory durable. A directory that may be written but not read cannot be
+// synced; that is no error.
 func SyncDirectory(directory string) error {
 	f, err := os.Open(directory)
 	if errors.Is(err, fs.ErrPermission) {
@@ -288,8 +287,7 @@ func localError(name string, err error) error {
 	return &dfs.Error{Code: code, Message: name + ": " + reason(err), Cause: err}
 }
 
-// reason is what the operating system says, without the call and the name that it
-// says it of.
+// reason returns the message of the operating system, without the operation and the path that package os adds.
 func reason(err error) string {
 	if number, ok := errors.AsType[syscall.Errno](err); ok {
 		return number.Error()

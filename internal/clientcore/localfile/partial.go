@@ -47,15 +47,17 @@ func InUse(name string) bool {
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == unix.EWOULDBLOCK
 }
 
-// Preserved is what a file gets of the one that it is a copy of.
+// Preserved is the metadata that a downloaded file keeps from its source.
 type Preserved struct {
 	posix.Metadata
 	Scope posix.Scope
 	MTime time.Time
 }
 
-// Writer is a local file that is being written. It names the place in its errors,
-// not what is there meanwhile.
+// Writer is a local file that is being written. Its errors name the destination, not the partial file.
+//
+// While a download can be resumed, the partial file ends in a trailer: a hash that identifies the version being
+// downloaded. Each write moves the trailer behind the new content, and finish cuts it off.
 type Writer struct {
 	f       *os.File
 	local   string
@@ -63,7 +65,7 @@ type Writer struct {
 	size    int64  // of the content so far
 	trailer []byte // follows the content until it is complete; nil if it cannot be resumed
 
-	Keep      bool       // the partial file, after a failure that may pass
+	Keep      bool       // keep the partial file after a transient failure
 	Preserved *Preserved // nil for nothing
 }
 
@@ -144,7 +146,8 @@ func (w *Writer) intact(chunks []protocol.LocatedChunk) (good int64) {
 	return good
 }
 
-// finish makes the file what it is to be, and durable. Lacks is what it has not got of Preserved.
+// finish cuts off the trailer, sets the metadata, syncs the file and renames it to place. Lacks reports metadata of
+// Preserved that could not be set; the file is in place nevertheless.
 func (w *Writer) finish(place string, replaced fs.FileInfo, permissions fs.FileMode) (lacks, err error) {
 	if w.trailer != nil {
 		err = w.f.Truncate(w.size)
@@ -173,7 +176,8 @@ func (w *Writer) finish(place string, replaced fs.FileInfo, permissions fs.FileM
 // ownerBits are what a partial file has in any case, so that its download can be resumed.
 const ownerBits = 0o600
 
-// replace writes a file to a place where there is none, or the one that info is of.
+// replace writes a partial file and renames it to place. Info describes the file that is there now, and is nil if
+// there is none.
 func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
 	f, err := createBeside(place, info, permissions|ownerBits)
 	if err != nil {
@@ -195,9 +199,9 @@ func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, wri
 	return err
 }
 
-// createBeside opens the partial file for a place, in its directory. The name is short, and
-// follows from that of the place unless somebody else has that one. While it replaces another,
-// nobody but its owner can read it.
+// createBeside opens the partial file in the directory of place. Its name is a hash of the destination's name, so
+// that a later download finds it, or random if that name is in use. If it is to replace a file, only its owner can
+// read it meanwhile.
 func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (*os.File, error) {
 	if replaced != nil {
 		permissions = replaced.Mode().Perm() & 0o700
@@ -251,7 +255,7 @@ func OpenOwn(name string, permissions fs.FileMode) (*os.File, error) {
 	return f, nil
 }
 
-// CutAt cuts a file off, and has it go on there.
+// CutAt sets the length of a file to size, and moves its offset there.
 func CutAt(f *os.File, size int64) error {
 	end, err := f.Seek(0, io.SeekEnd)
 	if err == nil && end != size {

@@ -18,9 +18,8 @@ import (
 // ErrChanged is the cause of the errors about a Source that changed while it was read.
 var ErrChanged = errors.New("the file changed")
 
-// Source is a local file on its way into an upload. A regular file has to stay as
-// it is meanwhile: what was read of one that changes is neither what it was nor
-// what it is. Anything else, like a named pipe, gives what it gives.
+// Source is a local file that an upload reads. A regular file must not change meanwhile, because the upload would
+// store a mix of old and new content. Anything else, like a named pipe, is read without that check.
 type Source struct {
 	f      *os.File
 	name   string
@@ -61,8 +60,8 @@ func (s *Source) stat(into *unix.Stat_t) error {
 
 func (s *Source) regular() bool { return s.before.Mode&unix.S_IFMT == unix.S_IFREG }
 
-// Size returns how many bytes will come, -1 when nobody knows. Files that the
-// kernel makes up say that they are empty, and are not.
+// Size returns how many bytes will come, or -1 if that is unknown. A size of 0 counts as unknown, because files in
+// /proc report it and still have content.
 func (s *Source) Size() int64 {
 	if !s.regular() || s.before.Size == 0 {
 		return -1
@@ -116,7 +115,7 @@ func (s *Source) NextData() (from, to int64, err error) {
 	return from, min(to, s.before.Size), nil
 }
 
-// Check tells whether what was read is the file.
+// Check fails with ErrChanged if a regular file has changed since Open, or was not read to its end.
 func (s *Source) Check() error {
 	if !s.regular() {
 		return nil
@@ -124,7 +123,7 @@ func (s *Source) Check() error {
 	if err := s.changed(); err != nil {
 		return err
 	}
-	// What the kernel makes up takes no room, and its size says nothing.
+	// A file that the kernel generates, as in /proc or /sys, has no blocks, and its size means nothing.
 	if all := s.read.Load(); all != s.before.Size && s.before.Blocks > 0 {
 		return s.rejection(fmt.Sprintf("%d bytes of its %d could be read", all, s.before.Size))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// ask makes a metadata call whose first try is in a batch.
+// ask makes a metadata request whose first try is in a batch. Alone builds the same request for sending by itself.
 func ask[Q, A any](ctx context.Context, c *Caller, calls leader.Batched[Q, A], request Q, alone func() leader.Request) (A, error) {
 	ctx, done := waiting.WithTimeout(ctx, c.session.Timeout)
 	defer done()
@@ -31,7 +31,7 @@ func (c *Caller) Stat(ctx context.Context, path dfs.Path) (protocol.Entry, error
 	return askAbout(ctx, c, c.stats, path)
 }
 
-// File returns the file at a path, or the one with an inode that was pinned there.
+// File returns the file at a path if inode is 0, and otherwise the file with that inode, which was pinned there.
 func (c *Caller) File(ctx context.Context, path dfs.Path, inode uint64) (file protocol.File, err error) {
 	if inode == 0 {
 		return askAbout(ctx, c, c.gets, path)
@@ -40,14 +40,15 @@ func (c *Caller) File(ctx context.Context, path dfs.Path, inode uint64) (file pr
 	return file, err
 }
 
-// FileStart is File by a path for at most limit extents, unless the file has no more in all.
+// FileStart is FilePart from the offset 0, for the file at a path. Its first try is in a batch.
 func (c *Caller) FileStart(ctx context.Context, path dfs.Path, limit int) (protocol.File, error) {
 	return ask(ctx, c, c.gets, path.String(), func() leader.Request {
 		return leader.Request{Query: withQuery(PathQuery(path), protocol.QueryLimit, strconv.Itoa(limit))}
 	})
 }
 
-// FilePart is File for at most limit extents from an offset on, unless the file has no more in all.
+// FilePart is File for a window of at most limit extents from an offset on. A file that has no more than limit
+// extents is described whole.
 func (c *Caller) FilePart(ctx context.Context, path dfs.Path, inode uint64, offset int64, limit int) (file protocol.File, err error) {
 	query := PathQuery(path)
 	query.Set(protocol.QueryInode, strconv.FormatUint(inode, 10))
@@ -80,7 +81,8 @@ func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page
 		}
 		return leader.Request{Query: query, Out: &page}
 	}
-	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) { // it would spoil the frame of others
+	// Text that is too long or not UTF-8 would make the whole batch invalid, so such a request goes alone.
+	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) {
 		err = c.Call(ctx, protocol.ListTree, alone())
 		return page, err
 	}
@@ -104,7 +106,8 @@ func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, time
 	return reply, err
 }
 
-// Reserve asks once for count chunks for small files of a replication, 0 for the default.
+// Reserve asks the leader, without retries, for count preallocated chunks for small files. A replication of 0 is
+// the default.
 func (c *Caller) Reserve(replication, count int) []frame.Result[frame.Reserved] {
 	return c.ids.Carry(c.crew.Context(), slices.Repeat([]int{replication}, count))
 }

@@ -64,7 +64,8 @@ func New(s *clientcore.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 	}
 }
 
-// Call makes one metadata call.
+// Call makes one metadata request. While the leader responds that it is still freeing space, a request that is safe
+// to repeat is sent again, for up to freeingWait.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	began := time.Now()
 	err := c.call(ctx, route, request)
@@ -83,7 +84,8 @@ func (c *Caller) call(ctx context.Context, route protocol.Route, request leader.
 	return c.changes.Do(ctx, route, request)
 }
 
-// Tidy ends something that would also expire by itself, even when ctx is over.
+// Tidy sends a cleanup request, such as an abort or an unpin, even when ctx has ended. It only logs a failure,
+// because what it cleans up also expires by itself.
 func (c *Caller) Tidy(ctx context.Context, route protocol.Route, request leader.Request) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 	defer cancel()

@@ -1,5 +1,5 @@
-// Package namenodes makes the metadata calls of a client: each within the timeout, those that
-// come in crowds in batches, and again along the symbolic links that are in the way. Which
+// Package namenodes makes the metadata requests of a client. It bounds each by the timeout, batches
+// concurrent ones, and repeats a request with the resolved path if a symbolic link is in the way. Which
 // NameNode leads is the business of internal/rpc/leader.
 //
 // Start reading at caller.go, then batches.go and links.go. logins.go lets a client that runs with

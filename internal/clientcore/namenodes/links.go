@@ -24,7 +24,7 @@ func WithoutLinks(ctx context.Context) context.Context {
 
 // At calls do with the path that a name stands for. NameNodes follow no symbolic link, so when
 // one is in the way, the links are read here and do is called again. Paths without links cost
-// nothing more, and each step is judged by the caller's grants.
+// nothing more, and each step is checked against the caller's grants. Last is FollowLast or KeepLast.
 func (c *Caller) At(ctx context.Context, name string, last bool, do func(dfs.Path) error) error {
 	path, err := dfs.ParsePath(name)
 	if err == nil {
@@ -45,9 +45,9 @@ func (c *Caller) Between(ctx context.Context, from, to string, do func(from, to 
 	})
 }
 
-// RealPath is follow for a path that probably has no link, at a cost that does not depend on its depth.
-// What a NameNode finds has no link on the way. A missing path proves nothing: it may only be hidden from
-// the caller, who can see a link above it.
+// RealPath resolves the symbolic links of a path that probably has none, without a request per component. NameNodes
+// follow no links, so a successful Stat proves that no link is on the way. NotFound proves nothing: the path may
+// only be hidden from the caller, who can see a link above it. So RealPath goes on with the parent.
 func (c *Caller) RealPath(ctx context.Context, path dfs.Path) (dfs.Path, error) {
 	for at := path; !at.IsRoot(); at = at.Parent() {
 		entry, err := c.Stat(ctx, at)

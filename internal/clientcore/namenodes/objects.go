@@ -13,7 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// levelAge is for how long a level that is too low is taken to be so still. Levels never fall.
+// levelAge is how long a feature level that is too low is cached. One that is high enough is cached for ever,
+// because levels never fall.
 const levelAge = time.Second
 
 // knownLevel is the feature level of the cluster, as it was last seen.

@@ -20,26 +20,24 @@ const (
 type allocated struct {
 	protocol.AllocatedChunk
 	trial       []dfs.NodeID
-	replacement bool              // of one that too few DataNodes took
+	replacement bool              // it replaces a chunk that too few DataNodes took
 	stream      *datanodes.Stream // has sent the chunk while it was read; may be nil
 }
 
-// allocator hands out allocated chunks and asks for more in batches. The upload's
-// admitting guards it.
+// allocator hands out allocated chunks, and asks the leader for more in batches. Upload.admitting guards it.
 type allocator struct {
 	u          *Upload
 	queue      []protocol.AllocatedChunk
-	remaining  int64 // chunks still to be asked for, as far as the size is known
-	batch      int64
-	failures   int       // of nodes, that were known when the queue was filled
-	recoveries int       // of nodes, likewise
-	filled     time.Time // when the queue was
+	remaining  int64     // chunks still to be asked for, as far as the size is known
+	batch      int64     // chunks to ask for next if the size is unknown; doubles each time
+	failures   int       // the failure count of u.nodes when the queue was filled
+	recoveries int       // the recovery count, likewise
+	filled     time.Time // when the queue was filled
 	slow       bool      // access tokens have grown old in the queue, so it gets one chunk at a time
 }
 
-// next returns a chunk to write. Chunks are given up for new ones when they
-// were allocated before a DataNode failed, and to that one, or before one was
-// good again, and so perhaps without it, or when their access tokens have expired.
+// next returns a chunk to write. It drops the queued chunks and asks for new ones if their access tokens are old or
+// have expired, or if their placement is outdated.
 func (a *allocator) next(ctx context.Context) (allocated, error) {
 	if trial := a.u.nodes.TakeTrial(time.Now()); len(trial) > 0 {
 		if chunk, ok := a.onTrial(ctx, trial); ok {
@@ -65,13 +63,15 @@ func (a *allocator) next(ctx context.Context) (allocated, error) {
 // accessTokenAge is half the time that an access token lives at least.
 const accessTokenAge = 5 * time.Minute
 
+// outdated tells whether, since the queue was filled, a target of its first chunk has failed, or any DataNode has
+// recovered. The queued chunks may have been placed without the recovered DataNode.
 func (a *allocator) outdated() bool {
 	failures, recoveries := a.u.nodes.Counts()
 	return a.recoveries != recoveries || a.failures != failures && a.u.nodes.AnyFailed(a.queue[0].Targets)
 }
 
-// onTrial asks for one chunk that may lie on the nodes of a trial. Only this
-// one suffers when they still fail.
+// onTrial asks for a single chunk that may be placed on the failed DataNodes in trial. If those still fail, only
+// this chunk is delayed.
 func (a *allocator) onTrial(ctx context.Context, trial []dfs.NodeID) (allocated, bool) {
 	exclude := slices.DeleteFunc(a.u.nodes.Failed(), func(id dfs.NodeID) bool { return slices.Contains(trial, id) })
 	chunks, err := a.u.addChunks(ctx, 1, exclude...)

@@ -2,6 +2,7 @@ package upload
 
 import "math"
 
+// gear maps each byte to a fixed pseudorandom number, for the rolling hash of boundarySearch.
 var gear = func() (table [256]uint64) {
 	var state uint64 // SplitMix64
 	for i := range table {
@@ -19,14 +20,14 @@ var gear = func() (table [256]uint64) {
 // The table and the sizes are a stored format in effect: with others, new uploads would no longer
 // match old ones.
 type boundarySearch struct {
-	below uint64 // a hash that ends the chunk
+	below uint64 // a hash below this ends the chunk
 	hash  uint64
 	next  int // of the bytes to look at
 	limit int
 }
 
-// newBoundarySearch begins the search for a chunk of at most limit bytes. It has at least a sixteenth of that,
-// and about five sixteenths.
+// newBoundarySearch begins the search for a chunk of at most limit bytes. The chunk has at least limit/16 bytes,
+// and about 5*limit/16 on average.
 func newBoundarySearch(limit int) boundarySearch {
 	return boundarySearch{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16, limit: limit}
 }

@@ -12,7 +12,8 @@ type Budget struct {
 	least, most int64 // that one transfer counts as
 }
 
-// NewBudget returns one for at least fewest transfers of any size, and for at most most.
+// NewBudget returns a Budget of so many bytes. It always lets fewest transfers run at once, however large they are,
+// and never more than most, however small.
 func NewBudget(bytes, fewest, most int64) *Budget {
 	return &Budget{bytes: semaphore.NewWeighted(bytes), least: bytes / most, most: bytes / fewest}
 }

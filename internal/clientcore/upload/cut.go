@@ -71,6 +71,7 @@ func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *datanode
 	}
 	var next allocated
 	n, readErr := read(ctx, buffer, &next)
+	// Close the stream on every early return. The goroutine below takes it over.
 	unsent := next.stream
 	defer func() { unsent.Close() }()
 	if ctx.Err() != nil {
@@ -112,7 +113,7 @@ func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *datanode
 	return append(sent, chunk), readErr
 }
 
-// Unreadable is the error of a source.
+// Unreadable wraps an error of the upload's source in a dfs.Error, unless it has a code already.
 func Unreadable(err error) error {
 	if coded := (*dfs.Error)(nil); errors.As(err, &coded) {
 		return err // the source says itself what is wrong

@@ -93,7 +93,15 @@
 //	start over    A short path begins an upload and goes on in run, if too few DataNodes have
 //	              stored its chunk, the file is longer than announced or than the cluster's
 //	              chunks, or the leader has refused the put for a reason that an upload may
-//	              not meet (helped).
+//	              not meet (codesToStartOver).
+//
+// # Terms
+//
+//   - The pool is the chunks that the leader has allocated in advance. The stock is those of them that a
+//     client has fetched for its next small files.
+//   - A put makes a small file in one request, without an upload.
+//   - An upload is late if it has dfs.Conditions, which are validated at the commit.
+//   - Reduction is compression and deduplication, as the storage policy of a directory sets them.
 //
 // # Files
 //
@@ -101,7 +109,7 @@
 // (several chunks at once), sendchunk.go and place.go (one chunk to enough DataNodes), and
 // rescue.go (the commit, and what is done when replicas are gone by then). small.go, stock.go and
 // early.go are the shorter way of small files, journal.go lets an upload resume, and parts.go and
-// staging.go are for files that are put together of others and of drafts. write.go ends an
+// staging.go are for files that are put together of other files and of write buffers. write.go ends an
 // upload with edits of a file, and reduce.go compresses and deduplicates. stream.go sends a chunk
 // while it is read. spool.go and scratch.go make large chunks of a slow source with little memory.
 package upload

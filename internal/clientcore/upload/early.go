@@ -22,7 +22,8 @@ type earlyCommits struct {
 	refused atomic.Pointer[time.Time]
 }
 
-// mayCommitEarly is false for a put with company, which gains more from batches.
+// mayCommitEarly tells whether the commit may be sent together with the chunk. It is false while other small puts
+// are under way, because concurrent puts gain more from batches.
 func (u *Upload) mayCommitEarly(chunk allocated, size int) bool {
 	up := u.by
 	if !up.Warm || size > up.FanOut || up.early.puts.Load() > 1 {
@@ -51,8 +52,9 @@ func (u *Upload) storeAndCommit(ctx context.Context, request protocol.PutRequest
 	stored, failures := u.storeOnce(ctx, chunk, data)
 	stored.Form = form
 	if early != nil {
-		// The leader refuses as invalid unless all targets hold the chunk. Apply remembers that, so
-		// no try of the early commit can succeed later.
+		// Unless all targets hold the chunk, the leader rejects the early commit with dfs.Invalid. The state
+		// machine remembers that rejection, so no retry of the early commit can succeed later, and a second commit
+		// is safe.
 		commit := <-early
 		if dfs.CodeOf(commit.err) != dfs.Invalid {
 			return commit

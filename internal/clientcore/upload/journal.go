@@ -40,7 +40,7 @@ type journal struct {
 }
 
 type journalHead struct {
-	Asked  string // what another try must ask for, too
+	Asked  string // the path and the options, which a later try must repeat to resume
 	Upload dfs.UploadID
 	Path   dfs.Path
 }
@@ -146,7 +146,7 @@ func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
 	return nil
 }
 
-// keep has close leave the file if there is anything in it, and tells whether there is.
+// keep tells whether the journal has any chunks. If so, close leaves the file for a later try.
 func (j *journal) keep() bool {
 	if j != nil {
 		j.kept = j.recorded.Load() || len(j.known) > 0

@@ -24,7 +24,8 @@ type Options struct {
 	Throttle    Throttle
 	Journal     string // the name of a local file
 
-	// Each of what follows makes the upload late.
+	// Each field of this group makes the upload late: it has dfs.Conditions, which are validated at the commit.
+	// Late does so without any condition, so that the last writer wins.
 	Late       bool
 	If         dfs.Condition
 	Attributes dfs.Attributes
@@ -53,7 +54,8 @@ func (t Throttle) wait(ctx context.Context, bytes int) error {
 	return t(ctx, int64(bytes))
 }
 
-// Describer is asked after Check for what takes the place of the Attributes.
+// Describer supplies attributes that are known only once the source has been read. It is called after
+// Options.Check, and its result replaces Options.Attributes.
 type Describer interface {
 	Describe() (dfs.Attributes, error)
 }

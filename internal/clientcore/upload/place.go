@@ -14,13 +14,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
+// This file gets one chunk onto the DataNodes that the leader has chosen for it, its targets. A small chunk goes to
+// all targets at once, and a large one through a pipeline. If the first node of a pipeline fails, the next target
+// leads a new pipeline. Busy targets are retried, and slow ones are left out.
+
 const (
 	firstBusyPause   = 200 * time.Millisecond
 	longestBusyPause = 2 * time.Second
 
-	// fanOutLimit is how long a chunk is at most that is sent to all its targets
-	// at once instead of through a pipeline: of so little, the way counts and not
-	// the bytes, and what goes to the same DataNodes shares its requests.
+	// fanOutLimit is the size of the largest chunk that is sent to all its targets at once instead of through a
+	// pipeline. For so few bytes latency counts more than bandwidth, and chunks for the same DataNode share
+	// requests.
 	fanOutLimit = frame.MaxChunk // bytes
 )
 
@@ -37,19 +41,19 @@ type placement struct {
 	wait     time.Duration                  // that a busy node asked for
 }
 
-// place sends the chunk until all good targets hold it, and when those are
-// fewer than must, until every target has had its turn as the first of a
-// pipeline. It returns those that hold it. Sending one chunk twice to a node is
-// fine. A node that is busy is waited for: it is there, and what it lacks
-// another chunk would not find either.
+// place sends the chunk to its targets, and returns those that hold it. It tries all targets that have not failed
+// this upload. If those are fewer than minReplicas, every other target also gets to lead a pipeline. Sending a
+// chunk twice to a node is harmless. A busy node is waited for, up to StallTimeout: it is alive, and a replacement
+// chunk would find no free slot there either.
 func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
 	chunk.Targets = u.by.Data.Local.FirstToWrite(chunk.Targets)
 	p := &placement{
 		u: u, chunk: chunk, write: datanodes.Chunk{ID: chunk.ID, Data: data, Sum: sum, Needed: 1},
 		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),
 	}
-	// A slow node may be given up even if the chunk then has to be stored elsewhere. But when
-	// this is the other place, or the NameNode knew no better one, slow is better than not at all.
+	// Normally a slow node is given up once one node holds the chunk, even if the chunk then needs a replacement.
+	// But if this chunk is the replacement, or the NameNode has had to choose failed nodes, a slow replica is
+	// better than none.
 	if chunk.replacement || u.nodes.AnyFailed(chunk.Targets) {
 		p.write.Needed = u.minReplicas
 	}
@@ -78,7 +82,7 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 	}
 }
 
-// round gives every target that is worth it a turn.
+// round sends the chunk to the targets that pipeline chooses, until none is left untried.
 func (p *placement) round(ctx context.Context) {
 	if len(p.write.Data) <= p.u.by.FanOut {
 		p.fanOut(ctx)
@@ -153,8 +157,9 @@ func (p *placement) record(ctx context.Context, targets []protocol.Target, errs 
 	}
 }
 
-// skipSlow leaves out the targets that are known to be slow, if enough others remain. One that
-// stays slow gets no new chunks; for a hiccup that would cost more replicas than it saves.
+// skipSlow leaves out the targets that are known to be slow, if enough others remain, and gives each a trial in the
+// background. Only a node that stays slow is excluded from new chunks. To exclude one after a single hiccup would
+// cost more replicas than it saves.
 func (p *placement) skipSlow() {
 	slow := p.u.by.Data.Slow.Among(p.untried)
 	if len(slow) == 0 {
@@ -181,7 +186,7 @@ func (p *placement) leaveOut(slow dfs.NodeID) {
 	p.failures[slow] = datanodes.ErrSlow
 }
 
-// blameSlow keeps the replacement of a chunk away from the slow nodes that it lacks.
+// blameSlow marks the slow nodes as failed if the chunk has too few replicas, so that its replacement avoids them.
 func (p *placement) blameSlow() {
 	if len(p.durable) < p.u.minReplicas {
 		for _, id := range p.slow {
@@ -231,8 +236,8 @@ func (p *placement) evaluate(pipeline []protocol.Target, reply protocol.ChunkRep
 	}
 }
 
-// failed notes that a target did not take the chunk. To be busy is no fault of its own, and
-// neither is an old token: all of those expire when any key loses a right.
+// failed records that a target did not take the chunk, and blames the target, with two exceptions. A busy target is
+// retried. An expired access token is not the target's fault either: all tokens expire when any key loses a right.
 func (p *placement) failed(target protocol.Target, err error) {
 	p.failures[target.ID] = err
 	if dfs.MessageOf(err) == dfs.MessageOf(accesstoken.ErrExpired) && !p.chunk.replacement {

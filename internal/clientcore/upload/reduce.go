@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file applies the storage policy of a directory, its "reduction": it compresses chunks, and deduplicates them
+// by SHA-256. For deduplication the source is cut where its content says (see boundaries.go).
+
 // encode returns what is stored for data.
 func (u *Upload) encode(data []byte) ([]byte, protocol.Form) {
 	if !u.reduction.Compress {
@@ -38,8 +41,8 @@ func decode(stored []byte, length int64) ([]byte, error) {
 	return data, frames.Fill(data)
 }
 
-// examine has the cluster find out what a stored chunk holds, where it needs to know. A chunk
-// without a digest cannot be shared.
+// examine has the cluster read a compressed or deduplicated chunk, to learn the length, checksum and digest of its
+// content. For other chunks it returns the zero Content. A chunk without a digest cannot be shared.
 func (u *Upload) examine(ctx context.Context, chunk protocol.CommittedChunk) (content dfs.Content, err error) {
 	if chunk.Form == protocol.FormCompressed || u.reduction.Dedup {
 		request := leader.Request{Args: []string{u.id.String()}, Body: protocol.ExamineRequest{Chunk: chunk}, Out: &content}
@@ -155,7 +158,8 @@ type contentCutter struct {
 	ended   error // of the source
 }
 
-// read is Upload.readChunk.
+// read fills the buffer with the next chunk, like Upload.readChunk. It keeps the bytes behind the boundary
+// in carried for the next call.
 func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 	if len(c.carried) > len(*buffer) { // it was read into a buffer that had grown
 		*buffer = make([]byte, c.limit)
@@ -218,7 +222,8 @@ func (p *policies) at(path dfs.Path) protocol.Reduction {
 	return protocol.Reduction{}
 }
 
-// learn takes in what holds at a path; r is nil where no directory has a policy.
+// learn records the policy r that applies at a path, or nil if none does. It forgets the policies of the
+// directories between the path and r.Dir, which evidently have none any more.
 func (p *policies) learn(path dfs.Path, r *protocol.Reduction) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -48,9 +48,9 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 	return reply, err
 }
 
-// reviser returns the leader.Request.Revise of a commit. The commit ends its upload, so only one list
-// of chunks is ever applied, and a rescue fails afterwards. A preallocated chunk has no upload, and
-// gets nil: there the leader makes its rejection final.
+// reviser returns the leader.Request.Revise of a commit, which runs a rescue. That is safe: the commit ends its
+// upload, so only one list of chunks is ever applied, and a rescue fails afterwards. A chunk from the pool has no
+// upload, so reviser returns nil; for such a chunk the leader makes its rejection final.
 func (u *Upload) reviser(chunks []protocol.CommittedChunk) func(context.Context) error {
 	if u.id == 0 {
 		return nil

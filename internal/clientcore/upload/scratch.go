@@ -12,10 +12,10 @@ import (
 // scratch keeps bytes of an upload on DataNodes in place of memory. They are the small chunks of a
 // second upload to the same path, which is never committed.
 type scratch struct {
-	of      *Upload
-	options Options // of that
+	of      *Upload // the upload whose bytes are kept
+	options Options // of that upload
 
-	u      *Upload // nil while it is empty
+	u      *Upload // the second upload; nil while scratch is empty
 	stop   context.CancelFunc
 	alive  sync.WaitGroup
 	chunks []protocol.CommittedChunk

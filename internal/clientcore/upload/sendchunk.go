@@ -31,7 +31,8 @@ func (u *Upload) admit(ctx context.Context, bytes int) (allocated, error) {
 	return chunk, err
 }
 
-// prepare is admit, unless it is not known yet whether the bytes are going to be sent.
+// prepare is admit, except under deduplication. There it returns the zero value, because the bytes may not have to
+// be sent at all; storeNew calls admit if they do.
 func (u *Upload) prepare(ctx context.Context, bytes int) (allocated, error) {
 	if u.reduction.Dedup {
 		return allocated{}, nil
@@ -39,7 +40,7 @@ func (u *Upload) prepare(ctx context.Context, bytes int) (allocated, error) {
 	return u.admit(ctx, bytes)
 }
 
-// send stores data in what prepare has returned, and says so.
+// send stores data in the chunk that prepare has returned, or deduplicates it, and reports the progress.
 func (u *Upload) send(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
 	var stored protocol.CommittedChunk
 	var err error

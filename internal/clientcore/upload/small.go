@@ -12,8 +12,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// MaxSmall is how many bytes a file has at most that is read before anybody is asked, and whose
-// memory needs no accounting.
+// This file has the two short paths of doc.go. They store a file of one chunk with a put: a single request that
+// commits a chunk from the leader's pool, without an upload. An Upload with the id 0 is on such a path. If the put
+// fails, the file may start over as a regular upload.
+
+// MaxSmall is the size of the largest file that is read whole before the leader is asked. The memory for such a
+// file is not taken from a Budget.
 const MaxSmall = dfs.BlockSize
 
 func reduces(r protocol.Reduction) bool { return r.Compress || r.Dedup }
@@ -69,7 +73,8 @@ func (up *Uploader) storeOneChunk(ctx context.Context, path dfs.Path, r io.Reade
 	return u.run(ctx, io.MultiReader(bytes.NewReader(head.data), r))
 }
 
-// storeWhole stores a file that has been read to its end. Begun, unless nil, has a chunk for it at path.
+// storeWhole stores a file that has been read to its end. Begun, unless nil, is an Upload that already has a chunk
+// for the file.
 func (up *Uploader) storeWhole(ctx context.Context, path dfs.Path, file head, options Options, begun *Upload) (result Result, err error) {
 	if len(file.data) == 0 {
 		begun = nil
@@ -80,15 +85,15 @@ func (up *Uploader) storeWhole(ctx context.Context, path dfs.Path, file head, op
 		begun = nil
 		return err
 	})
-	if !again { // else a Read of it may have been left behind
+	if !again { // after a regular upload, an abandoned Read may still use the buffer
 		up.Buffers.Put(file.buffer)
 	}
 	return result, err
 }
 
-// uploadSmall stores a file of one chunk, or an empty one. When that cannot be
-// done in one call of the NameNode, it is done as for a large file, from the
-// beginning; so what cannot be stored is refused in the same way. U may be nil.
+// uploadSmall stores a file of one chunk, or an empty one, with a put. If a put cannot do it, the file starts over
+// as a regular upload, and so is rejected in the same way as a large file. Again says that it took that way. U is
+// an Upload that has its chunk already, or nil.
 func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options Options, u *Upload) (result Result, again bool, err error) {
 	if err := options.Throttle.wait(ctx, len(data)); err != nil {
 		return Result{}, false, NotStored(ctx, path, err)
@@ -105,7 +110,8 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 	if u.id == 0 {
 		result, again, err = u.put(ctx, data, options)
 		if stock != nil && len(data) > 0 {
-			// Chunks in stock are placed for the default. To make up for a policy is cheap only for a small file.
+			// Chunks in stock are placed for the default replication. If a policy has chosen another, making up the
+			// difference is cheap only for a small file. So a larger file drops the stock.
 			misplaced := len(data) > MaxSmall && options.Replication == nil && result.Replication != dfs.DefaultReplication
 			stock.record(time.Now(), err == nil && len(u.nodes.Failed()) == 0 && !u.accessTokensExpired.Load() && !misplaced)
 		}
@@ -148,8 +154,8 @@ func (u *Upload) needsUpload() bool {
 	return begins && reduces(u.reduction)
 }
 
-// put sends the chunk, if there is one, and makes the file. Again says that
-// nothing came of it, nor ever will, and that another way may do.
+// put sends the chunk, if there is one, and makes the file. Again says that the put has failed, can never take
+// effect later, and that a regular upload may succeed.
 func (u *Upload) put(ctx context.Context, data []byte, options Options) (result Result, again bool, err error) {
 	if len(data) > 0 && options.Size > u.chunkSize {
 		return Result{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
@@ -189,7 +195,7 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 		return u.result(reply.CommitReply, chunks), false, err
 	case ctx.Err() == nil && (time.Now().Before(until) || waiting.Persistent(ctx)):
 		stale := code == dfs.Forbidden && u.claim != "" // the secret that made the claim may have been dropped
-		again = stale || slices.Contains(helped(), code)
+		again = stale || slices.Contains(codesToStartOver(), code)
 	}
 	return Result{}, again, NotStored(ctx, u.path, err)
 }
@@ -197,7 +203,7 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 // smallCommit is what came of a small file or write.
 type smallCommit struct {
 	unsent error // why there was no commit
-	again  bool  // then: another way may do
+	again  bool  // with unsent: a regular upload may succeed
 
 	chunks []protocol.CommittedChunk
 	began  time.Time
@@ -227,10 +233,9 @@ func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, c
 	return c
 }
 
-// helped lists the rejections of a put that an upload from the beginning may not
-// meet, each of which says that the put has not happened and will not: the chunk
-// in stock has expired or the path has changed, a DataNode lost the chunk, too few
-// DataNodes answer for it.
-func helped() []dfs.Code {
+// codesToStartOver lists the rejections of a put after which a regular upload may succeed: the chunk in stock has
+// expired, the path has changed, a DataNode has lost the chunk, or too few DataNodes confirm it. Each code
+// guarantees that the put has not taken effect and never will.
+func codesToStartOver() []dfs.Code {
 	return []dfs.Code{dfs.Conflict, dfs.Invalid, dfs.Unavailable}
 }

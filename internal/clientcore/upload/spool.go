@@ -19,6 +19,8 @@ import (
 //     chunk takes probeTimeout, or the rest fillTimeout. What the buffer has then goes to the scratch upload.
 //   - Slow: its pieces go to the scratch upload until they make a chunk, and are then fetched back
 //     into a borrowed buffer. It becomes fast when it has given a chunk within fillTimeout.
+//
+// The scratch upload (scratch.go) parks bytes on DataNodes, and is never committed.
 const (
 	pieceSize    = 256 << 10 // bytes
 	probeTimeout = 500 * time.Millisecond

@@ -23,8 +23,8 @@ type Staged struct {
 	unsent *[]byte // its bytes, if it could not be stored
 }
 
-// Staging is an upload that stays open. Its chunks follow each other. They are
-// sent in the background, and can be read back before they are committed.
+// Staging is an upload that stays open while a write buffer fills. Its chunks hold one sequence of bytes.
+// They are sent in the background, and can be read back before they are committed.
 //
 // After its first failure it takes no more chunks, but all can still be read until Abort: it keeps the
 // buffers of those that were not stored, and keeps the upload alive for the others.
@@ -43,8 +43,8 @@ type Staging struct {
 	lastData []byte
 }
 
-// Stage begins without a condition. The commit brings those: the file may move until then.
-// Of the options, only the chunk size and the replication count. The caller must call Commit or Abort.
+// Stage opens a Staging without conditions. Commit supplies those, because the file may move until then. Of the
+// options, only the chunk size and the replication count. The caller must call Commit or Abort.
 func (up *Uploader) Stage(ctx context.Context, path dfs.Path, file Options) (*Staging, error) {
 	buffers := stagingBuffers
 	if file.ChunkSize >= 2*dfs.DefaultChunkSize {
@@ -117,8 +117,8 @@ func (s *Staging) Behind(offset int64) []Staged {
 // cutsByContent tells whether the next chunk ends where its content says.
 func (s *Staging) cutsByContent() bool { return s.u.reduction.Dedup && len(s.Chunks) < maxContentCuts }
 
-// Enough returns how many bytes Boundary needs. An edited file has the chunk size of the setting
-// under which it was made, so no larger one than the default moves the cuts.
+// Enough returns how many bytes the caller must collect before it calls Boundary. Cuts by content use at most the
+// default chunk size, so that they do not depend on the chunk-size setting under which the file was made.
 func (s *Staging) Enough() int {
 	if s.cutsByContent() {
 		return int(min(s.u.chunkSize, dfs.DefaultChunkSize))

@@ -21,19 +21,19 @@ const (
 	warmLife   = 20 * time.Second
 )
 
-// stock is chunk IDs that the leader has preallocated, for small files of one replication.
-// It grows with the demand and is refilled beside the work; nobody waits for it.
+// stock is the client's supply of chunk IDs that the leader has preallocated, for small files of one replication.
+// It grows with the demand and is refilled in the background; nobody waits for it.
 type stock struct {
 	start func(func()) bool // runs a function in the background
 	fetch func(count int) []frame.Result[frame.Reserved]
-	warm  bool
+	warm  bool // see Config.Warm
 
 	mu        sync.Mutex // guards what follows
 	chunks    []stocked  // the oldest first
 	demand    int        // files that were stored since the last pause or waste, at most maxStock
-	stored    time.Time  // when one was last
+	stored    time.Time  // when the last file was stored
 	refilling bool
-	drops     int
+	drops     int // how often the stock was dropped; a refill from before a drop is discarded
 }
 
 type stocked struct {
@@ -41,8 +41,9 @@ type stocked struct {
 	until time.Time
 }
 
-// stockFor returns the stock for a file, or nil. One that replaces another has none: it has to
-// learn what stands at its path, unless it is late. Nor has one that is too large for a chunk in stock.
+// stockFor returns the stock for a file, or nil if the file cannot use one. A plain overwrite cannot, because it
+// must first learn from the leader which version is at its path. Nor can a file that is too large for a chunk in
+// stock.
 func (up *Uploader) stockFor(options Options) *stock {
 	switch {
 	case options.replacesPlainly(), options.Size > frame.MaxReserved:
@@ -120,8 +121,8 @@ func (s *stock) refill(now time.Time) {
 	}
 }
 
-// add takes in the chunks that were asked for at a time, unless the stock was dropped since.
-// Why there are none, the plain call of the next file finds out.
+// add takes in the chunks of a refill, unless the stock was dropped since the request. It ignores errors: the next
+// file then asks the leader itself, and gets the error there.
 func (s *stock) add(results []frame.Result[frame.Reserved], requestedAt time.Time, drops int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-const maxExpiry = 1 << 30 // seconds; what is longer comes to the same
+const maxExpiry = 1 << 30 // seconds; a longer lifetime is cut to this, so that it fits a time.Duration
 
 // run does all of an upload that has begun.
 func (u *Upload) run(ctx context.Context, r io.Reader) (Result, error) {
@@ -69,8 +69,8 @@ func (u *Upload) result(reply protocol.CommitReply, chunks []protocol.CommittedC
 	return result
 }
 
-// NotStored is the error of an upload that ended before its commit. That some
-// other answer was lost on the way is no reason to say that the file may exist.
+// NotStored returns the error for an upload that ended before its commit. It turns dfs.UnknownOutcome into
+// dfs.Unavailable: the lost response was not that of the commit, so the file is certainly not stored.
 func NotStored(ctx context.Context, path dfs.Path, err error) error {
 	switch {
 	case ctx.Err() != nil:
@@ -93,40 +93,40 @@ func deepest(err error) error {
 	return err
 }
 
-// Upload is one under way.
+// Upload is the state of one upload that is under way. doc.go explains the steps and the terms.
 type Upload struct {
 	by          *Uploader
-	id          dfs.UploadID // 0 as long as only a chunk in stock was asked for
-	pool        dfs.UploadID // that this is from
-	claim       string       // to that chunk
-	base        uint64       // what stood at the path then
+	id          dfs.UploadID // 0 if there is only a chunk from the leader's pool, and no upload
+	pool        dfs.UploadID // the pool of that chunk
+	claim       string       // proves that the chunk was handed out to this client's key
+	base        uint64       // the version that was at the path then; 0 for none
 	path        dfs.Path
 	chunkSize   int64
 	replication int           // replicas wanted
 	minReplicas int           // replicas needed
-	lifetime    time.Duration // without a sign of life; 0 when unlimited
+	lifetime    time.Duration // how long the upload lasts without a keepalive; 0 when unlimited
 	progress    func(int64)
 	throttle    Throttle
-	check       func() error // whether what was read is to be stored
+	check       func() error // runs before the commit; an error prevents it
 	allocator   *allocator
 	nodes       *datanodes.Record
-	buffer      int64            // bytes that are read at once, at first
-	buffers     int              // of that size
-	lender      datanodes.Lender // of all but the first; may be nil
+	buffer      int64            // the initial size of each buffer, in bytes
+	buffers     int              // how many buffers there may be at once
+	lender      datanodes.Lender // grants the memory of all buffers but the first; may be nil
 	conditions  *dfs.Conditions
 	adopted     []protocol.Adoption
 	write       *Write           // may be nil
 	journal     *journal         // may be nil
 	keeps       func(error) bool // whether it stays open after an error; may be nil
 	resumed     int64            // bytes
-	size        int64            // that was announced; negative when unknown
+	size        int64            // the announced size; negative when unknown
 	reduction   protocol.Reduction
 	repeats     repeats
 	admitting   iolock.Mutex
 	sent        atomic.Int64 // bytes, counting one replica
 
 	stoppedStreaming    atomic.Bool // the source is slow, or a DataNode has not taken a stream
-	accessTokensExpired atomic.Bool // so have those that the allocator has now
+	accessTokensExpired atomic.Bool // a DataNode has rejected an expired token, so the allocator drops its queue
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
@@ -163,8 +163,8 @@ func (u *Upload) open(ctx context.Context, options Options) error {
 	return err
 }
 
-// begin asks for an upload and the first chunks. A single chunk may come from
-// the stock of the NameNode instead; then the upload has a pool and no ID.
+// begin asks the leader for an upload and its first chunks. With single, the leader may instead hand out one chunk
+// from its pool; u then has a pool and no id.
 func (u *Upload) begin(ctx context.Context, options Options, single bool) error {
 	request := protocol.CreateRequest{
 		Path:        u.path.String(),
@@ -196,7 +196,7 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 	return u.take(&allocation, options, single)
 }
 
-// take goes by what the NameNode says of the upload.
+// take validates the leader's allocation, and sets up u and its allocator from it.
 func (u *Upload) take(allocation *protocol.Allocation, options Options, single bool) error {
 	stock := single && allocation.Pool != 0 && len(allocation.Chunks) == 1
 	if err := dfs.CheckChunkSize(allocation.ChunkSize); err != nil || (allocation.UploadID == 0) != stock {

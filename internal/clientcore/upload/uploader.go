@@ -65,13 +65,13 @@ type Result struct {
 	UnderReplicated int // chunks that have fewer
 	LeastReplicas   int // of those
 	Version         uint64
-	Resumed         int64 // bytes that the journal has spared
+	Resumed         int64 // bytes that an earlier try had stored, by the journal
 	VersionID       string
 	Sent            int64 // bytes, counting one replica
 }
 
-// Store stores what r gives, to its end, as a file. It takes one of the turns for a file that
-// is not small.
+// Store reads r to its end and stores it as a file, by one of the three paths of doc.go. A file that is not small
+// first waits for its share of the Budget large, which may be nil.
 func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large *Budget) (Result, error) {
 	if err := options.Prepare(up.ChunkSize()); err != nil {
 		return Result{}, NotStored(ctx, path, err)
@@ -86,7 +86,7 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 		}
 		r = io.MultiReader(bytes.NewReader(head.data), r)
 		if options.Size == 0 {
-			options.Size = -1 // nothing was said of it
+			options.Size = -1 // 0 was only the zero value of the option
 		}
 	}
 	give, err := large.Take(ctx, options.Size)
@@ -94,7 +94,8 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 		return Result{}, NotStored(ctx, path, err)
 	}
 	defer give()
-	// A put that is refused starts over, and would then replace what another writer has committed.
+	// A plain overwrite must not take storeOneChunk: a rejected put starts over, and would then replace what
+	// another writer has committed.
 	if options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize) && !options.replacesPlainly() && options.AwaitBuffer == nil {
 		return up.storeOneChunk(ctx, path, r, options)
 	}

@@ -22,7 +22,7 @@ func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
 	return up.callWrite(ctx, w, w.Request, leader.Request{})
 }
 
-// callWrite fills in the Body, Out and StallTimeout of call.
+// callWrite sends request, through w.Around if that is set. It fills in the Body, Out and UnavailableTimeout of req.
 func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, req leader.Request) error {
 	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
 		request.Before = before

@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Interruptibly reads or writes a stream of the caller. It returns when ctx ends, and leaves a
-// call that blocks (a terminal, a pipe) to end by itself. That takes a goroutine, which is
-// spared when ctx cannot end or the stream cannot block.
+// Interruptibly runs move, which reads or writes stream, and returns early when ctx ends. A move that blocks (a
+// terminal, a pipe) is then left to end by itself. That takes a goroutine, so move is called directly when ctx
+// cannot end or the stream cannot block.
 func Interruptibly(ctx context.Context, stream any, move func() (int, error)) (int, error) {
 	switch s := stream.(type) {
 	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder, interface{ prompt() }:
@@ -52,7 +52,7 @@ func Interrupted(ctx context.Context, message string) error {
 	return &dfs.Error{Code: dfs.Unavailable, Message: message, Cause: ctx.Err()}
 }
 
-// Passes tells whether the same transfer may succeed later.
+// Passes tells whether an error is transient, so that the same transfer may succeed later.
 func Passes(err error) bool {
 	return slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.UnknownOutcome}, dfs.CodeOf(err))
 }

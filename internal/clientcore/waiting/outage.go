@@ -28,7 +28,8 @@ type OutageMonitor struct {
 // Hurry shortens the timeout to a few seconds, also for the operations that have begun.
 func (m *OutageMonitor) Hurry() { m.hurried.Store(true) }
 
-// TimedOut tells whether an operation is stalled, and a caller that has waited since a time has used up the timeout too.
+// TimedOut tells a caller who has waited since a time whether to give up: some operation has outlasted the timeout,
+// and so has the caller's own wait. After Hurry, any operation that has outlasted hurriedTimeout is enough.
 func (m *OutageMonitor) TimedOut(since time.Time) bool {
 	if m.hurried.Load() && m.slow.Load() > 0 {
 		return true
@@ -102,14 +103,15 @@ func Retry(ctx context.Context, timeout time.Duration, try func() error) error {
 }
 
 // IsRejection tells whether an error says that nothing was changed, and that the same request may succeed later:
-// after somebody has made room, signed in again, or lifted a restriction.
+// after somebody has freed space, signed in again, or lifted a restriction.
 func IsRejection(err error) bool {
 	switch dfs.CodeOf(err) {
 	case dfs.OverQuota, dfs.NoSpace, dfs.OverLimit, dfs.Unauthenticated, dfs.Forbidden, dfs.Locked, dfs.Retained:
 		return true
 	case dfs.NotFound:
-		// A key that may not read a path is told this, whatever is there; see dfs.NotVisible. So it is final only
-		// with its reason, as for an upload or a chunk that is gone. A deleted inode gives dfs.Conflict.
+		// A key that may not read a path gets NotFound too, whatever is there; see dfs.NotVisible. So NotFound is
+		// final only with the reason dfs.Absent, as for an upload or a chunk that is gone. A deleted inode gives
+		// dfs.Conflict.
 		return dfs.ReasonOf(err) != dfs.Absent
 	}
 	return false

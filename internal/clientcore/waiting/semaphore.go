@@ -5,7 +5,7 @@ import "context"
 // Semaphore lets only so many go on at once. The nil Semaphore lets all.
 type Semaphore chan struct{}
 
-// Take waits for a turn. It fails only when ctx ends.
+// Take waits for a slot. It fails only when ctx ends.
 func (t Semaphore) Take(ctx context.Context) error {
 	if t == nil {
 		return nil
@@ -18,14 +18,15 @@ func (t Semaphore) Take(ctx context.Context) error {
 	}
 }
 
-// Give ends a turn.
+// Give releases a slot.
 func (t Semaphore) Give() {
 	if t != nil {
 		<-t
 	}
 }
 
-// Hold tries to get a turn unless it is held already, and tells whether it is held now.
+// Hold takes a slot without waiting, unless *held says that the caller has one already. It updates and returns
+// *held.
 func (t Semaphore) Hold(held *bool) bool {
 	if !*held {
 		select {
@@ -37,7 +38,7 @@ func (t Semaphore) Hold(held *bool) bool {
 	return *held
 }
 
-// LetGo ends the turn that Hold got, if it got one.
+// LetGo releases the slot that Hold took, if *held says that it took one.
 func (t Semaphore) LetGo(held *bool) {
 	if *held {
 		t.Give()

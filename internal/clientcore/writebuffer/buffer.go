@@ -18,6 +18,7 @@ import (
 )
 
 const (
+	// uncut is the value of Buffer.cut while the buffer has not been truncated.
 	uncut = math.MaxInt64
 	// maxChanges is how many ranges a shared buffer collects before it commits by itself.
 	maxChanges = dfs.MaxEdits/2 - 2
@@ -55,7 +56,7 @@ type Buffer struct {
 
 	// See late.go.
 	supervision *supervision // may be nil
-	due         time.Time    // when the commit of the changes was or is to begin; zero if that is open
+	due         time.Time    // when the commit of the changes was or is to begin; zero if no time is set
 
 	// Readers hold mu to look at what follows, and the owner holds it to change that. Only layout and
 	// readers are changed by others too. It is never held during a request.
@@ -66,8 +67,9 @@ type Buffer struct {
 	readers map[*Reader]struct{}
 	partial *download.Version // the part that New was given, until the first change; else nil
 
-	// The content is the committed file, cut off or lengthened to cut and lengthened to end, with
-	// the store over it. While appending, it is the committed file and then the store.
+	// The content of the buffer is the committed file, cut off or lengthened to cut, then lengthened to end, with
+	// the changes of the store laid over it. While appending, the content is the committed file followed by the
+	// store, and end and the offsets in the store count from the end of the committed file.
 	store     changeStore
 	cut, end  int64
 	appending bool
@@ -198,7 +200,8 @@ func (b *Buffer) check(offset, length int64) error {
 	return b.failure
 }
 
-// fail keeps an error, which may be nil, for all later calls.
+// fail makes err the error of all later calls, and returns it. A nil err changes nothing. A shared buffer keeps its
+// changes for SaveChanges; any other frees them.
 func (b *Buffer) fail(err error) error {
 	switch {
 	case err == nil:
@@ -212,8 +215,9 @@ func (b *Buffer) fail(err error) error {
 	return b.failure
 }
 
-// change prepares for an append or for another change. A buffer holds only one of the two kinds,
-// because it is not known yet where appends go.
+// change prepares for an append or for another change. A buffer holds only one of the two kinds, because the offset
+// of appends is unknown until their commit. So a shared buffer first commits its changes if they are of the other
+// kind, or too many. If that commit is rejected, pending appends become plain writes.
 func (b *Buffer) change(appends bool) error {
 	crowded := len(b.store.changes) >= maxChanges && b.store.rejection == nil
 	if b.shared && (b.appending != appends || crowded) {
@@ -227,7 +231,7 @@ func (b *Buffer) change(appends bool) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.partial != nil { // the commit takes the layout for whole, if it has one
+	if b.partial != nil { // Commit assumes that a layout, if there is one, covers the whole file
 		b.partial = nil
 		b.layout.Clear()
 	}
@@ -275,7 +279,8 @@ func (b *Buffer) write(p []byte, offset int64) (int, error) {
 		if !b.shared {
 			return 0, b.fail(err)
 		}
-		// The earlier changes are whole, as when the spool is full. The size stays, so no part of an append does.
+		// The earlier changes are intact, for example when the spool is full. The size stays as it was, so drop
+		// what was written beyond it: no part of a failed append remains.
 		b.mu.Lock()
 		b.store.truncate(b.end)
 		b.mu.Unlock()
@@ -360,7 +365,7 @@ func (b *Buffer) allReaders() []*Reader {
 	return slices.Collect(maps.Keys(b.readers))
 }
 
-// abandon fails the buffer, and frees all that the content takes: others may need the room.
+// abandon fails the buffer, and frees all that the content takes: other buffers may need the space.
 func (b *Buffer) abandon(why error) {
 	b.endRequests()
 	b.mu.Lock()
@@ -370,7 +375,7 @@ func (b *Buffer) abandon(why error) {
 	b.layout.Clear()
 }
 
-// endRequests ends what the content holds in the cluster.
+// endRequests aborts the staging, and closes the open file that New was given.
 func (b *Buffer) endRequests() {
 	if b.store.staging != nil {
 		b.store.staging.Abort(b.ctx)
@@ -381,8 +386,9 @@ func (b *Buffer) endRequests() {
 	}
 }
 
-// committed begins anew from what a commit has made. Unless edits is nil, that differs from the last
-// version by just those. Readers see either the store over the old version, or the new one.
+// committed empties the buffer, and makes entry its committed version. Edits, unless nil, are all that
+// distinguishes entry from the previous version, so the rest of the layout is kept. Readers see either the store
+// over the old version, or the new version.
 func (b *Buffer) committed(entry Committed, edits []dfs.Edit) {
 	b.endRequests()
 	b.mu.Lock()

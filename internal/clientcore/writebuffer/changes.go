@@ -9,7 +9,7 @@ type Kind uint8
 const (
 	Hole    Kind = iota // nowhere: they are zeros
 	Spooled             // in the pages of a Spool
-	Logged              // in the buffer's log, from At on
+	Logged              // in the log of the changeStore, from the position At on
 )
 
 // Change is a range of a file that a buffer has changed.

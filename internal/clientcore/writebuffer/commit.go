@@ -13,7 +13,7 @@ import (
 )
 
 // shortChunk is the size in bytes below which the last chunk is written anew with what is
-// appended. Otherwise a log would take a chunk for each line.
+// appended. Otherwise a log file would take a chunk for each line.
 const shortChunk = 256 << 10
 
 // Commit makes the changes durable and visible, all at once and with some attributes. The file
@@ -33,6 +33,8 @@ func (b *Buffer) Commit(attributes dfs.Attributes) error {
 	} else {
 		base, _ = b.knownWindow(0)
 	}
+	// Send only the edits if the buffer is shared, or if the file consists of extents already and the edits fit one
+	// commit. Otherwise rewrite the file as whole chunks.
 	if b.shared || base.Version != nil && base.Version.File.Window != nil && len(b.store.changes) <= maxChanges {
 		return b.fail(b.sendEdits(b.sending, attributes, dfs.Condition{Version: b.entry.Version}, nil))
 	}
@@ -78,12 +80,13 @@ func (b *Buffer) rewrite(options upload.Options, base *download.Version) (upload
 	return result, err
 }
 
-// composer goes through a buffer, takes the chunks that are still right, and sends the rest.
+// composer builds the chunk list of a rewritten file, from its start to its end. It reuses the staged chunks and
+// the unchanged chunks of the committed file, and uploads the bytes between them.
 type composer struct {
 	b    *Buffer
 	base *download.Version // nil if nothing of it is kept
 	u    *upload.Upload
-	done int64 // bytes
+	done int64 // the offset up to which the list is built
 	sent []protocol.CommittedChunk
 }
 
@@ -114,9 +117,10 @@ func (w *composer) compose(ctx context.Context) error {
 	return w.fill(ctx, w.b.Size())
 }
 
-// fill goes on to an offset with the chunks of the file that have not changed, and sends the rest.
+// fill builds the list up to an offset. It adopts each chunk of the committed file that is unchanged, except for a
+// short last one (see shortChunk), and uploads all other bytes.
 func (w *composer) fill(ctx context.Context, offset int64) error {
-	b, follows := w.b, false
+	b, adopting := w.b, false
 	if w.done >= b.kept() || w.base.File.Window != nil {
 		return w.sendUpTo(ctx, offset)
 	}
@@ -125,9 +129,9 @@ func (w *composer) fill(ctx context.Context, offset int64) error {
 		from, to := v.Ends[i]-v.File.Chunks[i].Size, v.Ends[i]
 		switch short := to == b.kept() && to-from < min(shortChunk, b.entry.ChunkSize); {
 		case from < w.done || short || b.store.changes.Overlaps(from, to):
-			follows = false
+			adopting = false
 			continue
-		case follows:
+		case adopting:
 			w.u.AdoptNext()
 		default:
 			if err := w.sendUpTo(ctx, from); err != nil {
@@ -135,7 +139,7 @@ func (w *composer) fill(ctx context.Context, offset int64) error {
 			}
 			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: b.path.String(), Inode: b.entry.Inode, Version: v.File.Version, From: i, Count: 1})
 		}
-		w.done, follows = to, true
+		w.done, adopting = to, true
 	}
 	return w.sendUpTo(ctx, offset)
 }

@@ -1,6 +1,10 @@
 // Package writebuffer collects the changes of one file, which is read and written at any offset, and commits them.
 // A mount uses a Buffer directly, and client.Draft wraps one.
 //
+// A buffer is shared if others may write to the file too (Options.Shared). Its owner is the one goroutine that
+// changes it. Its log is the bytes that were written in ascending order; it has nothing to do with the Raft log.
+// The layout says in which chunks the committed bytes lie.
+//
 // Start reading at buffer.go. The other files:
 //
 //   - store.go holds the changed bytes. What is written in ascending order goes to the DataNodes at once. All else

@@ -6,12 +6,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// The commit of a mount's buffer is late when it is guarded, or when the cluster applies it lateAfter after it was due.
-// Each commit tells the cluster that time, and what must hold from then on. So it does not matter where it stalls.
+// A mount's commit that stalls for long must not overwrite what others have written meanwhile. A commit is late if
+// the buffer is guarded (see rejection.go), or if the cluster applies it lateAfter or more after it was due. Each
+// commit tells the cluster from when on it is late, and which conditions apply then. The cluster decides, so it
+// does not matter where the commit stalls.
 
 const lateAfter = 30 * time.Second
 
-// supervision is what a mount has said of a buffer.
+// supervision holds the arguments of Supervise.
 type supervision struct {
 	interval time.Duration // from a change to its commit; 0 or less for none
 	named    func() bool   // whether the changes are meant for a file that has a name
@@ -23,7 +25,8 @@ func (b *Buffer) Supervise(interval time.Duration, named func() bool) {
 	b.supervision = &supervision{interval, named}
 }
 
-// Backdate says that a change may have been made as early as at a time, and on a version.
+// Backdate says that a change may have been made as early as at, and on an earlier version of the file. The commit
+// is then due sooner, and a late commit requires that version.
 func (b *Buffer) Backdate(at time.Time, version uint64) {
 	b.changedAt(at)
 	b.base = min(b.base, version)

@@ -13,7 +13,8 @@ import (
 // fetching it again costs less than the commit did.
 const maxKeptEdits = 256
 
-// readPlan is a read at one moment of the buffer. What the store had at hand is copied already.
+// readPlan is what a read still has to fetch, as of one moment of the buffer. The bytes that were available locally
+// are copied already.
 type readPlan struct {
 	length  int
 	unknown bool          // the layout lacks a window, and nothing else is valid
@@ -26,7 +27,8 @@ type storedRange struct {
 	window   download.Window
 }
 
-// plan begins a read. Fetched is a version that was fetched for it, or nil.
+// plan begins a read under the lock: it copies the local bytes into p, and returns what is left to fetch. Fetched
+// is a layout that was fetched for this read, or nil. Owner says that the buffer's owner reads.
 func (b *Buffer) plan(p []byte, offset int64, fetched *download.Version, owner bool) (plan readPlan, _ error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,8 +83,8 @@ func (b *Buffer) planUnchanged(plan *readPlan, p []byte, from int64) {
 	}
 }
 
-// learn takes in a version that was fetched, or nil. Only the owner can have the buffer follow
-// another writer. The caller holds mu.
+// learn adds a fetched version, which may be nil, to the layout. If another writer has committed it, only the owner
+// of a shared buffer may switch to it. The caller holds mu.
 func (b *Buffer) learn(v *download.Version, owner bool) error {
 	switch {
 	case v == nil:

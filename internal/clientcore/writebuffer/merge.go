@@ -16,8 +16,8 @@ import (
 // writer that has lost its session, and with it its locks, changes nothing. 0 is no session.
 func (b *Buffer) Fence(session uint64) { b.session = session }
 
-// Around has every request that commits changes of a shared buffer made by a function, which must call send or
-// return an error. The function may call send again after a rejection.
+// Around wraps every request that commits changes of a shared buffer. The function around must call send or return
+// an error. It may call send again after a rejection.
 func (b *Buffer) Around(around upload.Around) { b.around = around }
 
 // Merge is Commit for a shared buffer without its condition: what others have written to other bytes
@@ -135,7 +135,8 @@ func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condi
 	return err
 }
 
-// written goes on from the result of a write, which has raised the file's chunk size to at least chunkSize.
+// written updates the buffer after a successful write, which has raised the file's chunk size to at least
+// chunkSize.
 func (b *Buffer) written(write *upload.Write, chunkSize int64) {
 	reply, entry, foreign := &write.Reply, b.entry, write.Reply.Foreign
 	entry.Version, entry.Size = reply.Version, reply.Size
@@ -153,8 +154,8 @@ func (b *Buffer) written(write *upload.Write, chunkSize int64) {
 	b.finished = !reply.AwaitsFinish
 }
 
-// edits returns what some changes do to the file. Their payload is the chunks of the staging, which may be nil,
-// and then the rest.
+// edits converts changes into the edits of a write request. The From of an edit is an offset in the payload. The
+// payload is the chunks of the staging, which may be nil, followed by the bytes that rest gives.
 func (b *Buffer) edits(changes Changes, staging *upload.Staging) (edits []dfs.Edit, rest *changeReader) {
 	rest = &changeReader{store: &b.store}
 	var staged int64

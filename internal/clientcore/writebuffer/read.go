@@ -24,7 +24,8 @@ func (b *Buffer) Foreign() bool {
 	return foreign
 }
 
-// settle prepares for a look at the bytes up to an offset: appends must have their place by then.
+// settle prepares for a read up to an offset. If that reaches into pending appends, it commits them, because only
+// the commit fixes their offset.
 func (b *Buffer) settle(to int64) error {
 	if b.appending && to > b.entry.Size {
 		return b.Merge("")
@@ -32,7 +33,8 @@ func (b *Buffer) settle(to int64) error {
 	return b.failure
 }
 
-// changesBehind returns the changes of known offsets that end behind one.
+// changesBehind returns the changes that end behind an offset. It returns no appends, whose offsets are not known
+// yet.
 func (b *Buffer) changesBehind(offset int64) Changes {
 	if b.appending {
 		return nil

@@ -11,6 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A read has two steps. Buffer.plan copies the local changes under the lock, and carryOut fetches the rest without
+// it. If the layout is missing or outdated, the read fetches the layout and begins again. A sequential read goes
+// through the Reader's cursor, which reads ahead; any other read fetches just its range.
+
 const (
 	maxRereads     = 8       // how often a read begins again because the file has changed under it
 	maxAheadWindow = 1 << 12 // extents that are requested at once for reads that follow each other
@@ -36,7 +40,7 @@ type Reader struct {
 	readTo   int64          // where the read that began last ends
 	cursorAt int64          // where the cursor goes on, or -1
 	busy     bool           // a read uses the cursor
-	reading  bool           // it has a turn of the Scratch to read ahead
+	reading  bool           // it holds a slot of Scratch.reads, which allows read-ahead
 	idle     bool           // the cursor was not used since Rest
 	limit    int            // extents that were requested last
 	limitFor uint64         // the version then
@@ -97,11 +101,11 @@ func (r *Reader) dropCursor() {
 // readRequest is one call of a Reader.
 type readRequest struct {
 	*Reader
-	call     context.Context // ends with the caller's context and with the reader's
-	endCall  func()
-	from, to int64
-	follows  bool // it begins where the last read has ended
-	ahead    bool // it has the cursor
+	call       context.Context // ends with the caller's context and with the reader's
+	endCall    func()
+	from, to   int64
+	sequential bool // it begins where the last read has ended
+	ahead      bool // it has the cursor
 }
 
 // begin returns nil if the reader is closed. Otherwise the caller must call finish.
@@ -112,9 +116,9 @@ func (r *Reader) begin(ctx context.Context, from, to int64) *readRequest {
 		return nil
 	}
 	// A program that has several reads under way does its own read-ahead.
-	follows := from == r.cursorAt || from == r.readTo && r.active == 0
-	read := &readRequest{Reader: r, from: from, to: to, follows: follows}
-	if read.ahead = follows && !r.busy && r.b.scratch.reads.Hold(&r.reading); read.ahead {
+	sequential := from == r.cursorAt || from == r.readTo && r.active == 0
+	read := &readRequest{Reader: r, from: from, to: to, sequential: sequential}
+	if read.ahead = sequential && !r.busy && r.b.scratch.reads.Hold(&r.reading); read.ahead {
 		r.busy, r.idle = true, false
 	}
 	r.readTo = to
@@ -134,8 +138,8 @@ func (r *Reader) begin(ctx context.Context, from, to int64) *readRequest {
 	return read
 }
 
-// finish returns what the caller is told of an error, which may be nil. Next is where the cursor
-// goes on. If keep is true, the caller still holds lending.
+// finish ends the read, and converts err, which may be nil, into the caller's error. Next is the offset at which
+// the cursor goes on. With keep, lending stays locked until Return.
 func (r *readRequest) finish(next int64, keep bool, err error) error {
 	interrupted := r.call.Err()
 	r.endCall()
@@ -187,9 +191,9 @@ func (r *Reader) ReadAt(ctx context.Context, p []byte, offset int64) (int, error
 // not at hand in one piece: use ReadAt then. Otherwise the caller must call Return soon.
 func (r *Reader) Lend(ctx context.Context, offset int64, n int) ([]byte, error) {
 	r.mu.Lock()
-	follows := offset == r.cursorAt && !r.busy
+	sequential := offset == r.cursorAt && !r.busy
 	r.mu.Unlock()
-	if !follows || offset < 0 || n <= 0 {
+	if !sequential || offset < 0 || n <= 0 {
 		return nil, nil
 	}
 	w, found := r.b.unchangedWindow(offset, offset+int64(n))
@@ -224,7 +228,7 @@ func (r *Reader) Return() { r.lending.Unlock() }
 func (r *readRequest) fill(p []byte) (int, error) {
 	var fetched *download.Version
 	// A download gets the whole layout as it begins, so that it survives a rename or a replacement of the file.
-	if r.follows && r.to > glance && r.b.lacksLayoutFrom(r.from) {
+	if r.sequential && r.to > glance && r.b.lacksLayoutFrom(r.from) {
 		var err error
 		if fetched, err = r.fetchWindow(r.call, r.from, r.to, true); err != nil {
 			return 0, err
@@ -236,7 +240,7 @@ func (r *readRequest) fill(p []byte) (int, error) {
 			return 0, err
 		}
 		if plan.unknown {
-			inOrder := r.ahead || r.follows && !r.b.shared
+			inOrder := r.ahead || r.sequential && !r.b.shared
 			if fetched, err = r.fetchWindow(r.call, r.from, r.to, inOrder); err != nil {
 				return 0, err
 			}
@@ -252,7 +256,8 @@ func (r *readRequest) fill(p []byte) (int, error) {
 	return 0, dfs.Errorf(dfs.Unavailable, "the chunks of %s that were to be read are gone again and again; try again", r.b.path)
 }
 
-// carryOut reads what a plan has left open. With an error of a Version it returns that.
+// carryOut fetches what a plan has left open. If the read of a Version fails, it returns that Version with the
+// error.
 func (r *readRequest) carryOut(plan readPlan, p []byte) (*download.Version, error) {
 	for _, c := range plan.sent { // only the owner has any
 		for c.Offset < c.End {

@@ -10,13 +10,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A shared buffer survives the failure of its commit, or of a chunk that it sends ahead. Whether that is a rejection
-// which will end is for its owner to judge. From then until a commit succeeds:
+// A shared buffer survives the failure of its commit, or of a chunk that it sends ahead. Its owner decides
+// whether to try again or to give the changes up. From the failure until a commit succeeds:
 //
 //   - It is guarded: its commit may come arbitrarily late, so it names the version on which the changes were made.
 //   - All changes stay readable. Further writes go to the spool, which bounds them.
 //   - The upload of the chunks that were sent ahead stays open, but only to read them back. Each Merge begins a
-//     new upload, so one that fails half way leaves nothing behind that would take the room of the next.
+//     new upload, so one that fails half way leaves nothing behind that would take the space of the next.
 //   - If the rejection lasts, those chunks move to the spool, because an upload expires when its renewals are refused too.
 //   - The buffer may collect more changes than one commit can have. They are then committed in batches.
 //   - Appends that another kind of change follows become plain writes.
@@ -28,7 +28,8 @@ const unstageAfter = 10 * time.Second
 // Rejection returns why the buffer could not store the changes that it keeps, or nil.
 func (b *Buffer) Rejection() error { return b.public(b.store.rejection) }
 
-// Guard treats the changes that the buffer has now like rejected ones: their commit overwrites nobody.
+// Guard treats the changes that the buffer has now like rejected ones: their commit fails if somebody else has
+// written to the file since they were made.
 func (b *Buffer) Guard() { b.guarded = b.changed }
 
 // Overtaken tells whether the commit of a guarded buffer is known to fail.
@@ -51,7 +52,8 @@ func (b *Buffer) condition() dfs.Condition {
 	return dfs.Condition{Version: b.base}
 }
 
-// refuse is keeps that also records the rejection.
+// refuse tells whether the buffer keeps its changes after err, like keeps. If so, it records err as the rejection,
+// and guards the buffer.
 func (b *Buffer) refuse(err error) bool {
 	if !b.keeps(err) {
 		return false
@@ -122,7 +124,8 @@ func (b *Buffer) sendBatch() error {
 	return nil
 }
 
-// shrinkRefused is Resize to at most the size of a buffer whose changes cannot be committed first.
+// shrinkRefused is Resize for a buffer whose changes were rejected, to a size no larger than the buffer's. It cuts
+// off the committed file at once if necessary, and keeps the changes below size for a later commit.
 func (b *Buffer) shrinkRefused(size int64, attributes dfs.Attributes) error {
 	var write *upload.Write
 	if size < b.entry.Size {
@@ -179,7 +182,8 @@ func (b *Buffer) resetIfEmpty() {
 	}
 }
 
-// rebase puts the changes on top of the result of a write that has left them out. The caller holds mu.
+// rebase moves the buffer to the version that a write has made, and keeps the changes that the write did not
+// include. The caller holds mu.
 func (b *Buffer) rebase(write *upload.Write) {
 	b.layout.Clear()
 	if b.base == b.entry.Version && !write.Reply.Foreign {

@@ -22,9 +22,9 @@ const (
 	fewestCommits, mostCommits = 4, 32
 )
 
-// NewScratch allows so many bytes in files without a name in dir, where "" is os.TempDir. So many
-// buffers at once read ahead, and as many send while they are written, with four chunks of memory
-// each. The others use the disk.
+// NewScratch returns a Scratch that may use so many bytes of disk, in unlinked files in dir ("" is os.TempDir). At
+// most streams buffers read ahead at once, and as many send chunks while they are written, with four chunks of
+// memory each. The other buffers write to the disk.
 func NewScratch(dir string, bytes int64, streams int) *Scratch {
 	return &Scratch{
 		disk: newDisk(dir, bytes), reads: make(waiting.Semaphore, streams), writes: make(waiting.Semaphore, streams),
@@ -32,16 +32,16 @@ func NewScratch(dir string, bytes int64, streams int) *Scratch {
 	}
 }
 
-// WithClusterChunks returns a Scratch with the same memory and disk, whose buffers give chunks of
-// the cluster's size to a file that has the default size of chunks, and no more than one of them yet.
+// WithClusterChunks returns a Scratch that shares the memory and disk of s, and whose buffers use the cluster's
+// chunk size. That applies only to a file that has the default chunk size and at most one chunk so far.
 func (s *Scratch) WithClusterChunks() *Scratch {
 	other := *s
 	other.clusterChunks = true
 	return &other
 }
 
-// KeepCopies has the buffers of a new Scratch keep local copies of the chunks that they send ahead, while it holds
-// less than so many bytes. Those are at most half of what it allows.
+// KeepCopies makes the buffers keep local copies of the chunks that they send ahead, as long as less than so many
+// bytes of the disk are in use, and less than half of it. Call it before the Scratch is used.
 func (s *Scratch) KeepCopies(bytes int64) {
 	s.copiesLeave = s.disk.Free() - min(bytes, s.disk.Free()/2)
 }

@@ -12,7 +12,7 @@ import (
 // PageSize is the unit of a spool, in bytes.
 const PageSize = dfs.BlockSize
 
-// Disk is the room that spools share. It is safe for concurrent use.
+// Disk is the disk space that spools share. It is safe for concurrent use.
 type Disk struct {
 	dir  string
 	free atomic.Int64 // bytes
@@ -28,7 +28,8 @@ func newDisk(dir string, bytes int64) *Disk {
 // Free returns how many more bytes the spools may take.
 func (d *Disk) Free() int64 { return d.free.Load() }
 
-// Spool keeps bytes of a file on the local disk, in pages. Which of them were written, Changes know.
+// Spool keeps bytes of a file on the local disk, in pages. It does not know which bytes of a page were written;
+// Changes records that.
 type Spool struct {
 	disk  *Disk
 	file  *os.File        // nil until there is a page
@@ -37,7 +38,7 @@ type Spool struct {
 	size  int64           // of file
 }
 
-// newSpool returns an empty Spool, which takes no room yet.
+// newSpool returns an empty Spool, which takes no space yet.
 func newSpool(disk *Disk) Spool { return Spool{disk: disk} }
 
 // Read fills p with bytes of one page that were written.
@@ -69,7 +70,7 @@ func (s *Spool) Write(p []byte, offset int64) (err error) {
 	return spoolError(err)
 }
 
-// place finds room for a page in the file.
+// place finds space for a page in the file.
 func (s *Spool) place() (slot int64, err error) {
 	if last := len(s.spare) - 1; last >= 0 {
 		slot, s.spare = s.spare[last], s.spare[:last]
@@ -93,7 +94,7 @@ func (s *Spool) Truncate(size int64) {
 	}
 }
 
-// Clear drops all pages, and gives their room back.
+// Clear drops all pages, and gives their space back.
 func (s *Spool) Clear() {
 	if s.file != nil {
 		_ = s.file.Close() // nobody needs what is in it

@@ -26,15 +26,15 @@ type changeStore struct {
 
 	changes   Changes
 	spool     Spool
-	staging   *upload.Staging // nil until tail outgrows a chunk in stock
+	staging   *upload.Staging // the upload of the log; nil until tail is too large for a put
 	sent      int64           // bytes of the log that are in chunks of the staging
-	copies    Spool           // of the first of those, at their places in the log; only the owner uses it
+	copies    Spool           // local copies of the first sent chunks, by position in the log; for the owner only
 	copied    int64           // bytes in copies
-	tail      []byte
-	memory    *[]byte // of the staging, in which tail lies
-	next      int64   // the offset behind what was logged last
-	writing   bool    // it has a turn of the Scratch to send
-	rejection error   // of the last try to store the changes; the log then grows by no chunk
+	tail      []byte          // the bytes of the log that follow the sent ones
+	memory    *[]byte         // of the staging, in which tail lies
+	next      int64           // the offset behind what was logged last
+	writing   bool            // it holds a slot of Scratch.writes, which allows sending ahead
+	rejection error           // of the last try to store the changes; the log then grows by no chunk
 }
 
 // write returns how many bytes it has taken.
@@ -50,7 +50,13 @@ func (s *changeStore) write(p []byte, offset int64) (done int, _ error) {
 	return done, nil
 }
 
-// writeSome takes some bytes of one page.
+// writeSome takes a prefix of p, which lies within one page, and returns its length. The first rule that fits
+// applies:
+//
+//   - Bytes that overwrite the unsent tail of the log are changed in place.
+//   - Bytes at any offset are added to the log while its tail is within one page.
+//   - Bytes at or behind the last logged offset are added to the log, if the store may send chunks.
+//   - All other bytes go to the spool.
 func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
 	if rest := s.changes.Behind(offset); len(rest) > 0 && rest[0].Offset <= offset && rest[0].Kind == Logged {
 		if at := rest[0].From(offset).At - s.sent; at >= 0 {
@@ -63,7 +69,7 @@ func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
 	switch {
 	case s.memory == nil && length <= PageSize && length < s.chunkSize:
 	case offset >= s.next && s.rejection == nil && s.scratch.writes.Hold(&s.writing):
-		// A tail that fits a chunk in stock needs no upload, and so takes only one log entry.
+		// A tail that fits a preallocated chunk needs no upload, so its commit takes only one Raft entry.
 		if s.staging != nil || length > frame.MaxReserved || length >= s.chunkSize {
 			if err := s.growTail(); s.refuse(err) {
 				return len(p), s.writeToSpool(p, offset)
@@ -113,15 +119,15 @@ func (s *changeStore) sendChunk() error {
 	return s.growTail()
 }
 
-// keepCopy puts the next chunk on the local disk too, if that has room to spare. The DataNodes give it back
-// only while its upload lasts, and to a caller who may still use that.
+// keepCopy also writes the next chunk to the local disk, if that has space to spare. The copy is useful because the
+// DataNodes return the chunk only while its upload lasts, and only to a caller who may still use that upload.
 func (s *changeStore) keepCopy(chunk []byte) {
 	if leave := s.scratch.copiesLeave; leave == 0 || s.copied != s.sent || s.scratch.disk.Free()-int64(len(chunk)) < leave {
 		return
 	}
 	for len(chunk) > 0 {
 		n := min(int64(len(chunk)), PageSize-s.copied%PageSize)
-		if s.copies.Write(chunk[:n], s.copied) != nil { // others need the room more
+		if s.copies.Write(chunk[:n], s.copied) != nil { // others need the space more
 			s.dropCopies()
 			return
 		}
@@ -204,7 +210,7 @@ func (s *changeStore) bytes() (sum int64) {
 	return sum
 }
 
-// release frees memory, disk and turn. The caller has ended the staging.
+// release frees the memory, the disk space and the slot for sending. The caller has ended the staging.
 func (s *changeStore) release() {
 	s.releaseLog()
 	s.spool.Clear()
