@@ -9,26 +9,24 @@ import (
 )
 
 const (
-	// free is what a call has without asking for it. The places and the connections
-	// bound it.
+	// free is how many bytes a request may use without taking them from the budget. The limits on slots and
+	// connections bound their sum.
 	free = 4 << 10 // bytes
-	// step is what is taken from a budget at least, so that few bytes do not ask each
-	// time.
+	// step is the unit in which an account takes bytes from the budget, so that small amounts seldom need the lock.
 	step = 16 << 10 // bytes
 	// budgetTimeout is how long a call waits for others to give bytes back.
 	budgetTimeout = 2 * time.Second
-	// strictness is how much smaller a call has to be to get in when its address has
-	// more than its share.
+	// strictness divides what a request may hold when its address has more than its share.
 	strictness = 8
 )
 
-// Budget bounds the bytes that all calls of a process hold: bodies, what they are
-// decoded into, and answers that nobody has taken yet. It is safe for concurrent use.
+// Budget bounds the bytes that all requests of a process hold: bodies, what they are decoded into, and responses
+// that the client has not read yet. It is safe for concurrent use.
 //
-// The less is left, the smaller must be who wants more: a call may hold 2*f*f/size when
-// f is left, half of everything at most, so that a large one gets in while there is much room, and never takes the
-// last of it from many small ones. When an address has more than its share, its calls
-// have to be smaller still.
+// The less is free, the less one request may hold: at most 2*f*f/size, where f is what stays free afterwards. So a
+// request gets half of an idle budget at most, and an eighth if a quarter stays free. A large request thus never
+// takes the last bytes from many small ones. If an address has more than its share, its requests must be smaller
+// still.
 type Budget struct {
 	size int64
 
@@ -36,10 +34,10 @@ type Budget struct {
 	taken   int64            // guarded by mu
 	held    map[string]int64 // by address; guarded by mu
 	freed   chan struct{}    // closed when bytes are given back; nil when nobody waits; guarded by mu
-	high    bool             // much was taken since the last relief; guarded by mu
+	high    bool             // over an eighth was taken since the last signal on eased; guarded by mu
 	refused uint64           // guarded by mu
 
-	eased chan struct{} // a token when much was taken and little is
+	eased chan struct{} // tells Relieve that a burst is over
 }
 
 // NewBudget makes a budget of size bytes.
@@ -81,8 +79,8 @@ func (a *Account) take(ctx context.Context, bytes int64, timeout time.Duration) 
 	return nil
 }
 
-// Owe takes bytes whether there are any or not: for the response to what has been done
-// already. They are missing for others.
+// Owe takes bytes even if the budget is exhausted. It is for the response to work that is done already. Other
+// requests get that much less.
 func (a *Account) Owe(bytes int64) {
 	a.used += bytes
 	if missing := a.used - free - a.held; missing > 0 {
@@ -136,8 +134,8 @@ func (b *Budget) take(ctx context.Context, a *Account, bytes int64, timeout time
 	}
 }
 
-// tryTake takes bytes, or returns what is closed when more of them are free, or, when
-// nobody is to wait, the rejection.
+// tryTake takes bytes and returns nil, nil if they fit. If they may fit later and wait is set, it returns a channel
+// that is closed when bytes are given back. Otherwise it returns the rejection.
 func (b *Budget) tryTake(a *Account, bytes int64, wait bool) (freed <-chan struct{}, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -161,8 +159,7 @@ func (b *Budget) tryTake(a *Account, bytes int64, wait bool) (freed <-chan struc
 	return nil, dfs.Errorf(dfs.OverLimit, "requests are using %d of the %d bytes of the memory budget; try again", b.taken, b.size)
 }
 
-// fits tells whether a call that has total bytes then may take so many of them now;
-// b.mu is held.
+// fits tells whether a request may take so many more bytes now. Total is what it would then hold. b.mu is held.
 func (b *Budget) fits(address string, total, bytes int64) bool {
 	left := b.size - b.taken - bytes
 	if left < 0 {

@@ -9,14 +9,13 @@ import (
 	"syscall"
 )
 
-// Connections bounds the connections of an http.Server. When there are too many, one
-// that is quiet is closed for each new one: of the address that has the most quiet ones,
-// the one that has been so for the longest. A connection is quiet as long as no call of
-// it is being served, so whoever is silent, or slow with a header or a body, makes room
-// first. When none is quiet, the new one is closed.
+// Connections bounds the connections of an http.Server. A connection is quiet while none of its requests is being
+// served, which includes a client that is slow with a header or a body. At the limit, each new connection evicts a
+// quiet one: the longest quiet of the address that has the most quiet connections. If none is quiet, the new
+// connection is closed.
 //
-// File descriptors are used for other things too: half of what the process may have is
-// left for them, even if that changes while it runs.
+// File descriptors are used for other things too: half of what the process may have is left for them, even if that
+// changes while it runs.
 type Connections struct {
 	most int
 
@@ -25,18 +24,18 @@ type Connections struct {
 	origins map[string]*origin       // by address, of all connections; guarded by mu
 	evicted uint64                   // guarded by mu
 	refused uint64                   // guarded by mu
-	high    bool                     // there were many since the last relief; guarded by mu
+	high    bool                     // over an eighth was open since the last signal on eased; guarded by mu
 
-	eased chan struct{} // a token when there were many and there are few
+	eased chan struct{} // tells Relieve that a burst is over
 }
 
-// Connection is one of them. A nil one is of no server.
+// Connection is one connection that Connections tracks. The methods of a nil Connection do nothing.
 type Connection struct {
 	of     *Connections
 	conn   net.Conn
 	origin *origin
 
-	// Among the quiet ones of its origin; guarded by of.mu.
+	// Its place in the linked list of its origin's quiet connections; guarded by of.mu.
 	quiet          bool
 	earlier, later *Connection
 }
@@ -60,16 +59,16 @@ type connectionKey struct{}
 // Watch has the connections of the server count. It is called before the server serves,
 // with a listener of Listen.
 func (c *Connections) Watch(server *http.Server) {
-	context1, state1 := server.ConnContext, server.ConnState
+	previousContext, previousState := server.ConnContext, server.ConnState
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		if context1 != nil {
-			ctx = context1(ctx, conn)
+		if previousContext != nil {
+			ctx = previousContext(ctx, conn)
 		}
 		return context.WithValue(ctx, connectionKey{}, c.add(conn))
 	}
 	server.ConnState = func(conn net.Conn, state http.ConnState) {
-		if state1 != nil {
-			state1(conn, state)
+		if previousState != nil {
+			previousState(conn, state)
 		}
 		switch state {
 		case http.StateIdle:
@@ -105,7 +104,7 @@ func (c *Connection) Busy() {
 	c.of.wake(c)
 }
 
-// wake takes a connection from the quiet ones; c.mu is held.
+// wake removes a connection from the list of quiet ones; c.mu is held.
 func (c *Connections) wake(connection *Connection) {
 	if !connection.quiet {
 		return
@@ -125,7 +124,7 @@ func (c *Connections) wake(connection *Connection) {
 	of.quiet--
 }
 
-// hush makes a connection the last of the quiet ones; c.mu is held.
+// hush moves a connection to the newest end of the list of quiet ones; c.mu is held.
 func (c *Connections) hush(connection *Connection) {
 	c.wake(connection)
 	of := connection.origin
@@ -226,8 +225,8 @@ func (c *Connections) evict() bool {
 	connection := most.oldest
 	c.drop(connection)
 	c.evicted++
-	// TLS would wait until its farewell is taken.
-	_ = withoutTLS(connection.conn).Close() // it is to be gone, and was perhaps
+	// Close below TLS, which would block until the peer takes its close_notify alert.
+	_ = withoutTLS(connection.conn).Close() // it may be closed already
 	return true
 }
 
@@ -251,7 +250,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 			l.connections.mu.Lock()
 			l.connections.evict()
 			l.connections.mu.Unlock()
-			return nil, err // the server comes again after a while
+			return nil, err // http.Server calls Accept again after a pause
 		case err != nil:
 			return nil, err
 		case l.connections.makeRoom():

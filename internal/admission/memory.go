@@ -84,8 +84,8 @@ func available(read func(string) ([]byte, error)) int64 {
 	return bytes
 }
 
-// Enforce has the garbage collector of this process keep to it. What is no heap, like
-// the pages of a mapped file, is left a sixteenth.
+// Enforce sets the garbage collector's memory limit to m less a sixteenth. That sixteenth is for memory outside the
+// heap, like the pages of a mapped file.
 func (m Memory) Enforce() { debug.SetMemoryLimit(int64(m - m/16)) }
 
 // Transfers is how many bytes the uploads and downloads of a gateway share for buffers of whole chunks.
@@ -117,8 +117,8 @@ func (m Memory) Connections() int {
 	return int(max(512, min((int64(m)-rest)/each, 10_000)))
 }
 
-// Times between two returns of memory, and before one: what comes in bursts often comes
-// again at once.
+// Relieve pauses for reliefPause after it has returned memory. It waits for reliefDelay before, because one burst
+// is often followed by another.
 const (
 	reliefPause = 10 * time.Second
 	reliefDelay = time.Second

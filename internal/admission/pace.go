@@ -11,15 +11,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Pace is how fast bytes have to move.
+// Pace is how fast the bytes of a body or a response have to move. A transfer times out when no byte moves for
+// Idle, or when it has taken longer than Grace plus one second for every Rate bytes that have moved.
 type Pace struct {
-	Idle  time.Duration // that may pass without a byte
-	Grace time.Duration // for all of them, and a second more for each
-	Rate  int64         // bytes that have moved
-	Wide  bool          // a long answer goes out in wide pieces while its caller is fast
+	Idle  time.Duration // the longest pause
+	Grace time.Duration // the time that a transfer has before any byte has moved
+	Rate  int64         // bytes per second
+	Wide  bool          // a long response is written in larger pieces while the client is fast; see widePieces
 }
 
-// Calls is the pace of bodies and answers that are kept in memory.
+// Calls is the pace of bodies and responses that are kept in memory.
 var Calls = Pace{Idle: 5 * time.Second, Grace: 10 * time.Second, Rate: 64 << 10}
 
 // WorthReading is the longest body that is read only to be refused. That keeps the connection,
@@ -42,8 +43,8 @@ type Body struct {
 	control   *http.ResponseController
 	ctx       context.Context // of the request
 	limit     int64
-	announced int64     // -1 when it was not
-	started   time.Time // later by the time in which nobody read
+	announced int64     // the Content-Length; -1 without one
+	started   time.Time // moved forward by the time between two Reads
 	set       time.Time // when the deadline was set
 	lastRead  time.Time // when the last Read returned
 	http2     bool      // its deadline also ends a body that nobody reads, so there is one only during a Read
@@ -74,7 +75,7 @@ func (p Pace) Body(w http.ResponseWriter, r *http.Request, limit int64, account 
 	return b, b.allow(b.started)
 }
 
-// allow moves the deadline.
+// allow sets the read deadline to what the pace allows from now on.
 func (b *Body) allow(now time.Time) error {
 	b.set = now
 	if err := b.control.SetReadDeadline(b.pace.deadline(b.started, now, b.moved)); err != nil && !errors.Is(err, http.ErrNotSupported) {
@@ -157,9 +158,9 @@ func (b *Body) ReadAll() ([]byte, error) {
 // Moved returns how many bytes have come.
 func (b *Body) Moved() int64 { return b.moved }
 
-// Finish is called when nobody reads the body any more. When its end has come, the
-// connection has no deadline any more: the server goes on reading, to notice when the
-// caller goes away. Else the connection ends with the response.
+// Finish is called when nobody reads the body any more. If the body was read to its end, Finish clears the read
+// deadline, because the server goes on reading to notice a disconnect. Otherwise the connection is closed after the
+// response.
 func (b *Body) Finish(w http.ResponseWriter) error {
 	if !b.finished {
 		TurnAway(w)
@@ -168,8 +169,8 @@ func (b *Body) Finish(w http.ResponseWriter) error {
 	return b.clearDeadline()
 }
 
-// linger is how long a connection is kept for what comes of a body that nobody wants:
-// closing at once would take the response away from who is still sending.
+// linger is how long the rest of an unwanted body is read and discarded. To close the connection at once could keep
+// a client that is still sending from receiving the response.
 const linger = time.Second
 
 // TurnAway has the connection end with the response that follows, without waiting for the

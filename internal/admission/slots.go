@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// share is how many times what is left an address may have. With 3 one address
-	// alone gets three quarters of everything, and two get three sevenths each.
+	// share limits one address: it gets more only while it holds less than share times what is free. With 3, one
+	// address alone gets three quarters of everything, and two get three sevenths each.
 	share = 3
-	// waitersPerSlot bounds who waits.
+	// waitersPerSlot bounds the requests that wait. The waiting places are shared among addresses like the slots.
 	waitersPerSlot = 4
 	// remembered is how many addresses stay in the table when they hold nothing: most
 	// come again at once.
@@ -36,8 +36,8 @@ type Slots struct {
 // waiter is a call that waits for a slot.
 type waiter struct{ granted chan struct{} }
 
-// NewSlots makes count places. What is what the calls are called in a rejection, in the
-// plural, like "calls of clients".
+// NewSlots makes count slots. The argument what names the requests in a rejection, in the plural, like "calls of
+// clients".
 func NewSlots(what string, count int) *Slots {
 	return &Slots{what: what, count: count, held: make(map[string]int), queues: make(map[string][]*waiter)}
 }
@@ -55,7 +55,7 @@ func (p *Slots) Take(address string) error {
 	return p.rejection(address)
 }
 
-// Wait takes a slot like Take, but waits for one up to patience. A place that becomes
+// Wait takes a slot like Take, but waits for one up to timeout. A slot that becomes
 // free goes to the address that holds the fewest; of one address the first comes first.
 // Besides dfs.OverLimit, it fails with dfs.Unavailable when ctx ends.
 func (p *Slots) Wait(ctx context.Context, address string, timeout time.Duration) error {
@@ -168,7 +168,7 @@ func (p *Slots) rejection(address string) error {
 	return dfs.Errorf(dfs.OverLimit, "%d %s are being served, which is the limit; try again", p.taken, p.what)
 }
 
-// Taken returns how many places are taken.
+// Taken returns how many slots are taken.
 func (p *Slots) Taken() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,12 +13,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Batcher lets those who ask for something at the same time share the way there.
-// Nobody waits for company: as long as fewer batches than the limit are under
-// way, a request goes off at once. What comes while they are is gathered, and
-// goes off together as soon as one of them is done, first come, first served.
+// Batcher combines concurrent requests of type Q into batches, and gives each its response of type A. It never
+// waits for a batch to fill: while fewer than Limit batches are under way, a request is sent at once. Otherwise
+// requests queue up, and are sent together, in order, as soon as one batch is done. A sender is a goroutine that
+// sends batches one after the other.
 type Batcher[Q, A any] struct {
-	Start func(func()) bool     // runs a function in the background; false when that is over
+	Start func(func()) bool     // runs a function in the background; false after shutdown
 	Limit int                   // batches under way at once
 	Fit   func(waiting []Q) int // how many, from the first on, can share a batch; at least one
 	Carry func(batch []Q) []A   // a response for each request; ends by itself, in bounded time
@@ -38,7 +38,7 @@ type Batcher[Q, A any] struct {
 	waiting []Q              // guarded by mu
 	askers  []*Pending[Q, A] // of those, in the same order; guarded by mu
 	senders int              // goroutines in send; guarded by mu
-	company int              // counts down from lonely with each batch of one; guarded by mu
+	company int              // lonely after a batch of several, less 1 for each batch of one; guarded by mu
 }
 
 // Pending is a request whose response has not been taken.
@@ -46,7 +46,7 @@ type Pending[Q, A any] struct {
 	of       *Batcher[Q, A] // nil when the request was never queued
 	trace    string         // of who asks, if the batcher has Traced
 	begun    bool           // guarded by the mutex of the batcher
-	done     chan struct{}  // closed when answer is set
+	done     chan struct{}  // closed when response is set
 	response A
 }
 
@@ -95,8 +95,8 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, requests ...Q) []Pending[Q, 
 	return all
 }
 
-// startSender begins to send; with company, after those who came with the first request
-// had a chance to ask, too. It returns false when nothing can be begun any more.
+// startSender starts a sender. With company, the sender first yields, so that the requests that arrived together
+// with the first can queue up too. It returns false after shutdown.
 func (b *Batcher[Q, A]) startSender(company bool) bool {
 	return b.Start(func() {
 		GrowStack()
@@ -160,7 +160,7 @@ func (b *Batcher[Q, A]) send() {
 		if len(batch) == 0 {
 			return
 		}
-		inTime = b.patiently(func() {
+		inTime = b.runWithTimeout(func() {
 			for i, response := range b.carry(batch, askers) {
 				askers[i].response = response
 				close(askers[i].done)
@@ -193,8 +193,9 @@ func tracesOf[Q, A any](askers []*Pending[Q, A]) string {
 	return list.String()
 }
 
-// patiently runs the work of a sender, and tells whether it still has its place afterwards.
-func (b *Batcher[Q, A]) patiently(work func()) bool {
+// runWithTimeout runs the work of a sender, and tells whether it ended within Timeout. If not, handOver has given
+// the sender's place to another, and this sender must stop.
+func (b *Batcher[Q, A]) runWithTimeout(work func()) bool {
 	if b.Timeout == 0 {
 		work()
 		return true
@@ -217,7 +218,7 @@ func (b *Batcher[Q, A]) handOver() {
 	}
 }
 
-// lonely is after how many batches of one a caller is taken to have no company.
+// lonely is after how many batches of a single request the Batcher assumes that it has only one caller.
 const lonely = 4
 
 // Directly runs carry in the place of a batch, on the caller's goroutine, if nobody else has
@@ -229,14 +230,13 @@ func (b *Batcher[Q, A]) Directly(carry func()) bool {
 		b.senders++
 	}
 	b.mu.Unlock()
-	if free && b.patiently(carry) {
+	if free && b.runWithTimeout(carry) {
 		b.handOver()
 	}
 	return free
 }
 
-// take returns the next batch. When there is none, the sender that asks is no
-// more.
+// take removes the next batch from the queue. If the queue is empty, it counts the calling sender as ended.
 func (b *Batcher[Q, A]) take() ([]Q, []*Pending[Q, A]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

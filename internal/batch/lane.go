@@ -11,6 +11,7 @@ import (
 )
 
 const (
+	// laneTimeout is how long a batch may hold up the next one of its lane; see Batcher.Timeout.
 	laneTimeout = 20 * time.Millisecond
 	// laneRest is how long a server gets no batches after it has refused one as a whole.
 	laneRest = time.Second
@@ -39,7 +40,8 @@ func (c *Crew) Close() {
 	c.Workers.Close()
 }
 
-// Lane sends questions of one kind to one server, one batch at a time.
+// Lane queues the requests of one kind for one server, and sends them one batch at a time. A request that fails
+// with frame.ErrAlone was not carried out, and the caller should send it by itself.
 type Lane[Q, A any] struct {
 	queue   Batcher[Q, frame.Result[A]]
 	send    func(context.Context, []Q) []frame.Result[A]
@@ -94,7 +96,7 @@ func (l *Lane[Q, A]) Begin(ctx context.Context, request Q) (done <-chan struct{}
 	}
 }
 
-// Directly is that of Batcher: a caller without company may send its request in another way.
+// Directly is Batcher.Directly: a lone caller may send its request in another way.
 func (l *Lane[Q, A]) Directly(send func()) bool { return l.queue.Directly(send) }
 
 // Ask is Submit for a caller who waits at once.

@@ -26,7 +26,7 @@ type Node struct {
 }
 
 // Offered returns the DataNodes that take chunks, or would if they had space. Each offers whole
-// chunks only: placement wants room for one, however small the file turns out to be.
+// chunks only: placement requires free space for one, however small the file turns out to be.
 func Offered(nodes []Node) Racks {
 	racks := make(Racks)
 	for _, n := range nodes {
@@ -58,8 +58,9 @@ type Fit struct {
 	Data, Parity int
 }
 
-// Fits is Holds for a cluster that makes do. With too few DataNodes it narrows the code, and then
-// keeps fewer replicas. It also narrows the code where some nodes are too full for the wide one.
+// Fits is Holds for a cluster that falls back to a narrower code. With too few DataNodes it uses fewer data shards,
+// and then fewer replicas. It also narrows the code if more bytes fit that way, because some nodes are too full for
+// the wide code.
 func (r Racks) Fits(data, parity, perRack int) Fit {
 	nodes := r.Width(NoLimit)
 	if nodes == 0 {
@@ -96,8 +97,9 @@ func (r Racks) Writable(data, parity, perRack int) Fit {
 // Holds returns how many bytes of data fit with a code, if no rack may have more than perRack
 // shards of a stripe.
 //
-// Stripes whose shard sizes add up to h can put at most h bytes on a node, and perRack*h on a rack.
-// They fit if that leaves room for data+parity times h bytes.
+// The height h of some stripes is the sum of their shard sizes, counting one shard of each. They can put at most
+// h bytes on a node, and perRack*h on a rack. They fit if the nodes can take (data+parity)*h bytes within those
+// bounds. For example, nodes with 10, 10 and 100 free bytes hold 20 bytes at two replicas.
 func (r Racks) Holds(data, parity, perRack int) int64 {
 	width := data + parity
 	height := r.heightOnAnyRack(width)
@@ -107,8 +109,8 @@ func (r Racks) Holds(data, parity, perRack int) int64 {
 	return min(height, math.MaxInt64/int64(data)) * int64(data)
 }
 
-// heightOnAnyRack returns the greatest h without a limit for racks. However large the k largest
-// nodes are, the others must hold the other shards.
+// heightOnAnyRack returns the greatest height without a limit for racks. However large the k largest nodes are,
+// each takes only one shard of a stripe, so the other nodes must hold the other width-k shards.
 func (r Racks) heightOnAnyRack(width int) int64 {
 	var free []int64
 	for _, nodes := range r {
@@ -129,7 +131,7 @@ func (r Racks) heightOnAnyRack(width int) int64 {
 	return height
 }
 
-// heightWithin searches for the greatest h up to a bound.
+// heightWithin bisects for the greatest height, up to bound, that fits with at most perRack shards on each rack.
 func (r Racks) heightWithin(bound int64, width, perRack int) int64 {
 	low, high := 0.0, float64(min(bound, 1<<62))
 	for range 48 {

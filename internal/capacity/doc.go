@@ -3,6 +3,7 @@
 //
 //   - disks.go: what the disks of one DataNode take, since no chunk is split between them
 //   - capacity.go: what unequal DataNodes take, since each shard or replica needs a node of its own
+//   - pairs.go: the same if a DataNode may keep a pair, which is two shards of a stripe on different disks
 //   - format.go: a number of bytes, for people
 //
 // Replicas are a code with one data shard.

@@ -35,7 +35,8 @@ type Key struct {
 	// keeps ranks the values of a setting by which the cluster destroys something: the highest keeps most.
 	// A change to a lower one has a grace period, in which the earlier value stays in force.
 	keeps func(number int64) int64
-	// sparesByAge puts the new value in force at once. The task then asks Values.Spared what is older than the change.
+	// sparesByAge puts a new value in force at once, even during the grace period. The task that deletes must then
+	// use Values.Spared, and apply the earlier value to what was stored before the change.
 	sparesByAge bool
 
 	index int // in Keys

@@ -93,8 +93,8 @@ func (t Table) ResolveAll() []health.Setting {
 	return all
 }
 
-// ValueOn returns the value that a node works by. Its local settings may be newer than all, which
-// may also lack the key.
+// ValueOn returns the value that a node works by. All is the result of ResolveAll, and may lack the key. Local is
+// the node's own settings, which may be newer than all.
 func (k *Key) ValueOn(node string, local *health.LocalSettings, all []health.Setting) string {
 	s := k.settingIn(all)
 	own := localValue(local, k)

@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// SparePeriod is how long a change to a value that keeps less spares what was stored before it.
+// SparePeriod is the grace period after a setting is changed so that the cluster keeps less, such as a shorter
+// trash-expiry. During that period the earlier value still protects what was stored before the change.
 const SparePeriod = 10 * time.Minute
 
 // The table remembers such a change in a row of the cluster. Its key is that of the setting with
@@ -41,9 +42,9 @@ func (t Table) withoutSparing(key *Key) Table {
 	return t.without(func(row dfs.ConfigValue) bool { return row.Key == key.Name+earlierSuffix })
 }
 
-// Spare follows a change of a key that has made t from before. If the new value keeps less, a period
-// begins. A second such change begins it anew, and the first one's earlier value stays. A value that
-// keeps as much as that ends the period.
+// Spare updates the grace period of a key after a change that has turned the table before into t. If the new value
+// keeps less, a period begins. A second such change restarts the period, and keeps the first earlier value: after
+// 7d, 2d, 1d the earlier value is 7d. A value that keeps at least as much as the earlier one ends the period.
 func (t Table) Spare(key *Key, before Table, now time.Time) Table {
 	was := before.Resolve(key)
 	value := t.Resolve(key).Value

@@ -9,6 +9,8 @@ import (
 
 // Table is the values of the cluster and the local values of its nodes, in the order of
 // dfs.ConfigValue.Compare. Its methods return a new Table, and leave the old one as it is.
+//
+// A row without a Node is a value of the cluster. A row without a Key only records that its node has reported.
 type Table []dfs.ConfigValue
 
 // Node is a NameNode or a server.
@@ -90,9 +92,9 @@ func localValue(local *health.LocalSettings, key *Key) string {
 	return value
 }
 
-// Inherit makes a sticky value of an earlier table the cluster's, if it would give way to one that
-// deletes more only because its nodes no longer have any. So a reinstall or a restore without
-// the config file shortens nothing.
+// Inherit keeps a sticky setting from falling to a value that deletes more, only because the nodes that had the
+// safer value in before have dropped it or left. It makes the safer value the cluster's. So a reinstall or a
+// restore without the config file shortens nothing.
 func (t Table) Inherit(before Table) Table {
 	for _, key := range Keys {
 		if !key.sticky {

@@ -9,8 +9,8 @@ import (
 )
 
 // Coder writes the fields of a command into a log entry, or reads them from one:
-// integers as varints, strings and lists with their length before them. What a field may
-// hold is looked at when it is read; so fsm.Check reads what is to be proposed.
+// integers as varints, strings and lists with their length before them. Fields are
+// validated only when they are read, so fsm.Check decodes a command before it is proposed.
 //
 // After the first fault a reader returns zero values, and Bad says so. A length is
 // believed only as far as bytes are left, so a damaged entry cannot ask for much memory.

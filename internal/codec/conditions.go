@@ -6,9 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Tail is the fields that a command got with a later level. It ends the command, and takes
-// no byte when it is nil, so the command is then what it always was. Else it begins with
-// the level.
+// Tail codes the fields that a later feature level has added to a command. It must come last. A nil tail takes no
+// bytes, so the command is then encoded as before that level. Any other tail begins with the level.
 func Tail[T any](x *Coder, level uint64, v **T, code func(*Coder, *T)) {
 	if x.reads && len(x.buf) > 0 {
 		*v = new(T)
@@ -59,7 +58,9 @@ func (x *Coder) Conditions(v *dfs.Conditions) {
 	x.Condition(&v.If)
 	x.Uint(&v.Inode)
 	x.Bool(&v.Append)
-	parents := 2 * int(v.Anchor) // without an anchor it is the Bool that level 4 has here
+	// One integer packs Implicit (bit 0), Anchor (bits 1 to 8), byKey and withSource. With only Implicit, it is the
+	// Bool that feature level 4 has here.
+	parents := 2 * int(v.Anchor)
 	if v.Implicit {
 		parents++
 	}

@@ -10,6 +10,8 @@
 //   - mint.go: NameNodes make access tokens
 //   - sign.go: callers sign requests and check responses
 //   - ring.go: DataNodes check requests and sign responses
+//   - trailer.go: the signed checksum that follows a streamed chunk
+//   - voucher.go: the proof that lets a DataNode reconstruct a chunk for a reader
 //
 // All of it is HMAC-SHA256, cut to 128 bits where it is sent. Of a chunk only the length
 // and the CRC-32C are signed. docs/security.md says what follows from that.

@@ -19,9 +19,9 @@ type Mint struct {
 	keys     map[dfs.NodeID][]byte // of the first root
 }
 
-// NewMint makes a Mint for the DataNodes that are enrolled with these public keys. There
-// is a root for each secret of the cluster, and the first signs. When required, no other
-// DataNode is believed.
+// NewMint makes a Mint for the DataNodes that are enrolled with these public keys. Roots has one root key for each
+// secret of the cluster, and the first one signs. With required, a DataNode that is not enrolled is locked out;
+// without, it needs no access token.
 func NewMint(roots [][32]byte, epoch uint64, enrolled map[dfs.NodeID]dfs.Fingerprint, required bool) *Mint {
 	m := &Mint{roots: roots, epoch: epoch, required: required, enrolled: enrolled, keys: make(map[dfs.NodeID][]byte, len(enrolled))}
 	for node := range enrolled {

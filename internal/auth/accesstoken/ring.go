@@ -22,8 +22,8 @@ var (
 	ErrInvalid = dfs.Errorf(dfs.Unauthenticated, "the chunk access token is not valid for this request at this DataNode, or the DataNode has not heard from a leader: ask a NameNode again")
 )
 
-// Check makes sure, by the head of a request alone, that a NameNode has allowed it. A
-// access token to read may be shown as it is, for curl; the Signature is zero then.
+// Check verifies, from the headers of a request alone, that a NameNode has allowed it. An access token for reading
+// may also be sent as it is, without a signature, so that curl can use it. The Signature is then zero.
 func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Signature, error) {
 	entry, _, _ := strings.Cut(r.Header.Get(protocol.HeaderGrant), ",")
 	length := ChunkLength(r)

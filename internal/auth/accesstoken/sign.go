@@ -22,7 +22,8 @@ type Signature struct {
 // IsZero tells whether the request was not signed.
 func (s Signature) IsZero() bool { return s.nonce == "" }
 
-// of signs all that decides what a request does. The secret stands for node and chunk.
+// of returns the MAC of everything that decides what a request does. The secret is already bound to the DataNode
+// and the chunk.
 func (s Signature) of(r *http.Request) tag {
 	return mac(s.secret, nil, "request", s.nonce, r.Method, r.URL.Path, strconv.FormatInt(r.ContentLength, 10),
 		r.Header.Get(protocol.HeaderChecksum), r.Header.Get("Range"), r.Header.Get("If-Range"), r.Header.Get(protocol.HeaderDigest))

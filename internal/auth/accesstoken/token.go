@@ -61,7 +61,7 @@ func (s Scope) appendHead(text []byte, epoch uint64) []byte {
 
 // accessTokenSecret is the part of an access token that only its holder and the DataNode know.
 func accessTokenSecret(key []byte, head string, chunk dfs.ChunkID) tag {
-	if len(head) > 0 && Operation(head[0]) == Read { // in either form
+	if len(head) > 0 && Operation(head[0]) == Read { // one token reads a chunk both compressed and decompressed
 		chunk = chunk.Stored()
 	}
 	return mac(key, nil, "ticket", head, chunk.String())

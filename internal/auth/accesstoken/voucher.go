@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// A DataNode that reconstructs a chunk for a reader needs access tokens for the other shards, which hold
-// other people's files. It could forge the reader's access token, since it has the key to check it. So
-// that access token carries a voucher, in place of the size, which only NameNodes can make.
+// A DataNode that reconstructs an erasure-coded chunk for a reader needs access tokens for the other shards, which
+// hold other people's files. The reader's access token does not prove that need: the DataNode has the key, and
+// could forge it. So that token carries a voucher in its MaxSize field: a MAC that only NameNodes can make.
 
 func voucherOf(root [32]byte, epoch uint64, node dfs.NodeID, chunk dfs.ChunkID) int64 {
 	digest := sum(root[:], nil, "voucher", strconv.FormatUint(epoch, 10), string(node), chunk.String())
@@ -33,7 +33,7 @@ func (m *Mint) Decoders(targets []protocol.Target, chunk dfs.ChunkID) []protocol
 	return signed
 }
 
-// Voucher returns that of a request to read, "" when it has no access token.
+// Voucher returns the voucher of a read request, or "" if the request has no access token.
 func Voucher(header http.Header) string {
 	if parts := strings.SplitN(header.Get(protocol.HeaderGrant), ".", 4); len(parts) == 4 {
 		return parts[2]

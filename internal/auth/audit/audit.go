@@ -104,7 +104,7 @@ func (l *Log) Configure(on bool, limit int64) {
 // On tells whether callers are to add records. It is false for nil.
 func (l *Log) On() bool { return l != nil && l.on.Load() }
 
-// Add never waits.
+// Add queues a record. It never waits: if the queue is full, the record is dropped and counted.
 func (l *Log) Add(r Record) {
 	if l.objects.Add(int64(len(r.Objects))) <= maxObjects {
 		select {

@@ -25,8 +25,8 @@ const LeafLife = 90 * 24 * time.Hour
 // maxValidity is the longest period that Apple's systems accept in a certificate of a private CA.
 const maxValidity = 824 * 24 * time.Hour
 
-// MaxLineage is how many CAs stand behind a leaf at most. A key of a user outlives one
-// rotation less than that.
+// MaxLineage is how many CAs follow a leaf in a chain at most. So a user's key, which names one CA, survives
+// MaxLineage-1 rotations of the secret.
 const MaxLineage = 8
 
 // Identity is whom a certificate names.
@@ -86,8 +86,8 @@ func (s Secret) sign(template *x509.Certificate, public crypto.PublicKey) ([]byt
 	return der, nil
 }
 
-// Endorse returns the certificate of the CA of next, signed by the CA of s, in DER. Who
-// believes s then believes next. A secret that endorses itself makes a root certificate.
+// Endorse returns the certificate of the CA of next, signed by the CA of s, in DER. Whoever trusts s then trusts
+// next. A secret that endorses itself makes a root certificate.
 func (s Secret) Endorse(next Secret) ([]byte, error) {
 	return s.sign(next.authority(), next.authorityKey().Public())
 }
@@ -125,9 +125,9 @@ func (i Issuer) Outdates(earlier Issuer) bool {
 	return until.Sub(hasUntil) > LeafLife/2 || hasFrom.Sub(from) > time.Hour
 }
 
-// Certify says that the holder of a key is who, and that browsers and curl may look for it
-// at hosts. The chain has a leaf of each secret, each followed by its CAs, so two daemons
-// that have any secret in common believe each other.
+// Certify returns a certificate chain that binds a public key to the identity who, and to hosts for browsers and
+// curl. The chain has a leaf for each secret, each followed by its CAs, so two daemons that have any secret in
+// common trust each other.
 func (i Issuer) Certify(who Identity, public crypto.PublicKey, hosts ...string) (chain [][]byte, err error) {
 	from, until := i.validity()
 	template := &x509.Certificate{

@@ -77,7 +77,7 @@ type Key struct {
 	Secret KeySecret
 	CA     dfs.Fingerprint
 	// Generation is the log index that gave the key this secret. A NameNode that has not
-	// come so far knows by it that it cannot judge the key.
+	// come so far knows by it that it cannot validate the key.
 	Generation uint64
 }
 

@@ -26,7 +26,7 @@ const maxTextLength = 512
 
 var digits = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-// write writes content with its prefix and a sum.
+// write returns the text form of a credential: the prefix, and then the content and a checksum in base32.
 func write(prefix string, content ...[]byte) string {
 	all := bytes.Join(content, nil)
 	return prefix + digits.EncodeToString(append(all, sumOf(prefix, all)...))
@@ -37,7 +37,7 @@ func sumOf(prefix string, content []byte) []byte {
 	return sum[:sumLength]
 }
 
-// read is the way back. Errors never repeat what was given.
+// read parses what write returns. What names the kind of credential in errors, which never quote the text.
 func read(prefix, what, text string) ([]byte, error) {
 	return readUpTo(maxTextLength, prefix, what, text)
 }

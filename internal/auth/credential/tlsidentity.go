@@ -74,7 +74,7 @@ func (p *TLSIdentity) Connect(ctx context.Context, conn net.Conn, want Identity)
 	secured := tls.Client(conn, &tls.Config{
 		MinVersion:                  tls.VersionTLS13,
 		DynamicRecordSizingDisabled: true,
-		InsecureSkipVerify:          true, // by names and dates; VerifyConnection judges by CA and identity
+		InsecureSkipVerify:          true, // by names and dates; VerifyConnection checks the CA and the identity
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if p.Anonymous() {
 				return nil
@@ -100,8 +100,8 @@ func IsOfTLSIdentity(hello *tls.ClientHelloInfo) bool {
 }
 
 // ServerConfig is for connections that others open. The handshake proves only that the
-// caller has the key of the certificate that it shows, if any. The server judges that with
-// Verify afterwards, when it can answer with a sentence.
+// caller has the key of the certificate that it shows, if any. The server validates the certificate with
+// Verify afterwards, when it can explain a rejection in an HTTP response.
 func ServerConfig(tlsIdentity func() *TLSIdentity, protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion:                  tls.VersionTLS13,
@@ -113,8 +113,9 @@ func ServerConfig(tlsIdentity func() *TLSIdentity, protocols ...string) *tls.Con
 	}
 }
 
-// Verify returns whom the chain of a handshake names, if a CA that is believed says so and
-// it is want. Errors: dfs.Unauthenticated.
+// Verify returns the identity that the chain of a handshake names, if a trusted CA has certified it and it matches
+// want. The chain may have several leaves for the same identity and key (see Issuer.Certify); one trusted leaf is
+// enough. Errors: dfs.Unauthenticated.
 func (p *TLSIdentity) Verify(chain []*x509.Certificate, want Identity) (Identity, error) {
 	who, key := Claimed(chain)
 	certified := false
@@ -137,7 +138,7 @@ func (p *TLSIdentity) believes(chain []*x509.Certificate) bool {
 		if !slices.Contains(p.Believed, fingerprint(chain[end].RawSubjectPublicKeyInfo)) {
 			continue
 		}
-		// From the top, so that no key is computed with that a stranger has chosen.
+		// Verify from the trusted CA downwards, so that no signature is checked with a key that a stranger has chosen.
 		for i := end; i > 0; i-- {
 			if chain[i-1].CheckSignatureFrom(chain[i]) != nil {
 				return false
