@@ -15,8 +15,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// restoreAccess replaces nothing, and brings nothing into the cluster
-// that the point is of: what is missing there was removed on purpose.
+// restoreAccess restores the access keys, identity providers, S3 credentials and webhooks of a restore point. It
+// passes the errors of single items to failed, and goes on. It replaces nothing. It restores nothing into the
+// cluster that the point was taken from, because an item that is missing there was removed on purpose.
 func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, failed func(error)) error {
 	why := d.limited
 	switch {
@@ -40,7 +41,8 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	if err := call(ctx, d.Client, protocol.GetLevel, leader.Request{Out: &level}); err != nil {
 		return err
 	}
-	// The private files of an older archive name no key. Below that level, finalizing gives the grant.
+	// The keys of an archive from before private files need the grant AllUsers to keep their access. A cluster
+	// below Level012 adds that grant itself when its upgrade is finalized.
 	upgrades := !point.Access.Private && level.Level >= dfs.Level012
 	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
 	missingUser := make(map[string]dfs.KeyID) // by provider
@@ -58,8 +60,9 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 			missingUser[key.User.Provider] = key.ID
 		}
 	}
-	// Only now can users sign in. One whose key is missing would get a new one, which is not disabled,
-	// has no policy, and may have another name than the denies of buckets know.
+	// Providers come after the keys, because users can sign in as soon as their provider exists. A user whose key
+	// is missing would get a new key, which is not disabled, has no policy, and may have a name that the deny
+	// statements of bucket policies do not know. So the provider of such a user is left out.
 	for _, p := range point.Access.Providers {
 		if user, missing := missingUser[p.Name]; missing {
 			note("identity provider", p.Name, dfs.Errorf(dfs.NotFound, "its user %.80q is not restored, and could sign in without their restrictions; fix that, and repeat the restore", user))
@@ -83,14 +86,16 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	return nil
 }
 
+// accessRestore is the state of one call of restoreAccess.
 type accessRestore struct {
 	*Destination
 	admin       *admin.Client
 	restored    map[dfs.KeyID]bool
-	credentials map[string]string // the keys of those in the cluster, once they are known
-	keys        []admin.Key       // likewise
+	credentials map[string]string // the key ID of each S3 credential in the cluster; nil until first needed
+	keys        []admin.Key       // the keys in the cluster; nil until first needed
 }
 
+// key restores one key. The key that has created it, its Maker, must have been restored before.
 func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 	switch {
 	case key.ID == dfs.Anonymous && len(key.Grants) == 0:
@@ -110,12 +115,12 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 	case key.ID == dfs.SFTPHostKey && len(key.Grants) == 0 && key.Maker == "":
 		return r.keepHostKey(ctx, key)
 	}
-	return r.namesake(ctx, key)
+	return r.resolveNameClash(ctx, key)
 }
 
-// unixUser gives a restored key its IDs, unless it has some.
+// unixUser gives a restored key its archived Unix user and group IDs, unless the key already has such IDs.
 func (r *accessRestore) unixUser(ctx context.Context, key dfs.ArchivedKey) (err error) {
-	if r.keys == nil { // those that are restored later have none
+	if r.keys == nil { // the list is not refreshed: keys that are restored later have no IDs yet
 		if r.keys, err = r.admin.Keys(ctx); err != nil {
 			return err
 		}
@@ -126,7 +131,8 @@ func (r *accessRestore) unixUser(ctx context.Context, key dfs.ArchivedKey) (err 
 	return err
 }
 
-// provider adds one that is missing, and the rules that it lacks, so that a restore can be repeated.
+// provider adds an identity provider if it is missing, and then the rules that it lacks, so that a restore can be
+// repeated. With allUsers, each rule also gets the grant AllUsers.
 func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider, allUsers bool) error {
 	present, err := r.admin.Providers(ctx)
 	if err != nil {
@@ -149,8 +155,9 @@ func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider, al
 	return err
 }
 
-// sameUser accepts a key of this name that stands for the same person, and else returns taken. A user
-// who has signed in before the restore is disabled again, and gets their policy unless they have one.
+// sameUser handles a user's key whose name exists in the cluster. It returns the error taken unless both keys have
+// the same issuer and subject. If they do, the user has signed in before the restore: their key is disabled if the
+// archived key was, and gets the archived policy unless it has a policy.
 func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, taken error) (err error) {
 	if r.keys == nil {
 		if r.keys, err = r.admin.Keys(ctx); err != nil {
@@ -195,9 +202,11 @@ func (r *accessRestore) hasSecretOf(ctx context.Context, key dfs.ArchivedKey) (b
 	return present.Secret.Equal(archived.Secret), nil
 }
 
-// namesake handles a key whose name is taken, as by the key that a new server makes for its
-// operator. If both are admins, S3 clients keep their secret as a credential of the new one.
-func (r *accessRestore) namesake(ctx context.Context, key dfs.ArchivedKey) error {
+// resolveNameClash handles an archived key whose name exists in the cluster, such as the admin key that a new
+// server creates. Nothing is to do if the secrets are equal. If both keys are admins with the same root, and the
+// archived key is not disabled, its secret becomes an S3 credential of the new key, so that S3 clients keep
+// working.
+func (r *accessRestore) resolveNameClash(ctx context.Context, key dfs.ArchivedKey) error {
 	id := string(key.ID)
 	if same, err := r.hasSecretOf(ctx, key); err != nil || same {
 		return err

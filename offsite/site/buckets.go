@@ -18,11 +18,14 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file restores directories and buckets: their storage policies, their bucket settings, and the stages through
+// which versions are written. doc.go defines entry, stage and floor.
+
 // directory is what the entries of a restored directory inherit. It does not change once it is in
 // Destination.dirs.
 type directory struct {
 	anchor string            // the nearest directory, this one included, that exists before its entries
-	policy dfs.StoragePolicy // that the archive gives it
+	policy dfs.StoragePolicy // the effective policy: the archived one, but not weaker than floor
 	floor  dfs.StoragePolicy // the redundancy that the destination has set for it, or nil
 
 	// In a bucket whose versions are restored:
@@ -32,11 +35,12 @@ type directory struct {
 	keepsUploads bool              // in the stage, for dedup
 }
 
-// stagePrefix begins the names of those in a bucket's dfs.MultipartDir, where files have no versions.
+// stagePrefix begins the name of each stage. Stages are in a bucket's dfs.MultipartDir, where files have no
+// versions.
 const stagePrefix = "dfs-restore-"
 
-// homeOf returns the deepest restored directory above an entry.
-func (d *Destination) homeOf(e *archive.Entry) directory {
+// parentDirOf returns the deepest restored directory above an entry.
+func (d *Destination) parentDirOf(e *archive.Entry) directory {
 	dir := e.Parent()
 	if e.Noncurrent() {
 		bucket, key := e.BucketAndKey()
@@ -54,10 +58,10 @@ func (d *Destination) homeOf(e *archive.Entry) directory {
 
 func parentOf(name string) string { return (&archive.Entry{Path: name}).Parent() }
 
-// prepare makes a directory with all that has to be in force before its data arrives. An implicit
-// one comes with its first entry.
+// prepare creates a directory with all settings that must be in force before its data arrives, and records in
+// d.dirs what its entries inherit. Most implicit directories are not created here, but with their first entry.
 func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry) (err error) {
-	dir := d.homeOf(e)
+	dir := d.parentDirOf(e)
 	if dir.floor, err = d.floorAt(ctx, name, e, dir.floor); err != nil {
 		return err
 	}
@@ -66,7 +70,7 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 	if dir.policy.Weakens(dir.floor) || dir.policy[dfs.SettingRedundancy] == "" {
 		dir.policy = dir.policy.WithRedundancyOf(dir.floor)
 	}
-	if comesFirst(e) {
+	if isCreatedBeforeEntries(e) {
 		dir.anchor = name
 		if err := d.mkdir(ctx, name, e, own, dir.floor); err != nil {
 			return err
@@ -92,10 +96,10 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 
 // Foresee is part of offsite.Cluster. It notes only what Find and a rehearsal need to know.
 func (d *Destination) Foresee(e *archive.Entry) {
-	dir, name := d.homeOf(e), path.Join(d.Path, e.Path)
+	dir, name := d.parentDirOf(e), path.Join(d.Path, e.Path)
 	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
 	dir.policy = own.Over(dir.policy)
-	if comesFirst(e) {
+	if isCreatedBeforeEntries(e) {
 		dir.anchor = name
 	}
 	if e.Bucket != nil && e.Bucket.Config.Versioning != "" && d.limited == "" && name != "/" {
@@ -107,12 +111,14 @@ func (d *Destination) Foresee(e *archive.Entry) {
 	d.dirs.Store(e.Path, dir)
 }
 
+// makeStage creates the stage of a directory in a versioned bucket, and sets dir.stage. A bucket has one stage for
+// each storage policy, so that a staged file is written with the policy of its final directory.
 func (d *Destination) makeStage(ctx context.Context, dir *directory) error {
 	policy := dir.stagedPolicy.String()
 	dir.stage = path.Join(dir.bucket, dfs.MultipartDir, fmt.Sprintf("%s%.8x", stagePrefix, sha256.Sum256([]byte(policy))))
 	dir.keepsUploads = false
 	if dir.policy.Dedup() {
-		limited, err := d.underQuota(ctx, dir.bucket) // which would count each file twice
+		limited, err := d.underQuota(ctx, dir.bucket) // a quota would count both the kept upload and the version
 		if err != nil {
 			return err
 		}
@@ -135,7 +141,7 @@ func (d *Destination) underQuota(ctx context.Context, dir string) (bool, error) 
 	}
 }
 
-// removeStages also removes what an interrupted restore has left in a bucket.
+// removeStages deletes all stages of a bucket, including those that an interrupted restore has left.
 func (d *Destination) removeStages(ctx context.Context, bucket string) error {
 	uploads := path.Join(bucket, dfs.MultipartDir)
 	for e, err := range d.Client.List(ctx, uploads) {
@@ -152,8 +158,8 @@ func (d *Destination) removeStages(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// restoreBucket brings all settings but the notifications, which would announce each restored
-// object. It tells whether the directory takes versions now.
+// restoreBucket restores the settings of a bucket, except for the notifications, which would announce each restored
+// object. It tells whether versions can now be restored into the directory.
 func (d *Destination) restoreBucket(ctx context.Context, name string, e *archive.Entry) (versioned bool, err error) {
 	if e.Bucket == nil {
 		return false, nil
@@ -182,8 +188,9 @@ func isSetting(name iam.Setting) func(dfs.ArchivedSetting) bool {
 	return func(s dfs.ArchivedSetting) bool { return s.Name == string(name) }
 }
 
-// restorePolicy is restoreBucket with the requests of any user. No data arrives without its denies
-// unless that was asked for.
+// restorePolicy replaces restoreBucket where the settings of a bucket cannot be restored. It uses only requests
+// that any user may send, and sets the bucket policy if that has a deny statement: no data may arrive without its
+// denies, unless --files-only was given.
 func (d *Destination) restorePolicy(ctx context.Context, name string, bucket *dfs.ArchivedBucket) error {
 	why := cmp.Or(d.limited, "the root is no bucket")
 	d.Warn(fmt.Sprintf("%s comes without its owner, access settings, ACLs, versions and locks: %s", name, why))
@@ -210,8 +217,8 @@ func (d *Destination) restoreSettings(ctx context.Context, request protocol.Rest
 	return call(ctx, d.Client, protocol.RestoreSettings, leader.Request{Body: request})
 }
 
-// aclOf returns the ACL that an entry gets apart from its other attributes, since an ordinary
-// request would make the caller its owner.
+// aclOf returns the S3 ACL of an entry, or "" if it has none or only files are restored. The ACL is set separately
+// from the other attributes, because an ordinary request would make the caller its owner.
 func (d *Destination) aclOf(e *archive.Entry) string {
 	if d.limited != "" {
 		return ""
@@ -220,7 +227,8 @@ func (d *Destination) aclOf(e *archive.Entry) string {
 	return acl
 }
 
-// finishSettings brings what has to wait for the entries of a directory.
+// finishSettings restores the settings that must wait until the entries of a directory are written: its ACL, its
+// modification time, the bucket's notifications, and the snapshot schedule.
 func (d *Destination) finishSettings(ctx context.Context, name string, e *archive.Entry) error {
 	request := protocol.RestoreSettingsRequest{Path: name, ACL: d.aclOf(e), Modified: e.Modified}
 	if e.Implicit { // it gets no attribute mtime

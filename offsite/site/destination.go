@@ -25,7 +25,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Destination is an offsite.Cluster.
+// Destination restores a restore point into a cluster, at Path. It implements offsite.Cluster. Package offsite
+// calls Start and Begin once, then Mkdir, WriteFrom or Link for each entry, and Finish for each directory after its
+// entries. doc.go defines entry, alias, floor, stage and donor.
 type Destination struct {
 	Client      *client.Client
 	Path        string
@@ -43,7 +45,7 @@ type Destination struct {
 	pacer       pacer
 	unversioned sync.Map // the Entry.Path of each bucket that comes without its versions
 
-	empty   bool
+	empty   bool     // Begin has found the directory at Path empty
 	limited string   // why only files are restored; "" if all is
 	dirs    sync.Map // of directory, by Entry.Path
 	quotas  sync.Map // in a dry run, the archived client.Quota of each directory, by its path in the cluster
@@ -51,9 +53,10 @@ type Destination struct {
 	lost    sync.Map // each *lostVersion by its bucket and key
 
 	undated sync.Once
-	writers *semaphore.Weighted // see put
+	writers *semaphore.Weighted // a write takes 1; a write that must run alone takes allWriters
 }
 
+// findLimits sets d.limited if only files can be restored, without keys, bucket settings and versions.
 func (d *Destination) findLimits(ctx context.Context) error {
 	who, err := admin.New(d.Client).Whoami(ctx, admin.Current)
 	if err != nil {
@@ -72,7 +75,7 @@ func (d *Destination) findLimits(ctx context.Context) error {
 func (d *Destination) Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error {
 	d.point = point
 	d.writers = semaphore.NewWeighted(allWriters)
-	if err := d.refusePlain(ctx, point); err != nil {
+	if err := d.refuseUnencrypted(ctx, point); err != nil {
 		return err
 	}
 	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun {
@@ -160,7 +163,8 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 	return d.put(ctx, dir, offsite.Keep, func(string, offsite.Replacing) error { return d.prepare(ctx, name, dir) })
 }
 
-// mkdir brings the permissions at once, and the storage policy, since it says how the files are written.
+// mkdir creates a directory with its permissions and its storage policy. The policy cannot wait for Finish, because
+// it determines how the files are written.
 func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry, policy, floor dfs.StoragePolicy) (err error) {
 	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
 	policy = maps.Clone(policy)
@@ -177,7 +181,7 @@ func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry
 	if err := d.Client.MkdirWith(ctx, name, options); err != nil {
 		return err
 	}
-	if err := d.closeExisting(ctx, name, dir); err != nil || len(policy) == 0 {
+	if err := d.restrictExisting(ctx, name, dir); err != nil || len(policy) == 0 {
 		return err
 	}
 	there, err := d.Client.Lstat(ctx, name) // it may have existed
@@ -224,8 +228,9 @@ func existing(e client.Entry, open func() (*client.File, error)) *offsite.Existi
 	}
 }
 
-// attributesOf keeps as attributes what follows from the commit of a file, and cannot be chosen:
-// its time, and the ETag of an object that did not come through S3.
+// attributesOf returns the attributes to write with an entry. A cluster derives two values from the commit of a
+// file, so a restore cannot choose them: the modification time, and the ETag of an object that did not come through
+// S3. Their archived values are therefore stored as attributes, if these fit.
 func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
 	all, size := maps.Collect(e.Attributes.All()), len(e.Attributes)
 	keep := func(name, value string) {
@@ -259,7 +264,7 @@ func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsi
 // WriteFrom is part of offsite.Cluster.
 func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
 	ctx, _ = d.at(ctx, e)
-	if err := d.admit(ctx, ownBytes(e, source), d.homeOf(e).policy); err != nil {
+	if err := d.admit(ctx, ownBytes(e, source), d.parentDirOf(e).policy); err != nil {
 		return err
 	}
 	defer d.pacer.writing.Done()
@@ -276,7 +281,7 @@ func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source of
 	return cmp.Or(d.Complete(ctx, e), d.date(ctx, e, e.HasHoles() && !how.Replace))
 }
 
-// ownBytes returns how many bytes of a file no other has brought.
+// ownBytes returns how many bytes of a file must be uploaded, because no donor has them.
 func ownBytes(e *archive.Entry, source offsite.Source) (bytes int64) {
 	for i := range e.Content {
 		if len(source.Origins) == 0 || source.Origins[i].Donor == nil {
@@ -286,21 +291,24 @@ func ownBytes(e *archive.Entry, source offsite.Source) (bytes int64) {
 	return bytes
 }
 
-// replicationOf returns nil for the default where no policy sets another: that makes do with fewer
-// DataNodes. It also does where the destination asks for more than the file had.
+// replicationOf returns the replication to request for a file, or nil to use that of its directory.
+// Destination.Replication wins if it is set. Otherwise the result is the archived replication, with two exceptions
+// that give nil. One is a file with the default replication under a policy that says the same: nil also works with
+// fewer DataNodes. The other is a file that had fewer replicas than the destination's floor asks for.
 func (d *Destination) replicationOf(e *archive.Entry) *int {
-	if floor := d.homeOf(e).floor; floor != nil && e.Replication < floor.Redundancy().Replication() {
+	if floor := d.parentDirOf(e).floor; floor != nil && e.Replication < floor.Redundancy().Replication() {
 		return d.Replication
 	}
-	usual := e.Replication == dfs.DefaultReplication && d.homeOf(e).policy.Redundancy().Replication() == e.Replication
+	usual := e.Replication == dfs.DefaultReplication && d.parentDirOf(e).policy.Redundancy().Replication() == e.Replication
 	if d.Replication != nil || e.Replication == 0 || usual {
 		return d.Replication
 	}
 	return &e.Replication
 }
 
-// upload is uploadWith the archived replication. If the cluster refuses that, the file takes its
-// directory's, which any number of DataNodes accepts. Not every key may count them, so it tries.
+// upload calls uploadWith with the archived replication. If the cluster refuses that, the file gets the replication
+// of its directory, which is accepted with any number of DataNodes. It has to find out by trying, because not every
+// key may count the DataNodes.
 func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
 	replication := d.replicationOf(e)
 	archived := replication != nil && d.Replication == nil
@@ -316,13 +324,15 @@ func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry,
 	if _, told := d.refused.LoadOrStore(e.Replication, true); !told {
 		d.Warn(fmt.Sprintf("the cluster has too few DataNodes for replication %d: such files get their directory's replication, and its replicas as DataNodes are added", e.Replication))
 	}
-	if e.Replication > d.homeOf(e).policy.Redundancy().Replication() {
+	if e.Replication > d.parentDirOf(e).policy.Redundancy().Replication() {
 		d.Warn(fmt.Sprintf("%.300q had replication %d; add DataNodes, then run 'dfs setrep'", path.Join(d.Path, e.Label()), e.Replication))
 	}
 	return nil
 }
 
-// uploadWith writes a file or a link at name; an alias that is not staged goes by its key.
+// uploadWith writes a file or a link at name. An alias is written by its S3 key instead, unless it is staged. A
+// file that has donors is composed from their chunks, and a file with holes is written by writeSparse. All other
+// files, and those for which these two ways are not possible, are streamed in full.
 func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing, replication *int) error {
 	attributes, err := client.NewAttributes(d.attributesOf(e))
 	if err != nil {
@@ -364,7 +374,7 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 	}
 	r, w := io.Pipe()
 	var filler sync.WaitGroup
-	var unreadable error // which the upload would only tell in other words
+	var unreadable error // the archive's own error, which is clearer than the upload's
 	filler.Go(func() {
 		unreadable = writeDense(w, e, content)
 		_ = w.CloseWithError(unreadable) // never fails
@@ -383,9 +393,10 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 	return cmp.Or(unreadable, err)
 }
 
-// aliasBucket returns the directory from which an alias is named by key. The root is no bucket.
+// aliasBucket returns the directory to use as the bucket when an alias is addressed by its key. That is usually the
+// anchor, the nearest directory that is known to exist. The root cannot be used, since it is no bucket.
 func (d *Destination) aliasBucket(e *archive.Entry) string {
-	parent, anchor := path.Join(d.Path, e.Parent()), d.homeOf(e).anchor
+	parent, anchor := path.Join(d.Path, e.Parent()), d.parentDirOf(e).anchor
 	if strings.HasPrefix(*e.Key+"/", dfs.MultipartDir+"/") { // only at the top of a bucket is that no name
 		return parent
 	}
@@ -403,11 +414,12 @@ func (d *Destination) object(e *archive.Entry) (_ client.Bucket, key string) {
 	return d.Client.Bucket(dir), d.keyIn(dir, e)
 }
 
-// objectWriter stores content that it knows.
+// objectWriter writes one object. The function itself supplies the content.
 type objectWriter func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error)
 
+// putAlias calls write with the bucket and the key of an alias.
 func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, options client.UploadOptions, write objectWriter) error {
-	if dir := d.aliasBucket(e); len(dir) > len(d.homeOf(e).anchor) { // it is implicit, and may be missing
+	if dir := d.aliasBucket(e); len(dir) > len(d.parentDirOf(e).anchor) { // it is implicit, and may be missing
 		_, err := d.Client.Lstat(ctx, dir)
 		if dfs.CodeOf(err) == dfs.NotFound {
 			err = d.Client.MkdirAll(ctx, dir)
@@ -416,7 +428,8 @@ func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, options cl
 			return err
 		}
 	}
-	// Its own directory may stand for a key that ends in a slash. Find has seen that no file does.
+	// An empty Key is an object whose key ends in a slash. The directory itself may count as that object, so the
+	// write must be allowed to overwrite. Find has already checked that no file has the key.
 	options.Overwrite = options.Overwrite || *e.Key == ""
 	bucket, key := d.object(e)
 	_, err := write(bucket, key, client.PutObjectOptions{UploadOptions: options, Match: client.ObjectMatch{Version: options.If.Version}})
@@ -491,6 +504,8 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 	return err
 }
 
+// describe restores the attributes of a directory, including its lifecycle rules. There is the directory as it is
+// in the cluster now.
 func (d *Destination) describe(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
 	all := d.attributesOf(dir)
 	delete(all, dfs.AttrStorage) // mkdir has brought it
@@ -503,7 +518,8 @@ func (d *Destination) describe(ctx context.Context, there client.Entry, dir *arc
 			delete(all, dfs.AttrLifecycle)
 		}
 	}
-	// Lifecycle rules name their directory. Those that did not hold must not begin to by chance.
+	// Lifecycle rules are in force only if they name the inode of their directory. Rules that were in force get the
+	// new inode. Other rules are dropped, because the inode that they name could match the new one by chance.
 	if rules := dfs.LifecycleOf(dir.Inode, all[dfs.AttrLifecycle]); rules != nil {
 		text, err := json.Marshal(dfs.NewLifecycle(there.Inode, rules))
 		if all[dfs.AttrLifecycle] = string(text); err != nil {

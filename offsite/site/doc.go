@@ -1,3 +1,13 @@
-// Package site joins package offsite with a cluster: a Runner makes restore points of its
-// snapshots, and a Destination restores into it and mends its files.
+// Package site connects package offsite to a cluster. A Runner (runner.go) makes restore points, "points" for
+// short, from snapshots of the cluster. A Destination (destination.go) restores a point into the cluster, and
+// repairs lost chunks from the archive (mend.go). Package offsite explains runs and archives.
+//
+// Terms of a restore:
+//
+//   - An entry is an archive.Entry: a file, a link, a directory or a noncurrent version in a point.
+//   - An implicit directory exists only for the S3 keys in it.
+//   - An alias is an S3 object that is stored under another name than its key. Entry.Key is then not nil.
+//   - The floor is the redundancy that is already set at the destination, which a restore does not lower.
+//   - A stage is a directory in a versioned bucket, where a file is written before it becomes a version.
+//   - A donor is a file that is already restored, and whose chunks another file shares.
 package site

@@ -16,6 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file restores files with holes, and hard links. Both may take several steps, so they are built under a
+// temporary name and then renamed.
+
 // errDense says that no content was read, and that the file has to be uploaded with zeros.
 var errDense = errors.New("holes cannot be kept")
 
@@ -34,7 +37,8 @@ func (f openFile) SkipHole(offset int64) int64 {
 	return max(offset, data[i].Offset)
 }
 
-// place has create make a file under another name, and then has move give it its own.
+// place calls create to make a file under a temporary name, and then move to give the file its final name. After a
+// failure it removes the temporary file.
 func (d *Destination) place(ctx context.Context, name string, create, move func(partial string) error) error {
 	partial := offsite.Partial(name)
 	if !d.empty {
@@ -52,8 +56,9 @@ func (d *Destination) place(ctx context.Context, name string, create, move func(
 	return err
 }
 
-// renaming returns the usual move for place. A rename takes no condition for its target. So a file
-// that must be unchanged is deleted on that condition first, unless it stays as a version anyway.
+// renaming returns the usual move function for place. Unless unchanged.Version is 0, the file at name may be
+// replaced only if it still has that version. A rename cannot check that, so the file is first deleted on that
+// condition. In a versioned bucket that is not needed, because the replaced file stays as a version.
 func (d *Destination) renaming(ctx context.Context, name string, replace bool, unchanged client.Condition) func(partial string) error {
 	return func(partial string) error {
 		if unchanged.Version == 0 {
@@ -71,6 +76,8 @@ func (d *Destination) renaming(ctx context.Context, name string, replace bool, u
 	}
 }
 
+// writeSparse writes a file with holes: it creates an empty file, extends it, and writes only the ranges that have
+// data. It returns errDense if the cluster does not allow such edits.
 func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
 	move := d.renaming(ctx, name, options.Overwrite, options.If)
 	options.If = client.Condition{}

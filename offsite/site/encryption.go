@@ -18,8 +18,9 @@ func requiresEncryption(ctx context.Context, c *client.Client) (bool, error) {
 	return group.EncryptionRequired, err
 }
 
-// refusePlain keeps the files of an encrypted cluster out of one that may store them in plain.
-func (d *Destination) refusePlain(ctx context.Context, point *archive.Point) error {
+// refuseUnencrypted refuses to restore the copy of a cluster that required encryption at rest into one that does
+// not.
+func (d *Destination) refuseUnencrypted(ctx context.Context, point *archive.Point) error {
 	if !point.RequiresEncryption || d.Unencrypted {
 		return nil
 	}

@@ -18,11 +18,12 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// rehearsal is an offsite.Rehearsal. It first books all writes as if there were no trash. The room that
-// is left then goes to the replaced files, the smallest first, which keeps the most.
+// rehearsal is a dry run of a restore, which finds out which replaced files fit into the trash. It implements
+// offsite.Rehearsal. It first adds up all writes as if there were no trash. The remaining free space then goes to
+// the replaced files, the smallest first, so that as many as possible are kept.
 //
-// If the writes do not fit even without the trash, the restore cannot end, and giving up a file would
-// gain nothing. Then no file skips the trash for lack of room.
+// If the writes do not fit even without the trash, the restore cannot finish, and giving up a file would gain
+// nothing. Then no file skips the trash for lack of space.
 type rehearsal struct {
 	*Destination
 	warn      func(message string)
@@ -65,7 +66,7 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	if r.empty {
 		return nil
 	}
-	e, policy := w.Entry, r.homeOf(w.Entry).policy
+	e, policy := w.Entry, r.parentDirOf(w.Entry).policy
 	name := path.Join(r.Path, e.Path)
 	if e.Noncurrent() {
 		bucket, key := e.BucketAndKey()
@@ -108,8 +109,8 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	return nil
 }
 
-// freedBy returns what a write would free without the trash, or nil. Only the NameNodes know what that
-// takes on the disks, so it is taken to be compressed and shared like the file that replaces it.
+// freedBy returns the file that a write would free if it skipped the trash, or nil. Only the NameNodes know how
+// much disk space that file takes, so it is assumed to be compressed and shared like the file that replaces it.
 func (r *rehearsal) freedBy(ctx context.Context, w offsite.Write, name string, stored int64) (*replaced, error) {
 	there := w.Replaces
 	if there == nil || there.Type == archive.Directory || r.Versioned(w.Entry) {
@@ -135,7 +136,8 @@ func (r *rehearsal) freedBy(ctx context.Context, w offsite.Write, name string, s
 	return old, nil
 }
 
-// countLeftover books as free the file that an interrupted restore has staged for an entry.
+// countLeftover counts as free space the temporary file that an interrupted restore has left for an entry. MakeRoom
+// deletes that file.
 func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored int64) error {
 	if e.Key != nil || r.Versioned(e) { // those are not staged beside their place
 		return nil
@@ -188,6 +190,7 @@ func (r *rehearsal) SkipTrash(ctx context.Context) ([]offsite.SkippedTrash, erro
 	return r.skipped, nil
 }
 
+// fillTrash gives the free space to the replaced files, the smallest first, and adds the others to r.skipped.
 func (r *rehearsal) fillTrash(ctx context.Context) error {
 	freeSpace, err := r.Client.Room(ctx, r.top)
 	if err != nil {

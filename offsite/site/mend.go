@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite"
 )
 
-// rangesPerCommit stays below the changes at which a shared draft commits by itself, without a condition.
+// rangesPerCommit is below the number of changes at which a client.Draft commits by itself, without a condition.
 const rangesPerCommit = 2048
 
 // ID is part of offsite.Cluster.
@@ -37,7 +37,7 @@ func (d *Destination) Losses(ctx context.Context, cursor string) (losses offsite
 	return losses, err
 }
 
-// checkLost bounds the sizes that memory is taken for.
+// checkLost refuses impossible sizes in the leader's response, because memory is allocated by these sizes.
 func checkLost(chunks []protocol.LostChunk) error {
 	for _, c := range chunks {
 		length := int64(c.Content.Length)
@@ -100,7 +100,8 @@ func (d *Destination) Rewrite(ctx context.Context, name string, version uint64, 
 	return draft.Commit(attributes)
 }
 
-// contentAttributes returns what a file must be given with a write, so that it answers as before.
+// contentAttributes returns the attributes that a rewrite must set again, so that the file keeps its modification
+// time, its ETag, and the other attributes that are bound to its content.
 func contentAttributes(file client.Entry) map[string]string {
 	stored := packed(file.Attributes)
 	all := maps.Collect(stored.All())

@@ -14,7 +14,7 @@ import (
 // cluster. A cluster that is short of space codes them at once, and a restore must not outrun that.
 
 const (
-	// budgetShare is the part of the free space that is written before it is measured again.
+	// budgetShare limits writes to 1/budgetShare of the free space before that is measured again.
 	budgetShare = 4
 	// reportDelay is the time for DataNodes to report their free space, and the leader to look at it.
 	reportDelay = 5 * time.Second
@@ -23,12 +23,13 @@ const (
 	codingStall = 10 * time.Minute
 )
 
-// pacer admits the writes of a restore.
+// pacer slows a restore down to the speed of erasure coding. It has no effect until the first file under an erasure
+// code is written.
 type pacer struct {
 	mu       iolock.Mutex // guards what follows; held while a write waits
 	coded    bool         // a file under a code was written
 	measured bool
-	budget   int64 // bytes, at the default replication
+	budget   int64 // bytes that may be written before the next measurement, at the default replication
 	told     bool
 
 	writing sync.WaitGroup
@@ -83,7 +84,7 @@ func (d *Destination) awaitCoding(ctx context.Context) error {
 			d.pacer.told = true
 			d.Warn("waiting for erasure coding to free space; 'dfs policy show' tells how far it is")
 		}
-		pause = max(codingPoll, 10*time.Since(requestedAt)) // each look is one at all files
+		pause = max(codingPoll, 10*time.Since(requestedAt)) // each request examines all files
 	}
 	return nil
 }

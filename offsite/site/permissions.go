@@ -15,8 +15,9 @@ import (
 
 // People work while a restore runs. So a directory has its owner, mode and ACLs before anything is in it.
 
-// comesFirst tells whether a directory is made before its entries. A folder of S3 comes with the first of them.
-func comesFirst(dir *archive.Entry) bool {
+// isCreatedBeforeEntries tells whether a directory is created on its own. An implicit directory without bucket
+// settings or permissions is not: it appears with its first entry.
+func isCreatedBeforeEntries(dir *archive.Entry) bool {
 	return !dir.Implicit || dir.Bucket != nil || dir.Attributes.HasPermissions()
 }
 
@@ -42,8 +43,9 @@ func (d *Destination) makeParents(ctx context.Context, dir string, parents offsi
 	return err
 }
 
-// closeExisting gives a private directory that may have existed the permissions that describe would.
-func (d *Destination) closeExisting(ctx context.Context, name string, dir *archive.Entry) error {
+// restrictExisting gives a private directory its archived permissions at once, in case the directory existed before
+// the restore. Otherwise it would get them only from describe, after its entries are written.
+func (d *Destination) restrictExisting(ctx context.Context, name string, dir *archive.Entry) error {
 	if d.empty || dir.MTime.IsZero() || !posix.FromStored(fs.ModeDir, dir.Attributes).Private() {
 		return nil
 	}
@@ -54,8 +56,9 @@ func (d *Destination) closeExisting(ctx context.Context, name string, dir *archi
 	return d.setAttributes(ctx, there, dir, maps.Collect(dir.Attributes.Permissions().All()), d.Force)
 }
 
-// setAttributes gives a directory some attributes of dir. Without replace, it changes none that is set but
-// the time. With it, the directory also loses the ACLs that dir has not had.
+// setAttributes sets the attributes in all on the existing directory there. Without replace, it overwrites no
+// attribute except the modification time. With replace, it also removes the POSIX ACLs that the archived directory
+// did not have.
 func (d *Destination) setAttributes(ctx context.Context, there client.Entry, dir *archive.Entry, all map[string]string, replace bool) error {
 	change := client.AttributeChange{Inode: there.Inode}
 	for name := range there.Attributes.All() {

@@ -14,8 +14,9 @@ import (
 // A restore lowers no redundancy that somebody has set at the destination, and brings no lifecycle
 // rule that would delete more than it did.
 
-// floorAt returns the redundancy that is set for a directory at the destination, or nil. One that
-// equals the archived one may come from an earlier try of this restore, and says nothing new.
+// floorAt returns the floor of a directory: the redundancy that is set for it at the destination, or else the
+// inherited floor, which may be nil. A setting that equals the archived one is ignored, because it may come from an
+// earlier attempt at this restore.
 func (d *Destination) floorAt(ctx context.Context, name string, e *archive.Entry, inherited dfs.StoragePolicy) (dfs.StoragePolicy, error) {
 	if d.AllowWeaker || d.empty {
 		return inherited, nil
@@ -58,8 +59,8 @@ func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.Storage
 	return own.WithRedundancyOf(nil)
 }
 
-// restoreEncodeAfter gives a directory that setting once its files are written. They arrive as new
-// replicas, and only the default lets them be coded at once when space is short.
+// restoreEncodeAfter restores the setting encode-after of a directory, once its files are written. The files arrive
+// as new replicas, and are erasure-coded at once when space is short only while encode-after is not set.
 func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
 	archived, _ := dir.Attributes.StoragePolicy() // what is no policy has no effect
 	own := ownPolicy(there)
@@ -78,7 +79,7 @@ func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry
 	return d.Client.SetAttributes(ctx, there.Path, client.AttributeChange{Set: set, Inode: there.Inode})
 }
 
-// whyNoLifecycle returns "" if a directory may get its archived lifecycle rules.
+// whyNoLifecycle returns why the archived lifecycle rules of a directory are left out, or "" to restore them.
 func (d *Destination) whyNoLifecycle(there client.Entry, dir *archive.Entry) (why string) {
 	if d.point.InBucket && !d.Force {
 		return "without versions and locks they would delete for good; --force brings them"

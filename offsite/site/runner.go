@@ -45,7 +45,7 @@ type Runner struct {
 	Options offsite.RunOptions // MaxDelete, LockFor, Warn and Progress
 }
 
-// name is that of the lock, and begins those of the snapshots.
+// name returns the name of the runner's lock, which is also the prefix of the names of its snapshots.
 func (r *Runner) name() string {
 	sum := sha256.Sum256([]byte(r.Target))
 	return fmt.Sprintf("%s%x", dfs.OffsitePrefix, sum[:6])
@@ -90,6 +90,8 @@ func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 	}
 }
 
+// run makes a restore point under the lock: it takes a snapshot, copies it to the archive, reports the point, and
+// deletes the snapshot. The cluster "watches" a copy, and shows it in 'dfs status', from the first call of report.
 func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease) (*archive.Point, error) {
 	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
 	options, err := r.plan(ctx, a.Key != nil)
@@ -213,7 +215,8 @@ func Permanent(err error) bool {
 	return slices.Contains([]dfs.Code{dfs.Invalid, dfs.WrongCluster, dfs.Forbidden, dfs.Unauthenticated, dfs.NotFound}, dfs.CodeOf(err))
 }
 
-// ReportFailure has 'dfs status' show a failed run. A mistaken command does not begin the watch of a copy.
+// ReportFailure makes 'dfs status' show a failed run. After a Permanent failure, such as a mistyped command, it
+// does so only if the cluster already watches the copy.
 func (r *Runner) ReportFailure(ctx context.Context, failure error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
 	defer cancel()
@@ -230,7 +233,7 @@ func problemOf(err error) string {
 	return strings.ToValidUTF8(text[:min(len(text), dfs.MaxProblemLength)], "")
 }
 
-// reportOutcome is silent about a copy that is not watched.
+// reportOutcome tells the cluster the state of a run. It does not warn if the cluster does not watch the copy.
 func (r *Runner) reportOutcome(ctx context.Context, result protocol.OutcomeRequest) {
 	result.Path, result.Target = r.Dir, r.Target
 	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Request{Body: result}); err != nil && !refused(err) {
@@ -238,8 +241,9 @@ func (r *Runner) reportOutcome(ctx context.Context, result protocol.OutcomeReque
 	}
 }
 
-// report fails no run: a copy that is not watched is better than none. It tells whether another
-// report could succeed.
+// report tells the cluster of the copy, which the cluster watches from then on. An error is only a warning, since a
+// copy that is not watched is better than none. It returns false if the key may not report, so that further reports
+// are useless.
 func (r *Runner) report(ctx context.Context, report client.OffsiteReport) bool {
 	report.Target, report.Every = r.Target, r.Every
 	err := r.Client.ReportOffsite(ctx, r.Dir, report)

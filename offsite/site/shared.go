@@ -18,7 +18,9 @@ type composition struct {
 	readers []*rangeReader
 }
 
-// compose has no parts if no donor can be used, and no range has to begin a chunk. The caller must call close.
+// compose splits a file into parts that are shared with donors (restored files with the same bytes) and parts that
+// are read from the archive. The parts are nil if a plain upload does the same: no donor can be used, and no range
+// has to begin a chunk. The caller must call close.
 func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offsite.Source) *composition {
 	c := &composition{donors: make(map[*archive.Entry]*client.File)}
 	needed := false
@@ -78,7 +80,8 @@ func (c *composition) addRange(part archive.Range, source offsite.Source, newChu
 	last.ranges = append(last.ranges, part)
 }
 
-// close returns why the archive could not be read, which the upload only tells in other words.
+// close releases the donors and the readers. It returns the first error from reading the archive, which is clearer
+// than the error of the upload.
 func (c *composition) close() (unreadable error) {
 	for _, donor := range c.donors {
 		if donor != nil {

@@ -34,10 +34,10 @@ type snapshot struct {
 	skipped   string // the last directory that is left out on purpose
 
 	s3Root string
-	whole  map[string]uint64 // the inodes for client.OffsiteReport.Whole
+	whole  map[string]uint64 // inodes of the top directories and buckets from which nothing is left out
 }
 
-// takeSnapshot also lists it.
+// takeSnapshot takes a snapshot of the runner's directory, and lists all its entries.
 func (r *Runner) takeSnapshot(ctx context.Context, name, s3Root string) (*snapshot, archive.Origin, error) {
 	excludes, badPattern := transfer.Excluder(r.Exclude)
 	settings, err := r.Client.Settings(ctx, r.Dir)
@@ -98,7 +98,7 @@ func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
 	return true, s.listing.add(e)
 }
 
-// lacks notes that the directories which hold a name are not copied whole, nor is it itself.
+// lacks records that name is left out. It removes name and all directories above it from s.whole.
 func (s *snapshot) lacks(name string) {
 	for ; name != ""; name = parentOf(name) {
 		delete(s.whole, name)
@@ -176,7 +176,8 @@ func (s *snapshot) open(ctx context.Context, e *archive.Entry) (*client.File, er
 	return s.client.Open(ctx, name)
 }
 
-// unreadable blames one file for a failure, unless the whole snapshot is out of reach.
+// unreadable marks a failure as offsite.Unreadable, which concerns only one file, unless the whole snapshot is
+// unreachable.
 func (s *snapshot) unreadable(ctx context.Context, failure error) error {
 	if _, err := s.client.Stat(ctx, s.path); err != nil {
 		return failure

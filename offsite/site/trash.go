@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// allWriters is the weight of the one writer that waits for space. The others have 1.
+	// allWriters is the whole weight of Destination.writers, for a write that must run alone. Other writes take 1.
 	allWriters = 1 << 30
 	// The space of a replaced file is free after reclaim-grace, and so is that of a failed upload. So a
 	// write that finds the cluster full is tried again only when there is room, or after spaceRetry.
@@ -24,8 +24,8 @@ const (
 	spaceWait  = 15 * time.Minute // for one file
 )
 
-// isBeingFreed tells whether the leader has told a write to come back later for all of the client's
-// timeout. It does that until its garbage is deleted.
+// isBeingFreed tells whether the leader has throttled a write until the client's timeout. The leader does that
+// while it waits for garbage collection to free space.
 func isBeingFreed(err error) bool {
 	return dfs.CodeOf(err) == dfs.Unavailable && dfs.ReasonOf(err) == dfs.Throttled
 }
@@ -33,7 +33,8 @@ func isBeingFreed(err error) bool {
 // writeFunc makes an entry at name. It leaves the trash to its caller.
 type writeFunc func(name string, how offsite.Replacing) error
 
-// put has write make an entry, at its own name or at one from which it is then moved there.
+// put calls write to create an entry. With how.Trash, the file that is in its place goes to the trash. If a quota
+// has no space for both files, or the cluster is short of space, put tries again while no other write runs.
 func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Replacing, write writeFunc) error {
 	name := path.Join(d.Path, e.Path)
 	try := func() error {
@@ -63,7 +64,8 @@ func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Rep
 	return err
 }
 
-// putWithinQuota is putOverTrash that needs no room in a quota for a staged file. No other write may be under way.
+// putWithinQuota is like putOverTrash, but also works if a quota has no space for the temporary file. It then moves
+// the old file to the trash first. No other write may be under way.
 func (d *Destination) putWithinQuota(ctx context.Context, e *archive.Entry, name string, write writeFunc) error {
 	size := client.Amount{Bytes: e.Size, Raw: e.DataSize() * int64(*cmp.Or(d.replicationOf(e), &e.Replication)), Files: 1}
 	if err := d.Client.Preflight(ctx).Put(offsite.Partial(name), size, false); dfs.CodeOf(err) != dfs.OverQuota {
@@ -103,8 +105,8 @@ func (d *Destination) awaitSpace(ctx context.Context, name string, size int64, t
 	}
 }
 
-// putOverTrash moves what is in the place of an entry to the trash. It never gives that up, not even for
-// the sake of the entry: the files that skip the trash have been named before.
+// putOverTrash writes an entry, and moves the file that is in its place to the trash. It fails rather than skip the
+// trash, because the files that skip the trash were named to the user before the restore began.
 func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name string, write writeFunc) error {
 	versioned, err := d.keepsVersions(ctx, path.Dir(name))
 	switch {

@@ -18,14 +18,17 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file restores the objects of versioned buckets with their version IDs and locks, and the Last-Modified time
+// of all objects. doc.go defines entry, alias and stage.
+
 // Versioned is part of offsite.Cluster.
 func (d *Destination) Versioned(e *archive.Entry) bool {
-	return e.Type == archive.File && d.homeOf(e).bucket != ""
+	return e.Type == archive.File && d.parentDirOf(e).bucket != ""
 }
 
 // versionOf returns the bucket, the key and the version of an entry that is Versioned.
 func (d *Destination) versionOf(e *archive.Entry) (bucket, key string, version dfs.ArchivedVersion) {
-	bucket = d.homeOf(e).bucket
+	bucket = d.parentDirOf(e).bucket
 	version = *cmp.Or(e.Object, &dfs.ArchivedVersion{Null: true})
 	if e.Noncurrent() {
 		_, key = e.BucketAndKey()
@@ -49,7 +52,7 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source
 	request.Path, request.Key, request.Version = d.versionOf(e)
 	request.Replace = replace && (!e.Noncurrent() || request.Version.Marker)
 	if !request.Version.Marker {
-		request.Staged = fmt.Sprintf("%s/%.16x", d.homeOf(e).stage, sha256.Sum256([]byte(e.Path)))
+		request.Staged = fmt.Sprintf("%s/%.16x", d.parentDirOf(e).stage, sha256.Sum256([]byte(e.Path)))
 		if err := d.stage(ctx, request.Staged, e, source); err != nil {
 			return err
 		}
@@ -64,10 +67,11 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source
 	return nil
 }
 
-// stage writes a file at name. Dedup finds only the current files of the same deduplicated directory,
-// which a staged file soon is no more. So the upload stays until removeStages, and name is a copy.
+// stage uploads a file to name, in a stage. Deduplication finds only the current files of the same deduplicated
+// directory, and a staged file leaves its directory when it becomes a version. So with keepsUploads, the upload
+// goes to name.kept, which stays until removeStages, and name is a copy of it.
 func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, source offsite.Source) error {
-	if !d.homeOf(e).keepsUploads || e.Size == 0 {
+	if !d.parentDirOf(e).keepsUploads || e.Size == 0 {
 		return d.upload(ctx, name, e, source, offsite.ForGood)
 	}
 	kept := name + ".kept"
@@ -86,8 +90,9 @@ type lostVersion struct {
 	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
 }
 
-// recordStale takes the result of writeVersion, and returns it. It finds the older versions that
-// become current in the place of one that failed.
+// recordStale keeps track of keys that would show old data. If the current version of a key cannot be written, an
+// older version that is restored later becomes current. recordStale notes both in d.lost, for hideStale. Result is
+// the error of writeVersion, and is returned.
 func (d *Destination) recordStale(ctx context.Context, e *archive.Entry, result error) error {
 	bucket, key, version := d.versionOf(e)
 	object := bucket + "/" + key
@@ -108,7 +113,8 @@ func (d *Destination) recordStale(ctx context.Context, e *archive.Entry, result 
 	return err
 }
 
-// hideStale puts a delete marker over each of those in a bucket, or applications would read old data.
+// hideStale puts a delete marker on each key of a bucket that shows an older version because its current version
+// could not be restored. Otherwise applications would read old data.
 func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 	for object, value := range d.lost.Range {
 		lost := value.(*lostVersion)
@@ -118,7 +124,8 @@ func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 		if lost.bucket != bucket || standIn == nil || standIn.Marker {
 			continue
 		}
-		// Just below the lost version, the marker lets a later restore give that its ID.
+		// The marker's serial is just below that of the lost version, so a later restore can give that version its
+		// ID.
 		marker := dfs.ArchivedVersion{Serial: lost.serial - 1, Marker: true, Since: time.Now().UnixMilli()}
 		var err error
 		if lost.serial > standIn.Serial+1 && marker.Check() == nil {
@@ -135,7 +142,7 @@ func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// stat looks at what has the key of an entry that is an alias or Versioned.
+// stat returns the object in the cluster that has the key of an entry. The entry must be an alias or Versioned.
 func (d *Destination) stat(ctx context.Context, e *archive.Entry) (client.Bucket, client.Object, error) {
 	if !d.Versioned(e) {
 		bucket, key := d.object(e)
@@ -201,9 +208,9 @@ func (d *Destination) current(ctx context.Context, e *archive.Entry) (client.Ent
 	return there.Entry, err
 }
 
-// date settles the Last-Modified of an object that has just been written. In its own cluster that is
-// now, since caches may know a later object that was deleted since. In another it is the archived time,
-// which a file has lost if it was moved or linked to its name.
+// date sets the Last-Modified time of an object that has just been written. In the cluster that the point was taken
+// from, that is the present time, because caches may know a later object that has been deleted since. In another
+// cluster it is the archived time, which has to be set again only if the file was moved or linked to its name.
 func (d *Destination) date(ctx context.Context, e *archive.Entry, moved bool) error {
 	own := d.point.Cluster == d.Client.ClusterID()
 	if !own && (!moved || d.limited != "") || e.Noncurrent() || d.attributesOf(e)[dfs.AttrETag] == "" {
@@ -234,7 +241,8 @@ func (d *Destination) date(ctx context.Context, e *archive.Entry, moved bool) er
 	return nil
 }
 
-// strengthenLock is for a version that came from an earlier point. It lifts no lock.
+// strengthenLock applies the archived retention and legal hold to a version that exists already, for example from
+// the restore of an earlier point. It never weakens a lock.
 func (d *Destination) strengthenLock(ctx context.Context, e *archive.Entry) error {
 	if e.Object == nil || e.Object.Lock == (dfs.ObjectLock{}) {
 		return nil

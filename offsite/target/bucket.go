@@ -31,8 +31,8 @@ var withMD5 = s3.WithAPIOptions(s3client.WithMD5)
 // coldClasses are the storage classes whose objects must be thawed before they can be read.
 var coldClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 
-// Bucket is an archive.Store and an archive.Locker below a prefix in an S3 bucket. Of each name it
-// takes the first version and ignores delete markers, so whoever can only add hides nothing.
+// Bucket is an archive.Store and an archive.Locker below a prefix in an S3 bucket. It reads the first version of
+// each object and ignores delete markers, so an attacker who can only add versions cannot hide an object.
 type Bucket struct {
 	client       *s3.Client
 	name, prefix string
@@ -41,7 +41,7 @@ type Bucket struct {
 	noVersions, noConditions atomic.Bool // the store has refused them
 }
 
-// NewBucket calls nobody yet. The prefix is empty or ends with a slash.
+// NewBucket returns the store, and sends no request yet. The prefix is empty or ends with a slash.
 func NewBucket(ctx context.Context, options s3client.Options, name, prefix string, warn func(message string)) (*Bucket, error) {
 	options.Bulk = true
 	c, err := options.New(ctx)
@@ -60,7 +60,8 @@ func (b *Bucket) failed(what, path string, err error) error {
 
 func (b *Bucket) key(o archive.Object) *string { return new(b.prefix + o.Path()) }
 
-// version leaves out "null", for which a key would need other permissions, unless a later one hides it.
+// version returns the version ID to send for an object, or nil for none. Naming a version needs other permissions,
+// so the ID "null" is sent only if a later version hides it.
 func version(o archive.Object) *string {
 	if len(o.Versions) == 0 || o.Versions[0] == "" || len(o.Versions) == 1 && o.Versions[0] == "null" {
 		return nil
@@ -187,7 +188,7 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 		if code := s3client.Code(err); err == nil || code == "NoSuchKey" || code == "NoSuchVersion" {
 			continue
 		}
-		// Amazon refuses a locked version as it does a key without the permission.
+		// Amazon gives the same error for a locked version as for a missing permission, so look at the lock.
 		head, unknown := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: id})
 		if unknown == nil && (aws.ToTime(head.ObjectLockRetainUntilDate).After(time.Now().Add(-15*time.Minute)) || head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn) {
 			return dfs.Errorf(dfs.Locked, "%s is locked", o.Path())
@@ -197,8 +198,8 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 	return nil
 }
 
-// Backdated is part of archive.Dater. It is for a bucket of another cluster, in which a key that
-// may add can choose the time.
+// Backdated is part of archive.Dater. It tells whether the uploader has chosen the time of an object. In a bucket
+// of another DFS cluster, any key with the grant add can do that.
 func (b *Bucket) Backdated(ctx context.Context, o archive.Object) (bool, error) {
 	head, err := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o)})
 	if err != nil {

@@ -42,7 +42,8 @@ func (c Cluster) Locate(ctx context.Context) (cluster, dir string, err error) {
 	return c.Client.ClusterID(), c.Dir, c.failed(err)
 }
 
-// absent tells what is missing in the archive from an archive that is gone or hidden from the key.
+// absent tells whether err means that one name is missing from the archive. If the archive's whole directory is
+// gone, or hidden from the key, it returns an Unavailable error instead.
 func (c Cluster) absent(ctx context.Context, err error) (bool, error) {
 	if client.CodeOf(err) != client.ErrNotFound {
 		return false, c.failed(err)

@@ -43,7 +43,8 @@ func (l Local) Create(context.Context) error {
 	return l.failed(os.MkdirAll(l.Dir, 0o700))
 }
 
-// absent tells what is missing in the archive from an archive that is gone, as with its disk.
+// absent tells whether err means that one file is missing from the archive. It returns false if the archive's whole
+// directory is gone, as when its disk is not mounted.
 func (l Local) absent(err error) bool {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return false
@@ -112,7 +113,8 @@ func (l Local) Put(ctx context.Context, o archive.Object, data []byte, _ time.Ti
 	return l.failed(cmp.Or(durable.SyncDir(dir), durable.SyncDir(l.Dir)))
 }
 
-// handOver gives what root has added to the owner of the points, whose next run has to read it.
+// handOver gives a file that root has created to the owner of the archive's points directory, whose next run has to
+// read the file. For other users it does nothing.
 func (l Local) handOver(name string) {
 	if points, err := os.Stat(filepath.Join(l.Dir, archive.Points)); err == nil && os.Geteuid() == 0 {
 		_ = os.Lchown(name, int(points.Sys().(*syscall.Stat_t).Uid), -1) // some file systems have no owners
@@ -139,7 +141,8 @@ func (l Local) write(ctx context.Context, name string, data []byte) error {
 	return cmp.Or(file.Sync(), file.Close())
 }
 
-// Delete is part of archive.Store. A point is durably gone before what it uses.
+// Delete is part of archive.Store. The deletion of a restore point is synced, so that the point is durably gone
+// before the objects that it uses are deleted.
 func (l Local) Delete(_ context.Context, o archive.Object) error {
 	err := os.Remove(filepath.Join(l.Dir, o.Path()))
 	if l.absent(err) {
