@@ -41,8 +41,8 @@ func (s *Service) Close() {
 	s.changes.Wait()
 }
 
-// change runs work to its end, also if the caller stops waiting. Otherwise a copy that takes longer than
-// the caller's timeout would begin anew for ever. Calls that come meanwhile meet its lock.
+// change runs work to its end, even if the caller stops waiting. Otherwise a copy that takes longer than the
+// caller's timeout would start over at each retry. Retries that arrive meanwhile fail on the lock that work holds.
 func (s *Service) change(ctx context.Context, work func(context.Context) error) error {
 	done := make(chan error)
 	s.changes.Go(func() {

@@ -42,7 +42,7 @@ type mounter struct {
 
 	mu      sync.Mutex
 	volumes map[string]*volume       // by staging path
-	locks   map[string]chan struct{} // likewise, those that are taken; closed at their end
+	locks   map[string]chan struct{} // the held locks, by staging path; each is closed on unlock
 }
 
 // Run mounts again what an earlier mounter had, and serves until ctx ends. It returns when its mounts have ended.
@@ -103,8 +103,8 @@ func lockStateDir(dir string) (*os.File, error) {
 	return lock, nil
 }
 
-// lock waits until nobody else works on a staging path, and returns the volume there, or nil. A caller
-// that has hung up gets no turn: its request may have been overtaken by the opposite one.
+// lock locks a staging path, and returns the volume there, or nil. Done unlocks it. A caller that has hung up does
+// not get the lock, because the opposite request may have overtaken its own: a late stage must not undo an unstage.
 func (m *mounter) lock(ctx context.Context, staging string) (v *volume, done func(), err error) {
 	for {
 		m.mu.Lock()
@@ -135,7 +135,8 @@ func (m *mounter) lock(ctx context.Context, staging string) (v *volume, done fun
 	}, nil
 }
 
-// stage does not give up when the caller does: its next call finds the mount.
+// stage mounts a volume at its staging path. It goes on when the caller gives up, so that the caller's retry finds
+// the mount.
 func (m *mounter) stage(ctx context.Context, r Request) error {
 	if r.Volume == "" || !filepath.IsAbs(r.Staging) || !filepath.IsAbs(r.Root) {
 		return plugin.Invalid("staging needs a volume, and absolute paths for its root and the mount")
@@ -166,8 +167,8 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 	return nil
 }
 
-// resume precedes each new target. The kubelet stages a volume only once, however many pods follow one another,
-// and meanwhile the mount may have been fenced or released.
+// resume mounts a staged volume again if necessary. The node plugin calls it before each new target, because the
+// kubelet stages a volume only once for a series of pods, and meanwhile the mount may have been fenced or released.
 func (m *mounter) resume(ctx context.Context, r Request) error {
 	v, done, err := m.lock(ctx, mounts.Resolve(r.Staging))
 	if err != nil {
@@ -254,7 +255,7 @@ func detachDead(staging string) error {
 
 // shutDown returns when all mounts have ended. Their records stay.
 func (m *mounter) shutDown() {
-	m.mu.Lock() // whoever gets the mutex from now on takes no turn
+	m.mu.Lock() // whoever gets the mutex from now on cannot lock a staging path
 	count := len(m.volumes)
 	m.mu.Unlock()
 	m.Log.Info("stopping; mounts that are in use go on until the timeout", "volumes", count, "timeout", m.StopTimeout)

@@ -25,7 +25,8 @@ import (
 
 const (
 	startTimeout = time.Minute
-	// exitGrace is how long a process may go on after its unmount. Then another mount namespace has a copy of the mount.
+	// exitGrace is how long a process may take to exit after its unmount. If it runs longer, another mount
+	// namespace has a copy of the mount.
 	exitGrace = 10 * time.Second
 	maxLine   = 4096 // bytes of a line of its log; a longer one is split
 )
@@ -36,7 +37,7 @@ const (
 	exitHeld  = 4 // another exclusive mount has the directory
 )
 
-// process is one run of 'dfs mount'. Nil is one that has ended well.
+// process is one run of 'dfs mount'. A nil process counts as one that has ended without an error.
 type process struct {
 	command *exec.Cmd
 	started time.Time
@@ -47,7 +48,8 @@ type process struct {
 	lastLine string
 }
 
-// startMount returns when the mount works. The process tells that as it would tell systemd.
+// startMount starts 'dfs mount', and returns when the mount works. The process reports that through NOTIFY_SOCKET,
+// as it would to systemd.
 func startMount(ctx context.Context, program string, args []string, log hclog.Logger) (*process, error) {
 	address := &net.UnixAddr{Name: "@dfs-csi-" + rand.Text(), Net: "unixgram"}
 	notices, err := net.ListenUnixgram(address.Net, address)
@@ -145,7 +147,8 @@ func (p *process) running() bool {
 	}
 }
 
-// await gives a process that was unmounted time to end, and returns its complaint about the last writes.
+// await waits up to limit for an unmounted process to exit, and returns its error, which is about the last writes.
+// It returns nil if the process still runs.
 func (p *process) await(limit time.Duration) error {
 	if p == nil {
 		return nil
@@ -161,8 +164,9 @@ func (p *process) await(limit time.Duration) error {
 	return nil
 }
 
-// terminate has a mount that is in use commit and end, which takes two signals. After a third it saves what the
-// cluster does not take. Systemd may have sent the first, so each is given time.
+// terminate ends a mount that is still in use, with up to three SIGTERMs. The second makes the mount commit and
+// exit. After the third it saves locally the writes that the cluster does not take. Systemd may have sent a signal
+// already, so terminate waits after each.
 func (p *process) terminate() error {
 	for _, limit := range []time.Duration{exitGrace / 2, exitGrace, exitGrace / 2} {
 		_ = p.command.Process.Signal(syscall.SIGTERM) // it may have ended

@@ -47,8 +47,8 @@ func (v *volume) save() error {
 	return durable.Replace(filepath.Join(v.dir, recordFile), text)
 }
 
-// load returns the volumes that are still staged. After a reboot none is: their pods may have moved, and an
-// exclusive mount would lock them out.
+// load returns the volumes that an earlier mounter had staged. After a reboot it discards all records, because the
+// pods may have moved to other nodes, and an exclusive mount here would lock them out.
 func (m *mounter) load() (staged []*volume, err error) {
 	entries, err := os.ReadDir(m.StateDir)
 	if err != nil {
@@ -78,7 +78,8 @@ func (m *mounter) load() (staged []*volume, err error) {
 	return staged, nil
 }
 
-// removeVolumeDir first moves the files in which the mount has saved lost writes up into the state directory.
+// removeVolumeDir removes the directory of a volume. It first moves the files in which the mount has saved
+// uncommitted writes up into the state directory, so that they are kept.
 func removeVolumeDir(dir string) error {
 	spool := filepath.Join(dir, spoolDir)
 	entries, err := os.ReadDir(spool)

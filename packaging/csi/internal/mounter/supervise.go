@@ -29,6 +29,8 @@ func (m *mounter) adopt(v *volume) {
 	m.running.Go(func() { m.supervise(ctx, v) })
 }
 
+// supervise is the goroutine of adopt. It mounts the volume again whenever its process ends, with a growing pause,
+// and releases the volume when it is idle.
 func (m *mounter) supervise(ctx context.Context, v *volume) {
 	pause, lastFailure := firstPause, ""
 	for {
@@ -82,7 +84,8 @@ func (m *mounter) watch(ctx context.Context, p *process, v *volume) {
 	}
 }
 
-// fencedOrIdle takes the turn, because a mount is busy while it is asked, and then cannot be unmounted.
+// fencedOrIdle checks the volume under the lock of its staging path, because the check keeps the mount busy, and an
+// unmount at the same time would fail.
 func (m *mounter) fencedOrIdle(ctx context.Context, v *volume) bool {
 	_, done, err := m.lock(ctx, v.Staging)
 	if err != nil {

@@ -23,7 +23,8 @@ import (
 // idleTimeout is how long an exclusive mount without a target may keep its lease.
 const idleTimeout = time.Minute
 
-// volume is one that is staged. It belongs to whoever has the turn of its staging path.
+// volume is a staged volume. The lock of its staging path guards all fields. doc.go explains target, cover and
+// fenced.
 type volume struct {
 	record
 	dir     string // in the state directory
@@ -45,9 +46,11 @@ func (v *volume) live(table mounts.Table) bool {
 	return v.process.running() && mounted && m.Device == v.Device
 }
 
-// mount sees to it that the volume is mounted, and that its targets show that mount. It does not replace a mount
-// that is fenced: another node has asked for the volume, an admin has released it for one, or its files have gone
-// back in time. That mount leaves the staging path, which a kubelet must be able to look at before it calls the driver.
+// mount makes sure that the volume is mounted, and that its targets show that mount.
+//
+// It does not replace a fenced mount: another node has asked for the volume, an admin has released it for another
+// node, or its files have gone back in time. A fenced mount is detached from the staging path, because the kubelet
+// must be able to look at that path before it calls the driver.
 func (v *volume) mount(ctx context.Context) error {
 	if v.fenced() {
 		if err := v.leaveStaging(); err != nil {
@@ -70,7 +73,8 @@ func (v *volume) mount(ctx context.Context) error {
 	return v.coverTargets()
 }
 
-// fenced records it when it first finds that, so that neither a crash nor the next mounter takes the volume back.
+// fenced tells whether the mount is fenced. The first time, it saves that in the record, so that the volume is not
+// mounted again after a crash or by the next mounter.
 func (v *volume) fenced() bool {
 	if v.Fenced || !v.process.running() || !errors.Is(v.latest().Check(), mounts.ErrFenced) {
 		return v.Fenced
@@ -83,7 +87,7 @@ func (v *volume) fenced() bool {
 	return true
 }
 
-// published tells whether a pod has the volume, be it as a dead mount.
+// published tells whether any target still shows the volume, even through a dead mount.
 func (v *volume) published(table mounts.Table) bool {
 	return len(table.Targets(v.latest())) > 0 || slices.ContainsFunc(v.Targets, func(target string) bool {
 		m, _ := table.At(target)
@@ -133,8 +137,8 @@ func (v *volume) clear() error {
 	return v.leaveStaging()
 }
 
-// leaveStaging frees the staging path, once the record says where the mount is still bound. It forgets the device,
-// which the kernel gives to another mount when the last target has gone.
+// leaveStaging detaches the mount from the staging path. It first saves the mount's targets in the record, so that
+// they can be covered later. It forgets the device number, which the kernel reuses when the last target has gone.
 func (v *volume) leaveStaging() error {
 	table, err := mounts.Read()
 	if err != nil {
@@ -225,7 +229,8 @@ func (v *volume) checkUnpublished() error {
 	return nil
 }
 
-// unmount waits for all commits. If one has failed, it says so once, and the volume stays mounted.
+// unmount waits for all commits, and unmounts the staging path. If a commit has failed, it returns that error once,
+// and the volume stays mounted.
 func (v *volume) unmount(ctx context.Context) error {
 	table, err := mounts.Read()
 	if err != nil {
@@ -256,7 +261,7 @@ func (v *volume) runUmount(ctx context.Context) error {
 // Its process ends by itself when the last target is unmounted and the last container has exited.
 //
 // When the machine shuts down, systemd signals every process at once. Then the mount leaves the staging path
-// by itself, and is not dead for that.
+// by itself, but may still be serving its targets.
 func (v *volume) stop(ctx context.Context) error {
 	defer v.process.kill()
 	if !v.process.running() || v.Fenced {

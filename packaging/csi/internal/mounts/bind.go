@@ -13,7 +13,7 @@ import (
 // since the table was read, so it never binds the bare directory.
 //
 // The bind mount gets its flags before it is attached, because a later remount would not propagate out of
-// the container. It is no peer of its source, or what covers one target would cover them all.
+// the container. Its propagation is private, or a mount over one target would appear on all.
 func Bind(source Mount, target string, flags Flags) error {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, source.Path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
 	if err != nil {
@@ -50,9 +50,9 @@ func bindError(source Mount, target string, err error) error {
 	return fmt.Errorf("%s cannot be bound at %s: %w", source.Path, target, err)
 }
 
-// Cover is Bind for a target whose mount is dead. The lowest dead mount stays, so that the directory is
-// never bare. One above it goes, so that mounts do not pile up. Only the mounter calls it: two processes
-// could each remove one.
+// Cover binds source over a target whose mount is dead. The lowest dead mount stays, so that the bare directory is
+// never exposed. A second mount above it is detached first, so that mounts do not pile up. Only the mounter may
+// call Cover, because two processes could each detach one mount.
 func (t Table) Cover(source Mount, target string, flags Flags) error {
 	if len(t.layers(target)) > 1 {
 		if err := detach(target); err != nil {

@@ -50,7 +50,8 @@ func probe(kind string, m Mount, call func() (any, error)) (any, error) {
 	}
 }
 
-// Check returns ErrDead, ErrFenced or ErrUnresponsive unless the mount works, or only waits for the cluster.
+// Check returns nil if the mount works or only waits for the cluster, and otherwise ErrDead, ErrFenced or
+// ErrUnresponsive.
 func (m Mount) Check() error {
 	_, err := probe("check", m, func() (any, error) { return unix.Lgetxattr(m.Path, aliveAttribute, nil) })
 	if errors.Is(err, unix.EIO) {

@@ -16,9 +16,11 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounts"
 )
 
-// applyGroup gives a published volume to a pod's fsGroup. The walk outlives the call, which the kubelet ends after
-// two minutes, and the next call joins it. Its errors are transient, so that the kubelet knows to unpublish the target.
-// That ends the walk, which would otherwise keep the mount busy, and take files from the group of the next pod.
+// applyGroup gives all files of a published volume to a pod's fsGroup. The kubelet cancels a request after two
+// minutes, so the walk goes on in the background, and the retry waits for the same walk.
+//
+// All errors have transient codes, so that the kubelet knows that it has to unpublish the target. Unpublishing
+// stops the walk, which would otherwise keep the mount busy, and take files from the group of the next pod.
 func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int) error {
 	results := s.walks.DoChan(fmt.Sprint(target.Device, " ", group), func() (any, error) {
 		s.walking.Store(target.Path, nil)
@@ -53,8 +55,9 @@ type groupWalk struct {
 	lastRejection error
 }
 
-// volume changes the root last, so a root that is right stands for a walk that was completed.
-// The root first loses its set-group-ID bit, so that after an incomplete walk it is not right for its old group either.
+// volume walks the volume at path, unless its root already has the right group and mode. The root is changed last,
+// so a correct root proves that a walk was completed. The root first loses its set-group-ID bit, so that after an
+// interrupted walk it does not look correct for its old group either.
 func (w *groupWalk) volume(path string) error {
 	root, err := os.OpenRoot(path)
 	if err != nil {
@@ -138,7 +141,8 @@ func sharedMode(mode fs.FileMode) fs.FileMode {
 	return mode | 0o660
 }
 
-// tolerate passes over a name that has gone. It counts a change that is refused, as by a read-only grant or a retention.
+// tolerate returns nil for the errors that do not stop the walk. It ignores a file that has disappeared, and counts
+// a change that is refused, for example by a read-only grant or a retention.
 func (w *groupWalk) tolerate(err error) error {
 	var errno syscall.Errno
 	errors.As(err, &errno)

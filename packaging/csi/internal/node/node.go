@@ -45,7 +45,7 @@ type Service struct {
 
 	binding sync.Mutex         // held from a look at the targets to their change
 	walks   singleflight.Group // of applyGroup, by mount and group
-	walking sync.Map           // the targets that they go through, until those are unpublished
+	walking sync.Map           // the target path of each walk; deleting it stops the walk
 }
 
 // New returns the service of a node.

@@ -103,7 +103,8 @@ func (s *Service) bind(source mounts.Mount, target string, flags mounts.Flags, o
 	return err
 }
 
-// rebind is for a target that has a mount already.
+// rebind handles a target that has a mount already. It succeeds if that is the wanted mount, and binds source over
+// a dead mount of the same directory with the same flags. Anything else is ALREADY_EXISTS.
 func rebind(source, old mounts.Mount, flags mounts.Flags) error {
 	switch {
 	case old.Root != source.Root:

@@ -15,7 +15,8 @@ import (
 // defaultTimeout lets pods wait through an outage that a person at a shell would not.
 const defaultTimeout = "10m"
 
-// valued are the mount options that pass to the flags of 'dfs mount' with the same names, which judges their values.
+// valued lists the mount options that take a value. Each is passed to the 'dfs mount' flag of the same name, and
+// 'dfs mount' validates the value.
 var valued = []string{"attr-timeout", "commit-interval", "cache-size", "spool-size", "timeout"}
 
 // Mount says how a volume is mounted. It travels to the mounter and is stored there, so its fields keep their meaning.

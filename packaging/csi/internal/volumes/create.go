@@ -63,7 +63,8 @@ func (s *Store) Create(ctx context.Context, r Request) (volume Volume, err error
 		if err == nil || plugin.Transient(err) {
 			return err
 		}
-		// After a final rejection nobody comes back to delete the volume. If that fails, the caller must repeat the call.
+		// After a permanent error nobody comes back to delete the volume, so it is removed here. If the removal
+		// fails, its error is returned instead, because the caller must repeat the request.
 		_, undone := s.remove(ctx, v, held)
 		return cmp.Or(undone, err)
 	})

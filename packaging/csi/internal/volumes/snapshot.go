@@ -25,8 +25,9 @@ type Snapshot struct {
 	Taken  time.Time
 }
 
-// reservation makes the name of a snapshot unique among volumes, and leads to its volume. It exists
-// before the snapshot, and goes after it. It is stored, so its fields keep their meaning.
+// reservation is the record in ROOT/snapshots/ID. It makes the name of a snapshot unique across volumes, and names
+// the snapshot's volume. It is created before the snapshot and deleted after it. It is stored, so its fields must
+// keep their meaning.
 type reservation struct {
 	Name   string `json:"name"`
 	Volume string `json:"volume"`
@@ -167,8 +168,8 @@ func (s *Store) release(ctx context.Context, dir string, held client.Condition) 
 	return s.cluster.Delete(ctx, dir, client.DeleteOptions{Permanent: true, If: held})
 }
 
-// DeleteSnapshot also removes what is left of a deleted volume with its last snapshot. What is gone, or
-// was not made by the driver, is left alone without an error.
+// DeleteSnapshot deletes a snapshot. With the last snapshot of a deleted volume, it also removes that volume's
+// directory. A snapshot that is gone, or was not made by the driver, is left alone without an error.
 func (s *Store) DeleteSnapshot(ctx context.Context, id string) error {
 	if !validID(id) {
 		return nil

@@ -73,7 +73,7 @@ func (s *Store) locked(ctx context.Context, dir string, work func(ctx context.Co
 	})
 }
 
-// lookup tells a missing entry from a cluster that cannot say.
+// lookup is Lstat, but returns exists == false in place of ErrNotFound.
 func (s *Store) lookup(ctx context.Context, name string) (entry client.Entry, exists bool, err error) {
 	entry, err = s.cluster.Lstat(ctx, name)
 	if errors.Is(err, client.ErrNotFound) {
@@ -91,7 +91,7 @@ func (s *Store) mkdir(ctx context.Context, dir string, values map[string]string,
 	return s.cluster.MkdirWith(ctx, dir, client.MkdirOptions{Attributes: attributes, If: held})
 }
 
-// claim is mkdir for a volume or a snapshot, of which the first also makes the directory above.
+// claim creates the directory of a volume or of a snapshot's reservation, and its parent if that is missing.
 func (s *Store) claim(ctx context.Context, dir string, values map[string]string, held client.Condition) error {
 	err := s.mkdir(ctx, dir, values, held)
 	if !errors.Is(err, client.ErrNotFound) {

@@ -181,7 +181,8 @@ func (s *Store) Delete(ctx context.Context, id string) error {
 	})
 }
 
-// remove tells whether the directory of the volume has gone, too.
+// remove marks a volume as deleted, and moves its data to the trash. It also deletes the volume's directory, unless
+// snapshots or other files are left in it. Gone tells whether it did.
 func (s *Store) remove(ctx context.Context, v *volumeDir, held client.Condition) (gone bool, err error) {
 	dir := s.dirOf(v.id)
 	if v.state != stateDeleted {
