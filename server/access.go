@@ -36,10 +36,10 @@ type accessFiles struct {
 	known       bool      // the cluster was asked for it
 	hosts       []string  // in the certificate
 	renewed     time.Time // when the certificate was written, and the key looked up
-	clusterTime time.Time // what the leader had said by then
+	clusterTime time.Time // the leader's clock, as last heard before that renewal
 }
 
-// expire has the next round renew them.
+// expire makes the next call of renew rewrite the certificate and look up the key.
 func (a *accessFiles) expire() { a.renewed = time.Time{} }
 
 // renew writes the certificate of the gateway, and looks up the key, when that is due. The gateway is

@@ -26,7 +26,8 @@ func (s *server) shareAddresses() {
 	s.plan.gateway.SharedIPs = ips
 }
 
-// avoidShared returns the address for a server that was not told one, given the one that it has found.
+// avoidShared returns the detected address of a server without --advertise. If that is one of the cluster's shared
+// addresses, it returns another address of this machine instead.
 func avoidShared(found string, shared []string) string {
 	if slices.Contains(shared, found) {
 		return entry.DefaultHost(shared...)

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-// isApplied tells whether a server has its cluster, and works with the wanted flags already. If it has
-// a cluster and they are those of a first start, the error names the flags that differ.
+// isApplied tells whether a server has completed its first start, and already runs with the wanted flags. If flags
+// differ and --init, --join or --join-file is given, it returns an error that names the differing flags.
 func isApplied(dir *serverdir.Dir, flags *Config, wanted []string) (bool, error) {
 	record, err := dir.Load()
 	if err != nil || record == nil || !record.Welcomed {

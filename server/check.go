@@ -44,7 +44,8 @@ func DirOf(file string) string {
 	return dir
 }
 
-// inspect plans the next start in a directory, and changes nothing. The record is nil if that would be the first.
+// inspect plans the next start in a directory, and changes nothing. The record is nil if no server has started
+// there yet.
 func inspect(c *daemon.Console, dir, file string) (*serverSetup, *serverdir.Record, error) {
 	s := &serverSetup{console: c, dir: serverdir.Inspect(roles.Resolve(dir)), logger: hclog.NewNullLogger()}
 	s.flags = &Config{dir: dir, given: func(string) bool { return false }}

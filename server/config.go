@@ -25,8 +25,8 @@ import (
 
 const maxConfigCopy = 1 << 20 // bytes
 
-// gatewayConfig keeps the gateway of a server at the settings of the cluster. S3 and Addresses may be called at
-// any time; the other methods are for the rounds.
+// gatewayConfig applies the cluster-wide settings to the gateway of a server. S3 and Addresses may be called at any
+// time. The other methods are for the rounds of the server's main loop, and need its lock.
 type gatewayConfig struct {
 	dir    *serverdir.Dir
 	plan   *serverPlan
@@ -39,7 +39,7 @@ type gatewayConfig struct {
 	s3        atomic.Pointer[s3.Config]
 	addresses atomic.Pointer[[]string]
 	audit     *audit.Log       // nil until the gateway starts
-	protocols *roles.Protocols // nil until it has
+	protocols *roles.Protocols // nil until the gateway has started
 }
 
 func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger hclog.Logger) *gatewayConfig {
@@ -120,8 +120,8 @@ func (g *gatewayConfig) apply() error {
 	return nil
 }
 
-// rereadLocal reads the config file again, for what it says about settings of the cluster. Those of
-// the machine need a restart.
+// rereadLocal reads the config file again, and takes over its local values of cluster-wide settings. All other
+// settings in the file need a restart.
 func (s *server) rereadLocal() error {
 	from, err := roleSource(s.dir, s.record.Config, hclog.NewNullLogger()) // the start has given its warnings
 	if err != nil {

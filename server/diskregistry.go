@@ -87,8 +87,8 @@ func (r diskRegistry) WasRemoved(ctx context.Context, dir string) (bool, error) 
 	return slices.Contains(r.record.Removed, dir), nil
 }
 
-// change edits a copy of the record, which counts once it is saved. Edit must not change the
-// elements of its lists.
+// change calls edit on a copy of the record, and puts the copy into use once it is saved. The copy is shallow, so
+// edit must replace slices rather than change their elements.
 func (r diskRegistry) change(ctx context.Context, edit func(*serverdir.Record)) error {
 	if err := r.lock(ctx); err != nil {
 		return err
@@ -106,7 +106,8 @@ func (r diskRegistry) change(ctx context.Context, edit func(*serverdir.Record)) 
 	return nil
 }
 
-// lock takes mu unless ctx ends first: Close holds it while it waits for the DataNode.
+// lock takes the server's mutex, or fails when ctx ends. A plain Lock could deadlock, because server.Close holds
+// the mutex while it waits for the DataNode.
 func (r diskRegistry) lock(ctx context.Context) error {
 	for !r.mu.TryLock() {
 		if dfs.Sleep(ctx, 10*time.Millisecond) != nil {

@@ -18,6 +18,10 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
+// This file decides which data directories a server starts with; start reading at changeDisks. Each directory holds
+// a store, whose identity file also lists the other directories (volumes) of the DataNode. The main danger is that
+// the empty mount point of a disk that is not mounted is taken for a new disk.
+
 // diskTimeout is how long a disk may take to show its identity. A sleeping one must spin up.
 const diskTimeout = 20 * time.Second
 
@@ -82,7 +86,7 @@ func without(dirs, others []string) []string {
 // dataDisk is a data directory, and the store that was found in it.
 type dataDisk struct {
 	chunkstore.FoundIdentity
-	fault error // why there is none
+	fault error // why no store was found; nil if one was
 }
 
 // lookAtDisks reads all directories at once. One that hangs has a fault, like one that is missing.
@@ -116,9 +120,9 @@ func storesOn(disks []dataDisk) (stores []chunkstore.FoundIdentity) {
 	return stores
 }
 
-// missedVolumes returns the directories that the stores know of, and whose content is on none of
-// the disks. The DataNode keeps those out of service. In any other empty one it makes a new store.
-func (s *serverSetup) missedVolumes(disks []dataDisk) (dirs []string, err error) {
+// missingVolumes returns the directories that the stores list, but whose own store is on none of the disks. The
+// DataNode keeps these directories out of service. In any other empty directory it creates a new store.
+func (s *serverSetup) missingVolumes(disks []dataDisk) (dirs []string, err error) {
 	stores := storesOn(disks)
 	_, volumes, err := chunkstore.AgreeOnIdentity(s.record.DataNodeID, stores)
 	for _, volume := range volumes {
@@ -129,10 +133,10 @@ func (s *serverSetup) missedVolumes(disks []dataDisk) (dirs []string, err error)
 	return dirs, err
 }
 
-// adoptDisks adds, at a first start, the directories that the given ones were used with.
+// adoptDisks is for a first start on existing stores. It adds the other directories that these stores list.
 func (s *serverSetup) adoptDisks() error {
 	given := s.dataDirs(s.record.Settings)
-	missed, err := s.missedVolumes(lookAtDisks(given))
+	missed, err := s.missingVolumes(lookAtDisks(given))
 	if err != nil {
 		return err
 	}
@@ -148,8 +152,9 @@ func (s *serverSetup) adoptDisks() error {
 	return nil
 }
 
-// changeDisks applies --drop-data-dir and then --data-dir to the remembered directories, and makes
-// the plan. The record is saved once the DataNode has started with them.
+// changeDisks applies --drop-data-dir and then --data-dir to the remembered directories, and makes the plan. A
+// dropped directory that still works is drained first; any other is dropped at once. To drop and add the same path
+// replaces a dead disk. The record is saved later, once the DataNode has started with the new directories.
 func (s *serverSetup) changeDisks() error {
 	s.forgetErased()
 	r, before := s.record, s.dataDirs(s.record.Settings)
@@ -211,14 +216,14 @@ func (s *serverSetup) changeDisks() error {
 	return nil
 }
 
-// forgetErased completes the removal of a directory that the last process had drained and erased.
-// The other stores no longer know of it, which tells it from one whose disk is not mounted.
+// forgetErased completes the removal of a directory that the previous process had drained and erased. Such a
+// directory looks like a disk that is not mounted, but the other stores no longer list it.
 func (s *serverSetup) forgetErased() {
 	if len(s.record.Draining) == 0 {
 		return
 	}
 	disks := lookAtDisks(s.dataDirs(s.record.Settings))
-	missed, err := s.missedVolumes(disks)
+	missed, err := s.missingVolumes(disks)
 	if stores := len(storesOn(disks)); err != nil || stores == 0 || stores != len(disks)-1 {
 		return // the stores that are here may be outdated; checkDisks says what is wrong
 	}
@@ -240,8 +245,8 @@ func (s *serverSetup) wantedDisks() []string {
 	return without(s.flags.DataDirs, r.IgnoredDataDirs)
 }
 
-// drainable returns those of the dropped directories that work, and so may hold the last replica
-// of a chunk. One that belongs to somebody else, or whose copy remains, is not among them.
+// drainable returns the dropped directories that still work, and so may hold the last replica of a chunk. It leaves
+// out a directory of another DataNode or cluster, and one that has a copy among the remaining directories.
 func (s *serverSetup) drainable(drop, remaining []string) (dirs []string) {
 	if len(drop) == 0 {
 		return nil
@@ -257,8 +262,8 @@ func (s *serverSetup) drainable(drop, remaining []string) (dirs []string) {
 	return dirs
 }
 
-// forgetDrops notes at once that a --drop-data-dir has left the command line, so that it counts
-// again when it comes back, even if this start is refused.
+// forgetDrops removes from Record.Dropped the directories that --drop-data-dir no longer names, so that the flag
+// has an effect again if it is given later. It saves that at once, in case this start is refused.
 func (s *serverSetup) forgetDrops() error {
 	gone := without(s.record.Dropped, s.flags.dropDirs)
 	if len(gone) == 0 {
@@ -278,7 +283,7 @@ func (s *serverSetup) checkDisks(disks []dataDisk, remembered []string) error {
 	if !s.record.HasStore && !s.record.Welcomed {
 		return nil
 	}
-	missed, err := s.missedVolumes(disks)
+	missed, err := s.missingVolumes(disks)
 	if err != nil {
 		return err
 	}
@@ -309,7 +314,8 @@ func (s *serverSetup) missingDisk(disk dataDisk, noneLeft bool) error {
 	return fmt.Errorf("the data directory %s %s; nothing was changed; mount it and start again; if the disk is dead or has moved, %s", disk.Dir, state, advice)
 }
 
-// prepareDisks checks and makes the directories that are to get a new store. One that is in use may be full.
+// prepareDisks checks and creates the directories that are to get a new store. It skips directories that have a
+// store, because they may be full, which Prepare would refuse.
 func (s *serverSetup) prepareDisks(disks []dataDisk) error {
 	for _, disk := range disks {
 		if disk.fault == nil {

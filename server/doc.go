@@ -1,5 +1,14 @@
 // Package server is 'dfs server': all roles of one machine in one process.
 //
+// Terms:
+//
+//   - The record is server.json (serverdir.Record): the IDs of the server, and the flags that it remembers.
+//   - The plan (serverPlan) is the configuration of its roles: NameNode, DataNode and gateway.
+//   - A round is one pass of the main loop, which asks the leader for the Raft group and acts on the response.
+//   - A founder is a server that creates its cluster, with --init or --peers.
+//   - A voter is a server whose NameNode is in the Raft group. On other servers, a relay serves the NameNode's port.
+//   - A store is the content of one data directory (package chunkstore).
+//
 // Start reading at Run in run.go. flags.go has its Config; nextstart.go stores flags for one start.
 //
 //   - Set-up, which ends with a record and a plan: setup.go (who the server is), plan.go (the settings

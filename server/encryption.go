@@ -54,7 +54,8 @@ func (s *serverSetup) unlockRoleDirs(settings serverdir.Settings) error {
 	return s.dir.Keyring.UnlockDisks(slices.Concat(dirs, without(s.flags.DataDirs, dirs)), s.logger)
 }
 
-// chooseRequirement is for the first start, and comes before the secret is written.
+// chooseRequirement decides at the first start whether encryption at rest is required: the cluster requires it
+// already, or --init has a master key. It must run before the secret is written.
 func (s *serverSetup) chooseRequirement(found *entry.Cluster) error {
 	s.record.RequiresEncryption = found.EncryptionRequired || s.flags.init && s.flags.masterKey != ""
 	return s.checkRequirement()
@@ -68,8 +69,9 @@ func (s *serverSetup) checkRequirement() error {
 	return s.dir.Keyring.CheckRequired(s.dir.Path)
 }
 
-// planRequirement hands the keyring to the roles. It comes before the record says who is the founder;
-// the cluster of any other new server has the requirement already.
+// planRequirement hands the keyring to the roles, and has the NameNode set the requirement during a first start. It
+// cannot restrict that to a founder, because Record.Founder is not set yet. That does no harm: the cluster of any
+// other new server has the requirement already.
 func (s *serverSetup) planRequirement(p *serverPlan) {
 	p.nameNode.Keyring, p.dataNode.Keyring = s.dir.Keyring, s.dir.Keyring
 	p.nameNode.RequireEncryption = s.record.RequiresEncryption && !s.record.Welcomed
@@ -93,7 +95,8 @@ func (s *server) followRequirement(group admin.Group) error {
 	return nil
 }
 
-// awaitRequirement keeps a founder from issuing a token before joining servers would learn of it.
+// awaitRequirement fails until the leader has recorded that encryption is required. A founder must not issue a join
+// token before that, or joining servers would not learn of the requirement.
 func (s *server) awaitRequirement(ctx context.Context) error {
 	if !s.plan.nameNode.RequireEncryption {
 		return nil

@@ -127,7 +127,7 @@ func normalizeAll(name string, parse func(string) (string, error), values []stri
 	return err
 }
 
-// over returns the remembered settings with those that are given. For the disks, see changeDisks.
+// over returns the remembered settings s, overridden by the flags that were given. For the disks, see changeDisks.
 func (f *Config) over(s serverdir.Settings) serverdir.Settings {
 	override(f.Bind != "" && s.Host == s.Bind, &s.Host, f.Bind) // it was the default
 	override(f.given("bind"), &s.Bind, f.Bind)

@@ -111,7 +111,8 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 	return nil
 }
 
-// serveFront opens, at the end of a round, what needs no leader. Failure is that of the round.
+// serveFront runs at the end of each round, and starts what needs no leader: the relay, and the gateway if no
+// leader has responded and canServeAlone allows it. Failure is the error of the round.
 func (s *server) serveFront(ctx context.Context, failure error) error {
 	if !s.serving && dfs.Unanswered(failure) && s.canServeAlone() {
 		s.logger.Info("the cluster has no leader yet; the gateway starts without one")

@@ -16,22 +16,25 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
+// All servers show the same SFTP host key. It is derived from the secret of an access key without grants, named
+// hostKeyName, which the first server that needs it creates.
+
 const hostKeyName = dfs.SFTPHostKey
 
-// sharesHostKey tells whether this server has SFTP, and no file of the operator's choice for it.
-func (s *server) sharesHostKey() bool {
+// usesClusterHostKey tells whether this server serves SFTP, and the operator has not set sftp-host-key.
+func (s *server) usesClusterHostKey() bool {
 	return s.plan.gateway.SFTP != "" && !s.plan.settings[settings.Gateway].Set.Changed("sftp-host-key")
 }
 
 func (s *server) lacksHostKey() bool {
 	_, err := os.Stat(s.plan.gateway.SFTPConfig.HostKeyFile)
-	return s.sharesHostKey() && errors.Is(err, fs.ErrNotExist)
+	return s.usesClusterHostKey() && errors.Is(err, fs.ErrNotExist)
 }
 
 // fetchHostKey gives a server without a host key that of the cluster. One that has another keeps it,
 // because its clients would refuse a change.
 func (s *server) fetchHostKey(ctx context.Context) error {
-	if !s.sharesHostKey() {
+	if !s.usesClusterHostKey() {
 		return nil
 	}
 	operator, file := admin.New(s.client), s.plan.gateway.SFTPConfig.HostKeyFile

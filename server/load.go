@@ -31,7 +31,7 @@ func beginLoad(ctx context.Context, node *namenode.NameNode, end func(error), wa
 		select {
 		case l.err = <-opened:
 		case <-node.Failed():
-			// One that hangs on its disk keeps its ports and its lock, which only the end of the process frees.
+			// A NameNode that hangs on its disk keeps its ports and its lock, so the whole process has to end.
 			hanging := time.AfterFunc(2*daemon.StopTimeout, func() { end(fmt.Errorf("the NameNode: %w", node.Wait())) })
 			l.err = <-opened
 			hanging.Stop()

@@ -12,8 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-// An empty server that is one of its --peers, and finds no cluster, starts as a founder. The others
-// may only have been switched off, so it learns from the first leader whether it is one.
+// A new server that is listed in its own --peers, and finds no cluster, starts as a founder. But the cluster may
+// exist, with its other servers switched off. The server learns which is true from the first leader that responds.
 
 // learnCluster records the cluster of a server that has started as a founder.
 func (s *server) learnCluster(ctx context.Context, group entry.Group) error {

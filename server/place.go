@@ -61,9 +61,10 @@ func (s *server) addressHint() string {
 	return "if addresses have changed, restart with this server's new one in --advertise, and those of all voters in --peers"
 }
 
-// holdPlace tells whether the cluster takes this process for the server of its name. Until then
-// it asks for no vote. It ends a server that has lost its place.
-func (s *server) holdPlace(ctx context.Context, group admin.Group) (bool, error) {
+// checkAccepted tells whether the cluster accepts this process as the server of its name. Until it does, the server
+// must not ask to join the Raft group. checkAccepted also advances the replacement of an earlier server of that
+// name, and ends a server that was removed or whose name belongs to another.
+func (s *server) checkAccepted(ctx context.Context, group admin.Group) (bool, error) {
 	standing := s.dataNode.Load().Standing()
 	switch {
 	case standing.Refused:
@@ -77,7 +78,9 @@ func (s *server) holdPlace(ctx context.Context, group admin.Group) (bool, error)
 // lastReplicas goes with all advice to empty a data directory.
 const lastReplicas = "if 'dfs fsck' names lost files, KEEP its data directories, which may hold their last replicas, and join with them as --data-dir (docs/runbooks/machines.md)"
 
-// explainRejection acts on a rejection of the DataNode that is due to its key.
+// explainRejection handles a DataNode that the leader rejects because another key is enrolled under its name. It
+// ends the server with advice if the name belongs to a running server elsewhere, or if this server was removed. If
+// this server is to replace a lost one at the same address, it calls replaceDataNode.
 func (s *server) explainRejection(ctx context.Context, key string) error {
 	operator, name := admin.New(s.client), string(s.record.DataNodeID)
 	security, err := operator.Security(ctx)

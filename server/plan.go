@@ -25,7 +25,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-// GatewayTimeout is below the minute after which the tools of S3 give up, so that they hear why.
+// GatewayTimeout is how long the gateway waits for the cluster. It is below the minute after which S3 clients give
+// up, so that they get an error that says why.
 const GatewayTimeout = 20 * time.Second
 
 // serverPlan is the configuration of a server's roles, but for their IDs and whom they call.

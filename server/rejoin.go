@@ -42,14 +42,15 @@ import (
 //	removed  -> kept out  otherwise: an operator has removed it, or the group is of a later generation
 //	kept out -> spare     an operator runs 'dfs admin join', which sets the meta-dir aside, or deletes it
 
-// rejoinPause keeps a disk that damages every meta-dir from being filled with them.
+// rejoinPause is the least time between two rejoins after a failure. Each rejoin sets a meta-dir aside, so a disk
+// that damages every meta-dir would otherwise fill up with them.
 const rejoinPause = time.Hour
 
 // trouble is why the NameNode does not run although it should.
 type trouble struct {
 	failure  error // nil for none
 	at       time.Time
-	unusable bool // its state is; another start will hardly help
+	unusable bool // the meta-dir is damaged or outdated, so a restart will hardly help
 	rejoined time.Time
 }
 
@@ -69,8 +70,9 @@ func (v *voter) report(problem string) {
 	v.problem.Store(&problem)
 }
 
-// tendState clears away a meta-dir that keeps this server from voting. Ready says that none is in the way.
-func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, err error) {
+// reconcileMetaDir compares the meta-dir with the Raft group, and makes the transitions of the table above that set
+// a meta-dir aside. Ready says that the meta-dir is not in the way, so that the caller may go on to join.
+func (v *voter) reconcileMetaDir(ctx context.Context, group entry.Group) (ready bool, err error) {
 	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
 	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
 		if proof {
@@ -95,7 +97,7 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 	case v.staysOut.Load() && group.Readmits(v.record.DataNodeID):
 		return false, v.comeBack()
 	case meta.Removed && (v.node != nil || listed):
-		return false, nil // it is just ending, or the group is of before that
+		return false, nil // the NameNode is just ending, or group was read before the removal
 	case meta.Removed && mayReturn:
 		v.clearFailure()
 		return false, v.setAside()
@@ -132,8 +134,9 @@ func (v *voter) comeBack() error {
 	return nil
 }
 
-// rejoin gives up the state and the place of this member, which leaves a vacancy. A leader that was
-// elected without it has every commit, unless a member proves the opposite.
+// rejoin sets the meta-dir aside and removes this NameNode from the Raft group, so that it can join as a new
+// member. No commit is lost: a leader that was elected without this NameNode has them all. The exception is a
+// rollback, so rejoin refuses while the status reports one.
 func (v *voter) rejoin(ctx context.Context, listed bool) error {
 	operator, id := admin.New(v.client), string(v.record.NameNodeID)
 	status, err := operator.Status(ctx)

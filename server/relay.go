@@ -94,7 +94,8 @@ func (p *portRelay) issue() error {
 	if err != nil {
 		return err
 	}
-	// Browsers have the first CA in a file, and keys have only its fingerprint. So a relay must show it.
+	// After a rotation of the secret, the relay must add the cluster's first CA to its chain. Browsers have that CA
+	// in a file, but access keys contain only its fingerprint.
 	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd) // without it, keys of before a rotation ask other servers
 	if end, err := base64.StdEncoding.DecodeString(string(text)); err == nil && len(gateway.Certificate) > 1 && isCertificate(end) {
 		gateway.Certificate = append(gateway.Certificate, end)

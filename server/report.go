@@ -39,7 +39,8 @@ type reporter struct {
 	gateway atomic.Pointer[gateway.Gateway] // nil until the gateway has started
 }
 
-// overload follows the count of the clients that a gateway has turned away.
+// overload tracks how many clients a gateway has turned away in the present overload. An overload ends when the
+// gateway's total has not grown for overloadMemory.
 type overload struct {
 	before, last int64     // the count before the present overload, and at the last look
 	grown        time.Time // when it last grew

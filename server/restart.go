@@ -12,8 +12,8 @@ const (
 	announceTimeout = 3 * time.Second  // for which a stop waits for the leader
 )
 
-// announceRestart tells the leader that this server is expected back. A server that ends by a
-// fault is not, and one that the cluster does not accept must not speak for its name.
+// announceRestart tells the leader that this server is expected back, so that repair waits for it. It does nothing
+// if the server ends by a fault, or if the cluster has not accepted it as the server of its name.
 func (s *server) announceRestart(ctx context.Context) {
 	select {
 	case <-s.done:

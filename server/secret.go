@@ -78,11 +78,12 @@ func (f *secretFollower) load(file serverdir.SecretFile, nameNode *namenode.Name
 	return nil
 }
 
-// writeCertificates issues the gateway's certificate under the secret in use, with the chain by
-// which clients with an earlier ca.pem verify it. Reload puts it into use.
+// writeCertificates issues the gateway's certificate under the cluster's active secret. It includes the chain by
+// which clients with an earlier ca.pem verify the certificate. It then calls reload to put the certificate into
+// use.
 func (f *secretFollower) writeCertificates(hosts []string, now time.Time, reload func() error) error {
 	if _, err := os.Stat(f.dir.File(serverdir.Certificate)); err == nil && !f.heard {
-		return dfs.Errorf(dfs.Unavailable, "the leader has not said which secret is in use") // and the file has a chain
+		return dfs.Errorf(dfs.Unavailable, "the leader has not said which secret is in use") // so keep the existing file and its chain
 	}
 	file, err := serverdir.ReadSecretFile(f.file)
 	if err != nil {

@@ -154,8 +154,8 @@ func seedValue(variable string, check func(string) error) (string, error) {
 	return value, nil
 }
 
-// applySeed comes before the gateway opens its port, so that whoever reaches S3 finds it in force.
-// It can be repeated.
+// applySeed creates the buckets and the S3 credential that the DFS_INIT_ variables ask for. It runs before the
+// gateway opens its port, so that the first S3 client finds them. It can be repeated.
 func (s *server) applySeed(ctx context.Context) error {
 	if s.plan.seed.credential.ID == "" && len(s.plan.seed.buckets) == 0 {
 		return nil
@@ -168,7 +168,7 @@ func (s *server) applySeed(ctx context.Context) error {
 	if err := s.works(&status); err != nil {
 		return err
 	}
-	if err := s.furnish(ctx, &status); err != nil {
+	if err := s.initCluster(ctx, &status); err != nil {
 		return err
 	}
 	for _, name := range s.plan.seed.buckets {

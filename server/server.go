@@ -36,8 +36,8 @@ const (
 	readyAfter = 20 * time.Second
 )
 
-// server is the daemon of 'dfs server'. Open starts the roles that need nobody else. From then on
-// each round looks at the Raft group, and does what follows from it.
+// server is the daemon of 'dfs server'. Open starts the roles that need no other server. From then on, run repeats
+// a round every few seconds: it asks the leader for the Raft group, and calls follow to act on the response.
 type server struct {
 	console *daemon.Console
 	flags   *Config
@@ -217,7 +217,8 @@ func (s *server) closeRoles(ctx context.Context) error {
 	return err
 }
 
-// run makes rounds until ctx ends. It logs a problem once, unless it passes while the server starts.
+// run repeats rounds until ctx ends, and tells systemd when the server is ready. It logs an error once, not in
+// every round. It does not log unresponsive peers before readyAfter, because they may be starting too.
 func (s *server) run(ctx context.Context) {
 	began, ready, logged := time.Now(), false, ""
 	for {
@@ -275,7 +276,8 @@ type leaderless struct{ error }
 
 func (l leaderless) Unwrap() error { return l.error }
 
-// localFailure is a failure on this machine. Its code may be that of a silent peer, as for a port in use.
+// localFailure marks a failure on this machine, so that isUnresponsivePeer does not blame a peer. The error code
+// alone can be the same, for example for a port that is in use.
 type localFailure struct{ error }
 
 func (l localFailure) Unwrap() error { return l.error }
@@ -285,7 +287,7 @@ func isUnresponsivePeer(err error) bool {
 	return dfs.Unanswered(err) && !errors.As(err, new(localFailure))
 }
 
-// round returns the time until the next one.
+// round makes one pass of the main loop, and returns the pause before the next.
 func (s *server) round(ctx context.Context) (time.Duration, error) {
 	s.mu.Lock()
 	s.voter.reapLoad() // before the wait for a leader
@@ -311,6 +313,8 @@ func (s *server) round(ctx context.Context) (time.Duration, error) {
 	return steadyPause, err
 }
 
+// follow brings this server in line with what the leader says: its members file, settings, NameNode, secret,
+// certificates, gateway and env file. The caller holds mu.
 func (s *server) follow(ctx context.Context, group entry.Group) error {
 	r := s.record
 	switch {
@@ -327,7 +331,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	s.members.Store(&urls)
 	configErr := s.config.follow(ctx, s.client, group.ConfigVersion()) // before a port is opened
 	s.shareAddresses()
-	placed, err := s.holdPlace(entry.ByItself(ctx), group.Group)
+	placed, err := s.checkAccepted(entry.ByItself(ctx), group.Group)
 	if placed {
 		err = s.voter.follow(ctx, group)
 	}
@@ -408,8 +412,8 @@ func (s *server) reload() error {
 	return err
 }
 
-// keepAlive feeds the watchdog of systemd while the process responds. What ails a single role,
-// that role reports itself.
+// keepAlive feeds the watchdog of systemd as long as the DataNode's port responds at all. The watchdog is only for
+// a process that hangs: each role reports its own problems.
 func (s *server) keepAlive(ctx context.Context, within time.Duration) {
 	host, port, _ := net.SplitHostPort(s.plan.dataNode.Addr) // checkListen has seen it
 	if host == "" || net.ParseIP(host).IsUnspecified() {

@@ -34,8 +34,9 @@ const (
 	leaderWait = 20 * time.Second       // for a cluster that has just accepted a token
 )
 
-// serverSetup finds out who a server is. At a first start it checks all that can be checked before
-// it writes the record, so that a rejection leaves nothing behind, and a kill nothing that is in the way.
+// serverSetup works out the record and the plan of a server before its roles start; start reading at prepare. A
+// first start checks all that it can before it writes the record. So a refused start leaves nothing behind, and a
+// killed start leaves nothing that hinders the next.
 type serverSetup struct {
 	console *daemon.Console
 	flags   *Config
@@ -58,6 +59,7 @@ func setUp(ctx context.Context, c *daemon.Console, flags *Config, dir *serverdir
 	return s.record, s.plan, nil
 }
 
+// prepare sets up a first start, or calls resume if the directory has a record.
 func (s *serverSetup) prepare(ctx context.Context) (err error) {
 	switch s.record, err = s.dir.Load(); {
 	case err != nil:
@@ -238,8 +240,9 @@ func (s *serverSetup) awaitToken(ctx context.Context) error {
 	return nil
 }
 
-// findCluster returns the cluster to join. It has no leader when this server may found it, or when
-// an adopted meta-dir says which it is: the quorum may depend on that one.
+// findCluster waits for the cluster to join, and returns it. It returns a cluster without a leader in two cases.
+// One is that this server may found the cluster. The other is that it has adopted a meta-dir of the cluster,
+// because the quorum may depend on that NameNode.
 func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secrets) (*entry.Cluster, error) {
 	f, urls := s.flags, s.flags.peerURLs()
 	if f.init {

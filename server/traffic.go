@@ -11,9 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// settleTraffic stores a founder's --encrypt-traffic=false. Otherwise it has the first key wait until
-// clients get https for every DataNode: one that has registered early changes with its next heartbeat.
-func (s *server) settleTraffic(ctx context.Context, status *health.Status) error {
+// applyEncryptTraffic stores a founder's --encrypt-traffic=false in the cluster. Without that flag, it fails until
+// every DataNode that is up has an https URL, which delays the creation of the first key. A DataNode that has
+// registered early changes to https with its next heartbeat.
+func (s *server) applyEncryptTraffic(ctx context.Context, status *health.Status) error {
 	operator := admin.New(s.client)
 	if s.flags.given("encrypt-traffic") && !s.flags.encrypt {
 		_, err := operator.SetConfig(ctx, clusterconfig.EncryptTraffic.Name, "false", false)

@@ -76,7 +76,8 @@ func (v *voter) open(ctx context.Context) error {
 	return v.evaluateStart(err)
 }
 
-// evaluateStart returns the failure of the first start if the server must end for it.
+// evaluateStart returns the failure of the first start if the server must end for it. A corrupt meta-dir is only
+// recorded, unless the NameNode is indispensable.
 func (v *voter) evaluateStart(failure error) error {
 	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
 		return failure
@@ -90,7 +91,8 @@ func (v *voter) indispensable() bool {
 	return !v.record.Welcomed || slices.Equal(v.members(), []string{v.plan.self.URL()})
 }
 
-// start returns nil also while the NameNode still loads. Then reap takes the result.
+// start starts the NameNode, and waits up to loadTimeout for it to load. If the load takes longer, start returns
+// nil, and reapLoad takes the result in a later round.
 func (v *voter) start(ctx context.Context) error {
 	if err := v.freePort(); err != nil {
 		return err
@@ -148,7 +150,7 @@ func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 		if failure == nil {
 			return
 		}
-		// One that hangs on its disk keeps its ports and its lock, which only the end of the process frees.
+		// A NameNode that hangs on its disk keeps its ports and its lock, so the whole process has to end.
 		hanging := time.AfterFunc(2*daemon.StopTimeout, func() { v.end(fmt.Errorf("the NameNode: %w", failure)) })
 		defer hanging.Stop()
 		_ = closeNode() // stop returns the same
@@ -272,7 +274,7 @@ func (v *voter) follow(ctx context.Context, group entry.Group) error {
 	if v.load != nil {
 		return nil
 	}
-	ready, err := v.tendState(ctx, group)
+	ready, err := v.reconcileMetaDir(ctx, group)
 	if ready {
 		err = v.join(ctx, group)
 	}
@@ -310,7 +312,8 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 	return err
 }
 
-// retireBackups keeps the backups of a former voter, which only grow older, from being taken for current ones.
+// retireBackups moves the backups of a former voter aside. They only grow older, and must not be taken for current
+// ones.
 func (v *voter) retireBackups() error {
 	dir := v.plan.nameNode.BackupDir
 	if v.retired || dir == "" || bucket.IsURL(dir) { // a bucket has those of all voters

@@ -24,7 +24,8 @@ const (
 	firstTokenLife = time.Hour
 )
 
-// publish keeps the env file up to date. The first time it waits until all in it works, and says so.
+// publish keeps the env file up to date. At the first start it fails until the server works. Then it initializes a
+// new cluster, prints the welcome message, and sets Record.Welcomed.
 func (s *server) publish(ctx context.Context) error {
 	if !s.serving || !s.access.known {
 		return nil
@@ -40,7 +41,7 @@ func (s *server) publish(ctx context.Context) error {
 		return err
 	}
 	if s.record.Founder {
-		if err := s.furnish(ctx, &status); err != nil {
+		if err := s.initCluster(ctx, &status); err != nil {
 			return err
 		}
 	}
@@ -59,9 +60,10 @@ func (s *server) publish(ctx context.Context) error {
 	return s.dir.Save(s.record)
 }
 
-// works says what this server still lacks to be a full part of its cluster.
+// works returns nil if this server is a full part of its cluster, and otherwise an error that says what is missing.
 func (s *server) works(status *health.Status) error {
 	r := s.record
+	// The DataNode must be up. It must also be writable, or out of service, or give a reason other than "reading".
 	stores := func(n health.DataNode) bool {
 		return n.ID == string(r.DataNodeID) && n.State != admin.StateDown && n.State != admin.StateSuspect && (n.Writable || n.Reason != "" && n.Reason != "reading" || n.Service != admin.InService)
 	}
@@ -89,8 +91,9 @@ func isFillingVacancy(status *health.Status) bool {
 	return status.Votes != nil && voters < status.Votes.Wanted && (status.Votes.Invited != "" || joining)
 }
 
-// furnish gives a new cluster its key and its bucket. It can be repeated.
-func (s *server) furnish(ctx context.Context, status *health.Status) error {
+// initCluster finalizes a new cluster's feature level, and creates its first key and its first bucket. It can be
+// repeated.
+func (s *server) initCluster(ctx context.Context, status *health.Status) error {
 	operator := admin.New(s.client)
 	if status.Level < fsm.MaxLevel { // a NameNode that was restarted does not know that its cluster is new
 		if _, err := operator.Finalize(ctx); err != nil {
@@ -103,7 +106,7 @@ func (s *server) furnish(ctx context.Context, status *health.Status) error {
 	if err := s.awaitRequirement(ctx); err != nil {
 		return err
 	}
-	if err := s.settleTraffic(ctx, status); err != nil {
+	if err := s.applyEncryptTraffic(ctx, status); err != nil {
 		return err
 	}
 	if _, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}}); err != nil && !errors.Is(err, client.ErrExists) {
@@ -116,7 +119,7 @@ func (s *server) makeBucket(ctx context.Context, name string) error {
 	return s.client.MkdirAll(ctx, path.Join(s.config.S3().Root, name))
 }
 
-// firstToken makes the one that --init prints.
+// firstToken creates the join token that --init prints. On any other server it returns a zero token.
 func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
 	if !s.record.Founder || len(s.flags.peers) > 0 {
 		return admin.Token{}, nil

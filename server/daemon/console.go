@@ -18,7 +18,7 @@ type Console struct {
 	ClientFlags    func(*pflag.FlagSet) roles.Connect // see roles.Loader
 
 	sinks []*LogSink
-	undo  func() // takes from the libraries where they log to
+	undo  func() // restores the output of the standard package log; may be nil
 }
 
 // Loader returns what reads the settings of the roles. It prints where the Console does now.
@@ -26,8 +26,8 @@ func (c *Console) Loader() *roles.Loader {
 	return &roles.Loader{Stdout: *c.Stdout, Version: c.Version, Logger: c.Logger, ClientFlags: c.ClientFlags}
 }
 
-// OpenLogs puts a Sink before both outputs: nobody who does not read them can
-// hold up a daemon. CloseLogs is to follow.
+// OpenLogs puts a LogSink in front of both outputs, so that a stalled reader cannot
+// block the daemon. The caller must call CloseLogs.
 func (c *Console) OpenLogs() error {
 	for _, output := range []*io.Writer{c.Stdout, c.Stderr} {
 		sink, err := NewLogSink(*output, DefaultLogLimit)

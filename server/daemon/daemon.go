@@ -12,11 +12,10 @@ import (
 const (
 	// StopTimeout is how long a daemon may take to stop in good order.
 	StopTimeout = 30 * time.Second
-	// faultTimeout is how long one may take that cannot go on: what it waits for
-	// may be what is broken, and the others wait for its place to be free.
+	// faultTimeout replaces StopTimeout after a fatal fault. It is short, because the daemon may be waiting for the
+	// very thing that is broken, while others wait to take its place.
 	faultTimeout = 3 * time.Second
-	// closeMargin is what stopping may take beyond StopTimeout, after which
-	// transfers are cut off, before the process ends all the same.
+	// closeMargin is the extra time after StopTimeout, when transfers are cut off, before the process exits anyway.
 	closeMargin = 5 * time.Second
 	// flushTimeout is how long the end of the process waits for whoever reads
 	// the log.
@@ -62,8 +61,8 @@ func Serve(ctx context.Context, d Daemon, logger hclog.Logger) error {
 	return nil
 }
 
-// open opens a daemon. A disk that hangs can hold up that for ever, so when ctx
-// has ended it waits no longer than patience.
+// open opens a daemon. A disk that hangs can block that for ever, so once ctx has ended, open waits only for
+// timeout.
 func open(ctx context.Context, d Daemon, timeout time.Duration) error {
 	opened := make(chan error, 1)
 	go func() { opened <- d.Open(ctx) }() // ends with the process, if not before
@@ -80,8 +79,8 @@ func open(ctx context.Context, d Daemon, timeout time.Duration) error {
 	}
 }
 
-// shut closes a daemon in good order, or gives that up: when it takes too long,
-// or when the daemon finds meanwhile that it cannot go on. ended says that.
+// shut closes a daemon gracefully. It gives up when that takes too long, or soon after a fault arrives on ended,
+// which carries the result of Wait.
 func shut(ctx context.Context, d Daemon, ended <-chan error) error {
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), StopTimeout)
 	defer cancel()

@@ -60,7 +60,7 @@ func (c *Console) Dev(ctx context.Context, flags DevConfig, verbose bool) (err e
 		defer func() { err = errors.Join(err, os.RemoveAll(flags.Dir)) }()
 	}
 	own := c.Logger("dev", "info", flags.LogFormat)
-	logger := hclog.NewNullLogger() // the nodes of one process that ends tell each other off
+	logger := hclog.NewNullLogger() // at shutdown, the nodes would log errors about each other
 	if verbose {
 		logger = own
 	}

@@ -8,20 +8,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crashTimeout is how long an output may take nothing before a crash no longer
-// waits for it.
+// crashTimeout is how long a write to the log may block before crash output is discarded.
 const crashTimeout = 2 * time.Second
 
-// crashOutput is standard error, where the Go runtime writes why a process
-// crashes. That blocks as every write does, with all other goroutines still at
-// work: a leader that has crashed would go on sending heartbeats. So descriptor
-// 2 leads nowhere while the reader stands still.
+// crashOutput keeps a crash from hanging on a blocked standard error. The Go runtime writes its crash report to
+// descriptor 2. If that write blocks, all other goroutines keep running, so a leader that has crashed would go on
+// sending heartbeats. Therefore descriptor 2 points to /dev/null while a write to the log is stalled.
 type crashOutput struct {
-	real int // another descriptor of what 2 is
+	real int // a duplicate of the original descriptor 2
 
 	mu      sync.Mutex
-	round   int  // of writing
-	nowhere bool // where 2 leads
+	round   int  // counts the finished writes, so that a late timer has no effect
+	nowhere bool // descriptor 2 points to /dev/null
 }
 
 // newCrashOutput returns nil when out is not standard error.
@@ -57,7 +55,8 @@ func (c *crashOutput) writing() (ended func()) {
 	}
 }
 
-// lead lets 2 lead nowhere for the rest of a round, or ends the round.
+// lead points descriptor 2 to /dev/null if nowhere is set. Otherwise it restores the descriptor and ends the round,
+// which is one write to the log. It does nothing if that round is already over.
 func (c *crashOutput) lead(round int, nowhere bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

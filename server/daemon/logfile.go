@@ -10,10 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownDescriptor returns what a Sink writes to instead of out, and what closes
-// that. For a file it is another descriptor of the same open file: Go ends a
-// process by SIGPIPE that writes to a broken pipe by descriptor 1 or 2, but only
-// returns an error by any other.
+// ownDescriptor returns the writer that a LogSink uses in place of out, and its closer. For a file, that is a
+// duplicate of its descriptor. The reason is that Go kills the process with SIGPIPE when a write to descriptor 1 or
+// 2 meets a broken pipe, but only returns an error for any other descriptor.
 func ownDescriptor(out io.Writer) (io.Writer, io.Closer, error) {
 	file, ok := out.(*os.File)
 	if !ok {
@@ -35,9 +34,8 @@ func ownDescriptor(out io.Writer) (io.Writer, io.Closer, error) {
 	return duplicate, duplicate, nil
 }
 
-// TakeStandardLog lets what libraries write with the package log, which is
-// standard error itself by default, go through the Sink too. The function that
-// is returned takes that back.
+// TakeStandardLog sends the output of the standard package log, which libraries use, through the sink. By default
+// that output goes straight to standard error. Undo restores the previous output.
 func (s *LogSink) TakeStandardLog() (undo func()) {
 	before := log.Writer()
 	log.SetOutput(s)

@@ -2,7 +2,7 @@ package daemon
 
 import "bytes"
 
-// RecentLogLimit is how many bytes of its latest lines a Sink remembers.
+// RecentLogLimit is how many bytes of its latest lines a LogSink remembers.
 const RecentLogLimit = 1 << 20
 
 // recentLog is a ring of the latest bytes. It takes memory only as it fills.
@@ -21,8 +21,8 @@ func (r *recentLog) add(line []byte) {
 	}
 }
 
-// Recent returns a copy of the latest whole lines, the oldest first, RecentLimit bytes at
-// most. It has them whether the output has taken them or not.
+// Recent returns a copy of the latest whole lines, the oldest first, at most RecentLogLimit bytes. It includes
+// lines that were dropped or are not written yet.
 func (s *LogSink) Recent() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,11 +11,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A log that nobody reads must not hold up whoever writes to it. A LogSink takes lines into a bounded
-// memory and never blocks; a goroutine of its own hands them to the real output. While that takes none
-// (its reader stands still, has ended, or the disk is full) the oldest lines make room for the newest,
-// and how many are missing is said in their place as soon as somebody reads again. The sink also
-// remembers its latest lines, for a debug bundle. Start reading at LogSink.Write and LogSink.run.
+// A log that nobody reads must not block the daemon. A LogSink queues lines in bounded memory, and its own
+// goroutine writes them to the real output. While the output accepts nothing (its reader is stalled or gone, or the
+// disk is full), the oldest lines are dropped. When the output works again, a warning says how many are missing.
+// The sink also remembers its latest lines, for a debug bundle. Start reading at LogSink.Write and LogSink.run.
 
 const (
 	// DefaultLogLimit is how many bytes of lines wait at most, besides those that
@@ -25,7 +24,7 @@ const (
 	// logBatchSize is how much is written at a time: what a pipe takes at once.
 	logBatchSize = 64 << 10
 
-	// logRetryPause is how long a Sink waits before it tries again what the output
+	// logRetryPause is how long a LogSink waits before it tries again what the output
 	// has refused.
 	logRetryPause = 250 * time.Millisecond
 )
@@ -35,7 +34,7 @@ const (
 // concurrently.
 type LogSink struct {
 	out   io.Writer
-	own   io.Closer // of out, when that is the Sink's
+	own   io.Closer // of out, if that is the sink's own descriptor
 	crash *crashOutput
 	limit int // bytes in lines
 
@@ -55,7 +54,7 @@ type LogSink struct {
 	recent  recentLog
 }
 
-// NewLogSink returns a Sink in front of out, which may block and fail as it likes and
+// NewLogSink returns a LogSink in front of out, which may block and fail as it likes and
 // stays the caller's. At most limit bytes of lines wait for it; a line that is
 // longer is dropped. It fails only when there are no file descriptors left. The
 // caller calls Close.
@@ -101,9 +100,8 @@ func (s *LogSink) Write(line []byte) (int, error) {
 	return taken, nil
 }
 
-// UseJSON says that the log is one JSON object a line from now on. The Sink's own lines are then,
-// too, and a line that is none, as from a library or the last words of the process, becomes the
-// message of an error.
+// UseJSON switches the log to one JSON object per line, including the sink's own warnings. A line that is not JSON,
+// such as one from a library or the final error of the process, is wrapped as the message of an error.
 func (s *LogSink) UseJSON() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,9 +139,8 @@ func (s *LogSink) Dropped() uint64 {
 	return s.dropped
 }
 
-// Close takes no more lines and waits until those that it has are written, for
-// patience at most. What is left then is lost, and the goroutine ends as soon
-// as the output lets go of it.
+// Close stops accepting lines, and waits up to timeout for the queued lines to be written. Lines that are left then
+// are lost, and the goroutine ends as soon as its current write returns.
 func (s *LogSink) Close(timeout time.Duration) {
 	s.once.Do(func() {
 		s.mu.Lock()
@@ -160,8 +157,7 @@ func (s *LogSink) Close(timeout time.Duration) {
 	})
 }
 
-// run writes lines until the Sink is closed and they are all written, or given
-// up.
+// run writes lines until the sink is closed and all lines are written, or until Close gives up.
 func (s *LogSink) run() {
 	defer close(s.ended)
 	defer s.own.Close() // nothing is to be done about it
@@ -183,8 +179,8 @@ func (s *LogSink) run() {
 	}
 }
 
-// take returns some of the lines that wait, after a word about those that are
-// missing before them; nil when there is nothing to say.
+// take removes the next batch of lines from the queue. The batch begins with a warning if lines were dropped. It is
+// nil if there is nothing to write.
 func (s *LogSink) take() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -214,9 +210,8 @@ func counted(lines uint64) string {
 	return fmt.Sprintf("%d lines of the log were", lines)
 }
 
-// deliver writes a batch, however often the output refuses it, and tells whether
-// to go on. Whatever was refused before may be taken later: a pipe in the file
-// system may get another reader, a disk may have room again.
+// deliver writes a batch, and retries after each error, because a named pipe may get another reader, and a disk may
+// get free space. It returns false if Close has given up.
 func (s *LogSink) deliver(batch []byte) bool {
 	for {
 		ended := s.crash.writing()

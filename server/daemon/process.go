@@ -26,10 +26,9 @@ func LimitMemory(ctx context.Context, memory admission.Memory) {
 	}
 }
 
-// HeedSignals takes the signals that must not end a daemon, until the function
-// that it returns is called: SIGHUP and SIGPIPE. SIGHUP calls reload, and reloads the master
-// key of keyring. Both may be nil. Without either it stays ignored where it is, as nohup wants it.
-// For the same time, a keyring with a master key watches its directories.
+// HeedSignals handles SIGHUP and SIGPIPE, which must not end a daemon, until stop is called. SIGHUP calls reload,
+// and reloads the master key of keyring. Both may be nil. If there is nothing to reload, a SIGHUP that is ignored
+// already, as under nohup, stays ignored. Until stop, a keyring with a master key also watches its directories.
 func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, keyring *encryption.Keyring) (stop func()) {
 	if !ownsProcess(ctx) {
 		return func() {}

@@ -22,6 +22,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 )
 
+// This file has the two commands that rebuild the meta-dir of a NameNode, together called renewal. 'dfs namenode
+// restore' rebuilds it from a backup, and 'dfs namenode recover' from its own state after the majority is lost.
+// Package renewal does the work; here are the flags, the choice of a backup, and the advice that is printed.
+
 const restoreSynopsis = `
 Create the meta-dir of a NameNode from a backup, after losing all NameNodes of a
 cluster. The NameNode started in it is the only member; others join as new ones.

@@ -47,6 +47,9 @@ func (e *exam) peers() (peers []peer) {
 	return peers
 }
 
+// cluster checks the network and the clock, and then reports the findings of the cluster's status. Each group in
+// the table takes the findings with its causes, or reports its text "well" if there are none. The last group has
+// nil causes, and takes all remaining findings.
 func (e *exam) cluster(ctx context.Context) {
 	s := e.Status
 	if s == nil {
@@ -83,7 +86,7 @@ func (e *exam) cluster(ctx context.Context) {
 			e.add(group.check, result, f.Reason, f.Advice...)
 			return true
 		})
-		if len(e.found) == before && s.Leader != "" { // without one, nothing else was judged
+		if len(e.found) == before && s.Leader != "" { // without one, nothing else was evaluated
 			e.ok(group.check, "%s", group.well)
 		}
 	}

@@ -20,9 +20,9 @@ const (
 	diskTimeout = 30 * time.Second
 	syncs       = 9
 	slowSync    = 100 * time.Millisecond // at which every change is noticeably slow
-	// quickestTurn is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
-	quickestTurn = 2 * time.Millisecond
-	leastFree    = 128 << 20
+	// fastestRotation is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
+	fastestRotation = 2 * time.Millisecond
+	leastFree       = 128 << 20
 )
 
 func (e *exam) disks(ctx context.Context) {
@@ -48,7 +48,7 @@ func (e *exam) disks(ctx context.Context) {
 	}
 }
 
-// directory checks one, and returns its device, "" when that is not known.
+// directory checks one directory, and returns its device, or "" if that is not known.
 func (e *exam) directory(dir string, reserve int64) (device string) {
 	keyring := new(encryption.Keyring)
 	if err := keyring.Unlock(dir); err != nil {
@@ -72,7 +72,7 @@ func (e *exam) directory(dir string, reserve int64) (device string) {
 		return m.Device
 	}
 	e.freeSpace(dir, there, reserve)
-	e.honesty(dir, &m, took)
+	e.checkFsync(dir, &m, took)
 	e.encryption(dir, m.Device, keyring.Report(dir))
 	return m.Device
 }
@@ -116,8 +116,8 @@ func (e *exam) freeSpace(dir, there string, reserve int64) {
 	e.ok("disks", "%s can be written, and has %s free beyond a reserve of %s.", dir, health.Size(free-reserve), health.Size(reserve))
 }
 
-// honesty looks for signs that an fsync does not reach the disk. Only a power cut proves that it does.
-func (e *exam) honesty(dir string, m *mounts.Mount, took time.Duration) {
+// checkFsync looks for signs that an fsync does not reach the disk. Only a power cut proves that it does.
+func (e *exam) checkFsync(dir string, m *mounts.Mount, took time.Duration) {
 	lax := slices.IndexFunc(m.Options, func(o string) bool {
 		return slices.Contains([]string{"nobarrier", "barrier=0", "volatile", "fsync=volatile", "fsync_mode=nobarrier"}, o)
 	})
@@ -129,7 +129,7 @@ func (e *exam) honesty(dir string, m *mounts.Mount, took time.Duration) {
 		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.Point, m.Options[lax]), "Remove that option from /etc/fstab, and remount.")
 	case strings.HasPrefix(m.Kind, "nfs") || strings.HasPrefix(m.Kind, "fuse") || m.Kind == "cifs" || m.Kind == "9p" || m.Kind == "overlay":
 		e.add("fsync", Warning, fmt.Sprintf("%s is stored on %s, where an fsync may not be durable.", dir, m.Kind), "Choose a directory on a local disk; in a container, a volume.")
-	case took < quickestTurn && e.spins(m.Device):
+	case took < fastestRotation && e.spins(m.Device):
 		e.add("fsync", Warning, fmt.Sprintf("An fsync in %s takes %s, too fast for the spinning disk that the kernel reports.", dir, took),
 			"A write cache may be acknowledging it: make sure that it has a battery, or that the hypervisor passes flushes on.")
 	case took > slowSync:

@@ -38,7 +38,7 @@ type Daemon struct {
 	Dirs       []string
 	Reserve    int64 // bytes that stay free on each disk; 0 when it has none of its own
 	SecretFile string
-	// Check judges its settings as a start would, and reads its secret file.
+	// Check validates its settings as a start would, and reads its secret file.
 	Check func() error
 }
 

@@ -135,7 +135,7 @@ func TestFsyncIsJudgedByItsTime(t *testing.T) {
 		want       Result
 	}{{"1", 100 * time.Microsecond, Warning}, {"1", 8 * time.Millisecond, OK}, {"0", 100 * time.Microsecond, OK}, {"0", time.Second, Warning}} {
 		e := &exam{ReadFile: func(string) ([]byte, error) { return []byte(c.rotational + "\n"), nil }}
-		if e.honesty("/data", &mounts.Mount{Kind: "xfs"}, c.took); e.found[0].Result != c.want {
+		if e.checkFsync("/data", &mounts.Mount{Kind: "xfs"}, c.took); e.found[0].Result != c.want {
 			t.Errorf("%+v: %+v", c, e.found)
 		}
 	}

@@ -96,7 +96,8 @@ func Resolve(dir string) string {
 	return dir
 }
 
-// CheckAuditFile accepts a file in a directory that the start creates first.
+// CheckAuditFile refuses an audit file that cannot be written. Its directory may be missing if the start creates
+// it, as one of the directories in created or as a parent of one.
 func CheckAuditFile(flag, name string, created ...string) error {
 	if name == "" {
 		return nil

@@ -3,5 +3,5 @@
 //
 // Start reading at Loader in source.go. The flags are in namenode.go, datanode.go and gateway.go;
 // those for settings of the cluster derive from package clusterconfig (local.go).
-// description.go and check.go judge them without a start. protocols.go is the gateway that they describe.
+// description.go and check.go validate them without a start. protocols.go is the gateway that they describe.
 package roles

@@ -21,13 +21,12 @@ func (f *daemonFlags) adapt(one *flag.Flag) {
 	}
 }
 
-// checkGiven refuses what was given for a flag and makes no sense for any of its
-// kind: an empty text, which is never a default; a number below zero, and zero,
-// unless that means "off" for one of zeroIsOff.
+// checkGiven refuses values that make no sense for any flag: an empty string, a negative number, and zero. Zero is
+// allowed for the flags in zeroIsOff, where it means "off". Defaults are not checked.
 func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
 	f.VisitAll(func(given *flag.Flag) {
 		setting := f.settings.Set.Lookup(given.Name)
-		getter, plain := given.Value.(flag.Getter) // any other kind has judged its value in Set
+		getter, plain := given.Value.(flag.Getter) // any other kind has validated its value in Set
 		if err != nil || !plain || setting == nil || !setting.Changed {
 			return
 		}
@@ -69,8 +68,7 @@ func compare[T int | uint64 | time.Duration | arguments.Size](a, b T) int {
 	return 0
 }
 
-// CheckEach applies a check to each value that a flag has; none is no mistake
-// here. It says which flag it was.
+// CheckEach calls check on each value of a flag, and skips empty values. The error names the flag.
 func CheckEach[T any](name string, check func(string) (T, error), values ...string) error {
 	for _, value := range values {
 		if value == "" {

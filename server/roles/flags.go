@@ -55,15 +55,15 @@ func newDaemonFlags(role settings.Role, from Source, synopsis string, lists ...s
 	return f
 }
 
-// access adds the flags that say whom a daemon answers and dials. What is what its secret
-// file holds.
+// access adds the flags -secret-file, -insecure and -allow-link-local. The argument what describes the content of
+// the secret file, for the help.
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
 	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, *secretFile), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "give everyone on the network full access; with -secret-file, until 'dfs admin secure require'")
 	f.BoolVar(linkLocal, "allow-link-local", false, "also connect to link-local addresses, where clouds serve credentials; backups to S3 need it to use the role of the machine")
 }
 
-// masterKey adds that flag. What it returns is called after parse.
+// masterKey adds the flag -master-key. Call the returned function after parse to get the keyring.
 func (f *daemonFlags) masterKey(what string) func() (*encryption.Keyring, error) {
 	file := f.String("master-key", "", "`file` with the key that unlocks or encrypts "+what+"; SIGHUP reloads it; the default is $"+arguments.MasterKeyVariable)
 	return func() (*encryption.Keyring, error) {
@@ -124,7 +124,7 @@ func (f *daemonFlags) help() string {
 	return help
 }
 
-// fill sets what the command line has left open.
+// fill sets the flags that are not on the command line from their variables and the config file.
 func (f *daemonFlags) fill() error {
 	f.VisitAll(func(one *flag.Flag) {
 		if one.Name != "version" {

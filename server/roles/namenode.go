@@ -164,7 +164,7 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 	return nil
 }
 
-// fewestSnapshotEntries is how often a small namespace is snapshotted by default.
+// fewestSnapshotEntries is the default number of log entries between two snapshots of a small namespace.
 const fewestSnapshotEntries = 8192
 
 // shortestTimeout is the shortest -heartbeat-timeout that Raft can keep to.

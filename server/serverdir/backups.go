@@ -21,12 +21,13 @@ import (
 
 const (
 	backupShare = 20 // the backups take a twentieth of their disk at most, or else only the newest stays
-	// raftSpace is left to the Raft log, besides room for two snapshots, which are as large as an
-	// uncompressed backup. It is below the reserve of a DataNode, so a disk full of chunks still takes backups.
+	// raftSpace stays free for the Raft log, besides space for two snapshots, each as large as an uncompressed
+	// backup. It is below the reserve of a DataNode, so a disk that is full of chunks still takes backups.
 	raftSpace = 64 << 20
 )
 
-// boundedShelf keeps backups on the disk of the meta-dir without crowding it.
+// boundedShelf is a backup.Shelf, a place for backups, on the disk of the meta-dir. It deletes old backups, and
+// refuses new ones, so that the NameNode does not run out of space.
 type boundedShelf struct {
 	backup.Directory
 	space func(dir string) (free, size int64, err error)
@@ -78,7 +79,7 @@ func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer
 		}
 		return s.prune(ctx, "", snapshot)
 	}}
-	if _, err := s.prune(ctx, "", 0); err != nil { // even an empty file needs room
+	if _, err := s.prune(ctx, "", 0); err != nil { // even an empty file needs free space
 		return err
 	}
 	err := s.Directory.Put(ctx, name, func(w io.Writer) error {
@@ -92,9 +93,9 @@ func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer
 	return err
 }
 
-// prune removes the oldest backups until the others are within their share, and there is room for
-// one of twice the size of the newest. That one always stays. It returns how large the next may be.
-// Snapshot is the size of one in bytes, or 0 if that is not known.
+// prune removes the oldest backups until the rest fit into their share of the disk, and there is free space for a
+// backup of twice the size of the newest. The newest backup always stays. It returns how large the next backup may
+// be. Snapshot is the size of a Raft snapshot in bytes, or 0 if that is not known.
 func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) (freeSpace int64, err error) {
 	files, total, err := s.files(ctx, newest)
 	if err != nil {

@@ -85,11 +85,14 @@ func (d *Dir) FollowRotation(path string, leader entry.SecretReply) (SecretFile,
 	return after, nil
 }
 
-// following returns the text that the file should have, "" if it stays as it is.
+// following returns the text that the secret file should have according to the leader, or "" if it stays as it is.
+// A rotation changes the file in three cases. When a new secret arrives, it is added, and the secrets that the
+// leader has dropped are removed. When the rotation is complete, all secrets but the added one are removed. When
+// the rotation is abandoned, the added secret is removed.
 func (f SecretFile) following(leader entry.SecretReply) (string, error) {
 	held := f.Fingerprints()
 	if len(leader.Active) == 0 || !slices.Contains(held, leader.Active[0]) {
-		return "", nil // it has missed a rotation, and needs all that it has
+		return "", nil // this server has missed a rotation, and must keep all its secrets
 	}
 	arrives := leader.NextText != "" && !slices.Contains(held, leader.Next)
 	complete := len(leader.Active) == 1 && f.Added == leader.Active[0]

@@ -51,13 +51,13 @@ type Cluster struct {
 	admin.Group // without a Leader if there is none, and then nothing else is known
 	DataNodes   []admin.Node
 	Enrolled    []string // IDs that DataNodes have used
-	Encrypted   bool     // its chunk traffic is
+	Encrypted   bool     // chunk traffic uses TLS
 	Addresses   []string // that its servers share
 
 	access client.Config
 }
 
-// Survey asks some NameNodes. If none responds, the Cluster is empty.
+// Survey asks the NameNodes at urls for what a new server has to know. If none responds, the Cluster is empty.
 func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cluster, error) {
 	var text string
 	for _, secret := range secrets.All {
@@ -96,8 +96,8 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	return cluster, err
 }
 
-// Reserve tells whether a name is left to the server at ownURL, of several that join under it at
-// the same moment. It takes an advisory lock, which expires when the winner has long registered.
+// Reserve claims a name for the server at ownURL, and tells whether it has won, in case several servers join under
+// that name at the same moment. It takes an advisory lock, which expires long after the winner has registered.
 func (c *Cluster) Reserve(ctx context.Context, name dfs.NodeID, ownURL string) (bool, error) {
 	names, err := client.New(c.access)
 	if err != nil {

@@ -76,6 +76,6 @@ func Volunteer(ctx context.Context, c *client.Client, member admin.Address, limi
 	})
 }
 
-// ByItself marks the changes that are made with a context as the cluster's own, and no operator's.
-// No role may be started with it.
+// ByItself returns a context whose requests are marked as made by the cluster itself, and not by an operator. No
+// role may be started with that context.
 func ByItself(ctx context.Context) context.Context { return dfs.Traced(ctx, dfs.ServerTrace) }

@@ -34,7 +34,8 @@ type Name struct {
 // genericHostname matches what installers and container engines choose, which tells no machines apart.
 var genericHostname = regexp.MustCompile(`^(localhost|debian|ubuntu|fedora|archlinux|nixos|alpine|raspberrypi|[0-9a-f]{12})$`)
 
-// names returns those that the machine would like, the best first.
+// names returns the candidate names of the machine, the best first. The hostname is a candidate only if the server
+// advertises an IP address other than loopback, and the hostname is a valid ID and not generic.
 func (m *Machine) names() []dfs.NodeID {
 	if m.Asked != "" {
 		return []dfs.NodeID{m.Asked}
@@ -49,8 +50,8 @@ func (m *Machine) names() []dfs.NodeID {
 	return []dfs.NodeID{Peer{Host: short, Port: m.Self.Port}.ID(nil), byAddress}
 }
 
-// NameOf chooses the name of a new server. It gets that of a server in the cluster only with that
-// server's disks, or at its address: a name alone may be that of a machine which is just rebooting.
+// NameOf chooses the name of a new server. The server takes over the name of an existing server only if it has that
+// server's disks or its address. An equal name is not enough, because its owner may just be rebooting.
 func (c *Cluster) NameOf(m Machine) (Name, error) {
 	id := m.DataNodeID
 	if id == "" {
@@ -74,6 +75,9 @@ func (c *Cluster) NameOf(m Machine) (Name, error) {
 	return name, nil
 }
 
+// chooseID names a server that has no adopted data directory. It reuses the name of a DataNode at the same address,
+// if this machine could have chosen that name. Otherwise it takes the first free candidate, or else a numbered
+// name. It fails if a candidate belongs to a server that is down, or if the name of --id is taken.
 func (c *Cluster) chooseID(m *Machine) (dfs.NodeID, error) {
 	names := m.names()
 	for _, n := range c.DataNodes {

@@ -3,7 +3,7 @@
 //
 //   - One for the dashboard goes to a NameNode. The relay proves that it has the secret, so the
 //     NameNode believes what it says of the browser's connection.
-//   - A question that any NameNode answers, such as the status or the metrics, goes to one with
+//   - A query that any NameNode can serve, such as the status or the metrics, goes to one with
 //     the rights of the caller, and no more.
 //   - It answers /health and /ready itself.
 //   - All others get the response of a follower: a redirect to the leader.

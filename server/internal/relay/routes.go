@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// queries are passed on, because those who ask them follow no redirect: monitors drop their
-// credentials at one, and clients ask each address that they know.
+// queries are the routes that the relay proxies, because their callers follow no redirect: monitors drop their
+// credentials at a redirect, and clients ask each address that they know.
 var queries = []protocol.Route{
 	protocol.GetLeader, protocol.GetStatus, protocol.GetHistory, protocol.GetLoginOptions,
 	protocol.Metrics, protocol.NodeMetrics, protocol.NodeHealth,

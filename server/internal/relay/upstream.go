@@ -21,15 +21,15 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second // for each NameNode, with the handshake
-	// responseTimeout is how long a NameNode may take to begin the response to a question.
+	// responseTimeout is how long a NameNode may take to begin the response to a query.
 	responseTimeout = 20 * time.Second
 	idleTimeout     = 30 * time.Second // of a kept connection
 )
 
-// way is how requests are passed on.
+// way selects how a reverse proxy forwards requests.
 type way struct {
-	dashboard bool // they stay with one NameNode; others prefer the leader
-	operator  bool // the connection proves the secret
+	dashboard bool // requests stay with one NameNode; otherwise they prefer the leader
+	operator  bool // the connection uses the operator's certificate, which proves the cluster secret
 }
 
 func (r *Relay) newUpstream(w way) *httputil.ReverseProxy {
@@ -65,7 +65,7 @@ func (r *Relay) modifyResponse(response *http.Response) error {
 	if response.StatusCode != http.StatusOK {
 		return nil
 	}
-	// The NameNode has accepted the request, so its connection is not closed to make room.
+	// The NameNode has accepted the request, so its connection is not closed to admit another.
 	admission.ConnectionOf(response.Request.Context()).Busy()
 	if response.Request.URL.Path == protocol.Metrics.Pattern {
 		return keepClusterGauges(response)

@@ -27,7 +27,7 @@ const (
 	Gateway  Role = "gateway"
 )
 
-// File is a config file that was read. Its keys are not judged yet.
+// File is a config file that was read. Its keys are not validated yet.
 type File struct {
 	Name     string
 	Sections []Section // in their order, none twice; none if it has only comments

@@ -147,8 +147,8 @@ func (f *Flags) set(flag *pflag.Flag, value, origin string) error {
 	return nil
 }
 
-// Locate puts before a complaint where its cause was written: the line or the variable of the
-// first flag that it names and that was set, or else the file. Nil stays nil; anything else
+// Locate prefixes an error with the place where the bad setting was written: the FILE:LINE or the variable of the
+// first flag that the message names and that was set, or else the config file. Nil stays nil; any other error
 // becomes an *arguments.Error.
 func (f *Flags) Locate(complaint error) error {
 	if complaint == nil {
