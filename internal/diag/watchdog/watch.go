@@ -67,10 +67,7 @@ func (w *Watch) Run(ctx context.Context, changed func(error)) {
 		err := w.look(now.Sub(last))
 		last = now
 		before := w.Standstill()
-		w.still.Store(nil)
-		if err != nil {
-			w.still.Store(&err)
-		}
+		w.still.Store(&err)
 		if (err == nil) != (before == nil) {
 			changed(err)
 		}
