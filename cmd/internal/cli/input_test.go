@@ -41,6 +41,8 @@ func TestNothingIsDropped(t *testing.T) {
 		"namenode restore _":                  "FILE is empty",
 		"admin key new a --root /a --root /b": "--root is given twice",
 		"admin grant a write:/a,read:/b":      "several grants",
+		"admin grant a read:/a,backup-all:/b": "several grants",
+		"admin grant a backup:/,backup-keys":  "several grants",
 		"admin kept --yes-i-lose -1":          "--delete",
 		"dev --secret-file s":                 "--secret-file has no effect",
 		"_":                                   "argument 1 is empty",

@@ -212,7 +212,7 @@ func checkKey(args []string) error {
 
 // checkSeparate refuses a list of grants in one argument, which would be read as one odd path.
 func checkSeparate(grants []string) error {
-	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own|backup|buckets):/|,(admin|metrics|all-users)$`).MatchString); i >= 0 {
+	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own|backup|backup-all|buckets):/|,(admin|metrics|all-users|backup-keys)$`).MatchString); i >= 0 {
 		return arguments.Errorf("%q looks like several grants: give each one separately", grants[i])
 	}
 	return nil
