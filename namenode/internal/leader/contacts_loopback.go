@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -22,6 +23,7 @@ func (p *Prober) farMember(id dfs.NodeID) (far fsm.Member, found bool) {
 
 // CheckNotLoopback refuses loopback addresses if some member has a URL that is not loopback, because on that
 // member's machine they would lead elsewhere. addresses maps the name of a flag to the address that it sets.
+// id names the NameNode that advertises them, and is empty for a DataNode.
 func (p *Prober) CheckNotLoopback(id dfs.NodeID, addresses map[string]string) error {
 	far, found := p.farMember(id)
 	if !found {
@@ -29,7 +31,7 @@ func (p *Prober) CheckNotLoopback(id dfs.NodeID, addresses map[string]string) er
 	}
 	for _, setting := range slices.Sorted(maps.Keys(addresses)) {
 		if address := addresses[setting]; address != "" && dfs.IsLoopback(address) {
-			return dfs.Errorf(dfs.Unreachable, "%s advertises the loopback address %s, which members on other machines cannot reach (%s at %s); set %s to an address that they all reach", id, address, far.ID, far.URL, setting)
+			return dfs.Errorf(dfs.Unreachable, "%s advertises the loopback address %s, which members on other machines cannot reach (%s at %s); set %s to an address that they all reach", cmp.Or(id, "this DataNode"), address, far.ID, far.URL, setting)
 		}
 	}
 	return nil
