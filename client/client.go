@@ -156,7 +156,7 @@ func newClient(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
-	parallelism, stallTimeout := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultWaitTimeout)
+	parallelism, waitTimeout := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultWaitTimeout)
 	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Result: resultOf, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
 	c.internalsHandle = clientcore.NewHandle(internals{c.session, c})
 	c.names = namenodes.New(c.session, c.crew, log)
@@ -173,11 +173,11 @@ func newClient(config Config) (*Client, error) {
 	}
 	c.uploads = upload.New(upload.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
-		Parallelism: parallelism, Timeout: timeout, StallTimeout: stallTimeout, Warm: longRunning, Streams: config.Relayed, ChunkSize: names.ChunkSize,
+		Parallelism: parallelism, Timeout: timeout, StallTimeout: waitTimeout, Warm: longRunning, Streams: config.Relayed, ChunkSize: names.ChunkSize,
 	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
-		Parallelism: parallelism, Timeout: stallTimeout, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
+		Parallelism: parallelism, Timeout: waitTimeout, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
 	})
 	c.edits = &writebuffer.Client{Session: c.session, Names: c.names, Uploads: c.uploads, Downloads: c.downloads, Buffers: &c.buffers}
 	return c, nil
