@@ -63,6 +63,9 @@ func warnOfExpiry(ctx context.Context, c *client.Client, expires time.Time, log 
 			if err == nil { // else the mount's own requests report the failure
 				expires = latest
 			}
+			if expires.IsZero() { // a key that never expires has replaced the login
+				return
+			}
 			if time.Until(expires) <= expiryNotice && !expires.Equal(warned) && ctx.Err() == nil {
 				log.Warn(expiryWarning(expires))
 				warned = expires
