@@ -125,7 +125,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"namenode -memory=", "128MiB or more"},
 		{"namenode -meta-dir /x -backup-dir /x/b", "backup-dir outside"},
 		{"namenode -balance=x", "-balance"},
-		{"namenode -finalize-after -2h", "-finalize-after cannot be -2h"},
+		{"namenode -finalize-after -2h", `-finalize-after: "-2h" is below zero`},
 		{"upload --chunk-size 4XB a b", "4MiB"},
 		{"upload --chunk-size 5 a b", "--chunk-size"},
 		{"upload --chunk-size 0 a b", "--chunk-size"},
@@ -177,9 +177,9 @@ func TestWrongCommandLines(t *testing.T) {
 		{"mv a b//c", "empty"},
 		{"upload a b//c", "empty"},
 		{"download a//b", "empty"},
-		{"upload --replication two a b", "that is not a number"},
-		{"upload --parallel 99999999999999999999 a b", "too large"},
-		{"dev --http-port x", "that is not a number"},
+		{"upload --replication two a b", "must be an integer"},
+		{"upload --parallel 99999999999999999999 a b", "must be an integer"},
+		{"dev --http-port x", "must be an integer"},
 		{"namenode -snapshot-threshold x", "-snapshot-threshold"},
 	} {
 		expectUsageError(t, test.says, strings.Fields(test.args)...)

@@ -202,7 +202,13 @@ func TestADatabaseInUseIsRepairedOrItsWriterIsToldToStop(t *testing.T) {
 		draft, err := s.near.EditShared(t.Context(), entry, nil, client.NewScratch(t.TempDir(), 1<<20, 1))
 		s.must(err)
 		defer draft.Close()
-		whileWriting := func(code int, words string) {
+		overwrite := func(n int) error {
+			_, err := draft.WriteAt(fmt.Append(nil, n), mendChunk+10)
+			return err
+		}
+		// This change waits for no disk, so its commits are certain to come while the repair waits for one.
+		grow := func(int) error { return draft.Grow(draft.Size() + 1) }
+		whileWriting := func(change func(int) error, code int, words string) {
 			s.destroy(s.chunksOf("/table")[0])
 			s.scrub(1)
 			for _, node := range []dfs.NodeID{"dn1", "dn2", "dn3"} {
@@ -214,7 +220,7 @@ func TestADatabaseInUseIsRepairedOrItsWriterIsToldToStop(t *testing.T) {
 			defer stop()
 			writer.Go(func() {
 				for n := 0; dfs.Sleep(ctx, 20*time.Millisecond) == nil; n++ {
-					if _, err := draft.WriteAt(fmt.Append(nil, n), mendChunk+10); err != nil {
+					if err := change(n); err != nil {
 						t.Error(err)
 					}
 					if err := draft.Merge(client.Attributes{}); err != nil {
@@ -224,10 +230,10 @@ func TestADatabaseInUseIsRepairedOrItsWriterIsToldToStop(t *testing.T) {
 			})
 			s.dfs(code, words, "offsite", "restore", vault, "dfs:/", "--mend-only")
 		}
-		whileWriting(0, "1 files mended")
+		whileWriting(overwrite, 0, "1 files mended")
 		s.awaitHealthy()
 		s.dropUnused(vault)
-		whileWriting(1, "stop its writer")
+		whileWriting(grow, 1, "stop its writer")
 		s.dfs(0, "1 files mended", "offsite", "restore", vault, "dfs:/", "--mend-only")
 	})
 }

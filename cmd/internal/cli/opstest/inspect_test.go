@@ -99,7 +99,7 @@ func TestLocateAndScrub(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 3)
 		run := func(want int, args ...string) string { t.Helper(); return operator(t, cluster, want, args...) }
-		files := map[string][]byte{"/d/small": inproc.Content(1000, 1), "/d/sub/large": inproc.Content(100<<10, 2), "/other": inproc.Content(10, 3)}
+		files := map[string][]byte{"/d/small": inproc.Content(1000, 1), "/d/sub/large": inproc.Content(300<<10, 2), "/other": inproc.Content(10, 3)}
 		for path, data := range files {
 			store(t, c, path, data, 1<<20)
 		}
