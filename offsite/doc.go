@@ -4,7 +4,9 @@
 // both. Package archive has the format, and package target the stores.
 //
 // A run adds one restore point, or point for short, and a runner is the process that makes runs. The base of a run
-// is the newest point that it can read. Package archive explains pages, packs and blobs.
+// is the newest point that it can read. A point lists pages, and a page lists entries: files and directories. A blob
+// is a compressed piece of a chunk, and a pack is an object with many blobs. A checkpoint lists the blobs that an
+// unfinished run has stored, and a note names damaged packs. A cold object must be thawed before it can be read.
 //
 //   - run.go, send.go: a run, in three walks of one snapshot. index.go is what it knows of the archive.
 //   - unused.go: the overwritten parts of chunks, which a run stores too

@@ -54,6 +54,8 @@ func (d damagedFile) Unwrap() error { return d.error }
 
 // find returns what is at the path of an entry, or nil. It skips the lookup if the place is known to be free.
 func (r *restore) find(ctx context.Context, e *archive.Entry) (*Existing, error) {
+	// The place is free if the destination was empty, or if a dry run would only have made the parent. But a noncurrent
+	// version may meet what this restore has just written.
 	if _, absent := r.absent.Load(e.Parent()); r.empty && (r.DryRun || !e.Noncurrent()) || absent {
 		return nil, nil
 	}
@@ -69,13 +71,13 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	if r.Force {
 		found.how = ForGood
 	}
-	if r.Force && r.cluster == nil && !r.DryRun {
+	if r.Force && r.cluster == nil && !r.DryRun { // a local file is replaced unseen
 		return found, nil
 	}
 	// A version is never written twice. One that was superseded during its run is listed twice.
 	writesAnyway := r.Force && !e.Noncurrent() && !r.versioned(e)
 	there, err := r.find(ctx, e)
-	differing := ToTrash
+	differing := ToTrash // how a file with other content is replaced
 	if r.skipsTrash[e.Path] {
 		differing = ForGood
 	}
@@ -83,7 +85,7 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 		return finding{how: differing}, nil
 	}
 	if writesAnyway && there == nil {
-		found.how = Keep
+		found.how = Keep // a file that appears meanwhile must not be overwritten unseen
 	}
 	if err != nil || there == nil {
 		return found, err
@@ -95,7 +97,7 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	if writesAnyway {
 		found.redundant = r.cluster != nil && r.isRedundant(there, e)
 		if found.redundant {
-			found.how.Version = there.Version
+			found.how.Version = there.Version // skip the trash only for the very version that was compared
 		} else if there.Type != archive.Directory {
 			found.how = differing
 		}
@@ -103,6 +105,7 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	}
 	found.present, err = r.isPresent(ctx, there, e)
 	switch {
+	// Force replaces a file that cannot be read.
 	case errors.As(err, new(damagedFile)) && r.Force && !e.Noncurrent():
 		return found, nil
 	case err == nil && !found.present && !r.Force && !e.Noncurrent():
@@ -139,7 +142,7 @@ func (r *restore) isRedundant(there *Existing, e *archive.Entry) bool {
 			return false
 		}
 	}
-	if r.isArchived(there, e) && r.sameCluster && there.Version == e.Version {
+	if r.isArchived(there, e) && r.sameCluster && there.Version == e.Version { // the very file that was archived
 		return true
 	}
 	if listed, _ := r.damageOf(there); listed {
@@ -218,7 +221,7 @@ func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if part.Size == part.Bytes {
+		if part.Size == part.Bytes { // a whole blob: its hash saves reading the archive
 			if sha256.Sum256(data) != part.SHA256 {
 				return false, nil
 			}

@@ -8,6 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file serves the repair of lost chunks (mend.go).
+
 // finder matches archived entries with lost chunks, and gives each chunk the parts that may hold its bytes.
 // Usually a blob has the ID of the chunk. But compaction and a restore give a file new chunks; then the bytes are
 // looked for at the same offsets of the archived file. Versions, sizes and times only say where to look; the
@@ -75,6 +77,7 @@ func (f *finder) look(e *archive.Entry, path string, sameCluster bool) {
 			u.chunk.addExtent(e, u.Extent)
 		}
 		for _, u := range f.byInode[e.Inode] {
+			// GrownFrom is the version since which the file has only been appended to, or 0.
 			if u.GrownFrom != 0 && u.GrownFrom <= e.Version { // one of the two is the beginning of the other
 				u.chunk.addExtent(e, u.Extent)
 			} else if e.Version < u.Version {

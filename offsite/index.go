@@ -39,9 +39,9 @@ type fileRow struct {
 
 type blobRow struct {
 	sum                         archive.Hash
-	next, pack                  int32
-	from, bytes, offset, length int32
-	live                        bool
+	next, pack                  int32 // the chunk's next row in blobs; its row in packs
+	from, bytes, offset, length int32 // its range in the chunk, and its range in the pack
+	live                        bool  // the snapshot still needs it; see markLive
 }
 
 type packRow struct {
@@ -96,6 +96,7 @@ func (x *index) addBlob(b *archive.Blob, locked bool) {
 	x.link(b.Source(), row)
 }
 
+// rowOf returns the row for a blob, and adds its pack to the index if that is new. The caller holds mu.
 func (x *index) rowOf(b *archive.Blob, locked bool) blobRow {
 	pack, known := x.numbers[b.Pack]
 	if !known {
@@ -105,6 +106,7 @@ func (x *index) rowOf(b *archive.Blob, locked bool) blobRow {
 	return blobRow{sum: b.SHA256, pack: pack, from: int32(b.From), bytes: int32(b.Bytes), offset: int32(b.Offset), length: int32(b.Length)}
 }
 
+// link adds a blob at the head of its chunk's list, and returns its number. The caller holds mu.
 func (x *index) link(chunk archive.Chunk, row blobRow) int32 {
 	row.next = x.chunks[chunk]
 	x.chunks[chunk], x.blobs = int32(len(x.blobs)), append(x.blobs, row)
@@ -116,6 +118,7 @@ func (x *index) link(chunk archive.Chunk, row blobRow) int32 {
 func (x *index) find(e Extent) (best int32) {
 	for i := x.chunks[e.Chunk]; i != 0; i = x.blobs[i].next {
 		b, other := &x.blobs[i], &x.blobs[best]
+		// The blob contains the extent, is usable, and is larger than the best so far, or as large and earlier.
 		if b.from <= e.From && e.From+e.Size <= b.from+b.bytes && !x.packs[b.pack].unusable && (b.bytes > other.bytes || b.bytes == other.bytes && b.from < other.from) {
 			best = i
 		}
@@ -212,7 +215,7 @@ func (x *index) settle(claims []int32, blobs []archive.Blob) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i, claim := range claims {
-		row := x.rowOf(&blobs[i], true)
+		row := x.rowOf(&blobs[i], true) // a pack of this run was locked when it was written
 		row.next = x.blobs[claim].next
 		x.blobs[claim] = row
 	}
@@ -225,7 +228,7 @@ func (x *index) use(extents []Extent) (content []archive.Range, ok bool) {
 	defer x.mu.Unlock()
 	for _, e := range extents {
 		b := &x.blobs[x.find(e)]
-		if b.pack == 0 {
+		if b.pack == 0 { // no blob, or only a claim
 			return nil, false
 		}
 		x.packs[b.pack].used = true

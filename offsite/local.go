@@ -33,7 +33,7 @@ type Local struct {
 	root *os.Root // which no path and no symbolic link can leave
 	top  string   // the name of the first entry in it
 
-	flusher *flusher
+	flusher *flusher // makes written files durable
 	escaped sync.Map // by Entry.Path, the names of directories and linked files that are not stored as they are
 }
 
@@ -44,6 +44,7 @@ func (l *Local) Close() {
 	}
 }
 
+// localError gives an error of the operating system a dfs code, unless it has one.
 func localError(err error) error {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	if _, coded := errors.AsType[*dfs.Error](err); err == nil || coded {
@@ -83,7 +84,7 @@ func (l *Local) nameAt(entryPath string) string {
 // owner until those are applied.
 func createMode(e *archive.Entry, usual fs.FileMode) fs.FileMode {
 	if e.Attributes.HasPermissions() {
-		return usual & 0o700
+		return usual & 0o700 // only the owner's bits
 	}
 	return usual
 }
@@ -162,7 +163,7 @@ func closeExisting(dir *archive.Entry, there fs.FileInfo, chmod func(fs.FileMode
 	if dir.MTime.IsZero() || !posix.FromStored(fs.ModeDir, dir.Attributes).Private() {
 		return nil
 	}
-	return chmod(there.Mode()&^0o077 | 0o700)
+	return chmod(there.Mode()&^0o077 | 0o700) // nothing for group and others, all for the owner
 }
 
 // Mkdir is part of Destination.
@@ -202,7 +203,7 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 	switch info.Mode().Type() {
 	case fs.ModeDir:
 		there.Type = archive.Directory
-	case 0:
+	case 0: // a regular file
 		there.Type = archive.File
 	case fs.ModeNamedPipe:
 		if node, _ := e.Attributes.Node(); node.Type == fs.ModeNamedPipe {
@@ -220,7 +221,7 @@ type localFile struct{ *os.File }
 
 func (f localFile) SkipHole(offset int64) int64 {
 	data, err := f.Seek(offset, unix.SEEK_DATA)
-	if errors.Is(err, unix.ENXIO) {
+	if errors.Is(err, unix.ENXIO) { // no data from the offset on
 		return math.MaxInt64
 	} else if err != nil { // the file system does not tell
 		return offset
@@ -232,7 +233,7 @@ func (f localFile) SkipHole(offset int64) int64 {
 func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how Replacing) error {
 	node, _ := e.Attributes.Node()
 	switch {
-	case e.Size > 0:
+	case e.Size > 0: // a file with content is a regular one, whatever its attributes say
 		node = dfs.Node{}
 	case node.Type == fs.ModeSocket:
 		l.Warn(fmt.Sprintf("%.300q is left out: it is a socket", e.Path))
@@ -240,12 +241,12 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 	case node.Type&fs.ModeDevice != 0:
 		return dfs.Errorf(dfs.Invalid, "a device (%s) is restored only into a cluster", node)
 	}
-	var lacks error
+	var notKept error
 	describe := func(partial string, file *os.File) error {
-		if lacks = l.describe(partial, file, e); errors.Is(lacks, posix.ErrNotKept) {
+		if notKept = l.describe(partial, file, e); errors.Is(notKept, posix.ErrNotKept) {
 			return nil
 		}
-		return lacks
+		return notKept
 	}
 	err := l.place(e, how != Keep, func(partial string) error {
 		if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
@@ -266,7 +267,7 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 		}
 		return cmp.Or(err, file.Close())
 	})
-	return cmp.Or(err, lacks)
+	return cmp.Or(err, notKept)
 }
 
 func (l *Local) makePipe(name string, e *archive.Entry, describe func(string, *os.File) error) error {
@@ -284,6 +285,7 @@ func (l *Local) makePipe(name string, e *archive.Entry, describe func(string, *o
 	return describe(name, pipe)
 }
 
+// fill writes the ranges of a file, and extends it if it ends in a hole.
 func fill(file *os.File, e *archive.Entry, content Content) error {
 	end := int64(0)
 	for byteRange, err := range content {
@@ -310,7 +312,7 @@ func (l *Local) place(e *archive.Entry, replace bool, create func(partial string
 	name := l.name(e)
 	partial := Partial(name)
 	err := create(partial)
-	if errors.Is(err, fs.ErrExist) {
+	if errors.Is(err, fs.ErrExist) { // left by an interrupted restore
 		if err = l.root.Remove(partial); err == nil {
 			err = create(partial)
 		}

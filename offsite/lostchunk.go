@@ -12,6 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file serves the repair of lost chunks (mend.go): it joins pieces from the archive into the original chunk.
+
 // Why a file stays damaged, besides damage of the archive. docs/reference/copies.md says what to do about each.
 var (
 	errNotArchived = errors.New("the archive lacks the lost bytes; they were written after its last point, left out, or pruned")
@@ -40,6 +42,7 @@ type part struct {
 	certain bool
 }
 
+// partKey identifies a part, so that none is tried twice.
 type partKey struct {
 	from, to int64
 	places   uint64 // a hash of the locations of the ranges' blobs
@@ -60,6 +63,7 @@ func newLostChunk(c protocol.LostChunk) *lostChunk {
 
 func (c *lostChunk) length() int64 { return int64(c.Content.Length) }
 
+// add takes a part, unless the chunk is stored again already, or the part was seen before.
 func (c *lostChunk) add(p part) {
 	if c.why == nil {
 		return
@@ -79,7 +83,7 @@ func (c *lostChunk) add(p part) {
 // addBlob takes a blob that was filed under the ID of the chunk.
 func (c *lostChunk) addBlob(b *archive.Blob) {
 	certain := b.ChunkBytes == c.length() && b.ChunkCRC32C == c.Content.Checksum
-	if certain || b.ChunkBytes == 0 {
+	if certain || b.ChunkBytes == 0 { // 0: an old blob, which knows only the ID of its chunk
 		c.add(part{b.From, b.From + b.Bytes, []archive.Range{{At: b.From, Size: b.Bytes, Blob: *b}}, certain})
 	}
 }
@@ -92,7 +96,7 @@ func (c *lostChunk) addExtent(e *archive.Entry, x protocol.Extent) {
 	}
 	ranges := clip(e.Content, x.Offset, end)
 	for i := range ranges {
-		ranges[i].At += x.Skip - x.Offset
+		ranges[i].At += x.Skip - x.Offset // from offsets in the file to offsets in the chunk
 	}
 	c.add(part{x.Skip, x.Skip + end - x.Offset, ranges, false})
 }
@@ -197,7 +201,7 @@ func (c *lostChunk) rebuild(read rangeReader) ([]byte, error) {
 		c.parts = slices.DeleteFunc(c.parts, func(p part) bool { return slices.Contains(guesses, p.key()) })
 		return c.rebuild(read)
 	}
-	if c.Size == c.length() {
+	if c.Size == c.length() { // it was stored uncompressed
 		return data, nil
 	}
 	stored := compressed.Compress(data)

@@ -54,21 +54,21 @@ type mender struct {
 	*restore
 	archive *archive.Archive
 	points  []archive.Object // the oldest first
-	pages   archive.Listing
+	pages   archive.Listing  // of the archive
 	packs   archive.Listing
 	dir     string // that the points are of
 
-	working    iolock.Mutex // guards what follows
-	top        string
+	working    iolock.Mutex          // guards what follows
+	top        string                // see Losses.Top
 	read       rangeReader           // with the caches of one page
 	tried      map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
-	back       map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
-	rewritten  map[rewrite]bool
-	rejections map[string]error // of rewrites, by path: a file in use has another version each time
-	states     map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
-	damaged    map[string]error // by path, as last listed; in a dry run, as they would be
-	snapshots  map[string]bool  // those that are damaged, likewise
-	mended     []string         // paths; in order after a round
+	shardsBack map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
+	rewritten  map[rewrite]bool      // the rewrites that were tried, and whether they succeeded
+	rejections map[string]error      // of rewrites, by path: a file in use has another version each time
+	states     map[uint64]error      // by version: why a file is damaged, or nil if a dry run would repair it
+	damaged    map[string]error      // by path, as last listed; in a dry run, as they would be
+	snapshots  map[string]bool       // those that are damaged, likewise
+	mended     []string              // paths; in order after a round
 }
 
 // rewrite says that a version of a file was given the bytes that it had in a lost chunk.
@@ -80,7 +80,7 @@ type rewrite struct {
 func newMender(r *restore, a *archive.Archive, points []archive.Object, pages, packs archive.Listing, dir string) *mender {
 	return &mender{
 		restore: r, archive: a, points: points, pages: pages, packs: packs, dir: dir,
-		tried: make(map[dfs.ChunkID]error), back: make(map[dfs.ChunkID]int),
+		tried: make(map[dfs.ChunkID]error), shardsBack: make(map[dfs.ChunkID]int),
 		rewritten: make(map[rewrite]bool), rejections: make(map[string]error),
 	}
 }
@@ -175,7 +175,7 @@ func (m *mender) repair(ctx context.Context, cursor string, chunks []*lostChunk)
 			m.tried[c.ID] = c.why
 		}
 		if c.why == nil && m.DryRun && c.Stripe != 0 {
-			m.back[c.Stripe]++
+			m.shardsBack[c.Stripe]++
 		}
 	}
 	if err := m.rewriteFiles(ctx, chunks); err != nil {
@@ -193,7 +193,8 @@ func (m *mender) repair(ctx context.Context, cursor string, chunks []*lostChunk)
 
 // staysLost tells whether a chunk is not back, and would not be after a real run.
 func (m *mender) staysLost(c *lostChunk) bool {
-	decodable := m.DryRun && c.Stripe != 0 && m.back[c.Stripe] >= c.Lacks
+	// Stripe is 0 for a chunk in none. Lacks is how many shards must return before parity can rebuild the rest.
+	decodable := m.DryRun && c.Stripe != 0 && m.shardsBack[c.Stripe] >= c.Lacks
 	return c.why != nil && !decodable
 }
 
@@ -219,7 +220,7 @@ func (m *mender) record(c *lostChunk, snapshots map[uint64]string) {
 			m.states[u.Version] = nil
 		}
 		if m.staysLost(c) && m.rewritten[rewrite{u.Version, c.ID}] {
-			for _, label := range u.KeptAs {
+			for _, label := range u.KeptAs { // the rewrite leaves the damaged content in a snapshot or a version
 				m.damaged[label+u.Path] = c.why
 			}
 		}
@@ -290,6 +291,7 @@ func (m *mender) storeAll(ctx context.Context, chunks []*lostChunk) error {
 	return workers.Wait(err)
 }
 
+// store rebuilds a chunk from its parts and sends it to the cluster. If they do not add up, the chunk stays lost.
 func (m *mender) store(ctx context.Context, c *lostChunk) error {
 	stored, err := c.rebuild(m.read)
 	if stored == nil {
@@ -329,6 +331,7 @@ func (m *mender) awaitReports(ctx context.Context, cursor string, chunks []*lost
 			continue
 		}
 		for _, c := range chunks {
+			// The page covers the chunk's ID. If it does not list the chunk, parity has brought that back.
 			described := losses.Cursor == "" || c.ID <= losses.Chunks[len(losses.Chunks)-1].ID
 			if unreported(c) {
 				c.why = errUnreported
@@ -359,10 +362,10 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 		name := uses[0].Path // one name of a hard link is enough
 		err := m.rewrite(ctx, slices.DeleteFunc(slices.Clone(uses), func(u use) bool { return u.Path != name }))
 		switch code := dfs.CodeOf(err); {
-		case err == nil:
-		case code == dfs.Conflict || code == dfs.NotFound:
+		case err == nil: // rewritten
+		case code == dfs.Conflict || code == dfs.NotFound: // changed or deleted meanwhile
 			err = errInUse
-		case !concernsOneEntry(err):
+		case !concernsOneEntry(err): // the other files would fail too
 			return err
 		case code != dfs.Corrupt:
 			err = fmt.Errorf("its lost bytes cannot be written: %w", err)
@@ -423,6 +426,7 @@ func (m *mender) report(ctx context.Context) error {
 	if len(m.Damaged) == 0 {
 		return nil
 	}
+	// Keep the snapshots that lie within the destination, or that were taken of a directory above it.
 	m.DamagedSnapshots = slices.DeleteFunc(slices.Sorted(maps.Keys(m.snapshots)), func(name string) bool {
 		dir := path.Dir(path.Dir(placeIn(name)))
 		return !m.within(name) && dir != "/" && !strings.HasPrefix(m.top, dir+"/")

@@ -29,9 +29,9 @@ const maxNewestAge = 30 * 24 * time.Hour
 // PruneOptions are for Prune.
 type PruneOptions struct {
 	Now         time.Time
-	KeepWithin  time.Duration
-	KeepMonthly int     // months, of those that have a point
-	MaxDelete   float64 // as in RunOptions
+	KeepWithin  time.Duration // points up to this age stay
+	KeepMonthly int           // months, of those that have a point
+	MaxDelete   float64       // as in RunOptions
 	DryRun      bool
 	Warn        func(message string)
 	Progress    *Progress
@@ -49,7 +49,7 @@ type Pruned struct {
 // candidate is a point with the decision whether it stays.
 type candidate struct {
 	Listed
-	keep, firstOfMonth bool
+	keep, firstOfMonth bool // firstOfMonth: no earlier point was stored in its month
 }
 
 type pruner struct {
@@ -120,6 +120,7 @@ func (p *pruner) choose(ctx context.Context) error {
 			c.keep, months = true, months-1
 		}
 	}
+	// history.go keeps further points.
 	p.keepCopiedMonths()
 	p.orderCopies()
 	p.keepComplete()
@@ -195,7 +196,7 @@ func (p *pruner) readPages(ctx context.Context) (err error) {
 // checkDeletions repeats the deletion check of a run (census.go), because a compromised runner may have skipped
 // it. It compares each two successive points of which at least one is due.
 func (p *pruner) checkDeletions(ctx context.Context) error {
-	for i := 1; i < len(p.points) && p.MaxDelete < 100; i++ {
+	for i := 1; i < len(p.points) && p.MaxDelete < 100; i++ { // 100% turns the check off
 		before, after := p.points[i-1], p.points[i]
 		// The points after a month's first were checked when they were pruned, so the gap they left is not checked.
 		thinned := before.firstOfMonth && after.Point.Previous != before.Name
@@ -216,9 +217,10 @@ func (p *pruner) checkDeletions(ctx context.Context) error {
 
 // vanished counts the files of the point before that the point after lacks. It reads only the pages that differ.
 func (p *pruner) vanished(ctx context.Context, before, after *archive.Point) (int64, error) {
+	// only returns the identifying marks (census.go) of the files in the pages that own has and other lacks.
 	only := func(own, other *archive.Point) (files []marks, _ error) {
 		seen := make(map[archive.PageRef]bool)
-		unseen(other.Pages, seen)
+		unseen(other.Pages, seen) // called only to fill seen
 		for page, err := range p.archive.ReadPages(ctx, p.pages, unseen(own.Pages, seen)) {
 			if err = cmp.Or(err, page.Damage); err != nil {
 				return nil, err
@@ -335,13 +337,13 @@ func (p *pruner) sweep(ctx context.Context) error {
 
 func (p *pruner) isGarbage(ctx context.Context, o archive.Object) (bool, error) {
 	switch {
-	case !o.Named():
+	case !o.Named(): // of foreign names, only unfinished uploads are deleted
 		return strings.HasPrefix(o.Name, archive.PartialPrefix), nil
-	case o.Dir == archive.Points:
+	case o.Dir == archive.Points: // deletePoints has decided on those
 		return false, nil
-	case o.Dir == archive.Checkpoints:
+	case o.Dir == archive.Checkpoints: // useless once there is a newer point
 		return !archive.Follows(o, p.newest), nil
-	case o.Dir == archive.Notes:
+	case o.Dir == archive.Notes: // useless once none of its packs is used
 		note, err := p.archive.ReadNote(ctx, o)
 		if err != nil && !useless(err) {
 			return false, err

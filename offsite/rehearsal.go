@@ -8,7 +8,7 @@ import (
 )
 
 // What a forced restore replaces in a cluster goes to the trash, which takes space.
-// Filling the trash first and freeing space later would destroy files that nobody was told of, and
+// Filling the trash first and emptying it when space runs out would destroy files that nobody was told of, and
 // could still fail half way. So a dry run, the rehearsal, first adds up what has to be written. The replaced
 // files that do not fit beside that are named, and skip the trash. Nothing else is ever given up.
 
@@ -70,6 +70,7 @@ func (r *restore) rehearse(ctx context.Context, a *archive.Archive, point *archi
 	return rehearsal.MakeRoom(ctx)
 }
 
+// count tells the rehearsal of a file that would be written.
 func (r *restore) count(ctx context.Context, e *archive.Entry, found finding) error {
 	if found.present {
 		return nil
@@ -98,6 +99,7 @@ func (r *restore) writeOrPostpone(ctx context.Context, own, first *task) error {
 	return nil
 }
 
+// writePostponed waits for all other writes, and then retries the files that a quota has rejected.
 func (r *restore) writePostponed() error {
 	if err := r.workers.drain(); err != nil {
 		return err

@@ -115,6 +115,7 @@ func (t *task) succeeded() bool {
 	return t.ok
 }
 
+// restore is the state of one Restore, or of its rehearsal.
 type restore struct {
 	RestoreOptions
 	reader      *archive.Reader
@@ -125,18 +126,18 @@ type restore struct {
 	sameCluster bool    // the point is of that cluster
 
 	parents      func(top *archive.Entry) Parents
-	begun, empty bool
+	begun, empty bool             // Destination.Begin was called; it has found the destination empty
 	above        []*task          // the directories above the entry that comes next
 	linked       map[uint64]*task // by inode
 	dirs         map[int][]*task  // by depth
 	absent       sync.Map         // in a dry run, the paths of the directories that would be made
 	aliases      []func() error   // writes of files with an Entry.Key; last, or one could take a directory's name
 
-	sharing      *sharing        // with a cluster
-	rehearsal    Rehearsal       // to, if it is one
-	skipsTrash   map[string]bool // by Entry.Path
-	versionPages []archive.PageRef
-	versionsLeft int64
+	sharing      *sharing          // with a cluster
+	rehearsal    Rehearsal         // to, if it is one
+	skipsTrash   map[string]bool   // by Entry.Path
+	versionPages []archive.PageRef // the pages with noncurrent versions, for writeVersions
+	versionsLeft int64             // noncurrent versions that the destination cannot take
 
 	mu        sync.Mutex            // guards what follows
 	damaged   map[archive.Hash]bool // packs
@@ -179,7 +180,7 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 		err = r.mender.round(ctx)
 		r.sameCluster = point.Cluster == r.cluster.ID()
 	}
-	if errors.As(err, new(CannotMend)) && !r.MendOnly {
+	if errors.As(err, new(CannotMend)) && !r.MendOnly { // restore without the repair
 		r.mender = nil
 		err = nil
 	}
@@ -201,6 +202,7 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 	return r.Restored, err
 }
 
+// writePoint writes the current files, then the noncurrent versions, then the attributes of the directories.
 func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing) (err error) {
 	if r.cluster != nil {
 		if err := r.cluster.Start(ctx, point, r.Path == "", r.fail); err != nil {
@@ -241,6 +243,7 @@ func pagesWith(pages []archive.PageRef, path string) []archive.PageRef {
 	return pages
 }
 
+// writeAll writes all wanted entries but the noncurrent versions, whose pages it notes.
 func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
 	last := ""
 	for page, err := range pages {
@@ -290,6 +293,7 @@ func (r *restore) relative(e *archive.Entry) (wanted bool) {
 	return wanted
 }
 
+// begin prepares the destination for e, the first wanted entry, and makes the top the parent of all others.
 func (r *restore) begin(ctx context.Context, e *archive.Entry) (err error) {
 	top := e
 	if e.Path != "" { // its page is damaged
@@ -326,7 +330,7 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 		}
 	}
 	parent, own := r.above[len(r.above)-1], &task{entry: e, done: make(chan struct{})}
-	var first *task
+	var first *task // of a hard link: the task of the file's first name; nil for any other entry
 	if depth := strings.Count(e.Path, "/"); e.Type == archive.Directory {
 		r.above, r.dirs[depth] = append(r.above, own), append(r.dirs[depth], own)
 	} else if e.Links > 1 && e.Key == nil {
@@ -343,7 +347,7 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 			return r.writeOrPostpone(ctx, own, first)
 		})
 	}
-	if e.Key != nil && e.Type != archive.Directory {
+	if e.Key != nil && e.Type != archive.Directory { // an S3 key that is no valid path; see aliases
 		r.aliases = append(r.aliases, start)
 		return nil
 	}
@@ -412,15 +416,16 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 	found, err := r.examine(ctx, e)
 	present := found.present
 	switch {
-	case err != nil:
+	case err != nil: // returned below
 	case r.rehearsal != nil:
 		err = r.count(ctx, e, found)
 	case r.DryRun:
 		r.plan(e, found)
-	case present && r.cluster != nil:
+	case present && r.cluster != nil: // later files may share its chunks; it may lack its lock or ACL
 		r.sharing.offer(e, found.there.Version)
 		err = r.cluster.Complete(ctx, e)
-	case present:
+	case present: // nothing to do
+	// A hard link to a file that is written already.
 	case first != nil && first.succeeded() && first.entry.Version == e.Version:
 		err = r.to.Link(ctx, e, first.entry.Path, found.how)
 	case r.cluster != nil:
@@ -475,7 +480,7 @@ func (r *restore) plan(e *archive.Entry, found finding) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case found.present:
+	case found.present: // nothing to report
 	case found.redundant:
 		r.Planned("rewrite", r.nameOf(e))
 	case found.there != nil:
@@ -513,6 +518,7 @@ func (r *restore) finish(ctx context.Context) error {
 		workers, ctx := NewWorkers(ctx)
 		var err error
 		for _, dir := range r.dirs[depth] {
+			// A directory without a time is a substitute for a lost entry, and has no attributes to give.
 			if err == nil && dir.ok && !dir.entry.MTime.IsZero() {
 				err = workers.Go(0, func() error { return r.result(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
 			}

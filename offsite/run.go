@@ -49,7 +49,7 @@ type File interface {
 type RunOptions struct {
 	MaxDelete float64       // percent of the files that may have vanished
 	LockFor   time.Duration // 0 for no object lock
-	Scope     archive.Scope
+	Scope     archive.Scope // what the point is meant to hold besides files
 	// Known is the last point that the source has recorded; "" for none. Any other base may be of
 	// a history that the source has lost in a rollback.
 	Known string
@@ -99,6 +99,7 @@ func Run(ctx context.Context, a archive.Archive, origin archive.Origin, snapshot
 	return &r.point, nil
 }
 
+// checkLock makes sure that the store can lock objects, if LockFor asks for that, and sets when the locks end.
 func (r *run) checkLock(ctx context.Context) error {
 	if r.LockFor == 0 {
 		return nil
@@ -119,6 +120,8 @@ func lockEnd(now time.Time, lockFor time.Duration) time.Time {
 	return now.Add(lockFor).Truncate(step).Add(step).UTC()
 }
 
+// findBase sets r.base to the newest readable point. It refuses an archive of another origin, or one that lacks the
+// point r.Known.
 func (r *run) findBase(ctx context.Context) error {
 	points, err := r.archive.List(ctx, archive.Points)
 	if err != nil && r.Known != "" {
@@ -151,6 +154,7 @@ func (r *run) baseLocked() bool {
 	return r.base != nil && r.base.LockedUntil.Equal(r.archive.LockUntil)
 }
 
+// loadBase adds the files and blobs of the base to the index. The files of an unreadable page are sent again.
 func (r *run) loadBase(ctx context.Context) error {
 	if r.base == nil {
 		return nil
@@ -192,8 +196,9 @@ func (r *run) loadEntry(e *archive.Entry) {
 		return
 	}
 	if counted(e) && (r.Omits == nil || !r.Omits(e.Path)) {
-		r.baseFiles = append(r.baseFiles, marksOf(e))
+		r.baseFiles = append(r.baseFiles, marksOf(e)) // what the deletion check recognizes it by
 	}
+	// Releases before 0.8.0 recorded no size and checksum of the chunk.
 	old := slices.ContainsFunc(e.Content, func(part archive.Range) bool { return part.ChunkBytes == 0 })
 	r.oldBlobs = r.oldBlobs || old
 	trusted := r.base.ID == r.Known && !old
@@ -215,6 +220,7 @@ func (r *run) loadEntry(e *archive.Entry) {
 	}
 }
 
+// loadCheckpoints adds the blobs that interrupted runs have stored to the index.
 func (r *run) loadCheckpoints(ctx context.Context) error {
 	checkpoints, err := readCheckpoints(ctx, r.archive, r.point.Previous, r.Warn)
 	if err != nil {
@@ -235,6 +241,7 @@ func (r *run) loadCheckpoints(ctx context.Context) error {
 func readCheckpoints(ctx context.Context, a *archive.Archive, previous string, warn func(string)) (iter.Seq2[archive.Checkpoint, error], error) {
 	listing, err := a.List(ctx, archive.Checkpoints)
 	current := slices.DeleteFunc(listing.Sorted(), func(o archive.Object) bool { return !archive.Follows(o, previous) })
+	// Four are read at a time.
 	return archive.Ahead(4, current, func(o archive.Object) (archive.Checkpoint, error) {
 		c, err := a.ReadCheckpoint(ctx, o)
 		if useless(err) {
@@ -392,13 +399,14 @@ func (r *run) secure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	baseLocked, stale := r.baseLocked(), false
-	if r.LockFor > 0 { // a long run has used up a part of its locks
+	baseLocked, stale := r.baseLocked(), false // stale: the end of the lock has moved since the run began
+	if r.LockFor > 0 {                         // a long run has used up a part of its locks
 		until := lockEnd(time.Now(), r.LockFor)
 		stale, r.archive.LockUntil, r.point.LockedUntil = !until.Equal(r.archive.LockUntil), until, until
 	}
 	var extend []archive.Object
 	var cold coldObjects
+	// need notes an object of the point: as an error if it is not there, or in extend if its lock ends too early.
 	need := func(dir string, name archive.Hash, o archive.Object, there, locked bool) {
 		cold.add(o)
 		if !there {

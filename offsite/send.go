@@ -33,6 +33,7 @@ func (r *run) send(ctx context.Context) error {
 	p.uploads.SetLimit(packsAtOnce)
 	workers, reading := NewWorkers(packing)
 	err := workers.Wait(r.eachFile(reading, func(e *archive.Entry) error {
+		// Skip a symbolic link, and a file whose chunks the archive has in full, their unused parts included.
 		if extents, known := r.index.extentsOf(e); e.Type != archive.File || known && r.index.covers(extents) && len(r.index.gaps(extents)) == 0 {
 			return nil
 		}
@@ -66,20 +67,22 @@ type packer struct {
 	recorded time.Time      // when the last checkpoint was written
 }
 
-// depthFor returns how many pieces of a file are read ahead.
+// depthFor returns how many pieces of a file are read ahead: as many chunks as fit into the largest part of the
+// workers' memory budget that one file gets (heaviest), and at most 16.
 func depthFor(e *archive.Entry) int {
 	return int(min(heaviest/max(e.ChunkSize, 1), 16))
 }
 
+// addFile stores the extents of a file that the archive lacks, and then the unused parts of its chunks.
 func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, extents []Extent) error {
 	reused := false
 	for piece, err := range archive.Ahead(depthFor(e), extents, func(x Extent) (readRange, error) { return p.read(file, x) }) {
 		switch {
 		case err != nil:
 			return dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Label(), err)
-		case piece.stored != nil:
+		case piece.stored != nil: // an old blob has these bytes
 			err = p.record(ctx, []int32{piece.claim}, []archive.Blob{*piece.stored})
-		case piece.claim != 0:
+		case piece.claim != 0: // otherwise it is stored already, or another goroutine sends it
 			err = p.add(ctx, piece.claim, piece.frame)
 		}
 		if err != nil {
@@ -119,12 +122,13 @@ func (p *packer) read(file File, x Extent) (readRange, error) {
 	return readRange{claim: claim, frame: frame, reusedID: found}, err
 }
 
+// add appends a frame to the current pack, and begins to store the pack when it is full.
 func (p *packer) add(ctx context.Context, claim int32, frame archive.Frame) (err error) {
 	p.filling.Lock()
 	defer p.filling.Unlock()
 	size := cmp.Or(p.packBytes, packBytes)
 	if p.pack == nil {
-		if p.pack, err = p.archive.NewPack(size + size/6); err != nil { // and the chunk that fills it
+		if p.pack, err = p.archive.NewPack(size + size/6); err != nil { // with space for the chunk that overfills it
 			p.pack = nil
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
+// This file serves a restore into a cluster.
 // Versions and copies share chunks in their cluster, and so blobs in the archive. Restored one by
 // one they would take many times the space. So the first file to be written with a blob becomes its
 // donor, and later ones take those bytes from it. Only whole chunks can be shared, so the donor gets
@@ -32,7 +33,7 @@ type Origin struct {
 // donation is the part of a blob that a file has.
 type donation struct {
 	file           *task
-	at, skip, size int64
+	at, skip, size int64 // its offset in the file, its offset in the blob, and its length
 }
 
 // sharing knows the donors of the blobs that several files use. It is safe for concurrent use.
@@ -78,7 +79,7 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 	s := &sharing{donors: make(map[blobLocation][]donation), uses: make(map[uint64]int)}
 	for i := 1; i < len(all); i++ {
 		if all[i] == all[i-1] {
-			s.uses[all[i]] = max(1, s.uses[all[i]]) + 1
+			s.uses[all[i]] = max(1, s.uses[all[i]]) + 1 // the first repeat makes two
 		}
 	}
 	return s, nil
@@ -87,11 +88,11 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 // shareOf returns the bytes that a file adds to a cluster, as they are and compressed. Files that have a
 // blob in common get equal shares of it.
 func (s *sharing) shareOf(e *archive.Entry) (plain, compressed int64) {
-	shares := !e.HasHoles()
+	mayShare := !e.HasHoles()
 	for i := range e.Content {
 		part := &e.Content[i]
 		users := int64(1)
-		if shares && part.Size == part.Bytes {
+		if mayShare && part.Size == part.Bytes {
 			users = max(1, int64(s.uses[locationOf(part).hash()]))
 		}
 		plain += part.Size / users

@@ -34,7 +34,7 @@ func (x *index) rest(extents []Extent) (blobs []chunkBlob, gaps []Extent) {
 	var chunks []archive.Chunk
 	needed := make(map[archive.Chunk][]span)
 	for _, e := range extents {
-		own := span{from: e.From, to: e.From + e.Size}
+		own := span{from: e.From, to: e.From + e.Size} // what the file needs: the extent, or the blob that holds it
 		if i := x.find(e); i != 0 {
 			own = span{from: x.blobs[i].from, to: x.blobs[i].from + x.blobs[i].bytes}
 		}
@@ -46,7 +46,9 @@ func (x *index) rest(extents []Extent) (blobs []chunkBlob, gaps []Extent) {
 		}
 		needed[e.Chunk] = append(needed[e.Chunk], own)
 	}
+	// needed now has the chunks that the file uses only in part.
 	for _, chunk := range chunks {
+		// The empty span at the end stops the sweep, so that spans is never empty.
 		spans := append(needed[chunk], span{from: chunk.Size, to: chunk.Size})
 		for i := x.chunks[chunk]; i != 0; i = x.blobs[i].next {
 			if b := &x.blobs[i]; !x.packs[b.pack].unusable {

@@ -14,8 +14,8 @@ import (
 
 // VerifyOptions are for Verify.
 type VerifyOptions struct {
-	Point    string // the beginning of an ID; "" for all points
-	ReadData bool
+	Point    string       // the beginning of an ID; "" for all points
+	ReadData bool         // also read and hash the packs
 	Found    func(Damage) // is called by one goroutine
 	Warn     func(message string)
 	Progress *Progress
@@ -49,6 +49,7 @@ type usedPack struct {
 	needed bool
 }
 
+// frameKey is what is needed to check one blob of a pack.
 type frameKey struct {
 	sum                   archive.Hash
 	bytes, offset, length int32
@@ -60,8 +61,8 @@ type verifier struct {
 	archive *archive.Archive
 	points  []*archive.Point // the newest first
 	pages   archive.Listing
-	used    map[archive.Hash]*usedPack
-	bad     map[archive.Hash]bool
+	used    map[archive.Hash]*usedPack // by the name of the pack
+	bad     map[archive.Hash]bool      // true for the packs that are missing or damaged
 }
 
 // Verify checks the points, their pages, and the presence and size of their packs. With ReadData
@@ -125,11 +126,12 @@ func (v *verifier) eachPage(ctx context.Context, visit func(*archive.Point, *arc
 	return nil
 }
 
+// checkPages reports damaged and overlapping pages, and collects in v.used what they say of the packs.
 func (v *verifier) checkPages(ctx context.Context) (err error) {
 	if v.pages, err = v.archive.List(ctx, archive.Pages); err != nil {
 		return err
 	}
-	lasts := make(map[archive.Hash]string)
+	lasts := make(map[archive.Hash]string) // the last path of each page, to find pages that overlap
 	err = v.eachPage(ctx, func(p *archive.Point, page *archive.Page) {
 		if v.Pages++; page.Damage != nil {
 			v.report(archive.Pages, page.Name.String(), lostPage(p, page).Error())
@@ -230,6 +232,7 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 	}
 	var damaged []archive.Hash
 	whole := make(map[archive.Hash]bool)
+	// Three packs are read at a time.
 	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (readResult, error) {
 		err := v.readPack(ctx, listing[name.String()], name)
 		if useless(err) || errors.Is(err, archive.ErrCold) {

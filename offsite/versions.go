@@ -13,7 +13,7 @@ import (
 // Cluster is a Destination that can take more than files.
 type Cluster interface {
 	Destination
-	// Start comes before Begin. Of a whole point it restores the keys, and tells failed of those that
+	// Start comes before Begin. Of a whole point it restores the access keys, and tells failed of those that
 	// are left out.
 	Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error
 	// WriteFrom is Write that shares chunks with files that are restored already.
@@ -23,13 +23,14 @@ type Cluster interface {
 	Versioned(e *archive.Entry) bool
 	// Complete gives a file that is present the lock and the ACL that it lacks.
 	Complete(ctx context.Context, e *archive.Entry) error
-	// Foresee takes the place of Mkdir in a dry run.
+	// Foresee takes the place of Mkdir in a dry run: it notes the directory, and makes nothing.
 	Foresee(dir *archive.Entry)
 
 	// Rehearse returns the destination as it is before Start, for a dry run.
 	Rehearse() Rehearsal
 
-	// Losses may come before Start. The first page has the cursor "". Errors: CannotMend.
+	// Losses returns a page of the cluster's lost chunks; the first has the cursor "". It may come before Start.
+	// Errors: CannotMend.
 	Losses(ctx context.Context, cursor string) (Losses, error)
 	// ID returns the cluster's ID. Losses must have been called before.
 	ID() string

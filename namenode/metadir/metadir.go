@@ -50,9 +50,9 @@ type Identity struct {
 type Dir struct {
 	path string
 	lock *os.File
-	held owner.Opened // the lock
+	held owner.Opened // remembers the lock file, so that Check notices when it is replaced
 
-	snapshotAt atomic.Value // a time.Time
+	snapshotAt atomic.Value // a time.Time: when the last snapshot was written
 
 	writing  sync.Mutex // one write of identity.json at a time; taken before mu
 	mu       sync.Mutex // never held during I/O: every Raft handshake reads identity
@@ -149,6 +149,7 @@ func (m *Dir) begin(id dfs.NodeID) error {
 	})
 }
 
+// identify sets m.identity from identity.json, or to a new one if there is no file. It writes nothing.
 func (m *Dir) identify(id dfs.NodeID) error {
 	read, err := ReadIdentity(m.path)
 	switch {
@@ -261,6 +262,7 @@ func (m *Dir) update(change func(*Identity)) error {
 	return m.write(change)
 }
 
+// write stores a changed identity durably, and only then makes it Current.
 func (m *Dir) write(change func(*Identity)) error {
 	m.writing.Lock()
 	defer m.writing.Unlock()
@@ -282,15 +284,16 @@ func (m *Dir) write(change func(*Identity)) error {
 // Check returns an error if the directory was moved or replaced since Open, and nil if it was not or if that
 // cannot be told. Writes into another directory, or into unlinked files, would be lost at the next start.
 func (m *Dir) Check() error {
-	err := m.missing()
-	if err == nil || owner.Untold(err) {
+	err := m.checkSame()
+	if err == nil || owner.Untold(err) { // Untold: the error does not show whether it was replaced
 		return nil
 	}
 	mine := m.Current()
 	return dfs.Errorf(dfs.Internal, "the meta-dir %s was moved or replaced after NameNode %s opened it (%w), so writes that it acknowledges would be lost; mount that directory, or put it back, and start this NameNode again; if it is lost: dfs admin remove %s, and let it join again with a new meta-dir", m.path, mine.NodeID, err, mine.NodeID)
 }
 
-func (m *Dir) missing() error {
+// checkSame returns an error unless the lock file and the identity at the path are still those of this process.
+func (m *Dir) checkSame() error {
 	if err := m.held.Check(); err != nil {
 		return err
 	}

@@ -24,9 +24,10 @@ type StateMachine struct {
 	Check   func() error                              // whether dir is still the directory that was opened
 	OnState func(id dfs.ClusterID, generation uint64) // told when the cluster's ID is first seen, and of each restored state
 	Saved   func()                                    // told of each snapshot that was written; may be nil
-	Steps   *watchdog.Steps                           // of what Raft waits for
-	cluster dfs.ClusterID
+	Steps   *watchdog.Steps                           // lets the watchdog see whether the calls of Raft make progress
+	cluster dfs.ClusterID                             // as told to OnState; "" until then
 
+	// received is the state that was decoded when a leader's snapshot was verified, for Restore to reuse.
 	received atomic.Pointer[received] // nil for none
 }
 
@@ -61,6 +62,7 @@ func (s *StateMachine) ApplyBatch(logs []*raft.Log) []any {
 // Halted returns why no entry is carried out any more, nil while they are.
 func (s *StateMachine) Halted() error { return s.Machine.Halted() }
 
+// recordCluster calls OnState once the state has a cluster ID.
 func (s *StateMachine) recordCluster() {
 	if s.cluster != "" {
 		return
@@ -100,6 +102,7 @@ func (s *StateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	return &frozenState{state: s.Machine.Freeze(), dir: s.Dir, check: s.Check, saved: s.Saved}, nil
 }
 
+// frozenState is the raft.FSMSnapshot of a copy of the state.
 type frozenState struct {
 	state *fsm.State
 	dir   string
@@ -133,8 +136,10 @@ func (f *frozenState) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
+// spool returns the path of the temporary file of a document.
 func (f *frozenState) spool(name string) string { return filepath.Join(f.dir, name+".tmp") }
 
+// persist writes each document to its temporary file, and then all of those to sink as a tar.
 func (f *frozenState) persist(sink io.Writer) error {
 	documents := f.state.Documents()
 	for i := range documents {

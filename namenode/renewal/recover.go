@@ -64,7 +64,7 @@ func Recover(ctx context.Context, config RecoverConfig) (Renewed, error) {
 		return Renewed{}, err
 	case note != nil && note.Kind != kindRecover:
 		return Renewed{}, halfDone(r.dir, config.ID, note.Kind)
-	case note != nil && r.exists(note.Renewed.Kept):
+	case note != nil && r.exists(note.Renewed.Kept): // an interrupted recovery has put the old log aside: finish it
 		if err := refuseLiving(ctx, config.ID, note.Renewed.ClusterID, note.Renewed.Removed); err != nil {
 			return Renewed{}, err
 		}
@@ -74,6 +74,7 @@ func Recover(ctx context.Context, config RecoverConfig) (Renewed, error) {
 	if err != nil {
 		return Renewed{}, err
 	}
+	// All checks have passed. The changes begin here.
 	if err := r.begin(kindRecover, renewed); err != nil {
 		return Renewed{}, err
 	}

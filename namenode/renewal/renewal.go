@@ -45,12 +45,12 @@ type Renewed struct {
 	ClusterID  dfs.ClusterID   `json:"cluster_id"`
 	Generation uint64          `json:"generation"`
 	Index      uint64          `json:"index"` // of the last log entry that is known
-	Term       uint64          `json:"term"`  // that it begins after
+	Term       uint64          `json:"term"`  // that the new log begins after
 	Files      int             `json:"files"`
 	Chunks     int             `json:"chunks"`
 	DataNodes  int             `json:"datanodes"`
-	Member     backup.Member   `json:"member"`         // that continues
-	Removed    []backup.Member `json:"removed"`        // for good
+	Member     backup.Member   `json:"member"`         // the NameNode that continues
+	Removed    []backup.Member `json:"removed"`        // the other members, which are removed for good
 	Kept       string          `json:"kept,omitempty"` // directory with the log of before
 	Created    time.Time       `json:"created"`        // of the backup; zero when that does not say
 }
@@ -147,7 +147,7 @@ func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member, after uint
 	return renewed
 }
 
-// seed makes the Raft directory called name.
+// seed makes the Raft directory called name, with s as its snapshot and this NameNode as the only member.
 func (r *renewal) seed(name string, s *fsm.State, renewed Renewed) error {
 	err := cluster.Seed(r.path(name), cluster.Image{
 		Index: renewed.Index, Term: renewed.Term, ID: renewed.Member.ID, RaftAddr: renewed.Member.RaftAddr,

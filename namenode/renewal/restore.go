@@ -77,7 +77,7 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 			return Renewed{}, err
 		}
 	}
-	renewed := r.renew(kindRestore, from.state, member, 0)
+	renewed := r.renew(kindRestore, from.state, member, 0) // 0: no earlier generation has to be exceeded
 	renewed.Created = from.created
 	renewed.Removed = slices.DeleteFunc(from.members, func(m backup.Member) bool { return m.ID == config.ID })
 	renewed.Index, renewed.Term = max(from.state.AppliedIndex(), 1), from.term+termJump
@@ -140,7 +140,9 @@ func (r *renewal) checkEmpty(sources *sources) (leftovers []string, err error) {
 	for _, entry := range entries {
 		name := entry.Name()
 		switch {
+		// These may stay.
 		case name == metadir.LockName, name == "lost+found", sources.include(r.path(name)):
+		// The note of an interrupted restore is overwritten, and its other files are removed.
 		case note != nil && note.Kind == kindRestore && (name == renewalFile || name == renewalFile+".tmp"):
 		case note != nil && note.Kind == kindRestore && slices.Contains([]string{raftDir, raftDir + ".tmp", owner.IdentityFile, owner.IdentityFile + ".tmp"}, name):
 			leftovers = append(leftovers, name)
@@ -222,10 +224,10 @@ func sourcesOf(file string) (*sources, error) {
 	defer f.Close() // only read from
 	first := make([]byte, 2)
 	n, _ := io.ReadFull(f, first)
-	if n == 2 && first[0] == 0x1f && first[1] == 0x8b {
+	if n == 2 && first[0] == 0x1f && first[1] == 0x8b { // the magic number of gzip
 		return nil, dfs.Errorf(dfs.Invalid, "%s is compressed with gzip: name a file with what `gzip -dc %s` writes", file, file)
 	}
-	if n > 0 && first[0] == '{' { // no archive
+	if n > 0 && first[0] == '{' { // a JSON document, not a backup
 		if name := filepath.Base(file); name != snapshot.Files {
 			return nil, dfs.Errorf(dfs.Invalid, "%s is neither a backup nor %s: name that, with %s beside it", file, snapshot.Files, snapshot.Nodes)
 		}
@@ -234,6 +236,7 @@ func sourcesOf(file string) (*sources, error) {
 	return &sources{backup: file}, nil
 }
 
+// pairIn returns the two documents of a snapshot in a directory: files.json and nodes.json.
 func pairIn(dir string) (*sources, error) {
 	s := &sources{files: filepath.Join(dir, snapshot.Files), nodes: filepath.Join(dir, snapshot.Nodes)}
 	for _, path := range []string{s.files, s.nodes} {
@@ -263,7 +266,7 @@ func (s *sources) include(path string) bool {
 type original struct {
 	state   *fsm.State
 	members []backup.Member
-	term    uint64
+	term    uint64 // the highest Raft term that they mention
 	created time.Time
 
 	clockJumpedFrom time.Time

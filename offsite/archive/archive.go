@@ -26,7 +26,7 @@ const (
 	// file with 262,144 extents, has under 100 MiB.
 	maxObject = 256 << 20
 	saltBytes = 16
-	// saltHeader begins a skippable zstd frame of saltBytes.
+	// saltHeader begins a skippable zstd frame of saltBytes: its magic number and its length, both little-endian.
 	saltHeader = "\x50\x2a\x4d\x18\x10\x00\x00\x00"
 	// shortHash is how many digits of the SHA-256 end the name of a point or a checkpoint.
 	shortHash = 16
@@ -145,6 +145,7 @@ type builder struct {
 	size    int64     // of the content
 }
 
+// newBuilder begins an object with a random salt. With a Key, all that is written to it is encrypted.
 func (a *Archive) newBuilder(capacity int) (b *builder, err error) {
 	b = new(builder)
 	b.stored.Grow(capacity)
@@ -257,6 +258,7 @@ func (a *Archive) read(ctx context.Context, o Object) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A name is the whole hash, or ends in a dash and the beginning of the hash.
 	if !strings.HasPrefix(Hash(sha256.Sum256(data)).String(), o.Name[strings.LastIndexByte(o.Name, '-')+1:]) {
 		return nil, damaged(o, "its SHA-256 does not match its name")
 	}

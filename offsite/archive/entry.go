@@ -16,7 +16,7 @@ const (
 	Symlink   = "symlink"
 )
 
-// maxFileSize leaves room to add sizes.
+// maxFileSize is low enough that sums of sizes do not overflow an int64.
 const maxFileSize = 1 << 60
 
 // Entry is a file, a directory or a symbolic link in a restore point. It is stored as one JSON line of a page.
@@ -84,6 +84,7 @@ func (b *Blob) SetSource(c Chunk) {
 	b.Chunk, b.ChunkBytes, b.ChunkCRC32C = c.ID, int64(c.Size), c.CRC32C
 }
 
+// within tells whether a range is not empty and lies within size bytes. It cannot overflow.
 func within(offset, length, size int64) bool {
 	return offset >= 0 && length > 0 && length <= size && offset <= size-length
 }
@@ -135,6 +136,7 @@ func (e *Entry) checkPath() error {
 	switch {
 	case e.Type != File && e.Type != Directory && e.Type != Symlink:
 		return fmt.Errorf("the type %.40q is unknown", e.Type)
+	// Exactly the directories end in a slash, or are the top. Exactly the symbolic links have a target.
 	case (slash || e.Path == "") != (e.Type == Directory) || linked != (e.Type == Symlink):
 		return errors.New("the path or the attributes do not fit the type")
 	case len(e.Path) > dfs.MaxPathLength || e.Key != nil && len(*e.Key) > dfs.MaxPathLength:

@@ -117,6 +117,7 @@ func (w *PageWriter) Add(e *Entry) error {
 	if err == nil {
 		err = e.check()
 	}
+	// The first entry, and only that, must be the top directory. Each other must sort after the one before it.
 	if err == nil && ((len(w.refs) == 0) != (e.Path == "") || e.Path != "" && e.Path <= w.last) {
 		err = fmt.Errorf("it is out of order")
 	}
@@ -133,6 +134,7 @@ func (w *PageWriter) Add(e *Entry) error {
 	return context.Cause(w.ctx)
 }
 
+// flush ends the open page, and begins to store it unless the archive has the same text already.
 func (w *PageWriter) flush() {
 	ref, text := w.refs[len(w.refs)-1], w.text
 	w.text = nil

@@ -96,6 +96,7 @@ func (a *Archive) PutPoint(ctx context.Context, p *Point) error {
 	if before := TimeOf(p.Previous); p.Previous != "" && !at.After(before) {
 		at = before.Add(time.Millisecond)
 	}
+	// A year beyond 9999 would make the name longer, and break the order of the names.
 	if prefix := at.Format(idTime); len(prefix) != len(idTime) || prefix <= p.Previous {
 		return dfs.Errorf(dfs.Conflict, "no name sorts after that of point %s; begin an archive in another place", p.Previous)
 	}

@@ -18,12 +18,12 @@ const (
 	blockBytes   = 1 << 20
 	smallFrame   = 256 << 10
 	cachedBlocks = 64
-	cachedBlobs  = 8 // decoded blobs, for ranges that use only a part of one
-	cachedEnds   = 64
+	cachedBlobs  = 8  // decoded blobs, for ranges that use only a part of one
+	cachedEnds   = 64 // encrypted packs; see Reader.ends
 
 	// age encrypts pieces of ageChunk bytes, each with a tag, behind a header.
 	ageChunk     = 64 << 10
-	ageStored    = ageChunk + 16
+	ageStored    = ageChunk + 16 // with its tag
 	maxAgeHeader = 8 << 10
 )
 
@@ -75,7 +75,7 @@ func (a *Archive) NewReader(ctx context.Context, packs Listing) *Reader {
 
 // Read returns verified bytes, which the caller must not change.
 func (r *Reader) Read(part Range) ([]byte, error) {
-	if part.Size == part.Bytes {
+	if part.Size == part.Bytes { // a whole blob is not cached
 		return r.blob(&part.Blob)
 	}
 	data, err := r.blobs.get(part.Blob, func() ([]byte, error) { return r.blob(&part.Blob) })
@@ -103,6 +103,7 @@ func (r *Reader) blob(b *Blob) ([]byte, error) {
 	return b.decode(frame)
 }
 
+// fromBlocks returns the frame of a blob from the cached blocks of blockBytes that it lies in.
 func (r *Reader) fromBlocks(o Object, b *Blob) (frame []byte, _ error) {
 	for at, end := b.Offset, b.Offset+b.Length; at < end; at += blockBytes - at%blockBytes {
 		data, err := r.blocks.get(block{b.Pack, at / blockBytes}, func() ([]byte, error) { return r.content(o, at-at%blockBytes, blockBytes) })
@@ -132,6 +133,7 @@ func (r *Reader) content(o Object, offset, length int64) ([]byte, error) {
 		return nil, err
 	}
 	first, last := offset/ageChunk, (offset+length-1)/ageChunk
+	// The length of the header is not known here, so read maxAgeHeader more to be sure to have the last piece.
 	middle, err := r.span(o, first*ageStored, (last-first+1)*ageStored+maxAgeHeader)
 	if err != nil {
 		return nil, err

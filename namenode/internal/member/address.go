@@ -68,7 +68,7 @@ func (n *Self) ownSeat(url string) fsm.SeatMember {
 func (n *Self) DialRaft(ctx context.Context, addr string, want probe.Want) probe.Problem {
 	peer, err := n.Raft.Probe(ctx, addr)
 	switch code := dfs.CodeOf(err); {
-	case code == dfs.Conflict || code == dfs.WrongCluster:
+	case code == dfs.Conflict || code == dfs.WrongCluster: // a process responds, but of another identity or cluster
 		return protocol.ReachAnother
 	case err != nil:
 		return protocol.ReachNobody

@@ -14,17 +14,17 @@ import (
 // RecordMember records a member in the replicated state, unless the state says the same already. A command
 // without an incarnation keeps the recorded incarnation.
 func (n *Self) RecordMember(ctx context.Context, command fsm.SeatMember) error {
-	known, seated := false, command.Incarnation.Nonce != 0
+	known, hasIncarnation := false, command.Incarnation.Nonce != 0
 	n.State.Read(func(s *fsm.State) {
 		m, ok := s.Member(command.ID)
 		known = ok && !m.Removed && m.Instance == command.Instance && m.URL == command.URL && m.RaftAddr == command.RaftAddr &&
-			(!seated || m.Incarnation == command.Incarnation)
+			(!hasIncarnation || m.Incarnation == command.Incarnation)
 	})
 	if known {
 		return nil
 	}
 	var err error
-	if seated {
+	if hasIncarnation {
 		_, err = n.State.Propose(ctx, &command, fsm.RequestInfo{})
 	} else {
 		_, err = n.State.Propose(ctx, &fsm.SetMember{ID: command.ID, Instance: command.Instance, URL: command.URL, RaftAddr: command.RaftAddr}, fsm.RequestInfo{})
@@ -32,8 +32,8 @@ func (n *Self) RecordMember(ctx context.Context, command fsm.SeatMember) error {
 	return err
 }
 
-// Replace removes a member whose vote the leader has moved. It refuses if the group is no longer
-// the one from which that was decided.
+// Replace removes a member whose vote the leader has moved to another NameNode. It refuses if the members or their
+// roles differ from decidedFrom, the group on which that decision was based.
 func (n *Self) Replace(ctx context.Context, id string, decidedFrom []health.NameNode) error {
 	n.Resizing.Lock()
 	defer n.Resizing.Unlock()
@@ -65,7 +65,7 @@ func (n *Self) FinishRemovals(ctx context.Context, ids []string) error {
 		if !recorded || record.Removed {
 			continue
 		}
-		if err := n.State.ReadIndex(ctx); err != nil {
+		if err := n.State.ReadIndex(ctx); err != nil { // a deposed leader may have an old list of members
 			return err
 		}
 		_, listed, err := n.FindMember(record.ID)
@@ -79,6 +79,7 @@ func (n *Self) FinishRemovals(ctx context.Context, ids []string) error {
 	return nil
 }
 
+// recordReplaced records that the leader, not an operator, has removed a member. The non-nil Replaced says so.
 func (n *Self) recordReplaced(ctx context.Context, id dfs.NodeID) error {
 	_, err := n.State.Propose(ctx, &fsm.RemoveMember{ID: id, Replaced: new(struct{})}, fsm.RequestInfo{})
 	return err
@@ -93,7 +94,7 @@ func (n *Self) WasRemoved(id string) (removed bool) {
 	return removed
 }
 
-// Steady calls do while nobody can join.
+// Steady calls do while no member can join, leave or change its address. Only the leader can.
 func (n *Self) Steady(ctx context.Context, do func() error) error { return n.Raft.Steady(ctx, do) }
 
 // HandOver transfers the leadership to the given voter, which must be eligible. With an empty ID it tries every

@@ -5,6 +5,10 @@
 // Every change enters the log through the Proposer, Self.State. The Proposer lets concurrent commands share
 // an entry, knows the results of requests that come again, and rejects what there is no space for.
 //
+// An instance identifies a meta-dir, and an incarnation one start of the process in it. A member's seat is the right
+// to act under its ID, which one process has at a time. A delegation lets one client treat files as its own until
+// the leader recalls it.
+//
 // Start with self.go and proposer.go. Then:
 //
 //   - recollection.go: whether a retried request is too old for its first result to be remembered

@@ -67,14 +67,14 @@ func (n *Self) Alone() bool {
 	if err != nil {
 		return false
 	}
-	voters, own := 0, false
+	voters, selfVotes := 0, false
 	for _, m := range members {
 		if m.Voter {
 			voters++
-			own = own || m.ID == n.ID
+			selfVotes = selfVotes || m.ID == n.ID
 		}
 	}
-	return voters == 1 && own
+	return voters == 1 && selfVotes
 }
 
 // KnownLeader returns who leads, as far as this NameNode knows.

@@ -22,7 +22,7 @@ const maxEntriesInFlight = 1
 type Leadership interface {
 	// ClusterTime is what commands are stamped with.
 	ClusterTime() time.Time
-	// MakeWay is told of each command before it enters the log, and may propose others first.
+	// MakeWay precedes each command. It ends unresponsive sessions whose leases would make the command fail.
 	MakeWay(fsm.Command, fsm.RequestInfo)
 	// CheckCommand may reject a command before it enters the log.
 	CheckCommand(fsm.Command) error
@@ -35,9 +35,9 @@ type Leadership interface {
 type Proposer struct {
 	self         *Self
 	leadership   Leadership
-	commands     batch.Batcher[[]byte, fsm.ApplyResult]
-	workers      batch.Workers
-	recollection recollection
+	commands     batch.Batcher[[]byte, fsm.ApplyResult] // groups encoded commands into log entries
+	workers      batch.Workers                          // the goroutines that apply those entries
+	recollection recollection                           // how far back the results of requests are remembered
 }
 
 // NewProposer returns a Proposer. Entries are applied under ctx, which must last as long as the process: an entry
@@ -155,6 +155,7 @@ func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Pro
 	return again
 }
 
+// proposeOnce submits the proposals that pass validation, and stores the result or the error in each proposal.
 func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
 	for _, proposal := range all {
@@ -181,7 +182,7 @@ func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte,
 		if full == nil && fsm.Grows(command) {
 			full = p.memory(weight)
 		}
-		if full != nil {
+		if full != nil { // a retry of a request that was carried out gets its first result, not the rejection
 			if result, err, known := p.Remembered(request, command); known {
 				return nil, result, err
 			}
@@ -204,12 +205,13 @@ func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte,
 	return entry, fsm.Result{}, nil
 }
 
+// await waits for the result of a submitted command. Its error says whether the command may still take effect.
 func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.ApplyResult]) (fsm.Result, error) {
 	result, begun, err := pending.Wait(ctx)
 	switch {
 	case errors.Is(err, batch.ErrClosed):
 		return fsm.Result{}, dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
-	case err != nil && begun:
+	case err != nil && begun: // ctx ended after the command was handed to Raft
 		return fsm.Result{}, dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); retry with the same request ID", err)
 	case err != nil:
 		return fsm.Result{}, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", err)

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	momentInterval = 100 * time.Millisecond
-	maxMoments     = 4096
-	requestDelay   = 2 * time.Second // that a request may be on its way here
+	momentInterval = 100 * time.Millisecond // between two samples of the applied index
+	maxMoments     = 4096                   // samples; beyond that, every other one is dropped
+	requestDelay   = 2 * time.Second        // that a request may be on its way here
 )
 
 // recollection tells since what time this NameNode remembers the results of all requests. The state knows that
@@ -96,18 +96,18 @@ func (p *Proposer) CheckAge(request dfs.RequestID, text string) error {
 	if text == "" || request == "" {
 		return nil
 	}
-	age, err := strconv.ParseUint(text, 10, 31)
+	age, err := strconv.ParseUint(text, 10, 31) // 31 bits of milliseconds are about 25 days
 	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "%.40q is not the age of a request: milliseconds are needed", text)
 	}
 	begun := time.Now().Add(-time.Duration(age)*time.Millisecond - requestDelay)
 	var oldest uint64
-	var fine bool
+	var remembered bool // no result was ever forgotten, or that of this request is still known
 	p.Read(func(s *fsm.State) {
-		oldest, fine = s.Memory()
-		fine = fine || s.Remembers(request)
+		oldest, remembered = s.Memory()
+		remembered = remembered || s.Remembers(request)
 	})
-	if since, known := p.recollection.since(oldest); fine || known && since.Before(begun) {
+	if since, known := p.recollection.since(oldest); remembered || known && since.Before(begun) {
 		return nil
 	}
 	return Final{dfs.Errorf(dfs.UnknownOutcome,

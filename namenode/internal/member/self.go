@@ -54,9 +54,9 @@ type Self struct {
 	URLSettled atomic.Bool  // this process has checked or updated its recorded URL; see URL
 	Resizing   iolock.Mutex // held by a join and by a removal
 
-	settings         atomic.Pointer[clusterconfig.Values]
+	settings         atomic.Pointer[clusterconfig.Values] // see Settings
 	settingsComplete atomic.Bool
-	began            time.Time
+	began            time.Time                     // when New was called
 	handedOver       atomic.Pointer[time.Time]     // see HandedOver
 	status           atomic.Pointer[health.Status] // see LatestStatus
 
@@ -128,13 +128,13 @@ func (n *Self) AppliedIndex() (index uint64) {
 	return index
 }
 
-// Level returns the level of the state, also before the group is open.
+// Level returns the feature level of the state, also before the group is open.
 func (n *Self) Level() (level uint64) {
 	n.Machine.Read(func(s *fsm.State) { level = s.Level() })
 	return level
 }
 
-// Generation returns the generation of the replicated state.
+// Generation returns the generation of the replicated state, which rises with each restore or recovery.
 func (n *Self) Generation() (generation uint64) {
 	n.Machine.Read(func(s *fsm.State) { generation = s.Generation() })
 	return generation
@@ -168,7 +168,8 @@ func (n *Self) StateTime() (t time.Time) {
 	return t
 }
 
-// Behind tells whether the state may lack entries that are committed.
+// Behind tells whether the state may lack committed entries: no leader or no cluster ID is known, or more than
+// usualLag entries are yet to be applied.
 func (n *Self) Behind() bool {
 	_, _, led := n.Raft.Leader()
 	return !led || n.ClusterID() == "" || n.Raft.CommitIndex() > n.AppliedIndex()+usualLag

@@ -36,35 +36,36 @@ type FragmentedFile struct {
 type CompactedChunk struct {
 	Reduced bool // compressed or deduplicated
 	Size    int64
-	Refs    int
+	Refs    int  // references to it, from this file and from others
 	Lost    bool // it has no replica
 }
 
 // Urgent tells whether a file with so many extents nears dfs.MaxExtents. Then even windows with shared chunks are
 // rewritten.
+// One extent for each full chunk is unavoidable, so only the others count: against a quarter of the limit.
 func (f *FragmentedFile) Urgent(extents int) bool {
 	return int64(extents)-f.Size/f.ChunkSize > dfs.MaxExtents/4
 }
 
-// use is a chunk, and what the file takes of it.
-type use struct {
+// chunkUse is a chunk, and what the file takes of it.
+type chunkUse struct {
 	CompactedChunk
-	extents int
-	live    int64 // bytes
+	extents int   // of the file that lie in the chunk
+	live    int64 // bytes of those extents
 }
 
 type compactor struct {
 	FragmentedFile
-	uses map[dfs.ChunkID]*use
+	uses map[dfs.ChunkID]*chunkUse
 }
 
 // Compact returns the windows of a file that are worth rewriting, the most fragmented first. The ranges
 // of each, one after the other, make one new chunk; a range without a chunk is a hole to be filled.
 func Compact(f FragmentedFile, chunk func(dfs.ChunkID) CompactedChunk) (chosen [][]dfs.Extent) {
-	p := compactor{f, make(map[dfs.ChunkID]*use)}
+	p := compactor{f, make(map[dfs.ChunkID]*chunkUse)}
 	for _, e := range f.Extents {
 		if p.uses[e.Chunk] == nil {
-			p.uses[e.Chunk] = &use{CompactedChunk: chunk(e.Chunk)}
+			p.uses[e.Chunk] = &chunkUse{CompactedChunk: chunk(e.Chunk)}
 		}
 		u := p.uses[e.Chunk]
 		u.extents, u.live = u.extents+1, u.live+int64(e.Length)
@@ -78,6 +79,7 @@ func Compact(f FragmentedFile, chunk func(dfs.ChunkID) CompactedChunk) (chosen [
 	return chosen
 }
 
+// whole tells whether an extent covers its entire chunk.
 func (p *compactor) whole(e dfs.Extent) bool { return int64(e.Length) == p.uses[e.Chunk].Size }
 
 // settled tells whether an extent is never rewritten. That holds in three cases:
@@ -104,19 +106,20 @@ func (p *compactor) windows(yield func([]dfs.Extent) bool) {
 	}
 }
 
-// state is how fragmented a window is.
-type state struct {
+// fragmentation is how fragmented a window is.
+type fragmentation struct {
 	bytes, dead int64 // dead: the window's share of the bytes in its chunks that the file does not use
 	seams       int   // boundaries between adjacent extents, which a rewrite removes
 	appended    bool  // all are whole chunks
 	shared      bool  // with a snapshot or a copy, for which the old chunks would stay
 }
 
-func (p *compactor) stateOf(window []dfs.Extent) state {
-	s := state{appended: true}
+func (p *compactor) fragmentationOf(window []dfs.Extent) fragmentation {
+	s := fragmentation{appended: true}
 	for i, e := range window {
 		u := p.uses[e.Chunk]
 		s.bytes += int64(e.Length)
+		// The extent is charged its proportion of the chunk's unused bytes, rounded up.
 		s.dead += (int64(e.Length)*max(0, u.Size-u.live) + u.live - 1) / u.live
 		s.appended, s.shared = s.appended && p.whole(e), s.shared || u.Refs > u.extents
 		if i > 0 && window[i-1].End() == e.Offset {
@@ -129,18 +132,18 @@ func (p *compactor) stateOf(window []dfs.Extent) state {
 // choose returns the ranges of a window that are to be rewritten, or none. The first case that matches decides,
 // and a case without a body rewrites the whole window.
 func (p *compactor) choose(window []dfs.Extent) []dfs.Extent {
-	s := p.stateOf(window)
+	s := p.fragmentationOf(window)
 	switch urgent := p.Urgent(len(p.Extents)); {
 	case len(p.Extents) > dfs.MaxExtents/4*3 && len(window) > 1: // scattered writes merge only if holes are filled
 		return withHoles(window)
-	case urgent && s.seams > 0:
+	case urgent && s.seams > 0: // the file nears its limit of extents
 	case s.shared && p.Noncurrent: // each of a log's versions would get a copy of the same lines
 		return nil
 	case s.shared && s.dead <= s.bytes: // beyond that, the file would keep old chunks alive after each snapshot has gone
 		return p.tinyAppends(window)
-	case s.dead > s.bytes, p.Idle && (s.seams > 0 || s.dead > 0):
+	case s.dead > s.bytes, p.Idle && (s.seams > 0 || s.dead > 0): // mostly waste, or any gain in an idle file
 	case s.appended && s.seams >= fewAppends && 2*s.bytes >= p.ChunkSize && s.seams == len(window)-1: // it will be settled
-	case s.seams >= crowded:
+	case s.seams >= crowded: // too fragmented to wait until the file is idle
 		return p.youngTier(window, s.bytes)
 	default:
 		return nil
@@ -172,6 +175,7 @@ func (p *compactor) tinyAppends(window []dfs.Extent) []dfs.Extent {
 	return nil
 }
 
+// withHoles returns the extents of a window, and a range without a chunk for each gap between them.
 func withHoles(window []dfs.Extent) (ranges []dfs.Extent) {
 	for i, e := range window {
 		if i > 0 && window[i-1].End() < e.Offset {

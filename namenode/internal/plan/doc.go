@@ -2,6 +2,9 @@
 // replicated state, the DataNodes and a time that it is given. It knows no network, no Raft and no
 // clock, so its tests need none. Package leader runs the planners, and carries out their plans.
 //
+// A stripe is a group of data chunks with their parity chunks, together its shards. To trim is to remove an excess
+// replica. A margin is how many more DataNodes, or disks, data can lose and stay readable.
+//
 // Start with node.go, the one record by which all planners know a DataNode. Then:
 //
 //   - placement.go: which DataNodes get a new chunk

@@ -39,6 +39,7 @@ func NodesOf(state *fsm.State) []Node {
 	rows := state.Nodes()
 	nodes := make([]Node, len(rows))
 	for i, row := range rows {
+		// A DataNode without a working disk reports no capacity.
 		nodes[i] = Node{Node: row, Usable: row.Free, Failing: !row.Writable && row.Capacity == 0}
 	}
 	return nodes
@@ -59,7 +60,7 @@ type NodeState uint8
 // The states.
 const (
 	Up          NodeState = iota // it gets chunks and commands
-	Suspect                      // it is late; its replicas count, but it gets no new ones
+	Suspect                      // its heartbeat is overdue; its replicas count, but it gets no new ones
 	Maintenance                  // it is down and expected back; its replicas are replaced only if no margin is left
 	Down                         // its replicas are replaced
 )
@@ -99,7 +100,7 @@ func (n *Node) InService() bool { return n.Service == fsm.InService }
 // Serving tells whether its replicas are live, and are to stay.
 func (n *Node) Serving() bool { return n.Live() && n.InService() }
 
-// TakesCommands is false for a DataNode that sends only the short form of the heartbeat.
+// TakesCommands is false for a DataNode that sends only the short form of the heartbeat, which has no incarnation.
 func (n *Node) TakesCommands() bool { return n.Incarnation > 0 }
 
 // Reliable tells whether it responds, takes commands, and holds what the state believes. One that

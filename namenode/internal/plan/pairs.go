@@ -11,6 +11,7 @@ import (
 
 // This file is what a NameNode knows about pairs: two shards of one stripe that a DataNode keeps on
 // different disks. The documentation of package striping has the rules that make pairs safe.
+// A slot is a place for one shard of a stripe: a DataNode has one, or two if it may keep a pair.
 // Package striping decides where pairs are made, and package repair counts what they survive.
 
 // PairView is the setting shards-per-server, and what the DataNodes have reported. The zero value is a
@@ -61,9 +62,9 @@ func (v *PairView) Unchecked(n *fsm.Node) bool {
 	return v.Used && n.Liveness != fsm.Down && n.Chunks > 0 && !v.Nodes[n.Num].PairsChecked
 }
 
-// Promise returns how many disk losses users are told that the data survives, given the counted margins in
-// servers and in disks. While a pair is or may be on one disk, it returns the margin in servers, because the
-// count in disks may be older than the DataNodes' reports.
+// Promise changes nothing. It returns how many disk losses users are told that the data survives, given the
+// counted margins in servers and in disks. While a pair is or may be on one disk, it returns the margin in servers,
+// because the count in disks may be older than the DataNodes' reports.
 func (v *PairView) Promise(nodes []fsm.Node, inServers, inDisks int) int {
 	for i := range nodes {
 		n := &nodes[i]
@@ -121,6 +122,7 @@ func ShardMargin(holders [][]fsm.NodeNum, parity uint8) int {
 // holders of each shard.
 func (v *PairView) Sharing(shards []fsm.Chunk, live [][]fsm.NodeNum) (sharing int) {
 	for num, count := range SoleHolders(live) {
+		// With more shards than slots, or a reported pair on one disk, assume that the node has them all on one disk.
 		if count > dfs.MaxShardsPerNode || count > 1 && v.OnOneDisk(num, shards) {
 			sharing += count - 1
 		}
@@ -133,7 +135,7 @@ func (v *PairView) Sharing(shards []fsm.Chunk, live [][]fsm.NodeNum) (sharing in
 func beyondSlots(live [][]fsm.NodeNum) (count int) {
 	held := make(map[fsm.NodeNum]int, len(live))
 	for _, nums := range live {
-		count += min(1, len(nums))
+		count += min(1, len(nums)) // one for each shard that has a holder
 		for _, num := range nums {
 			held[num]++
 		}

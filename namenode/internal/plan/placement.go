@@ -86,7 +86,7 @@ func feasible(nodes []Node, request PlaceRequest) error {
 	for i := range nodes {
 		n := &nodes[i]
 		switch {
-		case !n.Eligible():
+		case !n.Eligible(): // not up, or not in service: it counts for nothing
 		case request.excluded(n):
 			excluded++
 		default:
@@ -167,6 +167,7 @@ type placer struct {
 	random  *rand.Rand
 }
 
+// next draws the nodes of one chunk, and charges the chunk to their InFlight. It may find fewer than are wanted.
 func (p *placer) next() []fsm.NodeNum {
 	chosen := make([]int, 0, p.request.Replication)
 	for len(chosen) < p.request.Replication {
@@ -199,7 +200,7 @@ func (p *placer) draw(chosen []int) int {
 		if slices.Contains(chosen, i) || p.nodes[i].FreeSpace() < p.request.ChunkSize {
 			continue
 		}
-		rank := 3 * p.sharing(chosen, p.nodes[i].Rack)
+		rank := 3 * p.chosenOnRack(chosen, p.nodes[i].Rack) // 3 outweighs the two increments below, so racks come first
 		if p.chunks(i) < share {
 			rank++
 		}
@@ -239,8 +240,8 @@ func (p *placer) share(chosen []int) float64 {
 	return freeSpace / float64(max(1, p.request.Replication-len(chosen)))
 }
 
-// sharing counts the chosen nodes on a rack.
-func (p *placer) sharing(chosen []int, rack string) int {
+// chosenOnRack counts the chosen nodes on a rack.
+func (p *placer) chosenOnRack(chosen []int, rack string) int {
 	count := 0
 	for _, i := range chosen {
 		if p.nodes[i].Rack == rack {
@@ -253,6 +254,7 @@ func (p *placer) sharing(chosen []int, rack string) int {
 // queueDepth is how many chunks on their way to a node halve its weight.
 const queueDepth = 16
 
+// weight is a node's free space, reduced for the chunks that are on their way to it.
 func (p *placer) weight(n *Node) float64 {
 	queued := float64(n.InFlight) / float64(p.request.ChunkSize)
 	return float64(n.FreeSpace()) / (1 + queued/queueDepth)

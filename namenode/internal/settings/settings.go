@@ -97,7 +97,7 @@ func (s *Settings) recordProgress(upToDate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.upToDate == catchUpRounds:
+	case s.upToDate == catchUpRounds: // caught up for good
 	case upToDate:
 		s.upToDate++
 	default:
@@ -163,9 +163,9 @@ func settingsOf(server *health.Server) *health.LocalSettings {
 // view is the stored table, and what it should be by the latest reports.
 type view struct {
 	stored, table clusterconfig.Table
-	revision      uint64
-	unheard       []string
-	encrypts      bool // chunk traffic
+	revision      uint64   // of stored
+	unheard       []string // members without a row in the table
+	encrypts      bool     // chunk traffic
 }
 
 // look returns the view. The caller holds mu.
@@ -180,6 +180,7 @@ func (s *Settings) look() (v view) {
 	s.config.State.Read(func(state *fsm.State) {
 		v.stored, v.revision = state.Config()
 		v.encrypts = state.EncryptsTraffic()
+		// The function tells which nodes still exist. While the members are unknown, all NameNodes are taken to.
 		v.table = v.stored.Update(reports, func(node clusterconfig.Node) bool {
 			if node.Role == clusterconfig.Server {
 				_, exists := state.Node(dfs.NodeID(node.ID))
@@ -189,6 +190,7 @@ func (s *Settings) look() (v view) {
 			return node == own || unknown || slices.ContainsFunc(members, func(m protocol.Target) bool { return string(m.ID) == node.ID })
 		})
 	})
+	// EndSparing drops the earlier values that no longer apply to older data; see Observe.
 	v.table = v.table.Inherit(v.stored).EndSparing(s.config.ClusterTime())
 	for _, m := range members {
 		if !v.table.Reported(string(m.ID)) {
@@ -198,6 +200,7 @@ func (s *Settings) look() (v view) {
 	return v
 }
 
+// refresh resolves the settings from the state and the latest reports, puts them into force, and logs changes.
 func (s *Settings) refresh() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,6 +268,7 @@ func (s *Settings) set(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	err = s.store(c.Context(), func(t clusterconfig.Table) clusterconfig.Table {
+		// Spare keeps the earlier value for older data, if the new value would keep less.
 		return t.Set(key, value, request.OverrideFiles).Spare(key, t, s.config.ClusterTime())
 	})
 	if err != nil {

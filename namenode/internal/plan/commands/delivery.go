@@ -16,6 +16,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 	resultOf := resultsIn(heartbeat)
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	// Trims of earlier leaders expire trimVoid after this leadership began, or soon after the DataNode is fenced.
 	expires := cmp.Or(q.nodes[num].expires, q.began.Add(trimVoid))
 	if soon := now.Add(Pause); fenced && soon.Before(expires) { // a removal may have begun just before
 		expires = soon
@@ -23,7 +24,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 	q.nodes[num] = dataNode{heard: now, expires: expires}
 	finished := make(progress)
 	for _, e := range q.entries {
-		if e.Node != num || e.id == 0 {
+		if e.Node != num || e.id == 0 { // of another node, or never sent
 			continue
 		}
 		result := resultOf(e)
@@ -34,7 +35,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 			}
 		}
 		switch {
-		case e.state != sent:
+		case e.state != sent: // no result is awaited
 		case e.incarnation != heartbeat.Incarnation:
 			e.giveUp(now, "the DataNode has restarted")
 		case result != nil:
@@ -45,7 +46,7 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received: // the response was lost
 			e.sendAgain(now)
 		default:
-			e.receipt = 0
+			e.receipt = 0 // the response has arrived, and the command is still running
 		}
 	}
 	q.extend(now, finished)
@@ -72,6 +73,7 @@ func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.Comm
 	return func(e *entry) *protocol.CommandResult { return byName[e.name] }
 }
 
+// respond moves a sent command to the state that its result calls for.
 func (e *entry) respond(now time.Time, result *protocol.CommandResult) {
 	switch result.Status {
 	case protocol.ResultDone:
@@ -90,6 +92,7 @@ func (q *Queue) Waiting(now time.Time, num fsm.NodeNum) bool {
 	return slices.ContainsFunc(q.entries, func(e *entry) bool { return q.due(e, now, num) })
 }
 
+// due tells whether a command is to be sent to a node now. Trims wait while those of earlier leaders may still run.
 func (q *Queue) due(e *entry, now time.Time, num fsm.NodeNum) bool {
 	return e.Node == num && e.state == waiting && !now.Before(e.next) && !(e.trims() && q.Pending().Inherited)
 }
@@ -114,13 +117,14 @@ func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build f
 		commands, taken = append(commands, command), append(taken, e)
 	}
 	for _, e := range taken {
-		e.receipt = q.lastID
+		e.receipt = q.lastID // the next heartbeat echoes this ID if the response has arrived
 	}
 	return commands
 }
 
+// send records a delivery of the command.
 func (e *entry) send(now time.Time, command *protocol.Command, incarnation uint64) {
-	if e.id == 0 {
+	if e.id == 0 { // the first delivery
 		e.deadline = now.Add(Timeout)
 	}
 	e.state, e.id, e.incarnation = sent, command.ID, incarnation

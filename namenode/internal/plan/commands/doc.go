@@ -3,6 +3,8 @@
 // flight. It knows no network, no Raft and no clock, and it ends with the leadership: commands
 // follow from the state, so the next leader plans them again.
 //
+// A trim removes an excess replica of a chunk that is in use; a delete removes garbage.
+//
 // # The steps of a command
 //
 //  1. A planner looks at the state and at Pending, and calls Add. The command is waiting.
@@ -56,7 +58,7 @@
 // replica may be gone while the state still lists it, and the next trim would count on it. Nor does
 // "busy" end a trim whose response had seemed lost: the first delivery may be why the DataNode is busy.
 //
-// # DataNodes of level 12
+// # DataNodes of feature level 12
 //
 // They ignore IDs and report results only for stripes, which are matched by kind and chunk. Their
 // other commands end by the state or by the deadline.

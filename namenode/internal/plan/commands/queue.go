@@ -46,8 +46,8 @@ const (
 type entry struct {
 	Command
 	state    state
-	next     time.Time
-	deadline time.Time
+	next     time.Time               // when the next step is due; see the states
+	deadline time.Time               // when it is given up for lack of progress
 	retried  bool                    // after a failure
 	reason   string                  // of the last failure
 	result   *protocol.CommandResult // nil unless it is done
@@ -61,6 +61,7 @@ type entry struct {
 	earlier     time.Time // when the deliveries before the last expire
 }
 
+// name identifies a command in a result that has no ID.
 type name struct {
 	kind          string
 	stripe, chunk dfs.ChunkID
@@ -81,13 +82,13 @@ type Queue struct {
 	mu      sync.Mutex
 	entries []*entry // oldest first
 	nodes   map[fsm.NodeNum]dataNode
-	lastID  uint64
+	lastID  uint64 // of the last delivery; it begins at random, so that no result for another leader matches
 }
 
 // New returns the queue of a leadership that begins now.
 func New(now time.Time) *Queue {
 	q := &Queue{began: now, nodes: make(map[fsm.NodeNum]dataNode), lastID: rand.Uint64N(1 << 52)}
-	q.publish(true)
+	q.publish(true) // Pending.Inherited: trims of earlier leaders may still run
 	return q
 }
 
@@ -140,21 +141,22 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 		case !needed:
 			finished.record(e)
 			e.state, e.next = closed, now
-		case e.state < failed:
+		case e.state < failed: // waiting, sent or done
 			e.review(now, node, obstacle)
 		case e.state == failed && !now.Before(e.next):
 			failures = append(failures, Failure[W]{work, e.Node, e.Kind, e.reason})
 			e.state = closed
-			if e.Kind == protocol.CommandCopy {
+			if e.Kind == protocol.CommandCopy { // its replica may still arrive, so it stays known as abandoned
 				e.next = now.Add(Timeout)
 			}
 		}
 		if e.trims() {
-			return e.state == closed && (e.id == 0 || q.showsResult(node, e.expires))
+			return e.state == closed && (e.id == 0 || q.showsResult(node, e.expires)) // id 0: it was never sent
 		}
 		return e.state == closed && !now.Before(e.next)
 	})
 	q.extend(now, finished)
+	// Pending.Inherited stays set while a DataNode that is up has not reported since the earlier leaders' trims expired.
 	q.publish(slices.ContainsFunc(nodes, func(n fsm.Node) bool {
 		known, heard := q.nodes[n.Num]
 		return n.Liveness == fsm.Up && (!heard || !known.heard.After(known.expires))
@@ -182,6 +184,7 @@ func (e *entry) review(now time.Time, node *fsm.Node, obstacle string) {
 	}
 }
 
+// fail has a command sent again after its first failure, and gives up after the second.
 func (e *entry) fail(now time.Time, reason string) {
 	if e.retried {
 		e.giveUp(now, reason)

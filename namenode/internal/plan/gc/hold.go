@@ -11,7 +11,7 @@ import (
 // Hold says what garbage stays on DataNodes that have space, so that namespace backups can be
 // restored with their files, and downloads can end. The zero value holds nothing back.
 type Hold struct {
-	Since uint64 // the log index from which on garbage is held back
+	Since uint64 // the log index from which on garbage is held back; 0 holds nothing back
 	// ForNewestBackup holds back only what the newest backup may refer to.
 	ForNewestBackup bool
 	// ForBackupsAfter adds to that what any backup after this time may refer to, unless it is zero.
@@ -22,7 +22,7 @@ type Hold struct {
 	Disks interface{ BytesOnFailing(fsm.NodeNum) int64 }
 }
 
-// priority is the order in which a DataNode gives garbage up when less than a fifth of its space is
+// priority is the order in which a DataNode deletes held garbage when less than a fifth of its space is
 // free. The newest backup comes last: a day of a database's older backups would otherwise push it out.
 type priority int
 
@@ -40,7 +40,7 @@ func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	switch {
 	case h.Since == 0 || g.Since < h.Since:
 		return notHeld
-	case !h.ForNewestBackup || s.NewestBackupMayHave(g):
+	case !h.ForNewestBackup || s.NewestBackupMayHave(g): // without ForNewestBackup, all is held
 		return newestBackup
 	case !h.ForBackupsAfter.IsZero() && s.RecentBackupMayHave(g, h.ForBackupsAfter):
 		return recentUse
@@ -50,6 +50,7 @@ func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	return notHeld
 }
 
+// wasInFile tells whether a file ever had the chunk: only then does the state know its size.
 func wasInFile(s *fsm.State, id dfs.ChunkID) bool {
 	chunk, _ := s.Chunk(id)
 	return chunk.Size > 0
@@ -75,7 +76,7 @@ type Census struct {
 // moment, scratch files that were written and deleted in between would count as data.
 type nodeCensus struct {
 	fsm.Node
-	bytes [unaffordable]int64
+	bytes [unaffordable]int64 // of its garbage, by priority
 }
 
 // Count takes a Census. The time it takes grows with the garbage.
@@ -97,7 +98,7 @@ func (h Hold) Count(s *fsm.State) *Census {
 	return c
 }
 
-// affords returns the lowest priority of the garbage that a node keeps. It gives garbage up only if
+// affords returns the lowest priority of the garbage that a node keeps. It deletes held garbage only if
 // it could not afford it at the Census and cannot now: it may have been starting then.
 func (c *Census) affords(n *fsm.Node) priority {
 	now := nodeCensus{Node: c.hold.working(*n)}
@@ -116,10 +117,10 @@ func (n *nodeCensus) affords() priority {
 	if n.Service != fsm.InService {
 		return unaffordable
 	}
-	var leaving int64
+	var leaving int64 // bytes of the garbage below the priority lowest
 	for lowest := recentUse; lowest < unaffordable; lowest++ {
 		leaving += n.bytes[lowest-1]
-		if 4*(n.Free+leaving) >= n.Used-leaving {
+		if 4*(n.Free+leaving) >= n.Used-leaving { // free space is at least a fifth of free and used together
 			return lowest
 		}
 	}

@@ -22,8 +22,8 @@ type Limits struct {
 // smallChunk is the size in bytes up to which DataNodes pack every chunk. A larger one may have a file.
 const smallChunk = dfs.BlockSize
 
-// Cursor is where the last round stopped looking. The zero value is the
-// beginning, where it is again after the end.
+// Cursor is where the last round stopped looking. The zero value is the beginning, and a round that reaches the
+// end resets it to that.
 type Cursor struct {
 	garbage dfs.ChunkID
 	node    fsm.NodeNum // whose orphans are looked at
@@ -31,14 +31,14 @@ type Cursor struct {
 }
 
 // Plan returns what is to be deleted now, besides what is under way: replicas
-// of garbage, and orphans, that are such since the log index cutoff or longer.
+// that have been garbage or orphans since the log index cutoff or longer.
 // A node is told only what it has itself reported to hold, and only while its
 // reports and the state agree. The state must not change meanwhile.
 func Plan(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits, cursor *Cursor) []Command {
 	p := newPlanner(s, cutoff, pending, limits)
 	p.look = limits.Look
 	p.lookAtGarbage(cursor)
-	p.look = limits.Look // neither keeps the other waiting
+	p.look = limits.Look // orphans get their own limit, so that much garbage does not starve them
 	p.lookAtOrphans(cursor)
 	var commands []Command
 	for _, num := range p.nodes {
@@ -114,26 +114,28 @@ func (p *planner) goOn() bool {
 	return p.look >= 0 && p.free > 0
 }
 
+// lookAtGarbage plans the deletion of old garbage from the cursor on, and advances the cursor.
 func (p *planner) lookAtGarbage(cursor *Cursor) {
-	through := true
+	reachedEnd := true
 	p.state.OldGarbageAfter(cursor.garbage, p.cutoff, func(g fsm.Garbage) bool {
-		if through = p.goOn(); !through {
+		if reachedEnd = p.goOn(); !reachedEnd {
 			return false
 		}
 		cursor.garbage = g.ID
 		held := p.hold.priorityOf(p.state, &g)
 		for _, num := range g.Replicas {
-			if held < p.affords[num] {
+			if held < p.affords[num] { // the node does not keep garbage of so low a priority
 				p.delete(num, g.ID)
 			}
 		}
 		return true
 	})
-	if through {
+	if reachedEnd {
 		cursor.garbage = 0
 	}
 }
 
+// lookAtOrphans does the same for orphans, node by node.
 func (p *planner) lookAtOrphans(cursor *Cursor) {
 	for _, num := range p.nodes {
 		if num < cursor.node || p.budget[num] == 0 {
@@ -151,10 +153,10 @@ func (p *planner) lookAtOrphans(cursor *Cursor) {
 
 // orphansOf plans the deletion of a node's orphans. It returns true when it has seen them all or used up the
 // node's budget, and false when goOn has ended the round.
-func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
-	through = true
+func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (reachedEnd bool) {
+	reachedEnd = true
 	p.state.OrphansAfter(num, cursor.orphan, func(o fsm.Orphan) bool {
-		if through = p.goOn(); !through {
+		if reachedEnd = p.goOn(); !reachedEnd {
 			return false
 		}
 		cursor.orphan = o.ID
@@ -164,7 +166,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 		}
 		return p.budget[num] > 0
 	})
-	return through
+	return reachedEnd
 }
 
 // delete plans one deletion, if the node may be told to and has budget left.

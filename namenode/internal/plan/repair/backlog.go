@@ -19,9 +19,9 @@ const maxSkipped = 8192
 // go on. Chunks are worked off by ID, which is about the order in which they are stored on
 // disk. The zero value is empty. Not safe for concurrent use.
 type Backlog struct {
-	copies  map[urgency]*queue
-	surplus queue
-	epoch   time.Time // of item.since
+	copies  map[urgency]*queue // chunks that need another replica
+	surplus queue              // chunks with a replica too many
+	epoch   time.Time          // of item.since
 }
 
 // queue is a ring of chunks, sorted by ID.
@@ -34,13 +34,14 @@ type queue struct {
 type item struct {
 	id     dfs.ChunkID
 	since  uint32 // ticks from the epoch to the first of the consecutive surveys that found it
-	wanted uint8
-	closed bool // nothing more is planned for it before the next survey
+	wanted uint8  // replicas
+	closed bool   // nothing more is planned for it before the next survey
 }
 
 // tick is the resolution of item.since, which then lasts for 13 years.
 const tick = 100 * time.Millisecond
 
+// add queues a chunk for a trim, for a copy, or for both.
 func (b *Backlog) add(p *Problem) {
 	if p.trimmable() || len(p.Doomed) > 0 && p.Stripe == nil { // its trim may fail
 		b.surplus.add(p)
@@ -48,7 +49,7 @@ func (b *Backlog) add(p *Problem) {
 	if !p.copyable() || p.Delayed {
 		return
 	}
-	u, _ := urgencyOf(p, 0)
+	u, _ := urgencyOf(p, 0) // as if no copy were under way
 	if b.copies[u] == nil {
 		b.copies[u] = new(queue)
 	}
@@ -74,6 +75,7 @@ func SurveyBacklog(view View, limit int, random *rand.Rand, previous *Backlog, n
 		q.sort()
 	}
 	b.surplus.sort()
+	// Both lists are sorted by ID. A chunk in both keeps its time, and a new one gets now, rounded up to a tick.
 	ticks, known := uint32((now.Sub(b.epoch)+tick-1)/tick), previous.surplus.items
 	for i := range b.surplus.items {
 		it := &b.surplus.items[i]
@@ -149,7 +151,7 @@ func (q *queue) step(full func() bool, visit func(*item) (planned bool)) {
 		if !planned {
 			skipped++
 		}
-		if planned || skipped == maxSkipped {
+		if planned || skipped == maxSkipped { // the next step continues behind this item
 			q.after = it.id
 		}
 		if skipped == maxSkipped || q.open == 0 {
@@ -185,7 +187,7 @@ func (b *Backlog) PlanCopies(view View, limits Limits, random *rand.Rand) (plan 
 		}
 		c, ok := p.choose(next)
 		if !ok {
-			it.closed = !p.limited
+			it.closed = !p.limited // if a node was only at its limit, a later step tries again
 			return false
 		}
 		p.account(&c)
@@ -212,7 +214,7 @@ func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {
 	}
 	p := newTrimPlanner(v)
 	b.surplus.step(p.full, func(it *item) bool {
-		if v.Clock.Sub(b.epoch)-time.Duration(it.since)*tick < v.Delay {
+		if v.Clock.Sub(b.epoch)-time.Duration(it.since)*tick < v.Delay { // the surplus is too young
 			return false
 		}
 		problem, used := p.fleet.current(it, &v.View)

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// Balancing starts when a node's fill differs from the mean by more than startShare of the mean, and stops
-	// when none differs by more than stopShare. At a mean of 50%, it starts outside 45% to 55%.
-	startShare = 0.10
-	stopShare  = 0.05
+	// Balancing starts when a node's fill differs from the mean by more than startTolerance of it, and stops
+	// when none differs by more than stopTolerance. At a mean of 50%, it starts outside 45% to 55%.
+	startTolerance = 0.10
+	stopTolerance  = 0.05
 	// The moves whose surplus replica has not been trimmed yet are bounded in batches, as in
 	// Limits, and in number.
-	maxMoves       = 256
+	maxMoveBatches = 256
 	maxMovedChunks = 1 << 15
 )
 
@@ -25,9 +25,9 @@ const (
 // full. It only plans copies: when one has been made there is a replica too
 // many, and the trim takes it from the fullest node. Not safe for concurrent use.
 type Balancer struct {
-	slack  int64 // bytes
-	active bool
-	excess int64                 // bytes above their shares on the fuller nodes, at the last look
+	slack  int64                 // bytes
+	active bool                  // balancing has started, and has not reached stopTolerance yet
+	excess int64                 // bytes above the mean fill on the fuller nodes, at the last refresh
 	moves  map[dfs.ChunkID]*Copy // issued, until the surplus is gone
 }
 
@@ -63,9 +63,9 @@ func (b *Balancer) Excess() int64 {
 	return b.excess
 }
 
-// Look finds out whether there is something to balance, nil if not.
+// Look updates the Balancer from a view, and returns what there is to balance, or nil.
 func (b *Balancer) Look(view View) *Imbalance {
-	s := b.scale(view)
+	s := b.refresh(view)
 	if s == nil || !b.active {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (b *Balancer) Look(view View) *Imbalance {
 // from Look. PlanMoves does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
-	s := b.scale(v.View)
+	s := b.refresh(v.View)
 	// Surplus that others have left is trimmed first, where it is fullest: a
 	// new leader does not know which of it are its predecessor's moves.
 	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
@@ -99,7 +99,7 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 		return nil
 	}
 	p := &movePlanner{
-		planner: newPlanner(v.Nodes, v.Pending, limits, random), scale: s, view: v, fleet: newFleet(&v.View), moves: b.moves,
+		planner: newPlanner(v.Nodes, v.Pending, limits, random), fills: s, view: v, fleet: newFleet(&v.View), moves: b.moves,
 		tried: make(map[fsm.NodeNum]int),
 	}
 	var plan []Copy
@@ -107,7 +107,7 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	for _, c := range b.moves {
 		cost += dfs.CostOf(c.Chunk.Size)
 	}
-	for !p.full() && p.wanting() && cost/dfs.BatchCost < maxMoves && len(b.moves) < maxMovedChunks {
+	for !p.full() && p.wanting() && cost/dfs.BatchCost < maxMoveBatches && len(b.moves) < maxMovedChunks {
 		c, ok := p.next()
 		if !ok {
 			break
@@ -133,13 +133,12 @@ func waitsForSpace(report *Report, nodes []plan.Node, random *rand.Rand) (waits 
 	return waits
 }
 
-// scale settles the moves and weighs the nodes: all DataNodes in service that
-// take commands. It returns nil when one of them is not up, and decides whether
-// there is something to do.
-func (b *Balancer) scale(view View) *scale {
+// refresh forgets finished moves, updates b.active and b.excess, and returns the fills of all DataNodes in service
+// that take commands. It returns nil, which pauses balancing, when one of them is not up or none has any space.
+func (b *Balancer) refresh(view View) *fills {
 	f := newFleet(&view)
 	b.settle(f, &view)
-	s := &scale{loads: newLoads(view.Nodes, view.Pending), slack: b.slack}
+	s := &fills{loads: newLoads(view.Nodes, view.Pending), slack: b.slack}
 	for id, move := range b.moves {
 		if len(view.doomed(id)) == 0 { // otherwise newLoads has subtracted it already
 			s.loads.add(move.From, -move.Chunk.Size)
@@ -162,11 +161,11 @@ func (b *Balancer) scale(view View) *scale {
 		return nil
 	}
 	s.mean = float64(used) / float64(total)
-	share := startShare
+	tolerance := startTolerance
 	if b.active {
-		share = stopShare
+		tolerance = stopTolerance
 	}
-	b.active = slices.ContainsFunc(s.nodes, func(num fsm.NodeNum) bool { return s.off(num, share) })
+	b.active = slices.ContainsFunc(s.nodes, func(num fsm.NodeNum) bool { return s.off(num, tolerance) })
 	b.excess = 0
 	for _, num := range s.nodes {
 		b.excess += int64(max(0, s.deviation(num)))
@@ -179,41 +178,43 @@ func (b *Balancer) settle(f *fleet, view *View) {
 	if len(b.moves) == 0 {
 		return
 	}
-	under := targetsOf(view.Pending)
+	copying := targetsOf(view.Pending)
 	for id, move := range b.moves {
 		chunk, known := view.Chunk(id)
 		p := Problem{Chunk: chunk, Wanted: move.Wanted}
 		f.evaluate(&p)
 		arrived := slices.Contains(p.Live, move.Target)
-		coming := slices.Contains(under[id].ongoing, move.Target)
+		coming := slices.Contains(copying[id].ongoing, move.Target)
+		// The chunk was deleted, or the copy has arrived and the surplus is trimmed, or the copy has failed.
 		if !known || chunk.Refs == 0 || arrived && len(p.Live) <= p.Wanted || !arrived && !coming {
 			delete(b.moves, id)
 		}
 	}
 }
 
-// scale is how full the nodes are in comparison.
-type scale struct {
+// fills is how full the nodes are in comparison.
+type fills struct {
 	nodes []fsm.NodeNum
 	loads loads
-	mean  float64 // used share of all of them together
+	mean  float64 // used fraction of the space of all of them together
 	slack int64
 }
 
-// deviation is how many bytes a node has more than its share.
-func (s *scale) deviation(num fsm.NodeNum) float64 {
+// deviation is how many bytes a node has more than it would at the mean fill; negative for an emptier node.
+func (s *fills) deviation(num fsm.NodeNum) float64 {
 	return float64(s.loads[num].used) - s.mean*float64(s.loads[num].total)
 }
 
-// off tells whether a node deviates from its share by more than a share of that.
-func (s *scale) off(num fsm.NodeNum, share float64) bool {
+// off tells whether a node's deviation, up or down, exceeds both the slack and the fraction tolerance of the bytes
+// that the node would have at the mean fill.
+func (s *fills) off(num fsm.NodeNum, tolerance float64) bool {
 	d := max(s.deviation(num), -s.deviation(num))
-	return d > float64(s.slack) && d > share*s.mean*float64(s.loads[num].total)
+	return d > float64(s.slack) && d > tolerance*s.mean*float64(s.loads[num].total)
 }
 
 type movePlanner struct {
 	*planner
-	scale *scale
+	fills *fills
 	view  *TrimView
 	fleet *fleet
 	moves map[dfs.ChunkID]*Copy
@@ -222,18 +223,18 @@ type movePlanner struct {
 
 // wanting tells whether one of the emptier nodes can take another chunk now.
 func (p *movePlanner) wanting() bool {
-	return slices.ContainsFunc(p.scale.nodes, func(num fsm.NodeNum) bool {
-		return p.scale.deviation(num) < 0 && p.nodes[p.at[num]].Takes(1)
+	return slices.ContainsFunc(p.fills.nodes, func(num fsm.NodeNum) bool {
+		return p.fills.deviation(num) < 0 && p.nodes[p.at[num]].Takes(1)
 	})
 }
 
-// next plans a move from the fullest node it can be made from.
+// next plans a move from the fullest node it can be made from, and charges it to the limits and the fills.
 func (p *movePlanner) next() (Copy, bool) {
-	ranked := slices.SortedFunc(slices.Values(p.scale.nodes), func(a, b fsm.NodeNum) int {
-		return cmp.Compare(p.scale.loads.fill(b), p.scale.loads.fill(a))
+	ranked := slices.SortedFunc(slices.Values(p.fills.nodes), func(a, b fsm.NodeNum) int {
+		return cmp.Compare(p.fills.loads.fill(b), p.fills.loads.fill(a))
 	})
 	for _, from := range ranked {
-		if p.scale.deviation(from) <= 0 {
+		if p.fills.deviation(from) <= 0 {
 			continue
 		}
 		movable := p.view.Report.Movable[from]
@@ -243,8 +244,8 @@ func (p *movePlanner) next() (Copy, bool) {
 			if c, ok := p.move(&problem, from, ranked); ok {
 				p.account(&c)
 				p.reserve(&c)
-				p.scale.loads.add(c.Target, c.Chunk.Size)
-				p.scale.loads.add(from, -c.Chunk.Size)
+				p.fills.loads.add(c.Target, c.Chunk.Size)
+				p.fills.loads.add(from, -c.Chunk.Size)
 				return c, true
 			}
 		}
@@ -258,11 +259,11 @@ func (p *movePlanner) move(problem *Problem, from fsm.NodeNum, ranked []fsm.Node
 		return Copy{}, false
 	}
 	sources := p.rank(problem)
-	if p.excess(sources[0]) > 0 {
+	if p.batchesOverLimit(sources[0]) > 0 { // even the best source is busy
 		return Copy{}, false
 	}
 	for _, to := range slices.Backward(ranked) {
-		if p.scale.deviation(to) >= 0 {
+		if p.fills.deviation(to) >= 0 {
 			continue
 		}
 		node := &p.nodes[p.at[to]]
@@ -287,22 +288,23 @@ func (p *movePlanner) untouched(problem *Problem) bool {
 		return false
 	}
 	p.fleet.evaluate(problem)
-	return problem.Kind == 0 && problem.Stripe == nil
+	return problem.Kind == 0 && problem.Stripe == nil // Kind 0: nothing is wrong with it
 }
 
 // helps tells whether a move makes the nodes more equally full, and whether the trim afterwards will remove the
 // replica on from. The trim keeps the chunk on as many racks as it can, so an accepted move does too.
 func (p *movePlanner) helps(problem *Problem, from, to fsm.NodeNum) bool {
 	size := problem.Chunk.Size
-	if !p.scale.off(from, stopShare) && !p.scale.off(to, stopShare) {
+	if !p.fills.off(from, stopTolerance) && !p.fills.off(to, stopTolerance) { // both are close enough to the mean
 		return false
 	}
-	if p.scale.deviation(from)-float64(size) < p.scale.deviation(to)+float64(size) {
+	if p.fills.deviation(from)-float64(size) < p.fills.deviation(to)+float64(size) { // the move would overshoot
 		return false
 	}
+	// Simulate the copy, and see which replica the trim would choose.
 	holders := append(slices.Clone(problem.Live), to)
-	p.scale.loads.add(to, size)
-	victim := p.fleet.least(holders, p.scale.loads)
-	p.scale.loads.add(to, -size)
+	p.fills.loads.add(to, size)
+	victim := p.fleet.least(holders, p.fills.loads)
+	p.fills.loads.add(to, -size)
 	return victim == from
 }

@@ -82,7 +82,7 @@ func (w *world) checkBalanced(t *testing.T, name string) {
 		used, total = used+float64(n.Used), total+float64(n.Used+n.Free)
 	}
 	for i, fill := range w.fills() {
-		if mean := used / total; math.Abs(fill-mean) > startShare*mean {
+		if mean := used / total; math.Abs(fill-mean) > startTolerance*mean {
 			t.Errorf("%s: node %d is filled to %.3f, the mean is %.3f", name, i+1, fill, mean)
 		}
 	}
@@ -193,7 +193,7 @@ func TestHysteresis(t *testing.T) {
 		w.put(w.file(1), 1)
 	}
 	s.run(500)
-	if fills := w.fills(); s.moved == 0 || fills[0] > 0.32*(1+stopShare) || fills[2] < 0.32*(1-stopShare) {
+	if fills := w.fills(); s.moved == 0 || fills[0] > 0.32*(1+stopTolerance) || fills[2] < 0.32*(1-stopTolerance) {
 		t.Errorf("%d moves, %v", s.moved, fills)
 	}
 }

@@ -7,6 +7,9 @@
 // and the replica is doomed while its trim is pending. The margin of a chunk is how many more DataNodes it can lose
 // and stay readable. A mass loss is so many DataNodes down at once that a network partition is assumed.
 //
+// A stripe is a group of data chunks with their parity chunks, together its shards; a pair is two shards on one
+// DataNode. Limits count batches: a chunk of the default size, or many small ones (dfs.CostOf, dfs.BatchCost).
+//
 //   - fleet.go: how the replicas of a chunk stand, given the DataNodes
 //   - margin.go: how many DataNodes a chunk may still lose, with or without parity; pairs.go: how many disks
 //   - survey.go: Survey looks at every chunk of every file and counts what is

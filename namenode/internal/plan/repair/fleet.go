@@ -82,6 +82,7 @@ func (f *fleet) evaluate(p *Problem) {
 	} else {
 		f.split(p, doomed)
 	}
+	// First evaluate the chunk by its replicas alone, as a stripe of one shard without parity.
 	p.Kind, p.Margin, p.Stripe, p.siblings = f.kind(p), Margin([][]fsm.NodeNum{p.Live}, 0, 0), nil, nil
 	if len(p.Doomed) > 0 { // they can still be read, but survive nothing
 		p.Margin = max(0, p.standing()-1)
@@ -89,8 +90,8 @@ func (f *fleet) evaluate(p *Problem) {
 	p.DiskMargin = p.Margin
 	p.OnOneDisk, p.Overloaded, p.paired = nil, nil, false
 	p.expected = len(f.awaited(p.Lost))
-	p.Delayed = p.Kind == Under && p.canWait(0)
-	if f.view.Stripe == nil {
+	p.Delayed = p.Kind == Under && p.canWait(0) // 0: with no further copies
+	if f.view.Stripe == nil {                   // the cluster has no stripes
 		return
 	}
 	if p.Stripe = f.view.Stripe(p.Chunk.ID); p.Coded() {

@@ -84,7 +84,7 @@ func MassLossIn(view View) bool { return newFleet(&view).massLoss() }
 
 // standing is the health of a stripe: which nodes hold each shard, and whether they are badly placed.
 type standing struct {
-	stripe        *fsm.Stripe
+	stripe        *fsm.Stripe // that this describes
 	shards        []fsm.Chunk
 	live, serving [][]fsm.NodeNum // of each shard
 	expected      [][]fsm.NodeNum // serving, and those that are down for maintenance; nil if no node is in maintenance
@@ -139,12 +139,12 @@ func (f *fleet) evaluateCoded(p *Problem) {
 	if index < 0 { // parity, which no file has
 		return
 	}
-	goal, sealed := p.Wanted-1, p.Stripe.Phase == fsm.Sealed
+	goal, sealed := p.Wanted-1, p.Stripe.Phase == fsm.Sealed // goal is the margin that the chunk should have
 	if sealed {
 		goal = max(goal, parity)
 	}
-	p.Margin, p.Kind = Margin(s.live, index, parity), 0
-	shardMargin := p.Margin
+	p.Margin, p.Kind = Margin(s.live, index, parity), 0 // Kind 0: no problem, unless found below
+	shardMargin := p.Margin                             // with pairs, it counts lost shards instead of lost nodes
 	if f.view.Pairs.Protect(p.Stripe) {
 		shardMargin = max(p.Margin, plan.ShardMargin(s.live, p.Stripe.Parity))
 	}
@@ -152,24 +152,25 @@ func (f *fleet) evaluateCoded(p *Problem) {
 	switch {
 	case p.Margin < 0:
 		p.Kind = Missing
-	case shardMargin < goal:
+	case shardMargin < goal: // too few shards are left
 		p.Kind = Under
-	case !s.allServing() && f.shardMargin(s.serving, index, p.Stripe) < goal:
+	case !s.allServing() && f.shardMargin(s.serving, index, p.Stripe) < goal: // too few without the draining nodes
 		p.Kind = Draining
-	case p.Margin < goal && len(s.onOneDisk)+len(s.overloaded) > 0:
+	case p.Margin < goal && len(s.onOneDisk)+len(s.overloaded) > 0: // enough shards, but crowded together
 		p.Kind = Misplaced
 		p.OnOneDisk, p.Overloaded = s.onOneDisk, s.overloaded
-	case p.DiskMargin < goal:
+	case p.DiskMargin < goal: // shards may share a disk
 		p.Kind = Under
-	case sealed && s.crowded:
+	case sealed && s.crowded: // the loss of one rack would be too much
 		p.Kind = Misplaced
 	case p.excess():
 		p.Kind = Over
 	}
 	p.Delayed = p.Kind == Under && shardMargin > 0 && s.expected != nil && f.shardMargin(s.expected, index, p.Stripe) >= goal
-	if p.Kind > Over {
+	if p.Kind > Over { // any problem but a surplus
 		p.Lost = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Lost, s.lost))))
 	}
+	// The repair will place a shard, not a further replica, so note the nodes that cannot take one.
 	if p.Kind > Over && sealed && p.Wanted <= parity+1 {
 		p.siblings, p.paired = s.withoutFreeSlot(), s.paired
 	}

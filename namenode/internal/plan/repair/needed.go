@@ -14,7 +14,7 @@ func OnlyOn(view View, num fsm.NodeNum) int64 {
 	only := make(map[dfs.ChunkID]bool) // several files may use one
 	for file := range view.Files {
 		for i := range file.Contents {
-			if c := &file.Contents[i]; f.needs(c, num) && view.missed(c.ID) {
+			if c := &file.Contents[i]; f.needs(c, num) && view.reportsLossOf(c.ID) {
 				only[c.ID] = true
 			}
 		}

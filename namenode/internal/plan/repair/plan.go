@@ -33,7 +33,7 @@ type Limits struct {
 type candidate struct {
 	*Problem
 	urgency         urgency
-	ongoing, failed []fsm.NodeNum
+	ongoing, failed []fsm.NodeNum // the targets of its copies that are under way, and of those that failed
 }
 
 // urgency is by kind, and for chunks that lack replicas by how many there will
@@ -50,6 +50,7 @@ func (u urgency) compare(other urgency) int {
 	return u.count - other.count
 }
 
+// planner chooses sources and targets for the copies of one step, within the Limits.
 type planner struct {
 	nodes   []plan.Node
 	at      map[fsm.NodeNum]int // index into nodes
@@ -59,8 +60,8 @@ type planner struct {
 	targets map[fsm.NodeNum]int   // cost of the copies under way to each node
 	bytes   map[fsm.NodeNum]int64 // of those
 	sources map[fsm.NodeNum]int   // cost of the copies under way from each
-	total   int
-	limited bool // some node is at its limit
+	total   int                   // cost of all copies under way
+	limited bool                  // some node is at its limit
 }
 
 func newPlanner(nodes []plan.Node, pending *commands.Pending, limits Limits, random *rand.Rand) *planner {
@@ -74,7 +75,7 @@ func newPlanner(nodes []plan.Node, pending *commands.Pending, limits Limits, ran
 		p.at[p.nodes[i].Num] = i
 		disks += p.disksOf(p.nodes[i].Num)
 	}
-	if disks > len(nodes) {
+	if disks > len(nodes) { // the cluster's limit grows with the mean number of disks
 		p.limits.InCluster = limits.InCluster * disks / len(nodes)
 	}
 	for c := range commands.WorkOf[*Copy](pending.Open) {
@@ -108,14 +109,15 @@ func (p *planner) account(c *Copy) {
 	if i, known := p.at[c.Target]; known && full {
 		p.nodes[i].Writable = false
 	}
-	p.limited = p.limited || full || p.excess(c.Sources[0]) > 0
+	p.limited = p.limited || full || p.batchesOverLimit(c.Sources[0]) > 0
 }
 
-// excess returns by how many batches another one would put a source over its limit.
-func (p *planner) excess(source fsm.NodeNum) int {
+// batchesOverLimit returns by how many batches another one would put a source over its limit.
+func (p *planner) batchesOverLimit(source fsm.NodeNum) int {
 	return max(0, p.sources[source]/dfs.BatchCost+1-p.scaled(p.limits.PerSource, source))
 }
 
+// reserve takes the space for a new copy from its target.
 func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk.Size }
 
 // full tells whether nothing more can be issued, whatever the chunk.
@@ -143,9 +145,10 @@ func urgencyOf(p *Problem, ongoing int) (urgency, bool) {
 	return urgency{Misplaced, 0}, p.Kind == Misplaced && ongoing == 0
 }
 
+// choose picks the sources and the target of a copy. It fails if the best source is busy, or no target would help.
 func (p *planner) choose(c candidate) (Copy, bool) {
 	sources := p.rank(c.Problem)
-	if p.excess(sources[0]) > 0 {
+	if p.batchesOverLimit(sources[0]) > 0 {
 		return Copy{}, false
 	}
 	holders := slices.Concat(c.Serving, c.ongoing)
@@ -185,7 +188,7 @@ func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 		if difference := penalty(a) - penalty(b); difference != 0 {
 			return difference
 		}
-		return p.excess(a) - p.excess(b)
+		return p.batchesOverLimit(a) - p.batchesOverLimit(b)
 	})
 	return ranked[:min(len(ranked), dfs.MaxReplication)]
 }
@@ -216,7 +219,7 @@ func OutlookOf(p *Problem, nodes []plan.Node, random *rand.Rand) Outlook {
 		return Possible
 	}
 	holders, taken := p.Serving, slices.Concat(p.Live, p.siblings)
-	if p.paired && p.Kind != Misplaced {
+	if p.paired && p.Kind != Misplaced { // a holder of one shard may take a second
 		holders, taken = nil, p.siblings
 	}
 	if target, ok := plan.PlaceAnother(nodes, p.Chunk.Size, holders, taken, random); ok {

@@ -7,7 +7,8 @@ import (
 )
 
 // Reconciliation plans how files get the replication of their storage policy, and reports how far
-// they are. It only computes: package leader proposes the commands, and repair makes the replicas.
+// they are. To raise a file is to give it the higher replication of its policy.
+// Reconciliation only computes: package leader proposes the commands, and repair makes the replicas.
 //
 //   - reconcile.go: which files are raised now, and why others are not
 //   - reconcile_space.go: whether the new replicas fit
@@ -25,14 +26,14 @@ type Reconciliation struct {
 	Rejection error // why one of the other files cannot be changed
 
 	// Bytes of the files that differ from their policy.
-	ready, refused, own int64
-	NoSpace             int64
+	ready, refused, own int64 // they can change now; are rejected, as by a quota; have a replication chosen by a user
+	NoSpace             int64 // their new replicas would not fit
 
 	work int // of the last command
 }
 
-// ReconcileFor looks at all files of a frozen state. A raise that nobody has just asked for is planned only
-// if its replicas fit.
+// ReconcileFor plans the changes for the files at and below a path of a frozen state. With fsm.RaiseToPolicies, a
+// raise that nobody has just asked for, a file is raised only if its replicas fit.
 func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.PolicyMode) *Reconciliation {
 	p := new(Reconciliation)
 	view, err := s.As(by.By)
@@ -58,6 +59,7 @@ func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.Poli
 	return p
 }
 
+// add puts a file into the last command, or into a new one if that is full.
 func (p *Reconciliation) add(dir dfs.Path, mode fsm.PolicyMode, gap *fsm.PolicyGap) {
 	p.ready += gap.Bytes()
 	count := len(p.Commands)

@@ -25,11 +25,11 @@ func (r *spacePlanner) measure() {
 	r.placed = make(map[dfs.ChunkID][]fsm.NodeNum)
 	for _, n := range plan.NodesOf(r.state) {
 		switch {
-		case n.Absent() || !n.InService():
+		case n.Absent() || !n.InService(): // neither a holder nor a target
 		case n.Writable:
 			r.spare[n.Num] = n.Free - (n.Used+n.Free)/reserveShare
 		default:
-			r.spare[n.Num] = 0
+			r.spare[n.Num] = 0 // its replicas count, but it has no space for more
 		}
 	}
 	for file := range r.state.WalkDistinct {
@@ -60,6 +60,7 @@ func (r *spacePlanner) admit(chunks []dfs.ChunkID, replication int) bool {
 // place charges the missing replicas of a chunk to the DataNodes with the most space, and tells
 // whether they fit. Replicas for which there is no DataNode at all take no space.
 func (r *spacePlanner) place(c *fsm.Chunk, replication int, placed map[dfs.ChunkID][]fsm.NodeNum) (fits bool) {
+	// A chunk whose parity protects it well enough needs no replicas.
 	if stripe := r.state.StripeOf(c.ID); stripe != nil && stripe.Phase == fsm.Sealed && stripe.Code().Replication() >= replication {
 		return true
 	}
@@ -67,25 +68,26 @@ func (r *spacePlanner) place(c *fsm.Chunk, replication int, placed map[dfs.Chunk
 	if !seen {
 		holders = c.Replicas
 	}
-	missing := min(replication, len(r.spare))
+	toPlace := min(replication, len(r.spare))
 	for _, num := range holders {
 		if _, serving := r.spare[num]; serving {
-			missing--
+			toPlace--
 		}
 	}
 	fits = true
-	for range missing {
+	for range toPlace {
 		best := r.emptiestBut(holders)
 		r.spare[best] -= c.Size
 		fits = fits && r.spare[best] >= 0
 		holders = append(slices.Clip(holders), best)
 	}
-	if missing > 0 && c.Refs > 1 {
+	if toPlace > 0 && c.Refs > 1 {
 		placed[c.ID] = holders
 	}
 	return fits
 }
 
+// emptiestBut returns the node with the most spare space that is no holder, or 0. A tie goes to the lowest number.
 func (r *spacePlanner) emptiestBut(holders []fsm.NodeNum) (best fsm.NodeNum) {
 	for num, spare := range r.spare {
 		better := best == 0 || spare > r.spare[best] || spare == r.spare[best] && num < best

@@ -20,7 +20,7 @@ const (
 	maxMovable = 128 // chunks listed for balancing, of each node; more in a survey with a backlog
 )
 
-// Kind is what is wrong with a chunk. The higher, the worse.
+// Kind is what is wrong with a chunk; 0 if nothing is. The higher, the worse.
 type Kind uint8
 
 // The kinds.
@@ -44,9 +44,9 @@ type View struct {
 	Chunk func(dfs.ChunkID) (fsm.Chunk, bool)
 	// Reported tells whether the node itself reported the replica; trims need it.
 	Reported func(fsm.NodeNum, dfs.ChunkID) bool
-	// OnlyInUndo is as fsm.State.OnlyInUndo returns it, or nil.
+	// OnlyInUndo tells whether only the snapshots that are kept for undo use a chunk; see fsm.State.OnlyInUndo.
 	OnlyInUndo func(dfs.ChunkID) bool
-	// Unreported is as fsm.State.Unreported returns it.
+	// Unreported becomes Report.Unreported.
 	Unreported []fsm.NodeNum
 	// Stripe returns a chunk's stripe or nil, and Shards a stripe's chunks. Both are nil without stripes.
 	Stripe func(dfs.ChunkID) *fsm.Stripe
@@ -77,8 +77,8 @@ func (v *View) doomed(id dfs.ChunkID) []fsm.NodeNum {
 	return v.Pending.Trimmed(id)
 }
 
-// missed tells whether the loss of a chunk is reported. It is not for a chunk that is kept only for undo.
-func (v *View) missed(id dfs.ChunkID) bool { return v.OnlyInUndo == nil || !v.OnlyInUndo(id) }
+// reportsLossOf tells whether the loss of a chunk is reported. It is not for a chunk that is kept only for undo.
+func (v *View) reportsLossOf(id dfs.ChunkID) bool { return v.OnlyInUndo == nil || !v.OnlyInUndo(id) }
 
 // Report is what a survey found. The counts are of chunks; one that is wrong
 // in two ways counts in both.
@@ -134,7 +134,7 @@ type Problem struct {
 	Delayed  bool
 	expected int // of the lost replicas: those on such nodes
 
-	Margin     int
+	Margin     int // see the function Margin
 	DiskMargin int // Margin in disks, which is higher only for a stripe with pairs
 	// Of a misplaced chunk: the nodes that have a pair of its stripe on one disk, and those that have
 	// more shards of it than they may keep.
@@ -152,6 +152,7 @@ func (p *Problem) Coded() bool { return p.Stripe != nil && p.Stripe.Phase != fsm
 // excess tells whether there are more live replicas than the chunk is to have.
 func (p *Problem) excess() bool {
 	if p.Coded() {
+		// One replica is enough if the code protects the chunk as well as the wanted replicas would.
 		return p.Stripe.Phase == fsm.Sealed && len(p.Live) > 1 && p.Wanted <= p.Stripe.Code().Replication()
 	}
 	return len(p.Live) > p.Wanted
@@ -224,6 +225,7 @@ func Refresh(report *Report, view View) *Report {
 	f := newFleet(&view)
 	fresh := *report
 	fresh.InService, fresh.Down = f.inService, f.down
+	// A mere surplus counts as solved.
 	fresh.Problems = f.again(report.Problems, &view, func(p *Problem) bool { return p.Kind > Over })
 	return &fresh
 }
@@ -342,11 +344,11 @@ func (s *surveyor) nameShared() {
 
 // evaluate decides what is wrong with the chunk of p, if anything. The file at path uses it.
 func (s *surveyor) evaluate(p Problem, path string) {
-	if s.fleet.evaluate(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
+	if s.fleet.evaluate(&p); p.Kind == Missing && !s.view.reportsLossOf(p.Chunk.ID) {
 		return
 	}
 	s.count(&p)
-	if p.Kind == 0 {
+	if p.Kind == 0 { // nothing is wrong
 		s.offer(&p)
 		return
 	}
@@ -357,6 +359,7 @@ func (s *surveyor) evaluate(p Problem, path string) {
 	s.list(p)
 }
 
+// count adds an evaluated chunk to the totals of the report. The first chunk sets the margins.
 func (s *surveyor) count(p *Problem) {
 	s.report.Chunks++
 	if margin := s.fleet.lastingMargin(p); s.report.Chunks == 1 || margin < s.report.Margin {
@@ -417,6 +420,7 @@ func (s *surveyor) offer(p *Problem) {
 	}
 }
 
+// list offers a problem to the sample of its degree.
 func (s *surveyor) list(p Problem) {
 	at := degree{p.Kind, p.DiskMargin}
 	group := s.found[at]
@@ -427,6 +431,7 @@ func (s *surveyor) list(p Problem) {
 	group.add(p, s.limit, s.random)
 }
 
+// finish fills the report's lists from the samples.
 func (s *surveyor) finish() *Report {
 	degrees := make([]degree, 0, len(s.found))
 	for d := range s.found {

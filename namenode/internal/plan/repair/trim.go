@@ -18,9 +18,9 @@ const (
 // TrimView is what trims are planned by.
 type TrimView struct {
 	View
-	Report *Report   // a refreshed one
-	Clock  time.Time // of the leader, monotonic
-	Delay  time.Duration
+	Report *Report       // a refreshed one
+	Clock  time.Time     // of the leader, monotonic
+	Delay  time.Duration // how long a surplus must have lasted before it is trimmed
 }
 
 // Obstacle is why no replica of a chunk with too many is being trimmed.
@@ -84,6 +84,7 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	if coming := p.coming(problem); len(coming) > 0 {
 		return Copying, coming
 	}
+	// Every live holder must pass every test. The first test that some fail names the obstacle.
 	for _, hindered := range []struct {
 		obstacle Obstacle
 		unless   func(*plan.Node) bool

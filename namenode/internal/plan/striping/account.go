@@ -71,7 +71,7 @@ type account struct {
 
 // Account is how the files at and below a path are stored.
 type Account struct {
-	Bytes, Coded, Stored int64
+	Bytes, Coded, Stored int64 // of their chunks; of those in sealed stripes; taken on the DataNodes
 	Waiting              []protocol.PolicyWaiting
 	// Sizes is the bytes of the files whose redundancy is that of the path, by their replication.
 	// Files that share chunks count in full.
@@ -83,7 +83,7 @@ type Account struct {
 	Free       int64          // bytes that they can take
 
 	Pairs     bool  // Prevailing has pairs
-	PairBytes int64 // see protocol.PolicyReply
+	PairBytes int64 // of Bytes: those that are, or would be, coded in pairs with shards-per-server 2
 	Choices   []protocol.PolicyChoice
 }
 
@@ -115,7 +115,7 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 			waiting.Reason += v.Trouble
 		}
 		if why == noSpace && s.MissingSpace > 0 {
-			waiting.Reason += fmt.Sprintf("; re-encoding lacks %d MiB", s.MissingSpace>>20+1)
+			waiting.Reason += fmt.Sprintf("; re-encoding lacks %d MiB", s.MissingSpace>>20+1) // rounded up
 		}
 		if waiting.Bytes = a.waiting[why]; why != none {
 			a.Waiting = append(a.Waiting, waiting)
@@ -128,7 +128,7 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	}
 	a.Pairs = s.makesPairs(a.Prevailing)
 	a.Free, _ = s.freeSpace()
-	for _, bytes := range v.Garbage {
+	for _, bytes := range v.Garbage { // garbage is deleted as a node fills up
 		a.Free += bytes
 	}
 	return a.Account
@@ -159,6 +159,7 @@ func (a *account) addForm(c *fsm.Chunk, d wantedStorage, form dfs.Redundancy, st
 	}
 }
 
+// addCopies adds a chunk that is stored as replicas, with what it waits for.
 func (a *account) addCopies(c *fsm.Chunk, why cause) {
 	a.Bytes, a.Stored = a.Bytes+c.Size, a.Stored+c.Size*int64(len(c.Replicas))
 	a.waiting[why] += c.Size
@@ -203,7 +204,9 @@ func (a *account) addStripe(s *scanner, stripe *fsm.Stripe, bytes int64) {
 
 // whyStriped tells what the chunks of a stripe wait for.
 func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
+	// c is the planned dissolution of the stripe, or nil. atRest is the result if the stripe needs no work.
 	c, atRest := s.changed[stripe.ID], none
+	// A wider code that cannot be reached is no problem: the stripe just stays narrow.
 	if c != nil && c.why == wider && s.obstacle(&s.Findings, c, stripe, shards) != none {
 		c = nil
 		atRest = narrow
@@ -231,9 +234,10 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	case s.Partition:
 		return nodesDown
 	}
+	// The stripe is sealed, but not settled. See whether the present holders suffice, or other nodes can help.
 	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.rackLimitToKeep(shards, stripe.Parity))
 	switch {
-	case m.complete() && s.cannotSeparate(m.retained, shards):
+	case m.complete() && s.cannotSeparate(m.retained, shards): // a pair cannot get onto two disks
 		return noSpace
 	case m.complete():
 		return trimming

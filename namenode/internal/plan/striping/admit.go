@@ -41,7 +41,7 @@ func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 
 	inPairs := s.makesPairs(target)
 	for _, n := range s.all {
 		switch bytes := c.held[n.Num] + n.spare(); {
-		case !n.counts:
+		case !n.counts: // it offers no space
 		case inPairs && n.hasTwoSlots():
 			racks.AddSlots(n.Rack, bytes, c.held[n.Num]+n.pairSpace)
 		case inPairs && n.keepsPairs(): // its second disk is expected back
@@ -50,6 +50,7 @@ func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 
 			racks.Add(n.Rack, bytes)
 		}
 	}
+	// The bytes of data that do not fit, times the space that the target takes for each.
 	return int64(float64(max(0, c.bytes-racks.Holds(int(target.Data), int(target.Parity), limit))) * target.Cost())
 }
 
@@ -85,11 +86,11 @@ func (s *scanner) admit() {
 	kinds := make(map[kind][]*change)
 	for _, c := range s.changes {
 		switch {
-		case c.why < displaced && s.recent[c.stripe]:
+		case c.why < displaced && s.recent[c.stripe]: // optional, and its chunks would not be coded again yet
 			c.blocked = recent
-		case c.why == wider && s.trashed[c.stripe]:
+		case c.why == wider && s.trashed[c.stripe]: // chunks in the trash would not be coded again
 			c.blocked = narrow
-		case c.why <= displaced:
+		case c.why <= displaced: // the space is checked below; more urgent changes need no check
 			kinds[kind{c.why, c.target}] = append(kinds[kind{c.why, c.target}], c)
 		}
 	}
@@ -99,13 +100,13 @@ func (s *scanner) admit() {
 			continue
 		}
 		all := s.conversionOf(changes)
-		missing := s.leastShortfall(all, s.widest(k.target, all.largest))
-		if k.why == crowded {
+		missing := s.leastShortfall(all, s.widest(k.target, all.largest)) // bytes of free space
+		if k.why == crowded {                                             // only a code that is spread over the racks helps
 			missing = s.shortfall(all, k.target, s.rackLimit(k.target.Parity))
 		} else {
 			s.MissingSpace += missing
 		}
-		if missing > 0 && k.why != displaced {
+		if missing > 0 && k.why != displaced { // a displaced stripe only reports the shortfall
 			block(changes, noSpace)
 		}
 	}
@@ -137,7 +138,7 @@ func (s *scanner) admitWider(changes []*change, target dfs.Redundancy) {
 // saves tells whether stripes, and the chunks that wait for a stripe of the target, take less when they
 // are grouped anew. Chunks that fill no stripe stay replicas, so a few stripes may take more.
 func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
-	var saved int64
+	var saved int64 // the bytes stored now, less those stored after the regrouping
 	var g grouper
 	replicas := int64(code.Replication())
 	for _, c := range s.grouper.rest {
@@ -181,6 +182,7 @@ func (s *scanner) placeGroups(groups []group) {
 		}
 		return full
 	})
+	// So far waiting has only chunks that fill no group, and whose code is too wide for the nodes with space.
 	leftovers := slices.Clone(waiting)
 	for {
 		for _, g := range groups {
@@ -201,7 +203,7 @@ func (s *scanner) placeGroups(groups []group) {
 		waiting = narrower.rest
 		s.narrowed = true
 	}
-	if len(s.groups) == 0 && len(waiting) == len(leftovers) {
+	if len(s.groups) == 0 && len(waiting) == len(leftovers) { // no full group lacked space
 		s.grouper.rest = append(s.grouper.rest, leftovers...)
 	} else {
 		s.unplaced = waiting

@@ -26,7 +26,7 @@ type move struct {
 // offer lists the shards of a settled stripe that should move: one of each pair that can be split, or
 // else those for which there is a clearly emptier DataNode.
 func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
-	if len(s.bySpace) == 0 {
+	if len(s.bySpace) == 0 { // balancing is paused; see byFill
 		return
 	}
 	list := func(from *node, shard int) {
@@ -54,6 +54,7 @@ func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 }
 
 // moveTarget returns the first of some nodes to which a shard should move, nil for none.
+// A difference of up to slack bytes is not worth a move; 0 allows any that helps.
 func (s *site) moveTarget(nodes []*node, from *node, shards []fsm.Chunk, shard int, parity uint8, slack int64) *node {
 	size := shards[shard].Size
 	splits := s.shouldSplit(from, shards, parity)
@@ -107,7 +108,7 @@ func (s *step) balance() {
 	f := s.findings
 	otherWork := len(s.proposals) + len(f.amiss) + len(f.groups) + len(f.changes)
 	for _, w := range s.active {
-		if w.leaves == 0 {
+		if w.leaves == 0 { // it is no move
 			otherWork++
 		}
 	}
@@ -120,7 +121,7 @@ func (s *step) balance() {
 		if len(sources) == 0 {
 			return
 		}
-		from := sources[len(sources)-1]
+		from := sources[len(sources)-1] // the fullest
 		if !s.tryMove(from, f.movable[from.Num][0]) {
 			waiting = append(waiting, from)
 			continue
@@ -173,6 +174,7 @@ func (p *Planner) OutOfMoves() bool { return p.findings.moved && len(p.findings.
 // helps tells whether moving size bytes improves the balance. The nodes must differ enough in fill (see
 // imbalance), and the target must still be the emptier node while both have the shard.
 func helps(from, to *node, size, slack int64) bool {
+	// The difference in fill, as bytes of the smaller node.
 	gap := (from.fill() - to.fill()) * float64(min(from.Used+from.Free, to.Used+to.Free))
 	return to.takes(size) && gap > 2*float64(max(size, slack)) && from.fill()-to.fill() > 2*imbalance*from.fill()
 }

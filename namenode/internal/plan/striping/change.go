@@ -26,8 +26,8 @@ type change struct {
 	stripe  dfs.ChunkID
 	why     motive
 	target  dfs.Redundancy // what its chunks are to become
-	margin  int
-	blocked cause // why admit holds it back; none if it may start
+	margin  int            // of the stripe; among equal motives, the lowest goes first
+	blocked cause          // why admit holds it back; none if it may start
 }
 
 // wish records that a sealed stripe should be dissolved, unless a motive at least as urgent is recorded already.
@@ -46,7 +46,7 @@ func (s *scanner) evaluateDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	}
 	short := func(n *node) bool { return n.Live() && (n.spare() == 0 || n.Free < 2*dfs.DefaultChunkSize) }
 	switch used := len(inUse(shards)); {
-	case used > 0 && !s.expired[stripe.ID] && !s.heldBy(shards, short):
+	case used > 0 && !s.expired[stripe.ID] && !s.heldBy(shards, short): // wait for more deletions
 	case used <= 1:
 		s.wish(stripe, unused, dfs.Copies(stripe.Code().Replication()))
 	case s.replaceable(stripe, shards):
@@ -61,6 +61,7 @@ func (s *site) heldBy(shards []fsm.Chunk, pass func(*node) bool) bool {
 	return slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, pass)) > 0 })
 }
 
+// leaving tells whether the node is live, but draining or drained.
 func (n *node) leaving() bool { return n.Live() && !n.Serving() }
 
 // eventualRetained returns a retained node for each shard, assuming that all nodes that are expected back have
@@ -86,7 +87,7 @@ func (s *scanner) evaluatePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	} else if s.rackLimit(code.Parity) != noLimit && s.fit(code) != code {
 		s.wish(stripe, crowded, s.fit(code))
 	}
-	lost, expected := 0, false
+	lost, expected := 0, false // shards without a live replica; whether one of their holders is expected back
 	for i := range shards {
 		if !s.hasLiveReplica(&shards[i]) {
 			lost, expected = lost+1, expected || len(s.those(shards[i].Replicas, func(n *node) bool { return n.counts })) > 0
@@ -111,14 +112,17 @@ func (s *site) extra(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) (bytes
 func (s *site) obstacle(f *Findings, c *change, stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	_, spare := s.freeSpace()
 	switch {
+	// A partition is suspected and the stripe can wait, or the chunks could not be coded again now.
 	case s.Partition && s.margin(stripe, shards) > 0, c.why < raised && c.target.Coded() && !s.possible(c.target):
 		return nodesDown
 	case c.blocked != none:
 		return c.blocked
-	case c.why == broken:
+	case c.why == broken: // save what is left, whatever the space
 		return none
+	// An optional change needs a node for every replica.
 	case c.why < displaced && s.count((*node).working) < slices.Max(f.replicasOf(stripe, shards)):
 		return nodesDown
+	// Only a drain justifies filling nodes beyond nearFull.
 	case c.why == displaced && s.extra(f, stripe, shards) > spare && !s.heldBy(shards, (*node).leaving):
 		return noSpace
 	case !s.replicasFit(f, stripe, shards):

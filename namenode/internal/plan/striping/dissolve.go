@@ -31,6 +31,7 @@ func (s *step) dissolve() {
 	}
 	for ; len(f.changes) > 0 && s.dissolving < maxDissolving && s.visit(); f.changes = f.changes[1:] {
 		c := f.changes[0]
+		// Optional changes (see admit) wait for repairs. They and displaced stripes also wait for new stripes.
 		if c.why < displaced && (s.Repairing || s.mending) || c.why < raised && len(f.groups) > 0 {
 			return
 		}
@@ -40,6 +41,7 @@ func (s *step) dissolve() {
 		}
 		shards := s.State.ShardsOf(stripe)
 		extra := s.extra(f, stripe, shards)
+		// Enough is dissolving: the next scan finds the rest again. A stripe with the motive unused is exempt.
 		if c.why != unused && s.dissolved > 0 && s.dissolved+extra > free/dissolveShare {
 			f.changes = nil
 			return
@@ -92,7 +94,7 @@ func (f *Findings) replicasOf(stripe *fsm.Stripe, shards []fsm.Chunk) []int {
 func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.NodeNum, fit bool) {
 	targets = make([][]fsm.NodeNum, len(shards))
 	planned := make(map[fsm.NodeNum]int64)
-	last := len(inUse(shards)) == 1
+	last := len(inUse(shards)) == 1 // only one chunk of the stripe is still in use
 	fit = true
 	for i, c := range shards {
 		holders := s.those(c.Replicas, (*node).Serving)
@@ -166,17 +168,18 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 	w.reserve = len(inUse(shards)) == 1
 	var tasks []*Task
 	for i, count := range counts {
+		// sure is the serving holders that are up, and have themselves reported the replica.
 		sure := s.those(serving[i], func(n *node) bool { return n.Up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID) })
 		complete = complete && len(sure) >= count
 		switch {
-		case len(serving[i]) < count && obtainable(live, i, stripe):
+		case len(serving[i]) < count && obtainable(live, i, stripe): // make the replicas that it lacks
 			for _, num := range targets[i] {
 				tasks = append(tasks, &Task{kind: protocol.CommandReconstruct, node: num, shard: i})
 				if len(live[i]) == 0 {
 					break // it is decoded once, and copied then
 				}
 			}
-		case stuck && count > 0 && len(sure) >= count && !s.Partition:
+		case stuck && count > 0 && len(sure) >= count && !s.Partition: // empty the draining nodes
 			for _, num := range s.those(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
 				tasks = append(tasks, &Task{kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, retained: sure, keep: count})
 			}

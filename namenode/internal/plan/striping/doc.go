@@ -33,6 +33,8 @@
 //   - A holder of a shard is a DataNode with a replica of it. To trim is to remove an excess replica.
 //   - The margin of a chunk is how many more DataNodes it can lose and stay readable; -1 if it is unreadable.
 //   - A sealed stripe is settled if each shard has exactly one live replica, on a node where it may stay.
+//   - A DataNode counts if it is in service, and up or expected back. It is working if it can take shards now.
+//   - A site is the planner's copy of all DataNodes. The rack limit is how many shards of a stripe a rack may hold.
 //   - A slot is a place for one shard of a stripe. A DataNode has one, or two if it may keep a pair.
 //   - The reserve of a DataNode is disk space beyond its reported free space, which only some commands may use.
 //

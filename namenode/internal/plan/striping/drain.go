@@ -21,6 +21,7 @@ type drainCheck struct {
 	*site
 }
 
+// newDrainCheck changes the site's nodes to how they will be in the end: writable, and without garbage.
 func newDrainCheck(s *site) *drainCheck {
 	const usable = 0.9 // of the free space: the planners will not pack it as tightly as this does
 	for _, n := range s.all {
@@ -44,7 +45,7 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	leaving.counts = false
 	leaving.Service = fsm.Draining
 	d := newDrainCheck(s.site)
-	needed := false
+	needed := false // the node holds something at all
 	s.chunks(func(c *fsm.Chunk, wanted wantedStorage) {
 		needed = needed || slices.Contains(c.Replicas, num)
 		if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
@@ -52,15 +53,17 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 		} else if s.hasLiveReplica(c) {
 			d.replicate([]fsm.Chunk{*c}, []int{int(wanted.wanted)})
 		}
-	}, true)
-	var narrower []*fsm.Stripe
+	}, true) // also the chunks whose size cannot be coded
+	var narrower []*fsm.Stripe // stripes that must be re-encoded with fewer shards
 	for stripe := range s.State.Stripes {
 		shards := s.State.ShardsOf(stripe)
 		needed = needed || s.heldBy(shards, func(n *node) bool { return n == leaving })
 		switch counts := s.replicasOf(stripe, shards); {
-		case stripe.Phase == fsm.Encoding:
+		case stripe.Phase == fsm.Encoding: // its chunks were counted as replicas above
+		// Its chunks will get their replicas back.
 		case stripe.Phase == fsm.Dissolving || slices.Max(counts) > stripe.Code().Replication():
 			d.replicate(shards, counts)
+		// move charges the shards to their new nodes, if it finds some.
 		case !s.settled(stripe, shards) && !d.move(stripe, shards) && s.heldBy(shards, (*node).leaving):
 			narrower = append(narrower, stripe)
 		}
@@ -112,7 +115,7 @@ func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 // new stripes, and also for the temporary replicas of one stripe at a time.
 func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
 	var all conversion
-	var working int64
+	var working int64 // bytes of temporary space: the data of the largest stripe
 	target := dfs.Redundancy{Data: dfs.MaxDataShards}
 	for _, stripe := range stripes {
 		shards := d.State.ShardsOf(stripe)

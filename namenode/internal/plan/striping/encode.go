@@ -63,7 +63,7 @@ func (s *site) layOutGroup(g group, random *rand.Rand) *layout {
 // data returns the IDs of the data chunks.
 func (l *layout) data() (ids []dfs.ChunkID) {
 	for _, c := range l.shards {
-		if c.ID != 0 {
+		if c.ID != 0 { // parity has no ID yet
 			ids = append(ids, c.ID)
 		}
 	}
@@ -86,6 +86,7 @@ func (s *step) begin(command fsm.Command, l *layout) {
 	s.encoding++
 }
 
+// encodingLimit is how many stripes may be unsealed at a time. It leaves half of each node's tasks to other work.
 func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count((*node).Up)) }
 
 // encodeShare bounds the parity of new stripes whose chunks still have all their replicas to 1/encodeShare of the
@@ -100,6 +101,7 @@ func (s *step) encode() {
 	if s.Outdated || s.Partition {
 		f.groups = nil
 	}
+	// Narrowed groups wait too if work was under way at the scan, since that may have freed space for wider ones.
 	if s.Repairing && !s.shortOfSpace() || s.mending || len(f.amiss) > 0 || f.narrowed && s.busyAtScan {
 		return
 	}
@@ -153,25 +155,26 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
 	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // such trims rely on other retained nodes
 	switch {
+	// No retained nodes are known, a task has failed, a retained node is not up, or a shard is lacking after encoding.
 	case w.retained == nil, w.failure != "", len(s.those(w.retained, (*node).Up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
 	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairRetained(w.retained)) > 0): // wait
-	case w.proved != nil:
+	case w.proved != nil: // audited: seal
 		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Retained: w.retained, Checksums: w.proved})
 		w.reserve = false
 		if len(pairRetained(w.retained)) > 0 {
 			w.audited = w.retained
 		}
 		w.retained = nil // if the seal is refused, the stripe is dropped
-	case w.encoder != 0:
+	case w.encoder != 0: // encoded: audit
 		w.starts = s.startsOf(pairRetained(w.retained))
 		if others := s.auditors(w, data); len(others) > 0 {
 			s.assign(w, shards, &Task{kind: protocol.CommandAudit, node: s.idlest(others, protocol.CommandAudit), shard: data, retained: w.retained})
 		}
-	case len(lacking) > 0 && lacking[0] < data:
+	case len(lacking) > 0 && lacking[0] < data: // fetch the data chunks first
 		s.assign(w, shards, reconstructions(w.retained, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
-	case w.reserve:
+	case w.reserve: // the retained nodes of the parity each encode for themselves
 		var tasks []*Task
 		for i, retainedNode := range w.retained[data:] {
 			if !slices.Contains(w.retained[data:data+i], retainedNode) { // one command stores both shards of a pair
@@ -182,6 +185,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 			w.encoder = w.retained[data]
 		}
 	default:
+		// One node encodes for all.
 		encoder := s.idlest(w.retained, protocol.CommandEncode)
 		if s.assign(w, shards, &Task{kind: protocol.CommandEncode, node: encoder, shard: data, retained: w.retained}) {
 			w.encoder = encoder

@@ -19,10 +19,12 @@ const fileOverhead = 12 << 10
 // spare is what the node can take before it is near full.
 func (n *node) spare() int64 { return max(0, int64(nearFull*float64(n.Used+n.Free))-n.Used) }
 
+// takes tells whether the node can be given a shard of size bytes now.
 func (n *node) takes(size int64) bool { return n.working() && n.Takes(size+fileOverhead) }
 
 // mayTake is takes for the time when all nodes that are expected back are there.
 func (n *node) mayTake(size int64) bool {
+	// A failing node reports no space, but is assumed to have some when its disks work again.
 	return n.counts && (n.Failing || n.Free >= size+fileOverhead && n.HasDiskFor(size+fileOverhead))
 }
 
@@ -67,7 +69,7 @@ func (s *site) widest(code dfs.Redundancy, size int64) dfs.Redundancy {
 // takers returns the nodes that can take a chunk, about the emptiest first: chance decides among
 // those that are alike, so that one which keeps failing is not chosen for ever.
 func (s *site) takers(size int64, random *rand.Rand) (nums []fsm.NodeNum) {
-	const alike = 0.02
+	const alike = 0.02 // fills within two percentage points
 	rank := make(map[fsm.NodeNum]float64, len(s.all))
 	for _, n := range s.all {
 		if n.takes(size) {
@@ -118,5 +120,5 @@ func (s *site) shortOfSpace() bool {
 			free += max(0, n.Free)
 		}
 	}
-	return 4*free < used
+	return 4*free < used // the same as free < (free+used)/5
 }

@@ -95,6 +95,7 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 	found, onlyInUndo := make(map[dfs.ChunkID]bool), state.OnlyInUndo()
 	for file := range state.WalkDistinct {
 		for i := range file.Contents {
+			// A chunk that only the snapshots for undo keep is not reported.
 			if c := &file.Contents[i]; c.ID > after && !found[c.ID] && s.isLost(c) && !onlyInUndo(c.ID) {
 				found[c.ID] = true
 			}
@@ -124,9 +125,9 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 // of the two lists takes about so many bytes at most.
 func NameDamaged(state *fsm.State, reply *protocol.FsckReply, bytes int) {
 	s := plainSite(state)
-	add := func(list *[]string, freeSpace *int, name string) {
-		*freeSpace -= len(name)
-		if *freeSpace < 0 {
+	add := func(list *[]string, bytesLeft *int, name string) {
+		*bytesLeft -= len(name)
+		if *bytesLeft < 0 {
 			reply.MoreDamaged = true
 			return
 		}
@@ -160,7 +161,7 @@ func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
 	if stripe, shards := s.protection(&c); stripe != nil {
 		gone := slices.DeleteFunc(shards, func(shard fsm.Chunk) bool { return s.hasLiveReplica(&shard) })
 		lost.Stripe = stripe.Data[0]
-		lost.Lacks = len(gone) - int(stripe.Parity)
+		lost.Lacks = len(gone) - int(stripe.Parity) // how many shards must return before the stripe can be decoded
 	}
 	return lost
 }
@@ -190,6 +191,7 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 	var extent protocol.Extent
 	for i := range file.Contents {
 		c := &file.Contents[i]
+		// In a file without Extents, whole chunks follow each other.
 		extent = protocol.Extent{Offset: extent.Offset + extent.Length, Length: c.Length()}
 		if file.Extents != nil {
 			x := file.Extents[i]

@@ -89,6 +89,7 @@ func (m *matching) place(shard int) bool {
 		return true
 	}
 	for _, num := range m.options[shard] {
+		// No option fits. Take the place of a shard on the full rack or the full node, if that shard can move elsewhere.
 		rivals := m.onRackOf(num)
 		if !m.hasSlot(num) {
 			rivals = shardsOn(m.retained, num)

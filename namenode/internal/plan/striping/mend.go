@@ -40,6 +40,7 @@ func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 // counts replicas on draining nodes and allows the pairs of lastPairRule. It returns whether the stripe stays
 // active.
 func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
+	// Keep the retained nodes of the audit (work.audited) as long as they all serve and have their shards.
 	if w.failure != "" || len(s.those(w.audited, (*node).Serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
 		w.audited = nil
 	}
@@ -59,6 +60,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 			return nil
 		}
 		takers := s.pairTakersFirst(s.takers(shards[shard].Size, s.random), stripe.Parity, shards[shard].Size)
+		// Prefer a node with a damaged replica of the shard, then one that is not busy, then any.
 		inPlace := slices.DeleteFunc(slices.Clone(takers), func(num fsm.NodeNum) bool { return !slices.Contains(shards[shard].Damaged, num) })
 		return slices.Concat(inPlace, s.those(takers, func(n *node) bool { return !s.busy(n.Num, protocol.CommandReconstruct) }), takers)
 	}
@@ -74,7 +76,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	}
 	tasks := reconstructions(m.retained, shards, s.lacking(m.retained, shards))
 	for _, t := range tasks {
-		t.urgent = s.margin(stripe, shards) <= 0
+		t.urgent = s.margin(stripe, shards) <= 0 // one more loss would make a chunk unreadable
 	}
 	s.assign(w, shards, tasks...)
 	return len(tasks) > 0

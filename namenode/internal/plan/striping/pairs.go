@@ -14,7 +14,7 @@ import (
 // keepsPairs tells whether the node has two slots in the long run.
 func (n *node) keepsPairs() bool { return n.lastingPairs }
 
-// hasTwoSlots tells whether it has them now.
+// hasTwoSlots tells whether the node has two slots now.
 func (n *node) hasTwoSlots() bool { return n.lastingPairs && n.slots > 1 }
 
 // takesPair tells whether two of its disks have space for a shard now.
@@ -41,6 +41,7 @@ func (s *site) awaitsSlots() bool {
 	})
 }
 
+// codeOf returns the code of a stripe with so many shards in all.
 func codeOf(shards int, parity uint8) dfs.Redundancy {
 	return dfs.Redundancy{Data: uint8(shards) - parity, Parity: parity}
 }

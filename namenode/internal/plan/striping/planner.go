@@ -28,14 +28,14 @@ const (
 // Planner is the work on stripes of one leader. Not safe for concurrent use.
 type Planner struct {
 	queue  *commands.Queue
-	slack  int64
+	slack  int64 // see NewPlanner
 	random *rand.Rand
 
-	findings   *Findings // the work from the last scan that has not begun
-	changed    bool      // see Replace
-	busyAtScan bool      // work was under way then, which may have freed space since
-	dissolved  int64     // bytes of the replicas of the stripes that were dissolved since the last scan, or were dissolving then
-	active     map[dfs.ChunkID]*work
+	findings   *Findings             // the work from the last scan that has not begun
+	changed    bool                  // see Replace
+	busyAtScan bool                  // work was under way then, which may have freed space since
+	dissolved  int64                 // bytes of the replicas of the stripes that were dissolved since the last scan, or were dissolving then
+	active     map[dfs.ChunkID]*work // the stripes that are worked on, by ID
 
 	incoming map[fsm.NodeNum]int64 // as of the last step
 
@@ -126,14 +126,14 @@ type step struct {
 	*site
 	now       time.Time
 	pending   *commands.Pending
-	assigned  []commands.Command
-	proposals []Proposal
-	replacing []dfs.ChunkID // stripes whose replacement is among the proposals
+	assigned  []commands.Command // new in this step, for the queue
+	proposals []Proposal         // new in this step, for the log
+	replacing []dfs.ChunkID      // stripes whose replacement is among the proposals
 	loads     map[fsm.NodeNum]*load
 
-	encoding, dissolving int
+	encoding, dissolving int  // how many active stripes are in each phase
 	mending              bool // shards are being rebuilt
-	visits               int
+	visits               int  // see visit
 }
 
 // Step checks the results of commands, queues new commands, and returns the proposals for the log. The view must
@@ -218,7 +218,7 @@ func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
 func (s *step) advance(id dfs.ChunkID) {
 	w, stripe := s.active[id], s.stripe(id)
 	goesOn := stripe != nil && !s.beingReplaced(stripe)
-	if goesOn && len(w.tasks) == 0 {
+	if goesOn && len(w.tasks) == 0 { // the tasks of its last step have ended
 		switch stripe.Phase {
 		case fsm.Encoding:
 			goesOn = s.convert(w, stripe, s.State.ShardsOf(stripe))

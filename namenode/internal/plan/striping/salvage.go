@@ -9,6 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// To salvage is to rebuild a lost chunk, one that can be neither copied nor decoded: from what is readable of its
+// damaged replicas or shards, or from a twin, which is another chunk with the same SHA-256 digest.
+
 // maxLost bounds the lost chunks that one call of Salvages takes up.
 const maxLost = 1 << 16
 
@@ -35,6 +38,7 @@ func Salvages(state *fsm.State, able func(n *fsm.Node, size int64) bool) (all []
 	return all
 }
 
+// digestOf returns the SHA-256 of a chunk's content, or zero if the state has none.
 func digestOf(c *fsm.Chunk) (digest dfs.SHA256) {
 	if c.Content != nil {
 		digest = c.Content.Digest
@@ -59,7 +63,7 @@ func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs
 			}
 			_, shards := s.protection(c)
 			if digest := digestOf(c); !digest.IsZero() {
-				twins[digest] = 0
+				twins[digest] = 0 // a twin is wanted; the second walk looks for one
 			} else if !slices.ContainsFunc(shards, damaged) {
 				continue
 			}

@@ -106,7 +106,7 @@ func newScanner(v *View) *scanner {
 	s.expired, s.recent, s.trashed = make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool)
 	s.bySpace = s.byFill()
 	s.short = s.shortOfSpace()
-	s.random = rand.New(rand.NewPCG(1, 2))
+	s.random = rand.New(rand.NewPCG(1, 2)) // a fixed seed makes a scan repeatable
 	return s
 }
 
@@ -122,8 +122,8 @@ func (s *scanner) chunks(visit func(*fsm.Chunk, wantedStorage), all bool) {
 		d := s.wantedOf(file)
 		for i := range file.Contents {
 			switch c := &file.Contents[i]; {
-			case !dfs.Codable(c.Size) && !all:
-			case c.Refs > 1:
+			case !dfs.Codable(c.Size) && !all: // skipped
+			case c.Refs > 1: // shared: visited below
 				if other, seen := s.shared[c.ID]; seen {
 					s.shared[c.ID] = d.with(other)
 				} else {
@@ -142,6 +142,7 @@ func (s *scanner) chunks(visit func(*fsm.Chunk, wantedStorage), all bool) {
 	s.grouper.endFile()
 }
 
+// wantedOf returns what one file asks for its chunks. It also records the file in the account, if there is one.
 func (s *scanner) wantedOf(file *fsm.File) wantedStorage {
 	if file.Under != s.directory {
 		policy, known := s.State.PolicyIn(file.Under)
@@ -167,7 +168,7 @@ func (s *scanner) evaluate(c *fsm.Chunk, d wantedStorage) {
 	if code := s.spreadIf(spread).fit(d.code); code.Coded() && int(d.wanted) <= code.Replication() && dfs.Codable(c.Size) {
 		target = code
 	}
-	if target.Coded() {
+	if target.Coded() { // target is now the form that the chunk should have
 		s.AfterCoding += c.Size * int64(target.Data+target.Parity) / int64(target.Data)
 	} else {
 		s.AfterCoding += c.Size * int64(min(int(d.wanted), len(c.Replicas)))
@@ -213,11 +214,11 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d wantedStorage, target dfs.Redundancy
 		return nodesDown
 	case live > wanted:
 		return trimming
-	case !d.focusedCode, !s.fit(d.code).Coded():
+	case !d.focusedCode, !s.fit(d.code).Coded(): // no code is asked for, or the cluster is too small for any
 		return none
 	case !dfs.Codable(c.Size):
 		return uncodable
-	case wanted <= d.code.Replication():
+	case wanted <= d.code.Replication(): // only mustStaySpread can have ruled the code out
 		return rackSafety
 	}
 	return replication
@@ -234,10 +235,11 @@ func (s *scanner) evaluateShard(c *fsm.Chunk, d wantedStorage, target dfs.Redund
 		s.account.striped[stripe.ID] += c.Size
 	}
 	switch {
-	case int(d.wanted) > code.Replication():
+	case int(d.wanted) > code.Replication(): // the code protects too little
 		s.wish(stripe, raised, target)
-	case !d.known:
+	case !d.known: // no file with a policy uses the chunk
 		s.trashed[stripe.ID] = true
+	// The policy names replicas, another parity, or a narrower code.
 	case !d.code.Coded() || d.code.Parity != code.Parity || d.code.Data < code.Data:
 		s.wish(stripe, policy, target)
 	case target.Data > code.Data:
@@ -246,6 +248,7 @@ func (s *scanner) evaluateShard(c *fsm.Chunk, d wantedStorage, target dfs.Redund
 	if target.Coded() && !d.due {
 		s.recent[stripe.ID] = true
 	}
+	// Unused is when the first of its chunks was deleted, or 0.
 	if stripe.Unused != 0 && s.age(time.UnixMilli(stripe.Unused)) >= d.after {
 		s.expired[stripe.ID] = true
 	}
@@ -288,6 +291,7 @@ func (s *scanner) stripes() {
 func (s *scanner) evaluateDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	counts := s.replicasOf(stripe, shards)
 	switch {
+	// It cannot finish whatever the space: a chunk is unreadable, or there are too few nodes.
 	case s.margin(stripe, shards) < 0, s.count((*node).working) < slices.Max(counts):
 	case !s.replicasFit(&s.Findings, stripe, shards):
 		s.wasteful = append(s.wasteful, stripe.ID)
@@ -308,6 +312,7 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 				retained = append(retained, n)
 			}
 		}
+		// Each shard must have added exactly one node.
 		if len(retained) != i+1 || !retained[i].Serving() || !s.apart(retained[:i], retained[i], stripe.Parity, limit) {
 			return false
 		}

@@ -46,9 +46,10 @@ type node struct {
 // working tells whether the node can be given shards now, if it has space.
 func (n *node) working() bool { return n.counts && n.Up() && !n.Failing }
 
+// fill is the used fraction of the node's space, from 0 to 1.
 func (n *node) fill() float64 {
 	if n.Used+n.Free <= 0 {
-		return 1
+		return 1 // a node without any space counts as full
 	}
 	return float64(n.Used) / float64(n.Used+n.Free)
 }
@@ -77,7 +78,7 @@ func newSite(v *View) *site {
 		s.all, s.nodes[n.Num] = append(s.all, n), n
 	}
 	s.spread = &site{View: v, all: s.all, nodes: s.nodes}
-	s.spread.spread = s.spread
+	s.spread.spread = s.spread // the spread site is its own; measure recognizes it by that
 	return s
 }
 
@@ -87,7 +88,7 @@ const noLimit = capacity.NoLimit
 // measure computes, once for each parity, the rack limit and the widest stripe that the cluster can hold. widths
 // counts all nodes that are up or expected back, and upWidths only those that work now.
 func (s *site) measure(parity uint8) {
-	if s.limits[parity] != 0 {
+	if s.limits[parity] != 0 { // already computed
 		return
 	}
 	var counted []fsm.Node

@@ -113,11 +113,11 @@ func (s *step) settle() {
 func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obstacle string) {
 	w, stripe := t.work, s.stripe(t.work.stripe)
 	switch {
-	case s.active[w.stripe] != w, !t.suits(stripe):
+	case s.active[w.stripe] != w, !t.suits(stripe): // the work has ended, or the stripe has moved on
 		return false, ""
 	case w.failure != "" && stripe.Phase == fsm.Encoding: // the stripe is dropped
 		return false, ""
-	case t.trims() && (s.Outdated || s.changed || s.Partition):
+	case t.trims() && (s.Outdated || s.changed || s.Partition): // the replicas may be needed after all
 		return false, ""
 	}
 	shards := s.State.ShardsOf(stripe)
@@ -131,6 +131,7 @@ func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obst
 		obstacle = t.prove(result, len(shards)-t.shard)
 		needed = w.proved == nil
 	default:
+		// A trim is needed while the state lists one of its replicas.
 		needed = slices.ContainsFunc(t.victims, func(shard int) bool { return slices.Contains(shards[shard].Replicas, t.node) })
 	}
 	if n := s.nodes[t.node]; n == nil || !n.Up() || n.Incarnation != t.incarnation {
@@ -148,7 +149,7 @@ func (t *Task) suits(stripe *fsm.Stripe) bool {
 // not sufficient, or "".
 func (t *Task) prove(result *protocol.CommandResult, parity int) (lack string) {
 	switch {
-	case result == nil:
+	case result == nil: // the audit is still running
 	case len(result.Parity) != parity:
 		return "the audit has not proved all parity"
 	case !result.Apart && len(pairRetained(t.retained)) > 0:
@@ -199,12 +200,14 @@ func (t *Task) Build(state *fsm.State) (protocol.Command, bool) {
 	return t.command(state, stripe), true
 }
 
+// command builds the DataNode's command. The liveness that it passes to targets is the worst that is accepted, so
+// fsm.Down accepts any node.
 func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 	shards := state.ShardsOf(stripe)
-	own := &shards[t.shard]
-	command := protocol.Command{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent, Reserve: t.reserve}
+	subject := &shards[t.shard]
+	command := protocol.Command{Kind: t.kind, Chunk: subject.ID, Urgent: t.urgent, Reserve: t.reserve}
 	if t.kind == protocol.CommandTrim {
-		command.Size, command.CRC32C, command.Keep = own.Size, own.Checksum, t.keep
+		command.Size, command.CRC32C, command.Keep = subject.Size, subject.Checksum, t.keep
 		command.Retained = targets(state, t.retained, fsm.Up, dfs.MaxReplication)
 		return command
 	}
@@ -216,6 +219,7 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 	}
 	command.Stripe = Layout(state, stripe, fsm.Suspect)
 	for i, retainedNode := range t.retained {
+		// Each shard names only its retained node, except that an encoder may read the data from any holder.
 		if t.kind != protocol.CommandEncode || i >= len(stripe.Data) {
 			command.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{retainedNode}, fsm.Down, 1)
 		}
@@ -224,7 +228,7 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 		}
 	}
 	if t.partner != 0 {
-		at := slices.IndexFunc(command.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == own.ID })
+		at := slices.IndexFunc(command.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == subject.ID })
 		command.Stripe.Shards[at].Partner = t.partner
 	}
 	if t.kind == protocol.CommandAudit {
