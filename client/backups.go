@@ -10,11 +10,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file has what backup tools need: snapshot schedules, the settings of a directory that a backup must carry
+// besides its files, and the reports by which the leader watches an off-site copy.
+
 // Schedule has the leader take snapshots of a directory, named auto-TIME, and delete the oldest.
 type Schedule struct {
-	Seconds   int64 `json:"every_seconds"`
-	Keep      int64 `json:"keep"`       // how many of the newest snapshots are kept
-	KeepDaily int64 `json:"keep_daily"` // for so many days (UTC), each day's first snapshot is kept too
+	Seconds   int64 `json:"every_seconds"` // between two snapshots
+	Keep      int64 `json:"keep"`          // how many of the newest snapshots are kept
+	KeepDaily int64 `json:"keep_daily"`    // for so many days (UTC), each day's first snapshot is kept too
 }
 
 // ScheduleSnapshots sets the schedule of a directory. The zero Schedule ends it, and deletes no
@@ -74,8 +77,9 @@ func (c *Client) Schedules(ctx context.Context, dir string) (all []ScheduledDire
 	return all, page.MoreSchedules, nil
 }
 
-// AliasKeys returns the S3 keys, from the directory on, of the next few hundred files whose names
-// begin with "~s3~" and come after a name; see Bucket. It also works in a snapshot.
+// AliasKeys maps the names of aliases in dir to their S3 keys, relative to dir. An alias is a file named "~s3~...",
+// which holds an object whose key cannot be a path; see Bucket. One call returns the next few hundred whose names sort
+// behind after. It also works in a snapshot.
 func (c *Client) AliasKeys(ctx context.Context, dir, after string) (map[string]string, error) {
 	var page protocol.AliasesReply
 	err := c.about(ctx, protocol.ListAliases, dir, namenodes.FollowLast, &page, url.Values{protocol.QueryCursor: {after}})
@@ -100,12 +104,14 @@ type OffsiteReport struct {
 // ReportOffsite tells the leader that a run of the off-site copy of dir has begun or completed. It needs the grant
 // backup.
 func (c *Client) ReportOffsite(ctx context.Context, dir string, report OffsiteReport) error {
+	// Every is rounded up to whole seconds.
 	request := protocol.OffsiteRequest{Target: report.Target, Seconds: int64((report.Every + time.Second - 1) / time.Second), Point: report.Point}
 	if report.Point != "" {
 		request.Taken, request.Whole = report.Taken.UnixMilli(), report.Whole
 	}
 	err := c.postOffsite(ctx, dir, request)
-	if request.Whole != nil && (CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid) { // Whole needs dfs.Level012
+	// A cluster below the feature level dfs.Level012 refuses Whole, so report again without it.
+	if request.Whole != nil && (CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid) {
 		request.Whole = nil
 		return c.postOffsite(ctx, dir, request)
 	}

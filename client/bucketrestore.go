@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file plans the point-in-time restore of a versioned bucket: from the listing of versions, it works out which
+// version each key had at a given time.
+
 // VersionStep returns one key to an earlier state.
 type VersionStep struct {
 	Key       string
@@ -46,10 +49,10 @@ func (b Bucket) PlanRestore(ctx context.Context, key string, recursive bool, at 
 		switch {
 		case err != nil:
 			return nil, err
-		case same:
+		case same: // the key needs no step
 		case s.then.exists:
 			steps = append(steps, VersionStep{s.key, s.then.id.String()})
-		default:
+		default: // the key did not exist then, so it gets a delete marker
 			steps = append(steps, VersionStep{Key: s.key})
 		}
 	}
@@ -62,10 +65,11 @@ type keyState struct {
 	now, then listedVersion
 }
 
+// listedVersion is one version of a key. The zero value means that the key did not exist.
 type listedVersion struct {
 	exists     bool // it is no delete marker
 	id         dfs.VersionID
-	content    uint64
+	content    uint64 // its Entry.Version, which a rename keeps
 	size       int64
 	written    time.Time // of its content, which a copy or a move keeps
 	superseded time.Time // zero for the current version
@@ -75,7 +79,7 @@ type listedVersion struct {
 // had at the given time.
 func (b Bucket) statesAt(ctx context.Context, key string, recursive bool, at time.Time) (states []keyState, _ error) {
 	var history []listedVersion // of the last key, from the newest
-	settle := func() {
+	settle := func() {          // completes the last state from its history
 		if len(history) > 0 {
 			last := &states[len(states)-1]
 			last.now, last.then = history[0], versionAt(history, at)
@@ -90,9 +94,9 @@ func (b Bucket) statesAt(ctx context.Context, key string, recursive bool, at tim
 		history = append(history, listedVersion{!o.DeleteMarker, o.VersionID, o.Entry.Content(), o.Size, o.Stored, o.Superseded})
 	}
 	isFolder := key == "" || strings.HasSuffix(key, "/")
-	if !recursive || !isFolder {
+	if !recursive || !isFolder { // first the key itself, then the keys below it
 		err := b.listTimes(ctx, key, true, add)
-		if err != nil && !(recursive && dfs.Hidden(err)) { // a grant may begin at this directory
+		if err != nil && !(recursive && dfs.Hidden(err)) { // the caller may have a grant only below the key
 			return nil, err
 		}
 	}
@@ -126,7 +130,7 @@ func versionAt(history []listedVersion, at time.Time) listedVersion {
 // whose version was superseded first is the real one; the others are set to "did not exist". For example, if a was
 // renamed to b at 12:00, a restore to 11:00 brings back a and deletes b.
 func dropLaterNames(states []keyState) {
-	first := make(map[uint64]time.Time) // by content
+	first := make(map[uint64]time.Time) // by content: the earliest time at which it was superseded
 	for _, s := range states {
 		known, seen := first[s.then.content]
 		if s.then.exists && !s.then.superseded.IsZero() && (!seen || s.then.superseded.Before(known)) {

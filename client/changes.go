@@ -10,10 +10,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file has the changes of the namespace: mkdir, delete, rename and copy. Where a versioned bucket cannot take one
+// in a single step, it falls back to going file by file; see filebyfile.go.
+
 // Condition is what must hold at the moment of a change. When it does not, nothing changes, and
 // the error is ErrConflict or ErrLocked. The zero Condition always holds.
 type Condition struct {
-	Version  uint64   // of what is changed, moved or copied, from its Entry
+	Version  uint64   // the Entry.Version of what is changed, moved or copied; 0 for any
 	Tokens   []uint64 // of at most 16 locks that the caller must still hold
 	Unlocked bool     // no other lock may cover what is changed
 }
@@ -28,12 +31,12 @@ func (c *Client) MkdirAll(ctx context.Context, name string) error {
 	return c.MkdirWith(ctx, name, MkdirOptions{Parents: true})
 }
 
-// MkdirOptions are for MkdirWith.
+// MkdirOptions are for MkdirWith. With an Anchor, the parents that are made below it are implicit; see DeleteOptions.
 type MkdirOptions struct {
 	Parents    bool       // as MkdirAll
 	Attributes Attributes // of the directory, if it is new
 	If         Condition
-	Anchor     uint8 // with Parents, as in UploadOptions; the parents that are made are implicit
+	Anchor     uint8 // with Parents: the directory so many levels up must exist; see UploadOptions
 }
 
 // MkdirWith is Mkdir with options.
@@ -53,7 +56,8 @@ func (c *Client) RemoveAll(ctx context.Context, name string) error {
 	return c.Delete(ctx, name, DeleteOptions{Permanent: true, Recursive: true})
 }
 
-// DeleteOptions are for Delete.
+// DeleteOptions are for Delete. An implicit directory is one that exists only as the parent of something else, like a
+// prefix in S3.
 type DeleteOptions struct {
 	Recursive bool // a directory with all that is in it
 	Permanent bool // not into the trash; refused for what holds snapshots
@@ -71,8 +75,10 @@ func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions)
 	return err
 }
 
+// delete is Delete in one step. A plain permanent deletion uses the older route, which NameNodes of every release
+// have.
 func (c *Client) delete(ctx context.Context, name string, options DeleteOptions) error {
-	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() { // any release has this route
+	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() {
 		query := url.Values{}
 		if options.Recursive {
 			query.Set(protocol.QueryRecursive, "true")
@@ -135,7 +141,7 @@ func (c *Client) CopyAll(ctx context.Context, from, to string, how Placing) erro
 }
 
 func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursive bool) error {
-	if err := c.RestoreParents(ctx, from, to); err != nil {
+	if err := c.RestoreParents(ctx, from, to); err != nil { // does nothing unless from is in a snapshot
 		return err
 	}
 	err := c.copyInOneStep(ctx, from, to, how, recursive)
@@ -153,6 +159,7 @@ func (c *Client) copyInOneStep(ctx context.Context, from, to string, how Placing
 			var reply protocol.CopyReply
 			err := c.names.Call(ctx, protocol.Copy, leader.Request{Body: request, Out: &reply})
 			if err != nil && request.Job != 0 {
+				// A job is a lease; Tidy ends it even after ctx has ended.
 				c.names.Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: request.Job}})
 			}
 			if request.Job = reply.Job; err != nil || reply.Job == 0 {

@@ -96,18 +96,18 @@ type Network interface {
 
 // Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
-	internalsHandle
+	internalsHandle // for the other packages of this module; see internals.go
 
 	config    Config
-	session   *clientcore.Session
-	crew      *batch.Crew // of all batches
-	names     *namenodes.Caller
-	data      *datanodes.Caller
-	buffers   datanodes.BufferPool
+	session   *clientcore.Session  // what the other packages of this module share with the Client
+	crew      *batch.Crew          // runs the background goroutines that send batches
+	names     *namenodes.Caller    // requests to the NameNodes
+	data      *datanodes.Caller    // requests to the DataNodes
+	buffers   datanodes.BufferPool // memory for chunks
 	uploads   *upload.Uploader
 	downloads *download.Downloader
-	edits     *writebuffer.Client
-	notice    func(message string)
+	edits     *writebuffer.Client      // makes the write buffers behind Drafts
+	notice    func(message string)     // Config.Notice
 	logins    *namenodes.LoginFollower // nil without Config.LatestLogin
 }
 
@@ -138,7 +138,7 @@ func newClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
-	var told sync.Once
+	var told sync.Once // the user is told only once that the NameNodes are waited for
 	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", TLSIdentity: tlsIdentity, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
 		told.Do(func() {
 			config.Notice(waiting.Notice("no NameNode responds yet ("+reason+")", timeout, ", see --timeout"))
@@ -195,7 +195,7 @@ func orDefault[T int | time.Duration](value, fallback T) T {
 func (c *Client) Close() {
 	c.logins.Close()
 	c.crew.Close()
-	c.data.Close() // which may be calling the NameNodes
+	c.data.Close() // first, because it may still be calling the NameNodes
 	c.session.NameNodes.Close()
 }
 

@@ -14,6 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file builds a file from parts: new bytes, and ranges of existing files. A chunk that a range covers whole is
+// adopted: the new file refers to it, and no byte moves. Append, Splice and Truncate are here too. A file "with
+// extents" was edited in place, and is a map of pieces of chunks; see Layout.Mapped.
+
 // Append adds what r gives to the end of a file, in one piece, and makes the file if there is
 // none. The commit chooses the offset, so appenders never overwrite each other; the Size of the
 // result is where this piece ends.
@@ -23,7 +27,7 @@ func (c *Client) Append(ctx context.Context, name string, r io.Reader, options U
 	switch {
 	case err == nil:
 		name = entry.Path
-		options.editing(entry)
+		options.editing(entry) // keep the file's inode, chunk size and replication
 	case CodeOf(err) != ErrNotFound:
 		return UploadResult{}, err
 	}
@@ -43,8 +47,9 @@ func (c *Client) Splice(ctx context.Context, name string, offset, length int64, 
 	if err != nil {
 		return UploadResult{}, err
 	}
-	defer f.Close() // only read from
-	head := min(offset, f.Size())
+	defer f.Close()               // only read from
+	head := min(offset, f.Size()) // the bytes before offset that stay
+	// The new content is the head, zeros up to offset, the bytes of r, and what follows the replaced range.
 	parts := []Part{{File: f, Length: head}, {Data: io.LimitReader(zeros{}, offset-head)}, {Data: r}}
 	if rest := f.Size() - head - length; length != ToTheEnd && rest > 0 {
 		parts = append(parts, Part{File: f, Offset: head + length, Length: rest})
@@ -100,9 +105,9 @@ type Part struct {
 // only the rest moves. Size and Journal of the options are not used. Errors: ErrConflict when
 // one of those files has changed since it was opened.
 func (c *Client) Compose(ctx context.Context, name string, parts []Part, options UploadOptions) (UploadResult, error) {
-	options.Late, options.Size = true, 0
+	options.Late, options.Size = true, 0 // Late: the commit resolves the path
 	path, err := dfs.ParsePath(name)
-	largest := int64(0)
+	largest := int64(0) // chunk size among the parts' files; the default for the new file
 	for i, p := range parts {
 		if (p.Data == nil) == (p.File == nil) || p.File != nil && (p.Offset < 0 || p.Length < 0 || p.Length > p.File.Size()-p.Offset) {
 			err = dfs.Errorf(dfs.Invalid, "part %d must be either data or a range within a file", i)
@@ -136,14 +141,14 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 // it can, and uploads all other bytes as new chunks.
 type composer struct {
 	u       *upload.Upload
-	pending []io.Reader // bytes that come next and have to be sent
-	sent    []protocol.CommittedChunk
-	shared  map[dfs.ChunkID]bool // chunks adopted so far; a file can have each chunk only once
+	pending []io.Reader               // bytes that come next and have to be sent
+	sent    []protocol.CommittedChunk // the new chunks that were uploaded
+	shared  map[dfs.ChunkID]bool      // chunks adopted so far; a file can have each chunk only once
 
-	beforeSending func() error // nil once it was called
+	beforeSending func() error // UploadOptions.BeforeSending; nil once it was called
 }
 
-// add appends one part. A chunk of part.File is adopted if the part covers all of it, its file suits the upload,
+// add appends one part. A chunk of part.File is adopted if the part covers all of it, its file may share chunks,
 // and it has not been adopted before. All other bytes are queued for flush.
 func (w *composer) add(ctx context.Context, part Part) error {
 	if part.NewChunk {
@@ -159,20 +164,20 @@ func (w *composer) add(ctx context.Context, part Part) error {
 	if !download.Covers(&v.File, offset, offset+part.Length) {
 		return dfs.Errorf(dfs.Invalid, "%s was not opened for its bytes %d to %d", v.Path, offset, offset+part.Length)
 	}
-	suits := w.u.Suits(&v.File)
-	first, _ := slices.BinarySearch(v.Ends, offset+1)
-	if suits && v.File.Window != nil {
+	suits := w.u.Suits(&v.File)                       // the new file may share chunks of this one
+	first, _ := slices.BinarySearch(v.Ends, offset+1) // the index of the chunk that holds offset
+	if suits && v.File.Window != nil {                // only a part of the layout was fetched, so add the chunks before it
 		first += *v.File.Window.FirstChunk
 	}
 	follows := false // the chunk before was adopted
 	for i, p := range v.Ranges(offset, offset+part.Length) {
 		adopts := suits && p.To-p.From == p.Size && !w.shared[p.ID]
 		switch {
-		case !adopts:
+		case !adopts: // its bytes are uploaded anew
 			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, p.To-p.From))
-		case follows:
+		case follows: // extend the run of adopted chunks
 			w.u.AdoptNext()
-		default:
+		default: // begin a run of adopted chunks, behind the pending bytes
 			if err := w.flush(ctx); err != nil {
 				return err
 			}

@@ -33,10 +33,10 @@ func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *S
 	return c.newDraft(ctx, entry, opened, writebuffer.Options{Scratch: scratch.shared})
 }
 
-// EditShared is Edit for a file that others write to as well. The
-// draft reads what they have committed once it learns of it, and Merge commits just the bytes that
-// it has changed. It also merges by itself: when appends alternate with other changes or are read,
-// when it has about 4,000 separate changes, and when its only change is a Truncate to its size.
+// EditShared is Edit for a file that others write to as well; the result is called a shared draft. It reads what
+// others have committed once it learns of that, and Merge commits just the bytes that it has changed. It also merges
+// by itself: when appends alternate with other changes or are read, when it has about 4,000 separate changes, and when
+// its only change is a Truncate to its size.
 func (c *Client) EditShared(ctx context.Context, entry Entry, opened *File, scratch *Scratch) (*Draft, error) {
 	return c.newDraft(ctx, entry, opened, writebuffer.Options{Scratch: scratch.shared, Shared: true})
 }
@@ -66,13 +66,13 @@ func (d *Draft) Truncate(size int64) error { return d.buffer.Truncate(size) }
 // Grow lengthens the draft with zeros if it is shorter than size. It never cuts off what others have written.
 func (d *Draft) Grow(size int64) error { return d.buffer.Grow(size) }
 
-// Punch makes zeros of a range, which take no space once they are merged. The size stays.
+// Punch turns a range into a hole: zeros that take no space once they are merged. The size stays.
 func (d *Draft) Punch(offset, length int64) error { return d.buffer.Punch(offset, length) }
 
-// SeekData returns the first offset from one on that is not in a hole, or io.EOF if there is none.
+// SeekData returns the first position at or after offset that is not in a hole, or io.EOF if there is none.
 func (d *Draft) SeekData(offset int64) (int64, error) { return d.buffer.SeekData(offset) }
 
-// SeekHole returns the first offset from one on that is in a hole, or else the size. It returns
+// SeekHole returns the first position at or after offset that is in a hole, or else the size. It returns
 // io.EOF for an offset that the draft does not have.
 func (d *Draft) SeekHole(offset int64) (int64, error) { return d.buffer.SeekHole(offset) }
 
@@ -91,7 +91,7 @@ func (d *Draft) Commit(attributes Attributes) error { return d.buffer.Commit(att
 // those changes, unless they are appends.
 func (d *Draft) Merge(attributes Attributes) error { return d.buffer.Merge(attributes.packed) }
 
-// Clone puts length bytes of source, from one offset on, at an offset of this draft, and returns
+// Clone puts length bytes of source, starting at from, into this draft at the offset to, and returns
 // how many: fewer when the source ends before. No byte moves; the files share chunks from then on.
 // Both drafts must be shared, and may be the same. They are merged first, and the clone is committed
 // at once. Errors: those of Merge; and ErrConflict or ErrInvalid, with nothing lost, when the range
@@ -112,7 +112,8 @@ func (d *Draft) Version() uint64 { return d.buffer.Version() }
 // Changed tells whether there is something to commit.
 func (d *Draft) Changed() bool { return d.buffer.Changed() }
 
-// Foreign tells whether a shared draft has met the commit of another writer since the last call.
+// Foreign tells whether a shared draft has seen a commit of another writer since the last call of Foreign, and resets
+// that flag. What the caller has cached of the file is outdated then.
 func (d *Draft) Foreign() bool { return d.buffer.Foreign() }
 
 // Err returns why changes were lost, or nil.
@@ -127,7 +128,8 @@ func (d *Draft) Moved(name string) error { return d.buffer.Moved(name) }
 // ErrTooLarge when the session has 1,024 pins.
 func (d *Draft) Pin(session Lease) error { return d.buffer.Pin(session.Token) }
 
-// Rest drops what the draft has read ahead, unless it has used it since the last call.
+// Rest frees the memory of an idle draft: it drops what was read ahead, unless the draft has used that since the last
+// call of Rest.
 func (d *Draft) Rest() { d.buffer.Rest() }
 
 // Close gives up what was not committed.

@@ -20,7 +20,7 @@ const (
 type Entry struct {
 	Name        string     `json:"name"`
 	Path        string     `json:"path"`
-	Type        string     `json:"type"`
+	Type        string     `json:"type"` // TypeFile, TypeDirectory or TypeSymlink
 	Size        int64      `json:"size"`
 	MTime       time.Time  `json:"mtime"`
 	Inode       uint64     `json:"inode"` // changes when a file is replaced
@@ -29,12 +29,12 @@ type Entry struct {
 	Chunks      int        `json:"chunks,omitempty"`
 	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
 	Attributes  Attributes `json:"attributes,omitzero"`
-	Implicit    bool       `json:"implicit,omitempty"` // a directory that may be pruned
-	// Closed says that the entry is private, and that the caller may neither read nor list it. Attributes then has
+	Implicit    bool       `json:"implicit,omitempty"` // a directory made only as a parent; see DeleteOptions.Prune
+	// Closed says that the entry's permissions let the caller neither read nor list it. Attributes then has
 	// only its owner, permissions and times.
 	Closed bool  `json:"closed,omitempty"`
 	Holes  int64 `json:"holes,omitempty"` // bytes of Size that take no space
-	Links  int   `json:"links,omitempty"` // names of a file with hard links, but for those in the trash; else 0
+	Links  int   `json:"links,omitempty"` // of a hard-linked file: its names outside the trash; else 0
 }
 
 // Refusal returns why an entry is Closed, as an ErrForbidden; nil if it is not.
@@ -112,7 +112,7 @@ type Layout struct {
 	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
 	Attributes  Attributes `json:"attributes,omitzero"`
 	Holes       int64      `json:"holes,omitempty"` // bytes
-	Links       int        `json:"links,omitempty"`
+	Links       int        `json:"links,omitempty"` // as in Entry
 	// Mapped says that the file was edited in place: each of Chunks has an Extent, a chunk may come
 	// several times, and what no extent covers is a hole.
 	Mapped bool `json:"mapped,omitempty"`
@@ -159,7 +159,7 @@ func layoutOf(file protocol.File) Layout {
 		Version: file.Content(), Attributes: Attributes{file.Attributes}, Replication: file.Replication, ChunkSize: file.ChunkSize,
 		Holes: file.Holes, Links: file.Links, Mapped: file.Window != nil,
 	}
-	if file.Chunks != nil { // in JSON, none is not the same as an empty list
+	if file.Chunks != nil { // keep nil and empty apart, because JSON does
 		layout.Chunks = make([]Chunk, len(file.Chunks))
 	}
 	for i, chunk := range file.Chunks {

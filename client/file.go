@@ -21,15 +21,15 @@ import (
 // fetches only what is wanted. Memory is bounded as in Download.
 // ReadAt may be called at any time, also while others are reading.
 type File struct {
-	v   *download.Version
-	ctx context.Context // of all reading; ends with Close
+	v   *download.Version // the chunks of the opened version, and where they lie
+	ctx context.Context   // of all reading; ends with Close
 	end context.CancelFunc
 
 	using  iolock.Mutex // held for reading while the file is read, for writing by Close; taken after mu
 	closed bool         // guarded by using
 
-	mu     iolock.Mutex // held by Read, Seek and WriteTo; guards cursor
-	cursor *download.Cursor
+	mu     iolock.Mutex     // held by Read, Seek and WriteTo; guards cursor
+	cursor *download.Cursor // the position of Read, and what was fetched ahead of it
 }
 
 // Open opens a file for reading, which may go on until ctx ends. The caller must
@@ -62,7 +62,7 @@ func (f *File) Data() []Range { return dataOf(f.v) }
 
 func dataOf(v *download.Version) (ranges []Range) {
 	for offset := int64(0); offset < v.End(); {
-		data, end := v.RunAt(offset)
+		data, end := v.RunAt(offset) // the bytes up to end are all data, or all a hole
 		if last := len(ranges) - 1; data && last >= 0 && ranges[last].Offset+ranges[last].Length == offset {
 			ranges[last].Length += end - offset
 		} else if data {
@@ -112,7 +112,7 @@ func (f *File) WriteTo(w io.Writer) (n int64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	err = f.use(func() error {
-		f.cursor.Stop()
+		f.cursor.Stop() // ends the read-ahead
 		offset := f.cursor.Offset()
 		err := f.v.Write(f.ctx, w, offset, max(offset, f.Size()), func(written int64) { n += written })
 		f.cursor.MoveTo(offset + n)
@@ -129,6 +129,8 @@ func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
 		if offset < 0 || length < 0 || length > f.Size()-offset {
 			return dfs.Errorf(dfs.Invalid, "%s has no %d bytes from byte %d on", f.v.Path, length, offset)
 		}
+		// chunks is how many whole chunks fit into memory. If not even one does, the range is written in steps of
+		// memory bytes, and at least one block.
 		chunks, step := int(memory/cmp.Or(max(f.v.File.ChunkSize, 0), dfs.DefaultChunkSize)), length
 		if chunks < 1 {
 			chunks, step = 1, max(memory, dfs.BlockSize)
@@ -143,6 +145,7 @@ func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
 // Entry returns what the namespace said of the file when it was opened.
 func (f *File) Entry() Entry { return entryOfFile(f.v.File) }
 
+// entryOfFile converts a file to an Entry, without the cost of converting its chunks.
 func entryOfFile(file protocol.File) Entry {
 	chunks := len(file.Chunks)
 	file.Chunks = nil
@@ -156,7 +159,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch whence {
-	case io.SeekStart:
+	case io.SeekStart: // offset is absolute already
 	case io.SeekCurrent:
 		offset += f.cursor.Offset()
 	case io.SeekEnd:

@@ -23,6 +23,7 @@ type oneStep struct{}
 // ErrCrossDevice. Otherwise a directory that enters or leaves a versioned bucket goes file by file.
 func InOneStep(ctx context.Context) context.Context { return context.WithValue(ctx, oneStep{}, true) }
 
+// goesFileByFile tells whether err is that refusal, and the caller has not asked for InOneStep.
 func goesFileByFile(ctx context.Context, err error) bool {
 	return CodeOf(err) == ErrCrossDevice && ctx.Value(oneStep{}) == nil
 }
@@ -65,7 +66,7 @@ func (c *Client) removeEmptied(ctx context.Context, dir string, options DeleteOp
 
 func (c *Client) deleteFileByFile(ctx context.Context, name string, options DeleteOptions) error {
 	dir, err := c.top(ctx, name, options.If)
-	if options.If.Version = 0; err != nil {
+	if options.If.Version = 0; err != nil { // the version applies only to the top, and is checked now
 		return err
 	}
 	err = c.eachEntry(ctx, dir.Path, func(e Entry) error {
@@ -85,17 +86,17 @@ func (c *Client) deleteFileByFile(ctx context.Context, name string, options Dele
 // The function one renames or copies a single path, and may in turn come back here for a subdirectory.
 func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placing, moves bool, one func(from, to string, how Placing) error) error {
 	source, err := c.top(ctx, from, how.If)
-	if how.If.Version = 0; err != nil {
+	if how.If.Version = 0; err != nil { // the version applies only to the top, and is checked now
 		return err
 	}
-	if source.Links > 0 && moves {
+	if source.Links > 0 && moves { // a hard-linked file is moved by a copy and a deletion
 		if err := c.Copy(ctx, from, to, how); err != nil {
 			return err
 		}
 		how.If.Version = source.Version
 		return c.Delete(ctx, from, DeleteOptions{Permanent: true, If: how.If})
 	}
-	if _, err := c.Lstat(ctx, to); err == nil && (how.Replace || how.ReplaceAll) {
+	if _, err := c.Lstat(ctx, to); err == nil && (how.Replace || how.ReplaceAll) { // delete the target, then try again
 		if err := c.Delete(ctx, to, DeleteOptions{Recursive: how.ReplaceAll, If: how.If}); err != nil {
 			return err
 		}
@@ -104,8 +105,9 @@ func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placi
 	if !source.IsDir() {
 		return resultOf(dfs.Errorf(dfs.CrossDevice, "%s cannot take the place of %s in one step; delete that first", from, to))
 	}
+	// Make the new directory, without the lifecycle rules of the old one, and then place its entries one by one.
 	attributes := Attributes{source.Attributes.packed.Without(dfs.AttrLifecycle)}
-	if !moves {
+	if !moves { // a copy must not weaken the redundancy that is set for its destination
 		if attributes.packed, err = copiedAttributes(ctx, c, to, attributes.packed); err != nil {
 			return err
 		}
@@ -131,12 +133,12 @@ func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placi
 // folderFile returns the empty file that is the S3 object "dir/" in a versioned bucket, or nil.
 // List leaves it out, and Walk shows its attributes on the directory.
 func (c *Client) folderFile(ctx context.Context, dir string) (*Entry, error) {
-	name := path.Join(dir, dfs.AliasPrefix)
+	name := path.Join(dir, dfs.AliasPrefix) // the file is named just "~s3~"
 	if _, tooLong := dfs.ParsePath(name); tooLong != nil {
 		return nil, nil
 	}
 	e, err := c.Lstat(ctx, name)
-	if dfs.Hidden(err) {
+	if dfs.Hidden(err) { // missing, or not visible to the caller
 		return nil, nil
 	}
 	if err != nil || e.Type != TypeFile || e.Size > 0 {

@@ -81,6 +81,7 @@ func (t *tree) ReadLink(name string) (string, error) {
 	return info.Sys().(Entry).Target(), nil
 }
 
+// stat follows a symbolic link at the end of name if last is namenodes.FollowLast.
 func (t *tree) stat(name string, last bool) (fs.FileInfo, error) {
 	at, err := t.at("stat", name)
 	if err != nil {
@@ -160,6 +161,7 @@ func (g *globTree) ReadDir(name string) ([]fs.DirEntry, error) {
 	return entries, g.keep(err)
 }
 
+// keep records err if it is the first real failure, and returns it unchanged.
 func (g *globTree) keep(err error) error {
 	code := CodeOf(err)
 	noMatch := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid) || code == ErrNotDirectory || code == ErrForbidden
@@ -169,7 +171,7 @@ func (g *globTree) keep(err error) error {
 	return err
 }
 
-// Glob implements fs.GlobFS. Only directories that a pattern leaves open are listed. Those that
+// Glob implements fs.GlobFS. It lists only directories in which the pattern has a wildcard. Those that
 // the key may not read have no matches; if the cluster fails, so does Glob.
 func (t *tree) Glob(pattern string) ([]string, error) {
 	g := &globTree{tree: t}
@@ -186,7 +188,7 @@ type directory struct {
 	name  string
 	entry Entry
 	list  []fs.DirEntry // the entries not yet returned; read at the first ReadDir
-	read  bool
+	read  bool          // list has been fetched
 }
 
 func (d *directory) Stat() (fs.FileInfo, error) {

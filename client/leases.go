@@ -42,7 +42,8 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (Le
 	return c.lease(ctx, options.TTL, protocol.LeaseRequest{Path: path.String(), Owner: options.Owner, Deep: options.Deep, Shared: options.Shared})
 }
 
-// NewSession returns a lease for OpenPinned. The ttl is as in LockOptions.
+// NewSession returns a session: a lease that locks nothing, but can pin files, so that they stay readable when they
+// are deleted. See OpenPinned. The ttl is as in LockOptions.
 func (c *Client) NewSession(ctx context.Context, ttl time.Duration) (Lease, error) {
 	return c.lease(ctx, ttl, protocol.LeaseRequest{})
 }
@@ -64,14 +65,14 @@ func (c *Client) Release(ctx context.Context, token uint64) error {
 	return resultOf(c.names.Call(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: token}}))
 }
 
-// Hold renews a lease while work runs, and releases it afterwards. The context of work ends a
-// sixth of the TTL before the lease may be lost, and the error then says so.
+// Hold renews a lease while work runs, once in each third of the TTL, and releases it afterwards. If renewals fail,
+// the context of work ends a sixth of the TTL before the lease may be lost, and the error then says so.
 func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) error) error {
 	defer c.names.Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: l.Token}})
 	// Renewals go on when ctx ends: work may take its time to stop.
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	safe := time.Now().Add(l.TTL)
+	safe := time.Now().Add(l.TTL) // until when the lease surely lasts
 	renew := func(ctx context.Context) error {
 		ctx, cancel := context.WithDeadline(ctx, safe.Add(-l.TTL/6))
 		defer cancel()
@@ -87,7 +88,7 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 		return work(ctx)
 	})
 	group.Go(func() error {
-		for dfs.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
+		for dfs.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil { // wakes when two thirds of the TTL are left
 			if err := renew(renewing); err != nil && renewing.Err() == nil {
 				return resultOf(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
 			}
@@ -101,11 +102,11 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 type HeldLock struct {
 	Token   uint64 `json:"token"`
 	Path    string `json:"path"`
-	Key     string `json:"key,omitempty"`
+	Key     string `json:"key,omitempty"` // the ID of the holder's key
 	Owner   string `json:"owner,omitempty"`
 	Deep    bool   `json:"deep,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
-	Seconds int    `json:"seconds"`
+	Seconds int    `json:"seconds"` // its TTL
 }
 
 // Locks returns the locks that cover a path or lie below it.
@@ -137,7 +138,7 @@ func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*F
 			unpin()
 			return err
 		}
-		v.Pin(pin.Inode)
+		v.Pin(pin.Inode) // from now on, locations are fetched by the inode, not by the path
 		v.Unpin = unpin
 		return nil
 	})

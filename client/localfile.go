@@ -17,23 +17,23 @@ import (
 // A new file gets the stored mode, less the umask.
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
 	var v *download.Version
-	open := func() error {
+	open := func() error { // opens the remote file at the first call only
 		if v == nil && err == nil {
 			v, err = c.downloads.Open(ctx, name)
 		}
 		return err
 	}
-	permissions := func() fs.FileMode {
+	permissions := func() fs.FileMode { // of the partial file, which is renamed to local in the end
 		if open() != nil {
 			return 0o666 // nothing is written, and an earlier partial file has at most that
 		}
 		switch stored := posix.FromStored(0, v.File.Attributes); {
-		case stored.Bare:
+		case stored.Bare: // no mode is stored
 			return 0o666
 		case !options.Preserve:
 			return stored.LocalPerm()
 		}
-		return 0o600 // until it is complete
+		return 0o600 // private until it is complete and gets the stored metadata
 	}
 	defer func() {
 		if v != nil {
@@ -52,7 +52,7 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 			scope := posix.Scope{NoOwner: options.NoOwner, NoXattrs: options.NoXattrs}.Local()
 			w.Preserved = &localfile.Preserved{Metadata: posix.FromStored(0, layout.Attributes), Scope: scope, MTime: layout.MTime}
 		}
-		from, err := w.Begin(v.File)
+		from, err := w.Begin(v.File) // the bytes before from are there from an earlier download
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 // writeSparse leaves holes where the version has them. Progress may be nil.
 func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, progress func(int64)) error {
 	done := int64(0)
-	for _, data := range append(dataOf(v), Range{Offset: v.File.Size}) {
+	for _, data := range append(dataOf(v), Range{Offset: v.File.Size}) { // the empty range at the end covers a final hole
 		if err := w.Skip(data.Offset - done); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 
 const (
 	manyFiles = 2 * frame.MaxItems // under way at once: one batch fills while another travels
-	manyLarge = 4                  // of those, that are not small
+	manyLarge = 4                  // of those, how many may be larger than 64 KiB
 )
 
 // UploadItem is one file for UploadMany.
@@ -48,7 +48,7 @@ type DownloadItem struct {
 // Nothing is yielded while items blocks, so items must not wait for results.
 // To leave the loop interrupts the files under way, of which each is stored wholly or not at all.
 func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) iter.Seq2[UploadResult, error] {
-	large := upload.NewBudget(manyLarge, manyLarge, manyLarge) // whatever their sizes
+	large := upload.NewBudget(manyLarge, manyLarge, manyLarge) // at least and at most manyLarge at once
 	return many(ctx, items, func(ctx context.Context, item UploadItem) (UploadResult, error) {
 		result, err := c.uploadItem(ctx, item, large)
 		result.Path = item.Path
@@ -108,7 +108,7 @@ func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large wait
 // transfer may return while such a call still blocks. Close then only sets a flag, and the blocked call closes the
 // stream when it returns.
 type lentStream struct {
-	move  func([]byte) (int, error)
+	move  func([]byte) (int, error) // the Read or the Write of the stream
 	close func() error
 	state atomic.Uint32
 }
@@ -124,16 +124,17 @@ func (s *lentStream) Read(p []byte) (int, error) {
 		return 0, fs.ErrClosed
 	}
 	n, err := s.move(p)
-	if s.state.And(streamClosed)&streamClosed != 0 {
+	if s.state.And(streamClosed)&streamClosed != 0 { // clears streamBusy; Close may have been called meanwhile
 		err = cmp.Or(err, s.close())
 	}
 	return n, err
 }
 
+// Write can share the code of Read, because move decides the direction.
 func (s *lentStream) Write(p []byte) (int, error) { return s.Read(p) }
 
 func (s *lentStream) Close() error {
-	if s.state.Or(streamClosed) != 0 {
+	if s.state.Or(streamClosed) != 0 { // closed already, or busy: then the blocked call closes it
 		return nil
 	}
 	return s.close()
@@ -161,7 +162,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 		for item := range items {
 			running++
 			workers.Go(func() {
-				batch.GrowStack()
+				batch.GrowStack() // growing the stack now is cheaper than deep inside a request
 				result, err := work(ctx, item)
 				ended <- frame.Result[R]{Response: result, Err: err}
 			})

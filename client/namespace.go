@@ -69,7 +69,7 @@ func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
 // their own CRC-32C have the same.
 func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 	path, file, err := c.names.Find(ctx, name)
-	if err == nil && file.Window != nil {
+	if err == nil && file.Window != nil { // edited in place
 		hash := dfs.NewHash()
 		if _, err := c.Download(ctx, path.String(), hash, DownloadOptions{}); err != nil {
 			return 0, err // a write to hash may still be running
@@ -84,9 +84,9 @@ func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 }
 
 const (
-	maxEntries = 1 << 27 // of one directory: more than any NameNode can remember
-	fewEntries = 16      // a page with fewer is short; a NameNode sends hundreds, unless names are very long
-	maxPoor    = 64      // short pages, not counting the last page, that a listing may have
+	maxEntries    = 1 << 27 // of one directory: more than any NameNode can remember
+	fewEntries    = 16      // a page with fewer is short; a NameNode sends hundreds, unless names are very long
+	maxShortPages = 64      // short pages, not counting the last page, that a listing may have
 )
 
 // List goes through a directory in the order of names, page by page. An error
@@ -108,8 +108,9 @@ type WalkOptions struct {
 	// the directories that lead there, as List does. Prefix must have no slash for that.
 	GrantedOnly bool
 
-	// PastClosed yields a directory that is Closed, skips its content, and continues. So does GrantedOnly. Any
-	// other walk that would descend into such a directory ends with its Refusal, so that nobody takes it for empty.
+	// PastClosed yields a directory that the caller may not list (Entry.Closed), skips its content, and continues.
+	// So does GrantedOnly. Any other walk that would descend into such a directory ends with Entry.Refusal, so that
+	// nobody takes the directory for empty.
 	PastClosed bool
 }
 
@@ -128,7 +129,7 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 		}
 		page, err = c.names.Keys(ctx, path, keys)
 		for _, entry := range page.Entries { // callers make local paths of keys
-			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) {
+			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) { // such as "../x"
 				return page, dfs.Errorf(dfs.Internal, "the NameNode lists %.80q below %s, which is not possible", entry.Name, path)
 			}
 		}
@@ -180,10 +181,10 @@ func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Pa
 
 // listing is how far the listing of a directory has come.
 type listing struct {
-	cursor  string
-	last    string // the last name seen
-	entries int
-	poor    int // how many short pages have come; see fewEntries
+	cursor     string // of the next page
+	last       string // the last name seen
+	entries    int    // how many have come
+	shortPages int    // how many short pages have come; see fewEntries
 }
 
 // check records a page, and refuses one that is out of order or makes too little progress. Otherwise a faulty
@@ -191,7 +192,7 @@ type listing struct {
 func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 	weight := 0 // entries, of which one with many attributes counts for several
 	for _, entry := range page.Entries {
-		weight += 1 + len(entry.Attributes)/(4<<10)
+		weight += 1 + len(entry.Attributes)/(4<<10) // each 4 KiB of attributes count as one more entry
 		if entry.Name <= l.last {
 			return dfs.Errorf(dfs.Internal, "the listing of %s is out of order: %.80q comes after %.80q", path, entry.Name, l.last)
 		}
@@ -205,10 +206,10 @@ func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 	}
 	l.cursor = page.Cursor
 	if weight < fewEntries {
-		l.poor++
+		l.shortPages++
 	}
-	if l.entries += len(page.Entries); l.entries > maxEntries || l.poor > maxPoor {
-		return dfs.Errorf(dfs.Internal, "the listing of %s does not end: %d entries have come, and %d pages of less than %d", path, l.entries, l.poor, fewEntries)
+	if l.entries += len(page.Entries); l.entries > maxEntries || l.shortPages > maxShortPages {
+		return dfs.Errorf(dfs.Internal, "the listing of %s does not end: %d entries have come, and %d pages of less than %d", path, l.entries, l.shortPages, fewEntries)
 	}
 	return nil
 }

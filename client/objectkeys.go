@@ -11,6 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
+// This file has the requests by S3 key that are behind Bucket.Stat, Bucket.Open and Bucket.List.
+
 // find looks up a version of an object, for Stat and Open. It also opens the content, unless open is nil.
 func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions) (*File, Object, error) {
 	ref, err := objectRef(key, version)
@@ -24,19 +26,22 @@ func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions
 		return err
 	})
 	switch code := dfs.CodeOf(err); {
+	// Requests by key do not see snapshots, so a key with the name ".snapshot" in it is tried as a path.
 	case (code == dfs.NoSuchKey || code == dfs.NotFound || code == dfs.Forbidden) && inSnapshot(ref.Key):
 		return b.findInSnapshot(ctx, ref, open)
 	case err != nil:
 		return nil, Object{}, resultOf(err)
 	case found.DeleteMarker:
 		return nil, objectOf(&found), resultOf(dfs.Errorf(dfs.NoSuchKey, "version %s of %.200q is a delete marker", found.VersionID, ref.Key))
-	case open == nil || found.Type == TypeDirectory:
+	case open == nil || found.Type == TypeDirectory: // there is no content to open
 		return nil, objectOf(&found), nil
 	}
 	file, err := b.openContent(ctx, ref.Path, &found, open.Range)
 	return file, objectOf(&found), resultOf(err)
 }
 
+// openContent opens an object that find has looked up. If the response lacks the object's chunks, a second request
+// fetches them, and it is a Conflict if the object has changed in between.
 func (b Bucket) openContent(ctx context.Context, bucket string, o *protocol.Object, choose chooseRange) (*File, error) {
 	path, err := dfs.ParsePath(o.Path)
 	if err != nil {
@@ -58,11 +63,12 @@ func (b Bucket) openContent(ctx context.Context, bucket string, o *protocol.Obje
 	if err != nil {
 		return nil, err
 	}
-	v.Pin(o.Inode) // no path leads to a noncurrent version
+	v.Pin(o.Inode) // fetch locations by the inode: no path leads to a noncurrent version
 	v.Object = download.Object{Bucket: bucket, Key: o.Name}
 	return newFile(ctx, v), nil
 }
 
+// listKeys is List outside of snapshots. It fetches page after page, until yield returns false.
 func (b Bucket) listKeys(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
 	after, err := dfs.ParseVersionID(options.AfterVersion)
 	for _, text := range []string{options.Prefix, options.Delimiter, options.After} {
@@ -91,7 +97,7 @@ func (b Bucket) listKeys(ctx context.Context, options ListObjectsOptions, yield 
 					return nil
 				}
 			}
-			if q.AfterKey, q.AfterVersion = page.NextKey, page.NextVersion; q.AfterKey == "" {
+			if q.AfterKey, q.AfterVersion = page.NextKey, page.NextVersion; q.AfterKey == "" { // that was the last page
 				return nil
 			}
 		}

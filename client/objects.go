@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file has the S3 operations of a Bucket: stat, read, write, delete and list objects and their versions. A method
+// named inside converts a public type to its internal form.
+
 // The modes of a retention.
 const (
 	Governance = "governance" // whoever has the right own can bypass it
@@ -46,7 +49,7 @@ type Object struct {
 	VersionID    string     `json:"version_id,omitempty"` // "" in a bucket that was never versioned
 	Latest       bool       `json:"latest"`
 	DeleteMarker bool       `json:"delete_marker,omitempty"`
-	Prefix       bool       `json:"prefix,omitempty"` // it has only a Key
+	Prefix       bool       `json:"prefix,omitempty"` // it is a common prefix, and has only a Key
 	Lock         ObjectLock `json:"lock,omitzero"`
 	// Modified is since when the key has had this content, if that is not MTime, which a writer may
 	// choose and a copy keeps.
@@ -75,8 +78,8 @@ func objectOf(o *protocol.Object) Object {
 // ObjectMatch is what a version must be like for a change; else the error is ErrConflict. The zero
 // value always holds.
 type ObjectMatch struct {
-	ETag    string // without quotes; "*" for any
-	Size    *int64
+	ETag    string    // without quotes; "*" for any object that exists, "" for no condition
+	Size    *int64    // nil for any
 	MTime   time.Time // to the second
 	Version uint64    // of its Entry
 }
@@ -129,10 +132,10 @@ const maxReopens = 8
 // Of the UploadOptions, If, Inode, Anchor and Journal are not used.
 type PutObjectOptions struct {
 	UploadOptions
-	Match ObjectMatch // of the current version; without one it is ErrNoSuchKey
+	Match ObjectMatch // of the current version; if there is none, the error is ErrNoSuchKey
 	Lock  ObjectLock  // without a Mode, the bucket's default retention applies
 
-	source dfs.VersionID // see dfs.ObjectConditions
+	source dfs.VersionID // the version that Restore has the NameNode copy; 0 for none
 }
 
 // Put is Client.Upload for an object. Its ETag and its metadata are attributes.
@@ -173,14 +176,16 @@ func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult,
 	options := PutObjectOptions{Overwrite: true, Attributes: o.Attributes}
 	var parts []Part
 	if file != nil {
-		defer file.Close() // only read from
-		options.editing(o.Entry)
+		defer file.Close()       // only read from
+		options.editing(o.Entry) // keep its chunk size and replication
+		// First ask the NameNode to copy the version itself. A cluster below the feature level dfs.Level012 refuses
+		// that.
 		if options.source, _ = dfs.ParseVersionID(o.VersionID); options.source != 0 && o.Size > 0 {
 			if made, err := b.Compose(ctx, key, nil, options); CodeOf(err) != ErrConflict && CodeOf(err) != ErrInvalid {
 				return made, err
 			}
 		}
-		options.source = 0 // refused below dfs.Level012; the fallback shares only whole chunks, and fills holes
+		options.source = 0 // the fallback composes the copy: it shares only whole chunks, and fills holes
 		parts = append(parts, Part{File: file, Length: file.Size()})
 	}
 	return b.Compose(ctx, key, parts, options)
@@ -222,7 +227,7 @@ type ObjectChange struct {
 	Set              Attributes
 	Remove           []string
 	Retention        *Retention // nil leaves it; the zero value removes it
-	Hold             *bool      // to lift it needs the right own
+	Hold             *bool      // the legal hold; nil leaves it, and to lift it needs the right own
 	BypassGovernance bool
 	Match            ObjectMatch
 }

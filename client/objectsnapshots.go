@@ -40,11 +40,12 @@ func (b Bucket) checkBucket(ctx context.Context) error {
 	return err
 }
 
+// findInSnapshot is Bucket.find for a key inside a snapshot. It follows no symbolic link.
 func (b Bucket) findInSnapshot(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (file *File, o Object, err error) {
 	name := path.Join(b.dir, ref.Key)
 	folder := strings.HasSuffix(ref.Key, "/")
 	switch {
-	case !isPath(ref.Key) || ref.VersionID > dfs.NullVersion:
+	case !isPath(ref.Key) || ref.VersionID > dfs.NullVersion: // in a snapshot, an object has no version but "null"
 		err = resultOf(dfs.Errorf(dfs.NotFound, "nothing can have that key or version"))
 	case open != nil && !folder:
 		if file, err = b.c.OpenWith(WithoutLinks(ctx), name, *open); err == nil {
@@ -53,6 +54,8 @@ func (b Bucket) findInSnapshot(ctx context.Context, ref protocol.ObjectRef, open
 	default:
 		o.Entry, err = b.c.Stat(WithoutLinks(ctx), name)
 	}
+	// A key ends in a slash exactly if it names a directory, and a directory that was made only as a parent is no
+	// object.
 	if isMissing(err) || err == nil && (o.IsDir() != folder || o.Implicit) {
 		return nil, Object{}, cmp.Or(b.checkBucket(ctx), resultOf(dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", ref.Key, b.dir)))
 	}
@@ -71,8 +74,8 @@ var beyond = strings.Repeat(string(utf8.MaxRune), dfs.MaxNameLength/utf8.UTFMax+
 
 // listInSnapshot is List for a prefix inside a snapshot. It walks the paths, and groups them into common prefixes.
 func (b Bucket) listInSnapshot(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
-	after, last := options.After, ""
-	if strings.HasPrefix(after, options.Prefix) {
+	after, last := options.After, ""              // last is the common prefix that was yielded last
+	if strings.HasPrefix(after, options.Prefix) { // resume behind all keys of a common prefix that was listed
 		if common := dfs.CommonPrefix(after, options.Prefix, options.Delimiter); common != "" {
 			after = common + beyond
 		}
@@ -82,7 +85,7 @@ func (b Bucket) listInSnapshot(ctx context.Context, options ListObjectsOptions, 
 		switch {
 		case common == "":
 			return !isObject(e) || yield(Object{Entry: e, Key: e.Name, Latest: true})
-		case common == last:
+		case common == last: // yielded already
 			return true
 		}
 		last = common
@@ -98,8 +101,8 @@ func (b Bucket) listInSnapshot(ctx context.Context, options ListObjectsOptions, 
 // It begins in the directory of the prefix, which may be all that the caller can read.
 func (b Bucket) walkPaths(ctx context.Context, options ListObjectsOptions, after string, yield func(Entry) bool) error {
 	dir, rest := path.Split(options.Prefix)
-	from, within := strings.CutPrefix(after, dir)
-	if dir != "" && !isPath(dir) || !within && after > dir {
+	from, within := strings.CutPrefix(after, dir)            // within: the listing resumes inside dir, behind from
+	if dir != "" && !isPath(dir) || !within && after > dir { // dir cannot exist, or the listing has passed it
 		return nil
 	}
 	if !within {
@@ -110,7 +113,7 @@ func (b Bucket) walkPaths(ctx context.Context, options ListObjectsOptions, after
 			}
 		}
 	}
-	for again := true; again; {
+	for again := true; again; { // the walk is begun again to jump over the multipart uploads
 		again = false
 		for e, err := range b.c.Walk(ctx, path.Join(b.dir, dir), WalkOptions{Prefix: rest, After: from, Shallow: options.Delimiter == "/", Page: options.Page, PastClosed: true}) {
 			if e.Name = dir + e.Name; strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {

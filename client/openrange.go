@@ -9,6 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file opens a large file for one range of bytes, without fetching the locations of all its chunks. A layout is
+// the list of a file's extents (pieces of chunks) with their locations; a NameNode can return a window of it.
+
 // OpenOptions are for Client.OpenWith and Bucket.OpenWith. The zero value opens the whole file.
 type OpenOptions struct {
 	// Range returns the bytes that the caller will read. It is called only for a file with many chunks.
@@ -66,7 +69,7 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 	if download.Covers(&start, offset, offset+length) {
 		return start, nil
 	}
-	if length < start.Size {
+	if length < start.Size { // a range that is the whole file needs the whole layout, below
 		guess := guessExtents(len(start.Chunks), start.Window.To, length)
 		file, err := c.downloads.Describe(ctx, path, start.Inode, offset, offset+length, guess)
 		if err == nil && file.Content() == start.Content() {
@@ -76,7 +79,7 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 			return file, err
 		}
 	}
-	return c.names.File(ctx, path, 0)
+	return c.names.File(ctx, path, 0) // the inode 0 stands for whichever file is at the path
 }
 
 // describeObject fetches the layout of an object whose lookup did not include it. If choose is nil, it fetches the
@@ -96,5 +99,6 @@ func (c *Client) describeObject(ctx context.Context, path dfs.Path, o *protocol.
 // many extents cover so many bytes. It errs on the high side.
 func guessExtents(extents int, bytes, length int64) int {
 	const slack = 1.25
+	// 2 for the partial extents at both ends.
 	return 2 + int(min(slack*float64(extents)*float64(length)/float64(max(bytes, 1)), dfs.MaxExtents))
 }

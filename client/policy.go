@@ -8,6 +8,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// A storage policy says how the files below a directory are stored: as replicas or erasure-coded, compressed,
+// deduplicated. A code like 4+2 stores a stripe of four data shards and two parity shards. The cluster setting
+// shards-per-server 2 lets a DataNode hold two shards of a stripe, a pair, on different disks.
+
 // Names of the settings of a storage policy.
 const (
 	// SettingRedundancy is a number of replicas, like "3", or an erasure code, like "4+2". The number of parity
@@ -32,10 +36,10 @@ type Policy struct {
 	Cost        float64 `json:"cost"`        // of InUse: bytes on disk per byte of a large file
 	Replication int     `json:"replication"` // of files; they survive the loss of one DataNode fewer
 	DataNodes   int     `json:"datanodes"`   // that count for InUse
-	Spare       int     `json:"spare"`       // of those, beyond what InUse takes
+	Spare       int     `json:"spare"`       // of those, how many more there are than InUse needs
 
-	Bytes   int64           `json:"bytes"`
-	Coded   int64           `json:"coded_bytes"`
+	Bytes   int64           `json:"bytes"`        // for one replica
+	Coded   int64           `json:"coded_bytes"`  // of Bytes, those that are erasure-coded
 	Stored  int64           `json:"stored_bytes"` // on disks, with replicas and parity
 	Waiting []PolicyWaiting `json:"waiting"`
 
@@ -75,8 +79,8 @@ type PolicyChoice struct {
 type PolicySetting struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
-	Source  string `json:"source,omitempty"` // the directory that has it, unless that is above the key's root
-	Default bool   `json:"default,omitempty"`
+	Source  string `json:"source,omitempty"`  // the directory that has it, unless that is above the key's root
+	Default bool   `json:"default,omitempty"` // no directory sets it
 }
 
 // PolicyWaiting is bytes that are not in the form that their policy names, for one cause.
@@ -126,6 +130,7 @@ func (c *Client) SetPolicy(ctx context.Context, dir string, change PolicyChange)
 	return policy, err
 }
 
+// postPolicy sends the change once. The NameNode updates a part of the files, and sets More if some are left.
 func (c *Client) postPolicy(ctx context.Context, dir string, change PolicyChange) (Policy, protocol.PolicyProgress, error) {
 	var reply struct {
 		Policy

@@ -23,13 +23,15 @@ type Preflight struct {
 	pending    []dfs.Growth // quota use of the earlier changes; only the one batch in flight touches it
 
 	mu      sync.Mutex
-	removed map[dfs.Path]bool
-	emptied map[dfs.Path]int // names removed from a directory
+	removed map[dfs.Path]bool // the paths that earlier changes have deleted or renamed
+	emptied map[dfs.Path]int  // names removed from a directory
 }
 
 // Preflight begins a series. All its requests are made with ctx.
 func (c *Client) Preflight(ctx context.Context) *Preflight {
 	p := &Preflight{c: c, ctx: ctx, removed: make(map[dfs.Path]bool), emptied: make(map[dfs.Path]int)}
+	// One request is in flight at a time, so that each knows the quota use of the one before. The changes that wait
+	// meanwhile go together in the next.
 	batches := &batch.Batcher[dfs.Planned, error]{
 		Limit: 1, Carry: p.send,
 		Fit: func(waiting []dfs.Planned) int { return min(len(waiting), protocol.MaxPlanned) },
@@ -42,6 +44,7 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 	return p
 }
 
+// send checks a batch of changes in one request, and returns the rejection of each, or nil.
 func (p *Preflight) send(changes []dfs.Planned) []error {
 	var reply protocol.PreflightReply
 	err := p.c.names.Call(p.ctx, protocol.Preflight, leader.Request{Body: protocol.PreflightRequest{Changes: changes, Pending: p.pending}, Out: &reply})
@@ -97,12 +100,12 @@ func (p *Preflight) Delete(name string, options DeleteOptions) error {
 	return p.ask(name, dfs.Planned{Op: dfs.PlanDelete, Recursive: options.Recursive, Permanent: options.Permanent})
 }
 
-// Rename checks Client.RenameWith; replace is that of Placing.
+// Rename checks Client.RenameWith; replace is Placing.Replace.
 func (p *Preflight) Rename(from, to string, replace bool) error {
 	return p.askBetween(from, to, dfs.Planned{Op: dfs.PlanRename, Replace: replace})
 }
 
-// Copy checks Client.CopyAll, likewise.
+// Copy checks Client.CopyAll; replace is Placing.Replace.
 func (p *Preflight) Copy(from, to string, replace bool) error {
 	size, err := p.c.Usage(p.ctx, from) // NameNodes keep no totals of snapshots
 	if err != nil {
@@ -134,5 +137,6 @@ func (p *Preflight) Edit(name string) error { return p.ask(name, dfs.Planned{Op:
 // the grant own above it.
 func (p *Preflight) Limit(dir string) error { return p.ask(dir, dfs.Planned{Op: dfs.PlanLimit}) }
 
-// Stage checks the rights to rename from and onto a path, which need not exist.
+// Stage checks the rights to rename from and onto a path, which need not exist. A transfer needs them to write a file
+// under a temporary name and then move it into place.
 func (p *Preflight) Stage(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanStage}) }

@@ -16,6 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
+// This file returns a directory to its state in a snapshot. It first plans a step for each path that differs, and then
+// takes the steps in groups: the present file goes to the trash, and the snapshot's file is copied in. After a failure
+// it rolls the steps back. Throughout, old is an entry of the snapshot, and now is the present one.
+
 // RestoreStep is what RestoreSnapshot does at one path. With neither Trash nor Copy, it resets
 // the attributes of a directory.
 type RestoreStep struct {
@@ -23,11 +27,11 @@ type RestoreStep struct {
 	Trash bool // what is at Path moves to the trash
 	Copy  bool // the snapshot's file or directory is copied to Path
 
-	source        string    // in the snapshot; "" in a step that resets attributes
-	size          dfs.Usage // of the copy
-	freed         dfs.Usage // of what moves to the trash
-	inode         uint64    // at Path before the restore
-	before, after Attributes
+	source        string     // in the snapshot; "" in a step that resets attributes
+	size          dfs.Usage  // of the copy
+	freed         dfs.Usage  // of what moves to the trash
+	inode         uint64     // at Path before the restore
+	before, after Attributes // of the directory, in a step that resets attributes
 }
 
 // rank orders the steps, the lowest first:
@@ -114,13 +118,13 @@ func (c *Client) planRestoreFrom(ctx context.Context, snapshot, dir string) ([]R
 	var steps []RestoreStep
 	var err error
 	switch now, failure := c.Lstat(ctx, target); {
-	case errors.Is(failure, ErrNotFound):
+	case errors.Is(failure, ErrNotFound): // it was deleted, and comes back whole
 		steps, err = c.planWhole(ctx, old, RestoreStep{Path: target})
 	case failure != nil:
 		err = failure
 	case old.IsDir() && now.IsDir():
 		steps, err = c.planTree(ctx, snapshot, now)
-	default:
+	default: // a file on at least one side: replace it if it differs
 		var d Difference
 		if d, err = c.compare(ctx, old, now); d.Type != "" || old.Type != now.Type {
 			steps, err = c.planReplacement(ctx, old, now)
@@ -163,10 +167,10 @@ func (c *Client) planWhole(ctx context.Context, old Entry, step RestoreStep) ([]
 // the sizes of that directory's step.
 func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]RestoreStep, error) {
 	var steps []RestoreStep
-	index := make(map[string]int) // a file and a directory of one name are two differences, and one step
+	index := make(map[string]int) // of steps, by path: a file and a directory of one name share a step
 	addDirectory := func(key string) error {
-		own, err := c.planDirectory(ctx, path.Join(snapshot, key), path.Join(now.Path, key))
-		for _, step := range own {
+		dirSteps, err := c.planDirectory(ctx, path.Join(snapshot, key), path.Join(now.Path, key))
+		for _, step := range dirSteps {
 			index[step.Path] = len(steps)
 			steps = append(steps, step)
 		}
@@ -175,7 +179,8 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 	if err := addDirectory(""); err != nil {
 		return nil, err
 	}
-	subtree, last := "/", 0 // the key of the last directory that is copied or removed whole, and its step
+	// subtree is the key of the last directory that is copied or removed whole; at first "/", which begins no key.
+	subtree, last := "/", 0 // last is the index of the step that the difference belongs to
 	for d, err := range c.diff(ctx, snapshot, now.Path) {
 		if err != nil {
 			return nil, err
@@ -197,14 +202,14 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 			if last = index[at]; strings.HasSuffix(d.Key, "/") {
 				subtree = d.Key
 			}
-			if d.Type != EventDelete {
+			if d.Type != EventDelete { // something is at the path now
 				steps[last].Trash, steps[last].inode = true, d.now.Inode
 			}
 		}
 		if d.Type != EventDelete {
 			steps[last].freed = steps[last].freed.Plus(d.now.usage())
 		}
-		if d.Type != EventCreate {
+		if d.Type != EventCreate { // the snapshot has something at the path
 			steps[last].Copy, steps[last].size = true, steps[last].size.Plus(d.old.usage())
 		}
 	}
@@ -212,7 +217,8 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 	return steps, nil
 }
 
-// planDirectory returns the steps for the attributes and the folderFile of a directory that stays.
+// planDirectory returns the steps for a directory that stays: one for its attributes, and one for its folder file, the
+// empty file that is the S3 object "dir/" in a versioned bucket.
 func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps []RestoreStep, _ error) {
 	old, errOld := c.Stat(ctx, source)
 	now, errNow := c.Stat(ctx, dir)
@@ -263,6 +269,7 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 	}
 	for _, dir := range slices.Sorted(maps.Keys(growth)) {
 		g := growth[dir]
+		// Ask whether one made-up file of that size would fit into the directory.
 		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount{Bytes: max(0, g.Bytes), Raw: max(0, g.Raw), Files: max(0, g.Files)}, false)
 		if CodeOf(err) == ErrOverQuota {
 			return resultOf(restoreTooLarge(dir, dfs.QuotaExcessOf(err)))
@@ -353,6 +360,7 @@ func (c *Client) restore(ctx context.Context, group []RestoreStep) error {
 	})...)
 }
 
+// trashPresent moves what is at the path of a step to the trash, if the step says so.
 func (c *Client) trashPresent(ctx context.Context, step *RestoreStep) error {
 	if !step.Trash {
 		return nil
@@ -408,8 +416,8 @@ func (c *Client) undo(ctx context.Context, step *RestoreStep) (vacant bool, _ er
 		return false, c.replaceAttributes(ctx, step.Path, step.before)
 	}
 	switch now, err := c.Lstat(ctx, step.Path); {
-	case errors.Is(err, ErrNotFound):
-	case err != nil || now.Inode == step.inode:
+	case errors.Is(err, ErrNotFound): // the path is free already
+	case err != nil || now.Inode == step.inode: // with the same inode, the step has not touched the path
 		return false, err
 	case step.Copy:
 		err := c.removeCopy(ctx, step.source, now)
@@ -425,6 +433,7 @@ func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) er
 	if err != nil {
 		return err
 	}
+	// It is still the copy if it has the source's type, and differs at most in the attributes that are not copied.
 	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" && !(difference{d, original, copied}).onlyIn(notCopied...) || original.Type != copied.Type {
 		return cmp.Or(err, changed)
 	}
@@ -439,6 +448,7 @@ func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) er
 	return c.RemoveAll(ctx, copied.Path)
 }
 
+// replaceAttributes replaces all attributes of a directory, except for the bucketRules.
 func (c *Client) replaceAttributes(ctx context.Context, name string, with Attributes) error {
 	now, err := c.Lstat(ctx, name)
 	with = restorable(with)
@@ -456,6 +466,7 @@ var (
 	notCopied = append([]string{dfs.AttrStorage}, bucketRules...)
 )
 
+// restorable returns the attributes that a restore may change.
 func restorable(a Attributes) Attributes { return without(a, bucketRules) }
 
 func without(a Attributes, names []string) Attributes {

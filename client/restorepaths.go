@@ -20,12 +20,12 @@ import (
 // only to the owner of from. Copy and CopyAll do this by themselves.
 func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 	from, dir := path.Join("/", from), path.Dir(path.Join("/", to))
-	top, inside, inSnapshot := strings.Cut(from, "/"+dfs.SnapshotDir+"/")
+	top, inside, inSnapshot := strings.Cut(from, "/"+dfs.SnapshotDir+"/") // from is TOP/.snapshot/NAME/PATH
 	if !inSnapshot || dir == "/" {
 		return nil
 	}
 	if _, err := c.Lstat(ctx, dir); CodeOf(err) != ErrNotFound {
-		if dfs.Unanswered(err) {
+		if dfs.Unanswered(err) { // no NameNode has responded
 			return err
 		}
 		return nil // the copy says what else is wrong with it
@@ -34,8 +34,9 @@ func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	permissions := source.Attributes.packed.ClosedParent()
+	permissions := source.Attributes.packed.ClosedParent() // mode 700, and the owner of from
 	snapshot, inside, _ := strings.Cut(inside, "/")
+	// Dir contained from in the snapshot.
 	if below, within := strings.CutPrefix(dir, top+"/"); within && strings.HasPrefix(inside, below+"/") {
 		old, err := c.Lstat(ctx, path.Join(SnapshotPath(top, snapshot), below))
 		if err == nil {
@@ -99,6 +100,7 @@ func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
 		}
 		copies = append(copies, now)
 	}
+	// Else the first copy.
 	first := copies[max(0, slices.IndexFunc(copies, func(e Entry) bool { return e.Inode == names[0].Inode }))]
 	for _, e := range copies {
 		if e.Inode == first.Inode {
@@ -123,7 +125,7 @@ func (c *Client) replaceByLink(ctx context.Context, file, copied Entry) error {
 		return err
 	}
 	if err := c.Delete(ctx, copied.Path, DeleteOptions{Permanent: true, If: Condition{Version: copied.Version}}); err != nil {
-		_ = c.Remove(ctx, link) // or the next restore does
+		_ = c.Remove(ctx, link) // if this fails, the next restore removes the link
 		return err
 	}
 	return c.Rename(ctx, link, copied.Path)

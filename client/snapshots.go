@@ -33,15 +33,15 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 	if err != nil {
 		return "", err
 	}
-	_, notAKey := credential.ParseKey(c.config.Credential)
-	var ownFailure error
+	_, notAKey := credential.ParseKey(c.config.Credential) // nil if the caller uses a key, whose grants may hide paths
+	var ownFailure error                                   // the first error: why the path itself has no such snapshot
 	for dir := resolved; ; dir = path.Dir(dir) {
 		source := path.Join(SnapshotPath(dir, snapshot), strings.TrimPrefix(resolved, dir))
 		_, err := c.Lstat(WithoutLinks(ctx), source)
-		if err == nil || !dfs.Hidden(err) && CodeOf(err) != ErrNotDirectory {
+		if err == nil || !dfs.Hidden(err) && CodeOf(err) != ErrNotDirectory { // found, or a failure other than "not there"
 			return source, err
 		}
-		if _, err := c.Lstat(ctx, SnapshotPath(dir, snapshot)); err == nil {
+		if _, err := c.Lstat(ctx, SnapshotPath(dir, snapshot)); err == nil { // the snapshot exists, but lacks the path
 			message := "the snapshot " + snapshot + " of " + dir + " has no " + resolved
 			if notAKey == nil { // a key may see only its own part of a snapshot
 				message += " that this key may see"
@@ -108,7 +108,7 @@ func (c *Client) snapshotsHolding(ctx context.Context, dir, inside string) ([]Sn
 		group.Go(func() error {
 			_, err := c.Lstat(ctx, all[i].Path)
 			if absent(err) {
-				all[i] = Snapshot{}
+				all[i] = Snapshot{} // marks it for removal below
 				return nil
 			}
 			return err
@@ -162,6 +162,7 @@ type difference struct {
 	old, now Entry
 }
 
+// diff is Diff with the entries. It merges two walks, which come in the same order of keys.
 func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[difference, error] {
 	return func(yield func(difference, error) bool) {
 		nextOld, stopOld := iter.Pull2(c.Walk(ctx, before, WalkOptions{}))
@@ -173,10 +174,10 @@ func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[diffe
 		for moreOld || moreNew {
 			d, err := Difference{}, cmp.Or(oldErr, newErr)
 			switch {
-			case err != nil:
-			case !moreNew || moreOld && old.Name < now.Name:
+			case err != nil: // yielded below, and ends the loop
+			case !moreNew || moreOld && old.Name < now.Name: // only before has the key
 				d = Difference{EventDelete, old.Name}
-			case !moreOld || now.Name < old.Name:
+			case !moreOld || now.Name < old.Name: // only after has the key
 				d = Difference{EventCreate, now.Name}
 			default:
 				d, err = c.compare(ctx, old, now)
@@ -184,7 +185,7 @@ func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[diffe
 			if (err != nil || d.Type != "") && !yield(difference{d, old, now}, err) || err != nil {
 				return
 			}
-			if d.Type != EventCreate {
+			if d.Type != EventCreate { // advance each walk whose entry was used
 				old, oldErr, moreOld = nextOld()
 			}
 			if d.Type != EventDelete {

@@ -49,21 +49,22 @@ type UploadOptions struct {
 	// Late has the path resolved by the commit, so that the last writer wins. Otherwise an upload fails when
 	// somebody changes the file meanwhile. Each of the fields below implies Late.
 	Late       bool
-	If         Condition
+	If         Condition // must hold at the commit
 	Attributes Attributes
 	Inode      uint64 // the file, at the path or pinned, that gets the content and keeps identity and attributes
-	Implicit   bool   // the parents that are made may be pruned, see DeleteOptions
+	Implicit   bool   // the parents that are made can be removed by DeleteOptions.Prune
 	Consume    string // a directory that is deleted for good in the same step
 	Anchor     uint8  // the directory so many steps above the file must exist, or it is ErrNotFound: 1 is the parent
 	// Describe, when set, is asked after Check for what takes the place of Attributes: a hash of
 	// the content, for example. It may be asked again.
 	Describe func() (Attributes, error)
 
-	appends bool
-	object  *dfs.ObjectConditions
+	appends bool                  // set by Append: the bytes go behind the end of the file
+	object  *dfs.ObjectConditions // set by Bucket: the S3 key and the conditions of the write
 }
 
-// editing makes the options those for new content of a file.
+// editing changes the options so that the upload gives an existing file new content. The file keeps its inode, chunk
+// size and replication.
 func (o *UploadOptions) editing(file Entry) {
 	o.Inode, o.ChunkSize, o.Overwrite, o.Replication = cmp.Or(o.Inode, file.Inode), cmp.Or(o.ChunkSize, file.ChunkSize), true, nil
 	if file.Type == TypeFile {
@@ -103,9 +104,9 @@ type UploadResult struct {
 	// for the moment: LeastReplicas, or a few more. The cluster makes the rest
 	// as soon as it can.
 	UnderReplicated int `json:"under_replicated"`
-	LeastReplicas   int `json:"least_replicas,omitempty"` // of those
+	LeastReplicas   int `json:"least_replicas,omitempty"` // the fewest replicas among those chunks
 
-	Version uint64 `json:"version,omitempty"`
+	Version uint64 `json:"version,omitempty"` // the new Entry.Version of the file
 	Resumed int64  `json:"resumed,omitempty"` // bytes not sent again thanks to the Journal
 
 	VersionID string `json:"version_id,omitempty"` // of an object that Bucket has stored in a versioned bucket

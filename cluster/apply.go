@@ -31,7 +31,7 @@ func (g *Group) Apply(ctx context.Context, entry []byte) (response any, err erro
 	if ctx.Err() != nil {
 		return nil, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", ctx.Err())
 	}
-	if err := g.dir.AdmitCommands(); err != nil && g.leads() {
+	if err := g.dir.AdmitCommands(); err != nil && g.leads() { // the disk is full; a follower gets NotLeader below
 		return nil, err
 	}
 	var future raft.ApplyFuture
@@ -57,6 +57,7 @@ func (g *Group) Barrier(ctx context.Context) error {
 	return leaderError(err)
 }
 
+// enqueueWait returns how long raft may wait for a place in its queue: enqueueTimeout, or less if ctx ends sooner.
 func enqueueWait(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -58,7 +58,7 @@ func (t Timing) check() error {
 // default.
 type Config struct {
 	ID       dfs.NodeID
-	Instance string // random, as old as the directory; told to peers in the handshake
+	Instance string // a random ID that was made with the directory; told to peers in the handshake
 	Dir      string // holds raft.db, raft.journal and snapshots/; made when missing
 
 	// RaftAddr is where to listen, like 127.0.0.1:7000 or :7000. Port 0 takes
@@ -85,16 +85,17 @@ type Config struct {
 	// durable, before Open. Default: a random nonce, and no count.
 	Incarnation member.Incarnation
 	Version     string        // of the binary, for messages
-	Levels      member.Levels // that this binary reads and writes; default 1 to 1
+	Levels      member.Levels // the feature levels (format versions) that this binary supports; default 1 to 1
 	Floor       uint64        // the level that another member must support, whatever the level of the state
 
-	FSM raft.FSM
+	FSM raft.FSM // the replicated state machine
 
 	// ClusterID tells what this node knows, "" while nothing is known. It is
 	// asked at every handshake and must be quick.
 	ClusterID func() dfs.ClusterID
-	// Generation and Level tell of which history of the cluster the state is, and what may be written to it;
-	// default 0 and 1. Known tells what the state says of a member; default nothing. All three are asked at
+	// Generation and Level return the state's generation, which a restore or a recovery raises, and its feature
+	// level; default 0 and 1.
+	// Known tells what the state says of a member; default nothing. All three are asked at
 	// handshakes and must be quick.
 	Generation func() uint64
 	Level      func() uint64
@@ -114,7 +115,8 @@ type Config struct {
 	// or of another term. Raft does not notice if that leader has used the entry's index and term for
 	// another one after a rollback. It must not block. Optional.
 	NewLeader func(committed EntryID)
-	// DoubtsLeader tells whether such an entry is still to be compared with the leader's log. Optional.
+	// DoubtsLeader tells whether the entry given to NewLeader is still to be compared with the leader's log.
+	// Optional.
 	DoubtsLeader func() bool
 	// Admit is asked before a member with an empty directory takes part in the
 	// group id that exists already. nil means that this ID has never been a
@@ -183,6 +185,7 @@ func (c Config) prepared() (Config, error) {
 	}
 	c.keepLog = c.SnapshotThreshold == 0 && c.TrailingLogs == 0
 	setDefault(&c.SnapshotInterval, 30*time.Second)
+	// Raft's own default, or a quarter more than the threshold.
 	setDefault(&c.TrailingLogs, max(10240, c.SnapshotThreshold+c.SnapshotThreshold/4))
 	setDefault(&c.BootstrapWait, 10*time.Second)
 	setDefault(&c.DiskTimeout, 10*time.Second)

@@ -21,7 +21,7 @@ import (
 // conflictFile marks the directory of such a member. It lies beside the log, and goes with it.
 const conflictFile = "conflict"
 
-// conflict is whether the group has lost entries that this member has seen committed.
+// conflict records, in memory and by a file, that the group has lost entries that this member has seen committed.
 type conflict struct {
 	file  string
 	found atomic.Bool
@@ -43,8 +43,8 @@ func HoldsConflict(dir string) (bool, error) {
 	return err == nil, nil
 }
 
-// Preserve has this member refuse all Raft messages from now on, also after a restart. It is for
-// when a leader Lacks its LastCommitted entry. The reason is stored for people to read.
+// Preserve protects this member's log: the member refuses all Raft messages from now on, also after a restart. Call it
+// when Group.Lacks on the leader is true for this member's LastCommitted. The reason is stored for people to read.
 func (c *conflict) Preserve(reason string) error {
 	c.found.Store(true)
 	return durable.Replace(c.file, []byte(reason+"\n"))
@@ -105,6 +105,7 @@ func (g *Group) Lacks(wanted EntryID) bool {
 	if !ok {
 		return wanted.Index > g.raft.LastIndex()
 	}
+	// A checksum of 0 is unknown.
 	otherContent := own.Checksum != 0 && wanted.Checksum != 0 && own.Checksum != wanted.Checksum
 	return own.Term != wanted.Term || otherContent
 }

@@ -12,7 +12,7 @@ const (
 	// syncsPerElection allows for one commit of two fsyncs on the candidate, then one
 	// on the voters, and one that either has to wait for.
 	syncsPerElection = 6
-	maxDoublings     = 16
+	maxDoublings     = 16 // keeps the shift from overflowing
 )
 
 // electionTimeouts owns raft's heartbeat and election timeouts. It stretches them
@@ -34,6 +34,7 @@ type electionTimeouts struct {
 // stretched returns the timeouts for a member that has entered so many terms without
 // seeing a leader.
 func (t Timing) stretched(terms int, syncTime, limit time.Duration) (heartbeat, election time.Duration) {
+	// Needed, doubled so often, between configured and limit.
 	stretch := func(configured, needed time.Duration, doublings int) time.Duration {
 		return max(configured, min(min(needed, limit)<<min(doublings, maxDoublings), limit))
 	}
@@ -54,7 +55,7 @@ func (e *electionTimeouts) observe(o *raft.Observation) bool {
 	} else if o.Data == raft.Candidate {
 		e.refresh()
 	}
-	return false
+	return false // the observation is not passed on to a channel
 }
 
 // refresh adapts the timeouts to the disk as it is now.
@@ -69,7 +70,8 @@ func (e *electionTimeouts) update(change func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	change()
-	// Raft's own lease is only a backstop to keepLease. ReloadConfig would refuse it.
+	// leaderLease.keepLease decides when a leader steps down, and raft's own lease is only a long backstop.
+	// ReloadConfig would refuse so long a lease, so it is shortened for the call.
 	setRaftLease(r, e.configured.LeaderLease)
 	defer setRaftLease(r, max(e.configured.LeaderLease, e.limit))
 	c := r.ReloadableConfig()

@@ -76,12 +76,12 @@ func (w *eligibilityWatch) mark() {
 func (w *eligibilityWatch) watchLinks(ctx context.Context) {
 	var lost lostLink
 	for dfs.Sleep(ctx, linkInterval) == nil {
-		fresh := time.Now()
-		if lost.leader == "" {
+		fresh := time.Now()    // members that were reached after this time are not probed
+		if lost.leader == "" { // while the link to the leader is lost, all are probed each round
 			fresh = fresh.Add(-linkLife)
 		}
 		w.probe(ctx, w.notReachedSince(fresh))
-		if lost.record(w.unlinkedLeader()) && w.mayTakeOver(lost.leader) {
+		if lost.record(w.unlinkedLeader()) && w.mayTakeOver(lost.leader) { // lost for long enough, and by a majority
 			w.logger.Warn("most NameNodes cannot open connections to or from the leader, so this one stands for election; check the leader's firewall, and the MTU of its link", "leader", lost.leader)
 			w.transport.StandForElection(ctx)
 		}
@@ -142,7 +142,7 @@ func (w *eligibilityWatch) followers() []raft.Server {
 	})
 }
 
-// needs returns what this leader asks of a member.
+// needs returns what a member must have to be eligible, from the facts of this leader and of its followers.
 func (w *eligibilityWatch) needs() eligibility.Needs {
 	needs := eligibility.Needs{Voters: []string{string(w.state.id)}}
 	needs.StateLimit, _ = w.limits.StateLimit()
@@ -169,7 +169,7 @@ func (w *eligibilityWatch) itself() eligibility.Member {
 	return eligibility.Member{Full: w.dir.Full(), Facts: w.Facts()}
 }
 
-// ownGrade says how well this leader serves.
+// ownGrade says how well this leader serves: eligibility.CannotServe, Serves or Eligible, from worst to best.
 func (w *eligibilityWatch) ownGrade() eligibility.Grade { return w.needs().Grade(w.itself()) }
 
 // hasSuccessor tells whether another voter had a higher grade than this leader when it last responded. The applied
@@ -186,6 +186,7 @@ func (w *eligibilityWatch) hasSuccessor() bool {
 	})
 }
 
+// evaluated converts the response to a probe into what package eligibility evaluates.
 func evaluated(info member.Info) eligibility.Member {
 	return eligibility.Member{ID: string(info.ID), Full: info.Full, Facts: info.Facts}
 }

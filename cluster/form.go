@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	surveyInterval  = 200 * time.Millisecond
-	surveyLogEvery  = 10 * time.Second
+	surveyInterval  = 200 * time.Millisecond // between two roll calls, in which all peers are probed
+	surveyLogEvery  = 10 * time.Second       // between two log lines about the wait
 	admitRetryFirst = 250 * time.Millisecond
 	admitRetryMax   = 4 * time.Second
 )
@@ -52,7 +52,7 @@ func (f *formation) run(ctx context.Context) error {
 	case f.cfg.Join:
 		f.logger.Info("waiting to be added to a Raft group", "node", f.cfg.ID, "raft_addr", f.address)
 		return f.waitForGroup(ctx)
-	case len(f.cfg.Peers) == 0:
+	case len(f.cfg.Peers) == 0: // a group of one
 		return f.bootstrap([]member.Peer{{ID: f.cfg.ID, RaftAddr: f.address}})
 	}
 	return f.formWithPeers(ctx)
@@ -74,7 +74,7 @@ func (f *formation) waitForGroup(ctx context.Context) error {
 			default:
 				return err
 			}
-			f.cluster.Store(nil)
+			f.cluster.Store(nil) // not admitted: wait for the next contact
 		case <-ctx.Done():
 			return nil
 		}
@@ -126,7 +126,7 @@ func (r roll) mayBootstrap(timeoutOver bool) bool {
 	case len(r.unresponsive) == 0:
 		return true
 	}
-	return timeoutOver && r.empty+1 > (r.empty+1+len(r.unresponsive))/2
+	return timeoutOver && r.empty+1 > (r.empty+1+len(r.unresponsive))/2 // +1 is this node
 }
 
 func (f *formation) callRoll(ctx context.Context) (roll, error) {
@@ -144,7 +144,7 @@ func (f *formation) callRoll(ctx context.Context) (roll, error) {
 			return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)
 		case info.ClusterID != "":
 			found.cluster = info.ClusterID
-		case info.LastIndex > 1:
+		case info.LastIndex > 1: // more than the bootstrap entry
 			found.settling++
 		case info.PeersDigest != member.Digest(f.cfg.Peers):
 			return found, dfs.Errorf(dfs.Invalid, "%s was given another list of peers than %s: give all of them the same", info.ID, f.cfg.ID)
@@ -182,7 +182,7 @@ func (f *formation) seekAdmission(ctx context.Context, id dfs.ClusterID) error {
 			return nil
 		}
 		switch dfs.CodeOf(err) {
-		case dfs.Unavailable, dfs.NotLeader, dfs.Timeout, dfs.UnknownOutcome:
+		case dfs.Unavailable, dfs.NotLeader, dfs.Timeout, dfs.UnknownOutcome: // tried again below
 		default:
 			return dfs.Errorf(dfs.CodeOf(err), "this NameNode may not take part in cluster %s with an empty directory: %w", id, err)
 		}

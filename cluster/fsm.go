@@ -18,7 +18,7 @@ import (
 type stateMachine struct {
 	inner  raft.FSM
 	log    *raftdir.Log
-	report func(error)
+	report func(error) // of a fatal error
 
 	loading  func(read, size int64) error // Config.Loading during Open, then nil
 	verified atomic.Int64                 // nanoseconds that the last snapshot of a leader took to verify
@@ -26,7 +26,7 @@ type stateMachine struct {
 	configIndex atomic.Uint64 // of the last configuration committed
 	lastCommand atomic.Uint64 // the index of the last command that was applied
 	restored    atomic.Uint64 // the index of the last snapshot that was restored
-	growth      logGrowth
+	growth      logGrowth     // since the last snapshot; decides when the next is due
 	configured  chan struct{} // has a token after a configuration was committed
 }
 
@@ -44,7 +44,7 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	began := time.Now()
 	responses := make([]any, len(entries))
 	commands := make([]*raft.Log, 0, len(entries))
-	places := make([]int, 0, len(entries))
+	places := make([]int, 0, len(entries)) // the index in entries of each command
 	var bytes int64
 	for i, entry := range entries {
 		bytes += raftdir.EntrySize(entry)
@@ -104,7 +104,7 @@ func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return measuredSnapshot{snapshot, m.growth.begin()}, nil
+	return measuredSnapshot{snapshot, m.growth.begin()}, nil // once stored, it resets the growth
 }
 
 // Restore is part of raft.FSM. A node that could not restore what its leader

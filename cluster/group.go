@@ -41,10 +41,10 @@ type Group struct {
 	port      *raftport.Port
 	transport *raftport.Transport
 	raft      *raft.Raft
-	formation *formation
+	formation *formation // how this node comes to take part in raft
 	timeouts  *electionTimeouts
 	machine   *stateMachine
-	snapshots sentSnapshots
+	snapshots sentSnapshots // the snapshot store; notices when one cannot be read
 
 	closeOnce sync.Once
 	closeErr  error
@@ -88,7 +88,7 @@ func (g *Group) open(ctx context.Context) error {
 	g.formation = &formation{
 		cfg: g.cfg, address: g.address, hadState: g.dir.HadState, logger: g.cfg.Logger, contacts: make(chan dfs.ClusterID, 1),
 	}
-	view := g.newView()
+	view := g.newView() // what the port may ask about this member
 	refused := &rejections{life: g.lifecycle, report: g.cfg.Refused}
 	view.Contradicted, view.DoubtsLeader = refused.record, g.cfg.DoubtsLeader
 	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
@@ -151,7 +151,7 @@ func (g *Group) committedEarly() bool {
 	if r == nil {
 		return false
 	}
-	noWait, cancel := context.WithCancel(context.Background())
+	noWait, cancel := context.WithCancel(context.Background()) // with an ended context, AwaitDurable only checks
 	cancel()
 	return g.dir.Store.AwaitDurable(noWait, r.CommitIndex()) != nil
 }
@@ -169,12 +169,12 @@ func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
 		r.Shutdown()
 	}
 	if err != nil {
-		if fault := g.openFault.Load(); fault != nil {
+		if fault := g.openFault.Load(); fault != nil { // the first fatal error says more than raft's
 			err = *fault
 		}
 		advice := ": " + raftdir.RejoinAdvice
 		if dfs.ReasonOf(err) == raftdir.MustRejoin {
-			advice = ""
+			advice = "" // the error has it already
 		}
 		return dfs.Errorf(dfs.Corrupt, "cannot continue from the Raft log in %s: %w%s", g.cfg.Dir, err, advice)
 	}
@@ -215,7 +215,7 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 
 // start begins the work in the background.
 func (g *Group) start(notify <-chan bool) {
-	g.adopt(g.raft, g.transport, g.port, g.dir)
+	g.adopt(g.raft, g.transport, g.port, g.dir) // from now on, Close and fatal errors stop them
 	g.tasks.Go(func() { g.watchLeadership(notify, g) })
 	g.tasks.Go(func() { g.watchSelf(g.ctx) })
 	g.tasks.Go(func() { g.watchLinks(g.ctx) })
@@ -272,7 +272,7 @@ func (g *Group) lead(ctx context.Context) error {
 func (g *Group) Close(ctx context.Context) error {
 	g.closeOnce.Do(func() {
 		g.cfg.closing.Store(true)
-		g.resign(ctx, 2*g.cfg.Timing.ElectionTimeout+raftport.ProbeTimeout)
+		g.resign(ctx, 2*g.cfg.Timing.ElectionTimeout+raftport.ProbeTimeout) // enough for a probe and a transfer
 		g.closeErr = g.shutdown(ctx)
 	})
 	return g.closeErr

@@ -16,7 +16,7 @@ import (
 
 const (
 	meetInterval   = time.Second // between probes of members whose process is not known yet
-	refusedEvery   = time.Second // at most
+	refusedEvery   = time.Second // at least, between two calls of Config.Refused
 	generationWait = time.Second // of a new leader, for members that it has never met
 )
 
@@ -30,11 +30,11 @@ type identity struct {
 	port  *raftport.Port
 	view  *raftport.View
 
-	instance    string
-	incarnation member.Incarnation
-	generation  func() uint64
-	address     string // advertised
-	addressSaid bool   // configured, not guessed
+	instance    string             // Config.Instance, the ID of the directory
+	incarnation member.Incarnation // this start of the process
+	generation  func() uint64      // Config.Generation; a restore or a recovery raises it
+	address     string             // advertised
+	addressSaid bool               // configured, not guessed
 }
 
 // rejections limits how often Config.Refused is called.
@@ -123,7 +123,7 @@ func (n *identity) TakeSeat(ctx context.Context, id dfs.NodeID, instance string,
 	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc, Ordered: true}, raftAddr)
 }
 
-// seatOf looks for a process at raftAddr, and decides on its claim.
+// seatOf looks for the claiming process at raftAddr, and gives it the seat if its claim holds.
 func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) error {
 	id, instance, inc := c.ID, c.Instance, c.Incarnation
 	if err := member.Check(id, raftAddr); err != nil {
@@ -137,8 +137,8 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 		return n.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
 	}
 	// The claimant was not found at that address. Evaluate its claim anyway: it may have to be told to stop.
-	c.Blind = true
-	verdict, reason := n.port.Seats.Decide(ctx, c, false)
+	c.Blind = true                                        // nothing is known of its log
+	verdict, reason := n.port.Seats.Decide(ctx, c, false) // false: do not give it the seat
 	switch {
 	case verdict != wire.StatusOK:
 		return dfs.Errorf(verdict.Code(), "%s", reason)
@@ -148,6 +148,7 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 	return dfs.Errorf(dfs.Unavailable, "%s is unreachable at its advertised address %s%w", id, raftAddr, dfs.Private(err, ""))
 }
 
+// checkOwn refuses every claim to this node's ID but that of this very process.
 func (n *identity) checkOwn(instance string, inc member.Incarnation) error {
 	if instance == n.instance && inc.Nonce == n.incarnation.Nonce {
 		return nil
@@ -160,7 +161,7 @@ func (n *identity) admit(ctx context.Context, c seat.Claim, addr string) error {
 	if c.ID == n.state.id {
 		return n.checkOwn(c.Instance, c.Incarnation)
 	}
-	c.There = n.view.AddressOf(c.ID) == addr
+	c.There = n.view.AddressOf(c.ID) == addr // it is at the member's configured address
 	if verdict, reason := n.port.Seats.Admit(ctx, c); verdict != wire.StatusOK {
 		return dfs.Errorf(verdict.Code(), "%s", reason)
 	}

@@ -28,11 +28,11 @@ type leadership struct {
 	transport   *raftport.Transport
 	timeouts    *electionTimeouts
 	logger      hclog.Logger
-	closing     *atomic.Bool
+	closing     *atomic.Bool // set when Close begins
 
 	reign       atomic.Pointer[reign] // nil while not leading; written by watchLeadership only
-	writes      writeGate
-	lastFailure time.Time // of the tasks; used by rule only
+	writes      writeGate             // pauses writes during a transfer
+	lastFailure time.Time             // of the tasks; used by rule only
 }
 
 // leaderTasks is what a leader does during a reign.
@@ -45,7 +45,7 @@ type leaderTasks interface {
 	keepLease(ctx context.Context)
 }
 
-// reign is one stretch of leadership.
+// reign is one stretch of leadership. It becomes effective when a barrier has brought the state machine up to date.
 type reign struct {
 	ctx    context.Context // ends with the leadership
 	cancel context.CancelFunc

@@ -18,7 +18,7 @@ import (
 type lifecycle struct {
 	report func(error) // Config.Fatal
 
-	// What it stops. Set before opened is.
+	// The parts that it stops. adopt sets them, and then opened.
 	raft      *raft.Raft
 	transport *raftport.Transport
 	port      *raftport.Port
@@ -33,7 +33,7 @@ type lifecycle struct {
 	fatalOnce sync.Once
 	lost      chan struct{} // closed by fatal
 	stopOnce  sync.Once
-	stopped   raft.Future
+	stopped   raft.Future // of raft's Shutdown; see stopRaft
 
 	mu       sync.Mutex
 	closed   bool           // guarded by mu
@@ -50,7 +50,7 @@ func newLifecycle(report func(error)) *lifecycle {
 func (l *lifecycle) adopt(r *raft.Raft, transport *raftport.Transport, port *raftport.Port, dir *raftdir.Dir) {
 	l.raft, l.transport, l.port, l.dir = r, transport, port, dir
 	l.opened.Store(true)
-	if fault := l.openFault.Load(); fault != nil && dir.Broken() { // since Open looked
+	if fault := l.openFault.Load(); fault != nil && dir.Broken() { // the disk has failed since Open last checked
 		l.tasks.Go(func() { l.fatal(*fault) })
 	}
 	ended := make(chan raft.Observation, 1)
@@ -84,7 +84,7 @@ func (l *lifecycle) watchRaft(ended <-chan raft.Observation) {
 func (l *lifecycle) fatal(err error) {
 	if !l.opened.Load() {
 		l.openFault.CompareAndSwap(nil, &err) // Open decides whether it matters
-		if !l.opened.Load() {
+		if !l.opened.Load() {                 // again: adopt may have run meanwhile, and missed the fault
 			return
 		}
 	}
@@ -97,6 +97,7 @@ func (l *lifecycle) fatal(err error) {
 	})
 }
 
+// isLost tells whether a fatal error has taken this node out of the group.
 func (l *lifecycle) isLost() bool {
 	select {
 	case <-l.lost:

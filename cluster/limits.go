@@ -40,7 +40,7 @@ type memoryLimits struct {
 	stored map[string]int64 // what the file has; after the load, only storeLimits uses it
 
 	mu       sync.Mutex
-	reported map[string]int64
+	reported map[string]int64 // bytes, by the ID of a member
 }
 
 // loadLimits reads the stored limits. An unreadable file is only logged, because the members will report again.
@@ -62,7 +62,7 @@ func loadLimits(state *raftState, c *Config) *memoryLimits {
 // recordLimit takes the response of a member to a probe or to a new Raft connection. So a leader knows
 // of a follower's new limit before that follower has acknowledged an entry.
 func (l *memoryLimits) recordLimit(info member.Info) {
-	if info.Facts == nil {
+	if info.Facts == nil { // a version that reports none
 		return
 	}
 	l.mu.Lock()
@@ -96,7 +96,7 @@ func (l *memoryLimits) storeLimits(ctx context.Context, dir *raftdir.Dir) {
 	for dfs.Sleep(ctx, limitsInterval) == nil {
 		known, voters := l.ofVoters()
 		_, setBy := eligibility.MajorityLimit(known, voters)
-		needsNoFile := len(setBy) == len(known) && len(l.stored) == 0
+		needsNoFile := len(setBy) == len(known) && len(l.stored) == 0 // all limits are equal, and no file has others
 		if needsNoFile || maps.Equal(known, l.stored) || dir.Full() {
 			continue
 		}

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	changeTimeout   = 5 * time.Second // for a change to be begun
-	hangUpTimeout   = time.Second     // raft sends something far more often
+	changeTimeout   = 5 * time.Second // for raft to begin a change
+	hangUpTimeout   = time.Second     // of awaitHangUp; raft sends something far more often
 	addressInterval = time.Second     // between a leader's looks at its own address
 )
 
@@ -30,7 +30,7 @@ type membershipChanges struct {
 	leader      *leadership
 	reads       *readIndex
 	identity    *identity
-	space       *succession
+	space       *succession // for CheckSpace
 	eligibility *eligibilityWatch
 	raft        *raft.Raft
 	port        *raftport.Port
@@ -56,7 +56,7 @@ func (m *membershipChanges) Join(ctx context.Context, id dfs.NodeID, raftAddr st
 	return m.change(ctx, func(c membership) (begin, error) {
 		if s, ok := c.find(raft.ServerID(id)); ok {
 			if string(s.Address) == raftAddr {
-				return nil, nil
+				return nil, nil // a member already: nothing to do
 			}
 			return nil, dfs.Errorf(dfs.Conflict, "%s is a member already, at %s: remove it first, or give the new node an ID of its own", id, s.Address)
 		}
@@ -90,7 +90,7 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the Raft group", id)
 		}
 		if string(s.Address) == raftAddr {
-			return nil, nil
+			return nil, nil // it has not moved
 		}
 		if err := c.checkFree(id, raftAddr); err != nil {
 			return nil, err
@@ -103,7 +103,7 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 			return nil, err
 		}
 		m.awaitHangUp(ctx, s.ID)
-		if s.Suffrage == raft.Voter {
+		if s.Suffrage == raft.Voter { // adding an existing member again changes its address
 			return func() raft.Future { return m.raft.AddVoter(s.ID, raft.ServerAddress(raftAddr), c.index, changeTimeout) }, nil
 		}
 		return func() raft.Future {
@@ -148,7 +148,7 @@ func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
 	if !errors.Is(err, errRemoveSelf) {
 		return err
 	}
-	if err := m.leader.Transfer(ctx, ""); err != nil {
+	if err := m.leader.Transfer(ctx, ""); err != nil { // "" is the best voter
 		return err
 	}
 	return dfs.Errorf(dfs.NotLeader, "%s was the leader and has transferred leadership: ask the new leader to remove it", id)
@@ -290,7 +290,8 @@ func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 // correctOwnAddress records the leader's own new address in the configuration. Other members report a move to the
 // leader; the leader has to do this for itself.
 func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
-	reported := ""
+	reported := "" // the last error that was logged
+	// Only a configured address is published, not a guessed one.
 	for ok := m.identity.AddressSaid(); ok; ok = dfs.Sleep(ctx, addressInterval) == nil {
 		if !m.identity.NeedsAddressUpdate() {
 			continue

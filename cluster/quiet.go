@@ -50,7 +50,7 @@ func (q *quietLogger) Error(msg string, args ...any) {
 		q.Warn(msg, args...)
 		return
 	}
-	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
+	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) { // normal after the log was compacted
 		q.pass(q.Logger.Info, "the log lacks an entry; a member that needs it gets a snapshot", args[:2])
 		return
 	}
@@ -63,6 +63,7 @@ func (q *quietLogger) With(args ...any) hclog.Logger { return quiet(q.Logger.Wit
 // Warn is part of hclog.Logger.
 func (q *quietLogger) Warn(msg string, args ...any) { q.pass(q.Logger.Warn, msg, args) }
 
+// pass writes a line, unless it repeats a recent one. During the shutdown it logs it at the debug level.
 func (q *quietLogger) pass(write func(string, ...any), msg string, args []any) {
 	switch {
 	case q.closing.Load():
@@ -84,7 +85,7 @@ type repeats struct {
 	last map[string]time.Time
 }
 
-// due tells whether line may be written again.
+// due tells whether line may be written again, and if so records that it is written now.
 func (r *repeats) due(line string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -64,7 +64,7 @@ func (x *readIndex) confirmLeadership() error {
 	if r == nil || !r.isEffective() {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 	}
-	heard := x.transport.Heard()
+	heard := x.transport.Heard() // closed at the next acknowledgment of any follower
 	requested := make(chan error, 1)
 	if !x.life.spawn(func() { requested <- x.raft.VerifyLeader().Error() }) {
 		return errShuttingDown()
@@ -72,9 +72,9 @@ func (x *readIndex) confirmLeadership() error {
 	for response := requested; ; {
 		var err error
 		select {
-		case <-heard:
+		case <-heard: // count the majority again, below
 		case err = <-response:
-			response = nil // once is enough: what was asked for is on its way
+			response = nil // the heartbeats are sent; wait only for acknowledgments from now on
 		case <-r.ctx.Done():
 			err = r.ctx.Err()
 		case <-x.life.lost:
@@ -98,12 +98,12 @@ func (x *readIndex) confirmLeadership() error {
 // shares one that starts after the read did: it waits for the next round while
 // one is under way.
 type readRounds struct {
-	check func() error
+	check func() error      // one confirmation: confirmLeadership
 	spawn func(func()) bool // runs a function in the background, unless shutting down
 
 	mu      sync.Mutex
 	running bool
-	next    *readRound
+	next    *readRound // the round that new reads join; nil if none waits
 }
 
 type readRound struct {
@@ -125,6 +125,7 @@ func (q *readRounds) join(ctx context.Context) error {
 	}
 }
 
+// enlist returns the next round, and starts run if it is not running. It returns nil during a shutdown.
 func (q *readRounds) enlist() *readRound {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -17,11 +17,12 @@ import (
 
 // Raft's timeouts go by the clock, so a node that is paused or short of processor time
 // blames its peers for its own delay. Here a timeout only begins a grace period, which is
-// measured on a runclock.Clock.
+// measured on a runclock.Clock: a clock that counts only the time in which this process runs.
 const (
 	graceTick     = 5 * time.Millisecond
-	followerGrace = 200 * time.Millisecond
-	leaderGrace   = 400 * time.Millisecond // a follower's grace begins later, and an election follows it
+	followerGrace = 200 * time.Millisecond // before a follower asks for pre-votes
+	// Before a leader steps down; a follower's grace begins later, and an election follows it.
+	leaderGrace = 400 * time.Millisecond
 )
 
 // staysUnresponsive waits until this process has run for grace, and tells whether contact has
@@ -42,7 +43,7 @@ type leaderLease struct {
 	state     *raftState
 	raft      *raft.Raft
 	transport *raftport.Transport
-	length    time.Duration
+	length    time.Duration // Timing.LeaderLease
 	logger    hclog.Logger
 }
 
@@ -52,7 +53,7 @@ func (l *leaderLease) keepLease(ctx context.Context) {
 	contact := func() time.Time { return l.transport.QuorumContact(l.state.otherVoters("")) }
 	for wait := l.length; dfs.Sleep(ctx, wait) == nil; {
 		last := contact()
-		wait = l.length - time.Since(last)
+		wait = l.length - time.Since(last) // what is left of the lease
 		if wait > 0 || !staysUnresponsive(ctx, leaderGrace, last, contact) {
 			continue
 		}
@@ -98,7 +99,7 @@ func (t *graceTransport) leaderIsGone() bool {
 		t.givenUp = last
 		return true
 	}
-	return t.LeaderContact().IsZero()
+	return t.LeaderContact().IsZero() // zero: the leader's connection has ended meanwhile
 }
 
 // setRaftLease changes the lease of a running raft, so that keepLease can come first.

@@ -52,7 +52,7 @@ type snapshotter struct {
 	growth     *logGrowth
 	threshold  uint64 // entries; 0 to go by time
 	interval   time.Duration
-	unreadable <-chan error // of sentSnapshots
+	unreadable <-chan error // reports a snapshot that could not be read for a follower
 	logger     hclog.Logger
 
 	mu    sync.Mutex
@@ -86,7 +86,7 @@ func (s *snapshotter) backlog() backlog {
 	last := lastSnapshot(s.raft)
 	b := s.growth.sinceSnapshot()
 	b.after = last
-	b.entries = max(s.raft.AppliedIndex(), last) - last
+	b.entries = max(s.raft.AppliedIndex(), last) - last // 0 if the snapshot is ahead
 	return b
 }
 
@@ -139,11 +139,11 @@ func (s *snapshotter) Disk() Disk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case !b.due(s.threshold):
+	case !b.due(s.threshold): // none is due
 		s.since = time.Time{}
-	case s.since.IsZero() || s.after != b.after:
+	case s.since.IsZero() || s.after != b.after: // one has just become due
 		s.after, s.since = b.after, time.Now()
-	default:
+	default: // the same one is still due; takeSnapshots sleeps up to two intervals
 		writing := time.Duration(b.snapshotSize/slowestSnapshot) * time.Second
 		d.SnapshotOverdue = time.Since(s.since) > 2*s.interval+writing+overdueAfter
 	}
@@ -155,7 +155,7 @@ func (s *snapshotter) Disk() Disk {
 func (s *snapshotter) Snapshot(ctx context.Context) (uint64, error) {
 	err := s.life.await(ctx, func() raft.Future { return s.raft.Snapshot() })
 	switch {
-	case err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot):
+	case err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot): // the newest snapshot is up to date
 	case ctx.Err() != nil:
 		return 0, dfs.Errorf(dfs.Timeout, "the snapshot is not finished yet: %w", err)
 	default:
@@ -210,7 +210,7 @@ func (g *logGrowth) begin() (stored func(size int64, took time.Duration)) {
 
 // loaded says that a snapshot has replaced the state.
 func (g *logGrowth) loaded(size int64, took time.Duration) {
-	g.begin()(size, took)
+	g.begin()(size, took) // the snapshot covers all that was applied so far
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.loadTime = took

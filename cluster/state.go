@@ -45,7 +45,7 @@ func (s *raftState) leaderID() dfs.NodeID {
 	return dfs.NodeID(id)
 }
 
-// otherVoters are all voters except this node and except.
+// otherVoters returns the voters other than this node. It also leaves out except, unless that is "".
 func (s *raftState) otherVoters(except raft.ServerID) []raft.Server {
 	return slices.DeleteFunc(slices.Clone(s.servers()), func(server raft.Server) bool {
 		return server.Suffrage != raft.Voter || server.ID == raft.ServerID(s.id) || server.ID == except

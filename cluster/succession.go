@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	spaceInterval  = time.Second
+	spaceInterval  = time.Second      // between two checks of this member's disk space and eligibility
 	handoverPeriod = 30 * time.Second // from letting another member lead to doing it again
 	handoverRetry  = 2 * time.Second  // after an attempt that failed
 )
@@ -48,7 +48,7 @@ func (s *succession) HandsOver() bool { return s.eligibility.hasSuccessor() }
 func (s *succession) watchSelf(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
 	for dfs.Sleep(ctx, spaceInterval) == nil {
-		s.eligibility.mark()
+		s.eligibility.mark() // records the applied index, which Facts reports later
 		if s.lookForSpace() {
 			next = time.Time{} // if the disk fills up again, hand over without waiting
 		}
@@ -60,7 +60,7 @@ func (s *succession) watchSelf(ctx context.Context) {
 		if lack == "" {
 			continue
 		}
-		s.eligibility.probe(ctx, s.eligibility.followers())
+		s.eligibility.probe(ctx, s.eligibility.followers()) // so that HandsOver has fresh facts
 		if !s.HandsOver() || time.Now().Before(next) {
 			continue
 		}
@@ -86,7 +86,8 @@ func (s *succession) lookForSpace() (freed bool) {
 	return before && !now
 }
 
-// handOver lets a voter lead that has a higher grade, so that no two keep handing over to each other.
+// handOver transfers the leadership to the best voter, which must have a higher grade (see eligibility.Grade) than
+// this leader or be fully eligible. So no two voters keep handing over to each other.
 func (s *succession) handOver(ctx context.Context) error {
 	if s.beforeHandOver != nil {
 		if err := s.beforeHandOver(); err != nil {

@@ -14,14 +14,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/eligibility"
 )
 
+// This file chooses to whom a leader transfers the leadership. Voters are ranked by their grade: CannotServe (it would
+// refuse writes, or still replays its log), Serves (it has no space for a snapshot), or Eligible.
+
 const eligibilityPoll = 100 * time.Millisecond
 
 // successor is a voter that has responded, with all that decides on its place among the others.
 type successor struct {
 	server    raft.Server
 	grade     eligibility.Grade
-	unreached int // how many running voters it cannot reach
-	applied   uint64
+	unreached int    // how many running voters it cannot reach
+	applied   uint64 // its applied index
 }
 
 func bestFirst(a, b successor) int {
@@ -31,10 +34,10 @@ func bestFirst(a, b successor) int {
 // candidates returns the voter id, or all other voters when id is empty. The list begins
 // behind this node, so that members which keep handing over reach every voter in turn.
 func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
-	var before, behind []raft.Server
+	var before, behind []raft.Server // by the order of IDs, relative to this node
 	for _, voter := range l.state.otherVoters("") {
 		switch {
-		case id != "" && voter.ID != raft.ServerID(id):
+		case id != "" && voter.ID != raft.ServerID(id): // not the one that was asked for
 		case voter.ID < raft.ServerID(l.state.id):
 			before = append(before, voter)
 		default:
@@ -73,7 +76,7 @@ func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, lea
 	responses := l.eligibility.probe(ctx, candidates)
 	needs := l.eligibility.needs()
 	var reasons []string
-	var silence error
+	var silence error // of the last candidate that did not respond
 	for i, response := range responses {
 		id, member := candidates[i].ID, evaluated(response.Info)
 		if response.Err != nil {
@@ -81,7 +84,7 @@ func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, lea
 			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))
 			continue
 		}
-		behind = behind || needs.Lack(member) == eligibility.Progress
+		behind = behind || needs.Lack(member) == eligibility.Progress // it lacks only log entries
 		s := successor{server: candidates[i], grade: needs.Grade(member), unreached: len(needs.Unreached(member)), applied: response.Info.AppliedIndex}
 		if member.Facts != nil {
 			s.applied = member.Facts.Applied
@@ -98,7 +101,7 @@ func (l *leadership) evaluate(ctx context.Context, candidates []raft.Server, lea
 		rejection = dfs.Errorf(dfs.Unavailable, "%s%w", why, dfs.Private(silence, ""))
 	case behind:
 		rejection = dfs.Errorf(dfs.Unavailable, "%s", why)
-	default:
+	default: // waiting would not help
 		rejection = dfs.Errorf(dfs.Conflict, "%s", why)
 	}
 	return successors, behind, rejection

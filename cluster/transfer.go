@@ -37,7 +37,7 @@ func (l *leadership) Yield(ctx context.Context) error {
 	return l.transfer(ctx, "", eligibility.CannotServe)
 }
 
-// transfer tries the candidates that have at least this grade.
+// transfer tries the candidates whose grade (see successors.go) is least or better. The id "" means all other voters.
 func (l *leadership) transfer(ctx context.Context, id dfs.NodeID, least eligibility.Grade) error {
 	term := termLed(l.raft)
 	if term == 0 {
@@ -50,7 +50,7 @@ func (l *leadership) transfer(ctx context.Context, id dfs.NodeID, least eligibil
 	if err != nil {
 		return err
 	}
-	targets, err := l.awaitSuccessors(ctx, term, candidates, least)
+	targets, err := l.awaitSuccessors(ctx, term, candidates, least) // err is the result if there is no target
 	for _, target := range targets {
 		if err = l.transferTo(ctx, term, target.server); err == nil || termLed(l.raft) != term {
 			return err
@@ -93,7 +93,7 @@ func (l *leadership) transferTo(ctx context.Context, term uint64, target raft.Se
 // ended this node's term. The caller has paused the writes.
 func (l *leadership) handOver(ctx context.Context, term uint64, target raft.Server) error {
 	timeout := l.electionTimeout()
-	l.waitInTerm(ctx, term, drainTimeout, l.writes.idle)
+	l.waitInTerm(ctx, term, drainTimeout, l.writes.idle) // go on even if writes are still in flight
 	hasAll := func() bool { return l.transport.Replicated(target.ID, term) >= l.raft.LastIndex() }
 	if !l.waitInTerm(ctx, term, timeout, hasAll) {
 		return errors.New("it has not acknowledged the last entries")
@@ -111,7 +111,7 @@ func (l *leadership) handOver(ctx context.Context, term uint64, target raft.Serv
 	return nil
 }
 
-// electionTimeout is adapted to the disk as it is now.
+// electionTimeout adapts raft's timeouts to the present speed of the disk, and returns the election timeout.
 func (l *leadership) electionTimeout() time.Duration {
 	l.timeouts.refresh()
 	return l.raft.ReloadableConfig().ElectionTimeout

@@ -8,6 +8,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file manages who may use a cluster. A key is the credential of a user, and its grants say what it may do. The
+// text of a key is what its holder passes as client.Config.Credential. The cluster's own secret, which the servers and
+// the operator hold, protects the stored keys.
+
 // Key is the key of a user, without its secret.
 type Key struct {
 	ID string `json:"id"`
@@ -16,13 +20,13 @@ type Key struct {
 	Grants []string `json:"grants"`
 	Root   string   `json:"root"`             // the directory that its holder sees as /
 	Maker  string   `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
-	Lost   bool     `json:"lost,omitempty"`   // the secret of the cluster was lost: it has to be renewed
-	Policy bool     `json:"policy,omitempty"` // it has one: see KeyPolicy
+	Lost   bool     `json:"lost,omitempty"`   // the cluster's secret was lost, so the key needs RenewKey
+	Policy bool     `json:"policy,omitempty"` // the key has an S3 policy; see KeyPolicy
 
-	Unix *UnixUser `json:"unix,omitempty"`
+	Unix *UnixUser `json:"unix,omitempty"` // nil if the key has no user ID
 
-	Disabled bool  `json:"disabled,omitempty"`
-	User     *User `json:"user,omitempty"` // in Keys, for whom it stands; such a key has no text
+	Disabled bool  `json:"disabled,omitempty"` // see DisableKey
+	User     *User `json:"user,omitempty"`     // in Keys, for whom it stands; such a key has no text
 
 	// CredentialGrants, in Keys, are those that running credentials of a user have besides Grants.
 	// If they do not all fit, MoreCredentialGrants is set; TemporaryCredentials has them all.
@@ -170,7 +174,8 @@ func (c *Client) UseSecret(ctx context.Context, name string) (Change, error) {
 	return c.change(ctx, protocol.UseSecret, protocol.SecretRequest{Secret: name})
 }
 
-// DropSecret ends a secret that was in use, and all before it. Errors: client.ErrConflict.
+// DropSecret makes the cluster stop accepting a secret that was in use, and all earlier ones. Errors:
+// client.ErrConflict.
 func (c *Client) DropSecret(ctx context.Context, name string) (Change, error) {
 	return c.change(ctx, protocol.DropSecret, protocol.SecretRequest{Secret: name})
 }
@@ -192,7 +197,7 @@ type Security struct {
 	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // chunks travel only over TLS
 }
 
-// GuardedMember says how a NameNode guards itself.
+// GuardedMember says how a NameNode checks its callers.
 type GuardedMember struct {
 	ID        string   `json:"id"`
 	Mode      string   `json:"mode,omitempty"`      // as in Identity
@@ -201,7 +206,7 @@ type GuardedMember struct {
 	Problem   string   `json:"problem,omitempty"`   // why it could not be asked
 }
 
-// GuardedNode says how a DataNode is known.
+// GuardedNode says by which key the cluster recognizes a DataNode.
 type GuardedNode struct {
 	ID        string   `json:"id"`
 	Key       string   `json:"key,omitempty"`     // none before it has enrolled, and when it is locked out

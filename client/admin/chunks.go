@@ -19,15 +19,15 @@ type Report struct {
 	Chunks          int64     `json:"chunks"`
 	UnderReplicated int64     `json:"under_replicated"`
 	OverReplicated  int64     `json:"over_replicated"`
-	Missing         int64     `json:"missing"`    // no live replica: cannot be read now
-	Corrupt         int64     `json:"corrupt"`    // a replica was found damaged and is not replaced yet
-	Misplaced       int64     `json:"misplaced"`  // enough replicas, on fewer racks than there could be
-	Draining        int64     `json:"draining"`   // enough replicas, but too few of them on DataNodes in service
-	Orphaned        int64     `json:"orphaned"`   // replicas on DataNodes that belong to no file or upload
-	KeptAside       int64     `json:"kept_aside"` // chunks of lost histories on DataNodes, which nobody deletes
-	Repairing       int64     `json:"repairing"`  // copies that have been commanded and not yet reported
-	Problems        []Problem `json:"problems"`   // the worst first, at most 1000
-	Truncated       bool      `json:"truncated,omitempty"`
+	Missing         int64     `json:"missing"`              // no live replica: cannot be read now
+	Corrupt         int64     `json:"corrupt"`              // a replica was found damaged and is not replaced yet
+	Misplaced       int64     `json:"misplaced"`            // enough replicas, on fewer racks than there could be
+	Draining        int64     `json:"draining"`             // enough replicas, but too few of them on DataNodes in service
+	Orphaned        int64     `json:"orphaned"`             // replicas on DataNodes that belong to no file or upload
+	KeptAside       int64     `json:"kept_aside"`           // chunks that a restore or a recovery has left behind; see Kept
+	Repairing       int64     `json:"repairing"`            // copies that have been commanded and not yet reported
+	Problems        []Problem `json:"problems"`             // the worst first, at most 1000
+	Truncated       bool      `json:"truncated,omitempty"`  // there are more problems than Problems lists
 	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
 	Miscounted      int64     `json:"miscounted,omitempty"` // chunks whose references differ from a count from scratch: a bug
 	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
@@ -35,7 +35,8 @@ type Report struct {
 	Margin *int `json:"margin"`
 	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
 	DiskMargin *int `json:"disk_margin,omitempty"`
-	// SharedPairs counts the pairs of shards that are on one disk. PairsUnchecked is the DataNodes that
+	// With shards-per-server 2, a DataNode may hold a pair of shards of one stripe, which belong on two disks.
+	// SharedPairs counts the pairs that are on one disk. PairsUnchecked is the DataNodes that
 	// have not looked for those since their start or a change of disks. With either, Healthy is false.
 	SharedPairs    int64    `json:"shared_pairs,omitempty"`
 	PairsUnchecked []string `json:"pairs_unchecked,omitempty"`

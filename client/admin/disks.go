@@ -53,6 +53,8 @@ func (c *Client) RemoveDiskReducingRedundancy(ctx context.Context, server, dir s
 	return c.removeDisk(ctx, server, protocol.RemoveDiskRequest{Dir: dir, Abandon: force, ReduceRedundancy: true})
 }
 
+// removeDisk sends the request. If the server responds that the disk has failed and that the NameNodes know which
+// replicas it held, removeDisk checks that no chunk depends on the disk, and then asks again with Abandon.
 func (c *Client) removeDisk(ctx context.Context, server string, request protocol.RemoveDiskRequest) (Disk, error) {
 	reply, err := c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, request)
 	if err != nil || reply.State != DiskFailed || !reply.LossReported {
@@ -62,6 +64,7 @@ func (c *Client) removeDisk(ctx context.Context, server string, request protocol
 	if err != nil {
 		return Disk{}, err
 	}
+	// Fsck may still count replicas on disks that have just failed.
 	if err := c.checkRemainingReplicas(ctx, &status, reply.Dir+" of "+server); err != nil {
 		return Disk{}, err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file asks the NameNodes for their Raft group. Each is asked directly, so that works without a leader.
+
 const probeTimeout = 3 * time.Second // of one request to one daemon
 
 // Address is where a daemon is. Only a NameNode has a RaftAddr.
@@ -35,7 +37,7 @@ type Member struct {
 	Role     string `json:"role"`
 
 	// What follows is known to the leader alone, from dialling the member.
-	Incarnation uint64 `json:"incarnation,omitempty"`
+	Incarnation uint64 `json:"incarnation,omitempty"` // counts the member's starts
 	Version     string `json:"version,omitempty"`
 	Problem     string `json:"problem,omitempty"` // a sentence: it cannot be reached, or its clock is wrong
 }
@@ -44,10 +46,10 @@ type Member struct {
 // none.
 type Group struct {
 	ClusterID    string   `json:"cluster_id"`
-	Generation   uint64   `json:"generation"` // counts before the term
+	Generation   uint64   `json:"generation"` // raised by a restore or a recovery; compare it before the term
 	Term         uint64   `json:"term"`
-	NodeID       string   `json:"node_id"` // who answers
-	AppliedIndex uint64   `json:"applied_index"`
+	NodeID       string   `json:"node_id"`       // who answers
+	AppliedIndex uint64   `json:"applied_index"` // the last log entry that it has applied
 	Leader       *Address `json:"leader"`
 	Members      []Member `json:"members"`
 
@@ -79,7 +81,7 @@ func (c *Client) Members(ctx context.Context) (Group, []MemberView, error) {
 		wg.Go(func() { views[i] = c.view(ctx, member) })
 	}
 	wg.Wait()
-	for _, v := range views { // the leader is never behind
+	for _, v := range views { // prefer the leader's view, which is never behind
 		if v.View.Leads() && v.View.Term >= group.Term {
 			group = v.View
 		}
@@ -102,6 +104,7 @@ func (c *Client) anyView(ctx context.Context) (best Group, err error) {
 		if failures[i] != nil {
 			continue
 		}
+		// The first response, or the newest leader's.
 		if !found || view.Leads() && (!best.Leads() || view.Term > best.Term) {
 			best, found = view, true
 		}

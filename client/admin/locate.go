@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file finds where the replicas of chunks lie. A NameNode says which DataNodes hold each chunk, and those
+// DataNodes say on which disk and in which file.
+
 // nodesAtATime is how many DataNodes are asked side by side.
 const nodesAtATime = 16
 
@@ -85,6 +88,7 @@ func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (C
 	return c.place(ctx, found, make(map[dfs.NodeID]error))[0], nil
 }
 
+// replicasBelow calls visit with each page of the chunks at and below a path.
 func (c *Client) replicasBelow(ctx context.Context, path string, fresh Freshness, visit func([]protocol.ReplicatedChunk) error) error {
 	for cursor := ""; ; {
 		page, err := c.replicas(ctx, url.Values{protocol.QueryPath: {path}, protocol.QueryCursor: {cursor}}, fresh)
@@ -166,6 +170,7 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, unr
 
 func errDown(node string) error { return dfs.Errorf(dfs.Unavailable, "DataNode %s is down", node) }
 
+// chunkOf combines what the NameNode says of a chunk with the responses of its DataNodes.
 func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodeLocations) Chunk {
 	chunk := Chunk{ID: c.ID.String(), Size: c.Size, CRC32C: c.CRC32C.String(), Files: []Use{}, MoreFiles: c.MoreUses, Replicas: []Replica{}}
 	for _, use := range c.Uses {

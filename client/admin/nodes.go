@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// States of a DataNode, and of its service.
+// States of a DataNode. Node.Service is InService, StateDraining or StateDrained.
 const (
 	StateUp       = "up"
 	StateSuspect  = "suspect" // silent for some seconds
@@ -30,12 +30,12 @@ type Node struct {
 	Service       string    `json:"service"` // what the operator has asked for: in service, draining or drained
 	Writable      bool      `json:"writable"`
 	Reason        string    `json:"reason,omitempty"` // why it is not: full, inodes, quota, read_only, silent, broken or reading; known to the leader
-	Capacity      int64     `json:"capacity"`
+	Capacity      int64     `json:"capacity"`         // bytes, as are Used and Free
 	Used          int64     `json:"used"`
 	Free          int64     `json:"free"`
 	SharedFree    int64     `json:"shared_free,omitempty"` // of Free: the share of other DataNodes on the same file system
 	Chunks        int64     `json:"chunks"`
-	Incarnation   uint64    `json:"incarnation"`
+	Incarnation   uint64    `json:"incarnation"` // counts its starts
 	LastHeartbeat time.Time `json:"last_heartbeat"`
 	Healed        bool      `json:"healed,omitempty"`  // it is down, and all that it held has its replicas elsewhere
 	Version       string    `json:"version,omitempty"` // as it said when it was dialled last
@@ -97,7 +97,7 @@ func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
 	var node Node
 	err := c.call(ctx, protocol.DrainNode, leader.Request{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})
-	if dfs.CodeOf(err) == dfs.Invalid { // the NameNode does not know the field
+	if dfs.CodeOf(err) == dfs.Invalid { // an older NameNode does not know Check
 		return c.Drain(ctx, id)
 	}
 	return node, err

@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Everything here needs a secured cluster.
+// This file manages single sign-on: the OpenID Connect providers that the cluster trusts, and the rules that give
+// grants to their users. All of it needs a secured cluster.
 
 // Provider is an OpenID Connect provider: one with a ClientID for people, or with an Audience for workloads.
 type Provider struct {

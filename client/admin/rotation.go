@@ -30,10 +30,10 @@ type RotateOptions struct {
 
 // The steps of RotateSecret, in their order. After a failover it may go back.
 const (
-	RotationCheck      = "check"
-	RotationDistribute = "distribute"
-	RotationSwitch     = "switch"
-	RotationRetire     = "retire"
+	RotationCheck      = "check"      // every server reports to the leader
+	RotationDistribute = "distribute" // the servers store the new secret
+	RotationSwitch     = "switch"     // the new secret is in use, and they issue their certificates under it
+	RotationRetire     = "retire"     // the old secret is dropped, and they remove it from their files
 )
 
 // Rotation is the result of RotateSecret. It names secrets by their fingerprints.
@@ -48,11 +48,12 @@ type Rotation struct {
 // Errors: client.ErrConflict when that would lock somebody out.
 func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotation, error) {
 	request := protocol.RotateRequest{NewCA: options.NewCA, ExpireOldest: options.ExpireOldest}
-	used, err := c.Fingerprints(ctx)
+	used, err := c.Fingerprints(ctx) // if the new secret is among these, an earlier call has made it
 	if err != nil {
 		return Rotation{}, err
 	}
 	var last protocol.RotateReply
+	// The same request is repeated until the leader reports the end. moved is when the rotation last made progress.
 	for moved := time.Now(); ; {
 		var reply protocol.RotateReply
 		if err := c.session.Call(ctx, protocol.RotateSecret, leader.Request{Body: request, Out: &reply}); err != nil {
@@ -87,7 +88,7 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 // switch to the new secret is returned as it is.
 func explainRotation(err error, last protocol.RotateReply) error {
 	switch code := dfs.CodeOf(err); {
-	case last.InUse == last.Old:
+	case last.InUse == last.Old: // before the switch, or no response yet
 		return err
 	case code == dfs.Unauthenticated:
 		return dfs.Errorf(code, "the credential of this command has ended with the old secret; on a server, 'dfs admin secure status --secret-file DIR/secret' shows whether only %s is left: %w", last.InUse.Short(), err)

@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file manages what S3 adds to a cluster: access key pairs and policies of keys, the webhooks that get the events
+// of buckets, and the access settings of buckets.
+
 // KeyImport changes what S3 attaches to a key, in one step.
 type KeyImport struct {
 	ID     string
@@ -48,7 +51,7 @@ func (c *Client) KeyPolicy(ctx context.Context, id string) (policy, buckets stri
 // Credential is an access key pair without its secret.
 type Credential struct {
 	ID            string    `json:"id"`
-	Key           string    `json:"key"`
+	Key           string    `json:"key"` // the ID of the key that it stands for
 	SessionPolicy bool      `json:"session_policy,omitempty"`
 	Expires       time.Time `json:"expires,omitzero"`
 	Lost          bool      `json:"lost,omitempty"` // the secret of the cluster was lost: it has to be imported again
@@ -71,7 +74,7 @@ func (c *Client) RemoveCredential(ctx context.Context, id string) (Change, error
 // Signer is a secret that may have signed an S3 request.
 type Signer struct {
 	Secret   string `json:"secret"`
-	Key      string `json:"key"`
+	Key      string `json:"key"`       // the ID of the key that it stands for
 	OnBehalf string `json:"on_behalf"` // names the key to the NameNodes, for the gateway
 
 	Token       string    `json:"session_token,omitempty"` // that the request must carry; "" for none
@@ -155,9 +158,9 @@ func (c *Client) CreateBucket(ctx context.Context, path string, attributes map[s
 
 // BucketAccess is one access setting of a bucket, with what every reader needs to understand it.
 type BucketAccess struct {
-	Owner     string `json:"owner"` // the key that made the bucket; "" for none
-	Ownership string `json:"ownership"`
-	Value     string `json:"value"` // "" when it is not set
+	Owner     string `json:"owner"`     // the key that made the bucket; "" for none
+	Ownership string `json:"ownership"` // S3's object ownership setting
+	Value     string `json:"value"`     // "" when it is not set
 
 	// Public says whether a policy, an ACL or a grant to Anonymous opens the bucket, or a part of it, to
 	// everybody, and no public access block prevents that. It is nil if the NameNode is too old to tell.

@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// A scrub has DataNodes read replicas from their disks and verify the checksums. This file starts one, polls the
+// DataNodes for its progress, and adds up their results.
+
 // The pause between two polls of a scrub doubles from the first to the longest, so that the scrub of one file
 // returns quickly and one that takes hours costs few requests.
 const (
@@ -75,6 +78,7 @@ type nodeScrub struct {
 	unresponsiveSince time.Time // since when it has not answered; zero while it does
 }
 
+// scrubPart is one scrub request to a DataNode, with the last response about it.
 type scrubPart struct {
 	protocol.ScrubRequest
 	state protocol.ScrubReply
@@ -94,6 +98,7 @@ func (c *Client) ScrubNodes(ctx context.Context, ids ...string) (*Scrub, error) 
 		if len(ids) == 0 && node.State == StateDown && node.Chunks == 0 { // as one that was drained and switched off
 			continue
 		}
+		// Total is an estimate until the DataNode responds.
 		part := &scrubPart{protocol.ScrubRequest{All: true}, protocol.ScrubReply{Total: node.Chunks}}
 		s.nodes = append(s.nodes, newNodeScrub(node.ID, node.State, part))
 	}
@@ -172,12 +177,13 @@ func (n *nodeScrub) add(id dfs.ChunkID) {
 	last.state.Total++
 }
 
+// begin sends each part to its DataNode, under a new name by which it is polled.
 func (s *Scrub) begin(ctx context.Context) (*Scrub, error) {
 	slices.SortFunc(s.nodes, func(a, b *nodeScrub) int { return cmp.Compare(a.id, b.id) })
 	err := s.each(ctx, func(n *nodeScrub, part *scrubPart) error {
 		part.Name = dfs.NewRequestID()
 		n.failure = s.client.askDataNode(ctx, n.id, protocol.NodeBeginScrub, leader.Request{Body: part.ScrubRequest, Out: &part.state})
-		part.Chunks = nil
+		part.Chunks = nil // frees the list, which is not needed again
 		return n.failure
 	})
 	if err != nil {
@@ -186,8 +192,8 @@ func (s *Scrub) begin(ctx context.Context) (*Scrub, error) {
 	return s, nil
 }
 
-// each calls ask for the parts that are not done, and goes on to the next DataNode when that
-// fails. It fails itself when ctx ends, or the caller is not allowed.
+// each calls ask for the unfinished parts, of several DataNodes at once. When ask fails, the other parts of that
+// DataNode are skipped. each itself fails only when ctx ends, or the caller is not allowed.
 func (s *Scrub) each(ctx context.Context, ask func(*nodeScrub, *scrubPart) error) error {
 	var asking errgroup.Group
 	asking.SetLimit(nodesAtATime)
@@ -264,7 +270,7 @@ func (s *Scrub) Report() ScrubReport {
 			case !state.Done:
 				report.Done = false
 			}
-			if state.Stopped || !state.Done && n.failure != nil {
+			if state.Stopped || !state.Done && n.failure != nil { // it will not finish, so the rest counts as unchecked
 				counts.Unchecked = max(state.Unreadable, state.Total-state.Good-state.Damaged-state.Gone)
 			}
 			node.add(counts)

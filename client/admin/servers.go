@@ -13,6 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// This file inspects single daemons: their log level, recent log, metrics and profiles.
+
 // inspectTimeout is how long a NameNode may be silent when a daemon is looked into: longer
 // than it waits for a DataNode itself.
 const inspectTimeout = 10 * time.Second
@@ -126,7 +128,7 @@ func (c *Client) MetricsOf(ctx context.Context, d Server) ([]byte, error) {
 func (c *Client) Profile(ctx context.Context, d Server, name string, text bool) ([]byte, error) {
 	request := leader.Request{Args: []string{name}}
 	if text {
-		request.Query = url.Values{protocol.QueryDebug: {"1"}}
+		request.Query = url.Values{protocol.QueryDebug: {"1"}} // pprof's debug=1 selects text
 	}
 	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, request)
 }

@@ -30,8 +30,8 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	}
 	endpoints := c.session.NameNodes.Endpoints()
 	responses := make(chan response, len(endpoints))
-	var best *response
-	next := time.NewTimer(0)
+	var best *response       // among those that name no leader
+	next := time.NewTimer(0) // fires when the next NameNode is to be asked
 	defer next.Stop()
 	for requested, heard := 0, 0; heard < len(endpoints); {
 		select {
@@ -46,7 +46,7 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 				responses <- a
 			})
 			requested++
-			next.Reset(time.Second / 2)
+			next.Reset(time.Second / 2) // do not wait longer for a slow one before asking another
 		case a := <-responses:
 			if a.err == nil && a.status.Leader != "" {
 				return a.status, nil
@@ -55,7 +55,7 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 				best = &a
 			}
 			heard++
-			next.Reset(0)
+			next.Reset(0) // this one knows no leader, so ask the next at once
 		}
 	}
 	return best.status, c.session.Result(best.err)
@@ -66,9 +66,9 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 func rankResponse(s *health.Status, err error) (rank int) {
 	if err != nil {
 		if slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout}, dfs.CodeOf(err)) {
-			return -2
+			return -2 // no response
 		}
-		return -1
+		return -1 // a rejection
 	}
 	for _, n := range s.NameNodes {
 		if n.Reachable {

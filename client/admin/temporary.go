@@ -9,7 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Everything here needs a secured cluster.
+// This file issues, lists and revokes credentials that expire, like those of AWS STS. All of it needs a secured
+// cluster.
 
 // Session is what is asked of a temporary credential for S3.
 type Session struct {

@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A server is one 'dfs server' process. It runs a DataNode, and also a NameNode if it has a vote in the Raft group. To
+// lock it out is to revoke the key of its DataNode; to forget it is to delete the DataNode from the cluster's records.
+
 const (
 	poll = 500 * time.Millisecond
 	// successorWait is how long the leader gets to invite a server to take the vacant vote.
@@ -24,20 +27,20 @@ const (
 // interrupted removal can be resumed at any point.
 type Removal struct {
 	Client  *admin.Client
-	Name    string
-	Lose    *int64        // how many chunks may be lost with a dead server; nil for none
-	Timeout time.Duration // for which the cluster may not respond
-	Tell    func(step string)
+	Name    string            // of the server
+	Lose    *int64            // how many chunks may be lost with a dead server; nil for none
+	Timeout time.Duration     // for which the cluster may not respond
+	Tell    func(step string) // gets a line for the user when the step changes
 	// WaitDrained returns once the drain has ended or the server is down, and may say why that takes
 	// long. Without it, Tell gets the number of chunks that are left.
 	WaitDrained func(context.Context) error
 
-	drained   bool // by this removal
-	lockedOut bool
+	drained   bool      // by this removal
+	lockedOut bool      // by this removal
 	vacated   time.Time // when its vote became vacant
-	voters    int       // before that
+	voters    int       // how many voters there were before that
 	remaining []string  // the voters at the end
-	told      string
+	told      string    // the last text for Tell, which is not repeated
 }
 
 // Run removes the server, and returns the names of those that vote afterwards.
@@ -90,18 +93,18 @@ func (r *Removal) step(ctx context.Context) (done bool, err error) {
 	}
 	node := s.DataNode
 	switch {
-	case node == nil:
+	case node == nil: // only its NameNode is left
 		return false, r.takeVote(ctx, s, servers)
 	case node.State == admin.StateDown && s.NameNode != nil && s.NameNode.ID != s.Name:
 		return false, r.takeVote(ctx, s, servers) // first: only the DataNode links the server's name to this NameNode
-	case node.State == admin.StateDown:
-		return false, r.forget(ctx) // first, as the leader may refuse it
+	case node.State == admin.StateDown: // dead
+		return false, r.forget(ctx) // before its vote is taken, because the leader may refuse to forget it
 	case node.State == admin.StateSuspect && node.Service != admin.StateDrained:
 		r.tell("it does not respond; waiting until it is back or counts as down")
 		return false, nil
 	case node.Service != admin.StateDrained:
 		return false, r.drain(ctx, node)
-	case s.NameNode != nil:
+	case s.NameNode != nil: // drained, and still in the Raft group
 		return false, r.takeVote(ctx, s, servers)
 	}
 	r.tell("locking it out, and waiting until it counts as down")
@@ -133,6 +136,7 @@ func checkQuorumWithout(s *health.ServerStatus, servers []health.ServerStatus) e
 	return nil
 }
 
+// drain begins the drain, unless it is running, and waits for it or reports its progress.
 func (r *Removal) drain(ctx context.Context, node *health.DataNode) error {
 	if node.Service == admin.InService {
 		if r.drained {
@@ -151,6 +155,7 @@ func (r *Removal) drain(ctx context.Context, node *health.DataNode) error {
 	return r.WaitDrained(ctx)
 }
 
+// takeVote removes the server's NameNode from the Raft group.
 func (r *Removal) takeVote(ctx context.Context, s *health.ServerStatus, servers []health.ServerStatus) error {
 	r.tell("leaving the Raft group")
 	if err := r.Client.RemoveMember(ctx, s.NameNode.ID); err != nil {
@@ -183,7 +188,7 @@ func (r *Removal) lockOut(ctx context.Context) error {
 // finish is the last step, when the cluster lists the server no more.
 func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus, votes *health.Votes) (done bool, err error) {
 	if err := r.lockOut(ctx); errors.Is(err, client.ErrNotFound) {
-		if r.vacated.IsZero() { // or else it was a NameNode alone
+		if r.vacated.IsZero() { // no DataNode has the name, and this removal has taken no vote
 			return true, dfs.Errorf(dfs.NotFound, "there is no server %s; 'dfs admin server ls' lists them", r.Name)
 		}
 	} else if err != nil {
@@ -222,7 +227,7 @@ func votersOf(servers []health.ServerStatus) (names []string) {
 	return names
 }
 
-// CheckServers refuses a cluster of separate daemons.
+// CheckServers refuses a cluster whose NameNodes and DataNodes run as separate daemons, not in 'dfs server'.
 func CheckServers(status *health.Status) error {
 	if status.Servers || slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server != nil }) {
 		return nil

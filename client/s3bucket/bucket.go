@@ -51,6 +51,7 @@ var (
 // directories. It removes those one by one, so that an object that arrives meanwhile stays.
 // It calls reserve, unless that is nil, for the memory that their names take.
 func Remove(ctx context.Context, c *client.Client, dir string, reserve func(context.Context, int64) error) error {
+	// Any result means that it is not empty.
 	for o, err := range c.Bucket(dir).List(ctx, client.ListObjectsOptions{Versions: true, Page: 1}) {
 		if err != nil {
 			return err
@@ -60,14 +61,14 @@ func Remove(ctx context.Context, c *client.Client, dir string, reserve func(cont
 		}
 		return ErrHasObjects
 	}
-	empty, hasUploads := []string{dir}, false
+	empty, hasUploads := []string{dir}, false // empty: the directories to remove, parents first
 	for e, err := range c.Walk(ctx, dir, client.WalkOptions{}) {
 		if strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
 			hasUploads = true
 			continue
 		}
 		if err == nil && reserve != nil {
-			err = reserve(ctx, int64(len(e.Path))+32)
+			err = reserve(ctx, int64(len(e.Path))+32) // the path, and about 32 bytes of overhead
 		}
 		if err != nil {
 			return err
@@ -89,6 +90,7 @@ func Remove(ctx context.Context, c *client.Client, dir string, reserve func(cont
 		if err != nil {
 			return err
 		}
+		// A directory with an ETag is the object "dir/".
 		if etag, _ := e.Attributes.Get(dfs.AttrETag); !e.IsDir() || name != dir && etag != "" {
 			return ErrHasObjects
 		}
@@ -106,11 +108,11 @@ func Grants(ctx context.Context, c *client.Client, dir string) (map[string][]str
 	if err != nil || who.Role == "" && who.Key == nil { // there are no keys
 		return nil, err
 	}
-	if who.Key != nil {
+	if who.Key != nil { // grants name full paths, and dir is relative to the key's root
 		dir = path.Join(who.Key.Root, dir)
 	}
 	keys, err := admin.New(c).Keys(ctx)
-	if dfs.Hidden(err) {
+	if dfs.Hidden(err) { // the caller may not list keys
 		return nil, nil
 	}
 	grants := make(map[string][]string)

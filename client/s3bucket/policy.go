@@ -38,7 +38,7 @@ func SetPolicy(ctx context.Context, c *client.Client, dir, text string) error {
 		if err != nil {
 			return err
 		}
-		if dfs.Mode(who.Mode).HasSecret() {
+		if dfs.Mode(who.Mode).HasSecret() { // a cluster without keys takes such uploads anyway
 			return dfs.Errorf(dfs.Invalid, "the policy allows uploads without a key, which DFS-Go does not support; use presigned URLs or POST forms")
 		}
 	}
@@ -82,7 +82,7 @@ func WithoutPublic(policy string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	with := func(statements ...any) string {
+	with := func(statements ...any) string { // the policy with only these statements
 		document["Statement"] = statements
 		text, _ := json.Marshal(document) // it has come from JSON
 		return string(text)
@@ -115,14 +115,14 @@ func WithPublicRead(policy, bucket, prefix string, public, ifExists bool) (strin
 	document["Statement"] = statements
 	text, err := json.Marshal(document)
 	switch {
-	case public || err != nil:
+	case public || err != nil: // only a removal needs the checks below
 	case Publishes(string(text), bucket, prefix):
 		return "", dfs.Errorf(dfs.Conflict, "%s/%s* stays public through another statement, so nothing is changed; 'dfs bucket policy %[1]s' shows it; remove that one first", bucket, prefix)
-	case len(statements) == before && ifExists:
+	case len(statements) == before && ifExists: // there was nothing to remove
 		return policy, nil
 	case len(statements) == before:
 		return "", dfs.Errorf(dfs.NotFound, "the policy has no statement of --public for %s/%s*, so nothing is changed; 'dfs bucket policy %[1]s' shows it", bucket, prefix)
-	case len(statements) == 0:
+	case len(statements) == 0: // the last statement is gone, and so is the policy
 		return "", nil
 	}
 	return string(text), err

@@ -22,11 +22,11 @@ const maxLinkSeconds = 7 * 24 * 60 * 60 // as in S3
 
 // Link describes a presigned URL that downloads an object.
 type Link struct {
-	Dir, Key string
+	Dir, Key string // the directory of the bucket, and the key of the object
 	Version  string // "" for the current one
 	Endpoint string // of the gateway, as the holder of the link reaches it
 	Region   string // "" for us-east-1
-	Seconds  int64
+	Seconds  int64  // for which the link is valid
 	Signer   string // the text of a key; "" in a cluster without keys
 }
 
@@ -47,7 +47,8 @@ func Presign(ctx context.Context, c *client.Client, link Link) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	object.Host = strings.TrimSuffix(object.Host, map[string]string{"http": ":80", "https": ":443"}[object.Scheme]) // as it is signed
+	// A default port is not part of the host that is signed.
+	object.Host = strings.TrimSuffix(object.Host, map[string]string{"http": ":80", "https": ":443"}[object.Scheme])
 	object.Path = "/" + path.Base(link.Dir) + "/" + link.Key
 	accessKey, secret := string(dfs.Anonymous), "" // without a secret, a gateway takes any
 	if key, err := credential.ParseKey(credential.Clean(link.Signer)); err == nil {
@@ -80,7 +81,7 @@ func (s Settings) Endpoint(status *health.Status) (url, region string) {
 	switch {
 	case server == nil:
 		return "", s.Region(nil)
-	case s != nil && server.Settings != nil: // its report lags behind a change
+	case s != nil && server.Settings != nil: // prefer the settings: the gateway's report lags behind a change
 		i := slices.IndexFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server == server })
 		return gateway.URL, s.Region(&status.DataNodes[i])
 	}
@@ -92,6 +93,8 @@ func (s Settings) Shared(baseURL string) string {
 	return atSharedAddress(baseURL, clusterconfig.Hosts(s.value(clusterconfig.Address)))
 }
 
+// atSharedAddress replaces the host of a URL by the first of addresses, under which users reach the cluster as a
+// whole.
 func atSharedAddress(baseURL string, addresses []string) string {
 	u, err := url.Parse(baseURL)
 	if err != nil || u.Port() == "" || len(addresses) == 0 {

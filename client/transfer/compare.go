@@ -54,9 +54,9 @@ func (c Comparison) Equal() bool { return c == Comparison{Same: c.Same} }
 // no error.
 func Compare(ctx context.Context, c *client.Client, from, to Location, o CompareOptions) (result Comparison, err error) {
 	kept := Options{Preserve: o.Metadata, NoOwner: o.NoOwner, NoXattrs: o.NoXattrs}
-	open := func(l Location, other Location) tree {
+	open := func(l Location, other Location) tree { // makes the tree for l
 		here := newLocal(l.Path, kept)
-		here.scope.Exact = !o.OneWay
+		here.scope.Exact = !o.OneWay // Exact: extended attributes that only the target has are a difference
 		if !l.Remote {
 			return here
 		}
@@ -82,7 +82,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 	if err != nil {
 		return result, err
 	}
-	var small, large []*item
+	var small, large []*item // the files whose content has to be read
 	links := newHardLinks()
 	for _, key := range slices.Sorted(maps.Keys(l.wanted)) {
 		it, old := l.wanted[key], l.found[key]
@@ -91,7 +91,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 			continue
 		}
 		var what []string
-		upload := !from.Remote && old.metadata().Bare
+		upload := !from.Remote && old.metadata().Bare // old is a plain upload, which stores no metadata
 		switch {
 		case it.mode.Type() != old.mode.Type():
 			what = append(what, "type")
@@ -101,6 +101,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 			}
 		}
 		if o.HardLinks && !upload && !it.mode.IsDir() && it.isKindOf(old) {
+			// The links differ if the target joins two files of the source, or separates two names of one.
 			if leader, joined := links.add(it, old); joined || leader != nil && l.found[leader.key].id != old.id {
 				what = append(what, "hard links")
 			}
@@ -115,7 +116,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 			large = append(large, it)
 		case it.size > 0:
 			small = append(small, it)
-		case !it.mode.IsDir():
+		case !it.mode.IsDir(): // an empty file or a link has no content to read
 			result.Same++
 		}
 	}
@@ -154,7 +155,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 // metadataDifference compares an item with old, which is in the target and may be a plain upload of it.
 func metadataDifference(target tree, it, old *item, upload bool) posix.Difference {
 	source, copied := it.metadata(), old.metadata()
-	if upload && source.Private() {
+	if upload && source.Private() { // a plain upload does not keep it private
 		return posix.InMode
 	} else if upload {
 		return 0

@@ -13,7 +13,17 @@
 // The names of both trees are kept in memory meanwhile, some 300 bytes each.
 package transfer
 
-// For contributors, the files by topic:
+// For contributors, the terms:
+//
+//   - An item is a file, link or directory of a tree, and its key is its path within the tree. The root is the top.
+//     "The key" in a sentence about rights is the caller's access key.
+//   - A variable named "it" is an item of the source, and "old" is the item with the same key in the target.
+//   - A staging key is a temporary name beside an entry. Its successor is written there, and then swapped in.
+//   - To stamp an entry is to give it the metadata and the time of its source.
+//   - Metadata is private if some user may not read the entry, and bare if no permissions are stored.
+//   - An isolated error concerns only its own entry, and so does not hold back deletions.
+//
+// The files by topic:
 //
 //   - transfer.go, compare.go: the operations and their options
 //   - filter.go, pattern.go, filelist.go: which entries take part

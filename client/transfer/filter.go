@@ -51,14 +51,14 @@ func (f Filter) Check() error {
 // matcher applies the rules of a Filter, and notes which of them were of no use.
 type matcher struct {
 	rules   []*rule
-	selects bool // see Filter
+	selects bool // the includes select files, and are no exceptions to excludes; see Filter
 	pruned  bool // the pattern * has excluded a directory
 }
 
 type rule struct {
 	Rule
 	*pattern
-	matched bool
+	matched bool // it has matched some entry
 
 	// The pattern without a common mistake, if it may have one.
 	correction string
@@ -112,6 +112,7 @@ func newMatcher(f Filter) (*matcher, error) {
 // that text is lengthened first, so that a ? in an exclude does not match it.
 func (r *rule) coveredBy(rules []*rule) *rule {
 	sample := strings.ReplaceAll(r.body, "*", "****************")
+	// Also each directory above it.
 	for key, isDir := sample, r.dirsOnly || r.subtree; key != top; key, isDir = path.Dir(key), true {
 		for _, other := range rules {
 			if !other.Include && (other.matches(key, isDir) || r.isLiteral() && other.matches(key, true)) {
@@ -129,7 +130,7 @@ func (r *rule) selectsFile(key string) bool {
 	if r.matches(key, false) {
 		return true
 	}
-	if r.body == "*" || !r.dirsOnly && !r.isLiteral() {
+	if r.body == "*" || !r.dirsOnly && !r.isLiteral() { // only "docs" or a pattern with a final slash names a directory
 		return false
 	}
 	for dir := path.Dir(key); dir != top; dir = path.Dir(dir) {
@@ -140,9 +141,10 @@ func (r *rule) selectsFile(key string) bool {
 	return false
 }
 
-// excludes tells whether the rules leave out an entry.
+// excludes tells whether the rules leave out an entry. It also records which rules have matched, for mistake and
+// warnings.
 func (m *matcher) excludes(key string, isDir bool) bool {
-	var first, exclude *rule
+	var first, exclude *rule // the first rule that matches, and any exclude that does
 	for _, r := range m.rules {
 		r.mistaken = r.mistaken || r.corrected != nil && r.corrected.matches(key, isDir)
 		var matches bool
@@ -159,7 +161,7 @@ func (m *matcher) excludes(key string, isDir bool) bool {
 		}
 	}
 	if m.selects {
-		return exclude != nil || first == nil && !isDir
+		return exclude != nil || first == nil && !isDir // a file needs an include; a directory is entered without one
 	}
 	if first == nil || first.Include {
 		return false
@@ -206,7 +208,7 @@ func (m *matcher) mistake() error {
 // warnings describes includes that may not do what was meant, once a directory has been scanned.
 func (m *matcher) warnings() (all []error) {
 	var include *rule
-	mixed := false
+	mixed := false // an exclude follows an include
 	for _, r := range m.rules {
 		if mixed = mixed || include != nil && !r.Include; !r.Include {
 			continue

@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
+// This file keeps hard links, for Options.HardLinks. The first name of a source file is its leader, and is copied. Its
+// other names are followers, and become hard links to that copy.
+
 // hardLinks knows the first name of each file that has several: in the source, and in the target.
 type hardLinks struct{ source, target map[fileID]*item }
 
@@ -37,7 +40,7 @@ func (h hardLinks) add(it, old *item) (leader *item, joined bool) {
 	return nil, h.target[old.id] != it
 }
 
-// follows tells whether an item is to be a link to one that was planned before it, and notes which.
+// follows tells whether an item is a follower. It records the item in p.links, and sets the item's leader and parted.
 func (r *run) follows(p *plan, it *item) bool {
 	if r.HardLinks {
 		it.leader, it.parted = p.links.add(it, r.found[it.key])
@@ -58,6 +61,7 @@ func refusesLinks(err error) bool {
 func (r *run) follow(ctx context.Context, it *item) error {
 	oldLeader, leaderKey := r.counterpart(it.leader)
 	old, key := r.counterpart(it)
+	// Led has the leaders that are up to date.
 	if _, done := r.led.Load(it.leader); !done || r.Existing != Overwrite && (old != nil || oldLeader != nil) {
 		return r.file(ctx, it)
 	}
@@ -74,7 +78,7 @@ func (r *run) follow(ctx context.Context, it *item) error {
 		}
 		return err
 	}
-	if old != nil {
+	if old != nil { // link under a staging key, and swap the link in below
 		key = stagingKey(r.target, it.key)
 	}
 	err := r.prepareStaging(ctx, it, key)
@@ -88,7 +92,7 @@ func (r *run) follow(ctx context.Context, it *item) error {
 		return posix.NotKept("%s is a copy of %s, and no hard link: %v; --hard-links=false accepts that", r.target.path(it.key), r.target.path(it.leader.key), err)
 	}
 	if err == nil {
-		err = r.target.name(ctx, key, it)
+		err = r.target.name(ctx, key, it) // stores the full form of a name that is too long for the cluster
 	}
 	if err != nil {
 		return err
@@ -108,7 +112,7 @@ func (r *run) linkedAlready(ctx context.Context, leader *item, key string, old *
 	if old == nil || !old.linked {
 		return false, nil
 	}
-	if r.DryRun {
+	if r.DryRun { // a leader that would be copied anew would get another inode
 		found := r.found[leader.key]
 		return !leader.copied && found != nil && found.id == old.id, nil
 	}
@@ -116,6 +120,7 @@ func (r *run) linkedAlready(ctx context.Context, leader *item, key string, old *
 	return err == nil && id == old.id, err
 }
 
+// identify, hardLink and name implement destination, here for both kinds of trees.
 func (t *local) identify(_ context.Context, key string) (fileID, error) {
 	info, err := os.Lstat(t.path(key))
 	if err != nil {

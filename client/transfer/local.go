@@ -22,13 +22,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// local is a tree on this machine.
+// local is a tree on this machine. It implements tree and destination; tree.go says what their methods do.
 type local struct {
 	root     string
-	rootID   fileID // as scanned
-	preserve bool
-	scope    posix.Scope
-	receives bool // it is the target of a download
+	rootID   fileID      // as scanned
+	preserve bool        // Options.Preserve
+	scope    posix.Scope // which metadata is kept
+	receives bool        // it is the target of a download
 
 	opening sync.Mutex // held while remove has made a directory writable
 }
@@ -107,12 +107,12 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 	it = &item{key: key, mode: info.Mode() & (fs.ModeType | dfs.ModeBits), mtime: posix.StorableTime(info.ModTime()), id: idOf(info)}
 	it.linked = !info.IsDir() && info.Sys().(*syscall.Stat_t).Nlink > 1
 	switch it.mode.Type() {
-	case 0:
+	case 0: // a regular file
 		it.size = info.Size()
 	case fs.ModeSymlink:
 		it.target, err = os.Readlink(t.path(key))
-	case fs.ModeDir:
-	default:
+	case fs.ModeDir: // has neither size nor target
+	default: // a pipe, a socket or a device
 		device := uint64(info.Sys().(*syscall.Stat_t).Rdev)
 		it.node = dfs.Node{Type: it.mode.Type(), Major: unix.Major(device), Minor: unix.Minor(device)}.String()
 	}
@@ -138,6 +138,8 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 
 func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
 
+// vanished is true if the entry is missing now, or was missing when err occurred and is back. The root must still be
+// the one that was scanned; otherwise the whole tree is gone, as after an unmount.
 func (t *local) vanished(_ context.Context, key string, err error) bool {
 	if _, now := os.Lstat(t.path(key)); key == top || !isGone(now) && !(errors.Is(err, syscall.ENOENT) && now == nil) {
 		return false
@@ -157,6 +159,7 @@ func (t *local) open(ctx context.Context, c *client.Client, it *item) (*client.S
 		return nil, nil, err
 	}
 	id := idOf(info)
+	// Another file is accepted only in the directory that was scanned.
 	if !info.Mode().IsRegular() || id != it.id && it.key != top && !isEntryOf(it.parent, name, id) {
 		return nil, nil, replaced
 	}
@@ -225,18 +228,18 @@ func (t *local) accepts(it *item) error {
 // until leave sets the final mode. Others get no more access than the source gives them, even before leave.
 func (t *local) enter(_ context.Context, key string, it, old *item) error {
 	source := it.metadata()
-	permissions := fs.ModePerm
+	permissions := fs.ModePerm // for a source without a mode; the umask applies
 	if !source.Bare && !it.unlisted {
 		permissions = source.LocalPerm() | 0o700
 		if t.preserve && source.Private() { // its group and its ACL are still to come
 			permissions = 0o700
 		} else if t.preserve {
-			permissions &^= 0o022
+			permissions &^= 0o022 // only the owner may write until leave
 		}
 		if t.preserve && old != nil {
-			meanwhile := old.mode | 0o700
+			meanwhile := old.mode | 0o700 // the mode of the existing directory until leave
 			if source.Private() && t.differences(it, old)&^posix.InXattrs != 0 {
-				meanwhile &^= 0o077
+				meanwhile &^= 0o077 // shut out all but the owner while its permissions are not the source's
 			}
 			if meanwhile != old.mode {
 				return os.Chmod(t.path(key), meanwhile)
@@ -282,7 +285,7 @@ func (t *local) create(ctx context.Context, key string, it *item, _ bool) error 
 	if err := os.Symlink(it.target, t.path(key)); err != nil || !t.preserve {
 		return err
 	}
-	return t.give(key, it, 0)
+	return t.give(key, it, 0) // a symbolic link needs no inode
 }
 
 func (t *local) makePipe(ctx context.Context, key string, it *item) error {
@@ -320,7 +323,7 @@ func (t *local) give(key string, it *item, inode uint64) (err error) {
 	} else {
 		err = t.giveOpened(name, it, inode)
 	}
-	if errors.Is(err, posix.ErrNotKept) {
+	if errors.Is(err, posix.ErrNotKept) { // some metadata could not be set; the time still is
 		err = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", t.path(it.key), err)
 	} else if err != nil {
 		return err
@@ -355,6 +358,8 @@ func (t *local) overwrites(it, old *item) bool {
 	return it.mode.IsRegular() && (old.mode.IsRegular() || it.key == top && old.isSpecial())
 }
 
+// swap renames the staged entry over old. If one of them is a directory, a rename cannot replace it, so old is first
+// moved aside, and removed last.
 func (t *local) swap(ctx context.Context, staged string, it, old *item) error {
 	name := t.path(it.key)
 	if !it.mode.IsDir() && !old.mode.IsDir() {
@@ -376,7 +381,7 @@ func (t *local) swap(ctx context.Context, staged string, it, old *item) error {
 // remove makes read-only directories writable, as those of a mirror may be.
 func (t *local) remove(_ context.Context, key string) error {
 	name := t.path(key)
-	if localfile.IsPartial(name) && localfile.InUse(name) {
+	if localfile.IsPartial(name) && localfile.InUse(name) { // another download is writing it
 		return nil
 	}
 	if err := os.RemoveAll(name); !errors.Is(err, fs.ErrPermission) {

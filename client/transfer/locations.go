@@ -17,10 +17,10 @@ import (
 // location is what already exists in the cluster where an unprivileged user (not root) uploads an item. It decides
 // which owner, group and permissions are stored; see posix.Location.
 type location struct {
-	origin *item // the stored entry at its key, or under the name that it had before; nil for none
-	owned  bool  // the caller's key owns origin
-	claims bool  // the caller's key would own a new file, but origin has another owner
-	shared *posix.Metadata
+	origin *item           // the stored entry at its key, or under the name that it had before; nil for none
+	owned  bool            // the caller's key owns origin
+	claims bool            // the caller's key would own a new file, but origin has another owner
+	shared *posix.Metadata // the stored parent directory if new files inherit its group (set-group-ID); else nil
 }
 
 // place fills in the location of each item of an unprivileged upload with Preserve. An item's origin is the first
@@ -40,13 +40,13 @@ func (s *scanner) place(ctx context.Context) error {
 	switch above, err := t.c.Stat(ctx, path.Dir(t.path(top))); {
 	case err == nil:
 		if dir := posix.FromStored(fs.ModeDir, above.Attributes); dir.SharesGroup(s.wanted[top].metadata(), t.scope) {
-			shared[".."] = &dir
+			shared[".."] = &dir // the directory above the top
 		}
 	case !isMissing(err) && client.CodeOf(err) != client.ErrForbidden:
 		return err
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.wanted)), func(key string) bool { return key == top })
-	moved, told := s.moved(keys), false
+	moved, told := s.moved(keys), false // told: the notice below has been given
 	for _, key := range slices.Insert(keys, 0, top) {
 		it, dir := s.wanted[key], path.Join(key, "..")
 		it.location = location{shared: shared[dir]}
@@ -59,7 +59,7 @@ func (s *scanner) place(ctx context.Context) error {
 			it.claims = !it.owned && who.Key != nil && who.Key.Unix != nil && it.origin.metadata().UID != posix.NoID
 		}
 		local, copied := it.metadata(), it.replacing(nil, t.scope)
-		if it.unlisted && it.origin != nil {
+		if it.unlisted && it.origin != nil { // the top is not in the file list, and keeps its stored metadata
 			copied = it.origin.metadata()
 		} else if !told && local.Withheld(copied) {
 			told = true
@@ -76,7 +76,7 @@ func (s *scanner) place(ctx context.Context) error {
 // copies or overwrites. So to keep the owner of another user's file, the old file is first copied to the staging
 // key, and the upload then overwrites that copy.
 func (t *remote) keepingOwner(ctx context.Context, j job, upload func() (int64, error)) (sent int64, err error) {
-	if !j.claims || !j.staged() {
+	if !j.claims || !j.staged() { // the upload does not change the owner
 		return upload()
 	}
 	err = t.c.Copy(ctx, t.path(j.key), t.path(j.to), client.Placing{Replace: true})
@@ -126,10 +126,11 @@ func (l *listing) moved(keys []string) map[string]*item {
 		}
 	}
 	moved := make(map[string]*item)
-	for _, key := range slices.Backward(keys) {
+	for _, key := range slices.Backward(keys) { // entries before their directories
 		if old := gone[likenessOf(l.wanted[key])]; old != nil && l.found[key] == nil {
 			moved[key] = old
 		}
+		// If an entry has kept its name, and its former directory is gone, that directory was renamed too.
 		if old := moved[key]; old != nil && path.Base(old.key) == path.Base(key) && l.wanted[path.Dir(old.key)] == nil {
 			moved[path.Dir(key)] = l.found[path.Dir(old.key)]
 		}

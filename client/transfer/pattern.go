@@ -15,10 +15,11 @@ type pattern struct {
 	body     string // without the slashes and the /*** at its ends
 	re       *regexp.Regexp
 	nameOnly bool // only the last name of a key matters
-	dirsOnly bool
-	subtree  bool // a directory and all in it
+	dirsOnly bool // it ends in a slash
+	subtree  bool // it ends in /***: a directory and all in it
 }
 
+// compilePattern turns a pattern, whose syntax Filter describes, into a regular expression over keys.
 func compilePattern(text string) (*pattern, error) {
 	invalid := func(why string) error { return dfs.Errorf(dfs.Invalid, "%.200q is not a pattern: %s", text, why) }
 	p, anchored := new(pattern), false
@@ -41,7 +42,7 @@ func compilePattern(text string) (*pattern, error) {
 	if p.subtree {
 		expression += "/.*"
 	}
-	start := "(?:^|/)"
+	start := "(?:^|/)" // unless it is anchored, it matches from the start of any name
 	if p.nameOnly = !anchored && !p.subtree && !strings.Contains(p.body, "/") && !strings.Contains(p.body, "**"); anchored || p.nameOnly {
 		start = "^"
 	}
@@ -59,7 +60,7 @@ func (p *pattern) matches(key string, isDir bool) bool {
 	case p.nameOnly:
 		key = path.Base(key)
 	case p.subtree && isDir:
-		key += "/"
+		key += "/" // so that dir/*** matches dir itself
 	}
 	return p.re.MatchString(key)
 }
@@ -67,6 +68,7 @@ func (p *pattern) matches(key string, isDir bool) bool {
 // translate turns wildcards into a regular expression, whose matching takes linear time.
 func translate(glob []rune) (expression string, ok bool) {
 	text := string(glob)
+	// Else braces are literal.
 	alternatives := strings.Contains(text, ",") && strings.Count(text, "{") == strings.Count(text, "}")
 	var out strings.Builder
 	for i, depth := 0, 0; i < len(glob); i++ {
@@ -82,12 +84,13 @@ func translate(glob []rune) (expression string, ok bool) {
 				i++
 			}
 			switch {
-			case i == first:
+			case i == first: // a single * stays within a name
 				out.WriteString("[^/]*")
+			// **/ as a whole name: any number of directories, or none.
 			case (first == 0 || glob[first-1] == '/') && i+1 < len(glob) && glob[i+1] == '/':
 				i++
 				out.WriteString("(?:.*/)?")
-			default:
+			default: // any other ** also matches slashes
 				out.WriteString(".*")
 			}
 		case c == '[':
@@ -119,24 +122,25 @@ var namedClass = regexp.MustCompile(`^\[:[a-z]+:\]`)
 func translateClass(glob []rune) (class string, length int) {
 	class, first := "[", 1
 	if len(glob) > 1 && (glob[1] == '!' || glob[1] == '^') {
-		class, first = "[^/", 2
+		class, first = "[^/", 2 // negated; first is the index of its first member
 	}
 	for i := first; i < len(glob); i++ {
 		c := glob[i]
+		// The longest named class, [:xdigit:], has 10 characters.
 		switch named := namedClass.FindString(string(glob[i:min(len(glob), i+10)])); {
-		case c == ']' && i > first:
+		case c == ']' && i > first: // a ] in the first place is literal
 			return class + "]", i + 1
 		case named != "":
 			class, i = class+named, i+len(named)-1
 			continue
-		case c == '-' && i > first:
+		case c == '-' && i > first: // a range
 			class += "-"
 			continue
 		case c == '\\' && i+1 < len(glob):
 			i++
 			c = glob[i]
 		}
-		if class += regexp.QuoteMeta(string(c)); c == '-' {
+		if class += regexp.QuoteMeta(string(c)); c == '-' { // QuoteMeta does not escape a literal hyphen
 			class = strings.TrimSuffix(class, "-") + `\-`
 		}
 	}

@@ -16,15 +16,15 @@ import (
 // plan is the work of a run, in its order.
 type plan struct {
 	directories  [][]*item // by depth
-	small, large []*item
-	lookalikes   []*item // names that differ from another only in Unicode form; copied one by one, after the others
-	followers    []*item // further names of hard-linked files; linked after all files are copied
+	small, large []*item   // files and links, up to smallFile bytes and beyond
+	lookalikes   []*item   // names that differ from another only in Unicode form; copied one by one, after the others
+	followers    []*item   // further names of hard-linked files; linked after all files are copied
 	links        hardLinks
-	bytes        int64
+	bytes        int64 // that may have to be copied
 
 	replacements []*item          // directories in the place of something else, and the other way round
-	surplus      []*item          // of the target; a directory goes as one, and comes back from the trash as one
-	files        map[string]int64 // how many files and links go with each of those two
+	surplus      []*item          // what only the target has; a directory is deleted, and restored, as one
+	files        map[string]int64 // by the key of a replacement or surplus item: the files and links it removes
 }
 
 // plan sorts the scanned items into the phases of the run. It refuses to delete on behalf of an empty source, and
@@ -38,6 +38,8 @@ func (r *run) plan(ctx context.Context) (*plan, error) {
 	for _, n := range p.files {
 		files, deletions = files+n, deletions+max(n, 1) // an empty directory counts too
 	}
+	// A source without files must not delete files. If it has nothing but its top, it must not delete directories
+	// either.
 	if !r.AllowEmptySource && !r.sourceHasFiles() && (files > 0 || deletions > 0 && len(r.wanted) == 1) {
 		return nil, dfs.Errorf(dfs.Invalid, "the source %s is empty or has no files to copy, so %d files in %s would be deleted; nothing was changed: check that the source is mounted, or pass --allow-empty-source", r.source.path(top), files, r.target.path(top))
 	}
@@ -48,7 +50,7 @@ func (r *run) plan(ctx context.Context) (*plan, error) {
 	}
 	planned := make(map[string]bool) // directories
 	for _, key := range slices.Sorted(maps.Keys(r.wanted)) {
-		if key != top && path.Dir(key) != top && !planned[path.Dir(key)] {
+		if key != top && path.Dir(key) != top && !planned[path.Dir(key)] { // its directory was refused
 			continue
 		}
 		it := r.wanted[key]
@@ -81,14 +83,14 @@ func (l *listing) changesType(key string) bool {
 // planDeletion finds what Delete removes from the target. It puts the topmost entry of each subtree that the source
 // lacks into p.surplus, and counts in p.files the files of each subtree that is removed or replaced.
 func (r *run) planDeletion(p *plan) {
-	goes := func(key string) bool {
+	goes := func(key string) bool { // the target's entry at key is removed or replaced
 		return key != top && !r.protected[key] && (r.wanted[key] == nil || r.changesType(key) && r.Existing == Overwrite)
 	}
 	for key, old := range r.found {
 		if !goes(key) {
 			continue
 		}
-		for goes(path.Dir(key)) {
+		for goes(path.Dir(key)) { // climb to the topmost entry that goes
 			key = path.Dir(key)
 		}
 		if key == old.key && r.wanted[key] == nil {
@@ -112,6 +114,7 @@ func (r *run) admit(p *plan, it *item, tooMany bool) error {
 	}
 	if old == nil {
 		err := r.target.accepts(it)
+		// An incomplete replacement is not swapped in.
 		if it.replacement != nil && (err != nil || r.unknown[it.key] && !it.mounted) {
 			it.replacement.failed.Store(true)
 		}
@@ -140,9 +143,10 @@ func (r *run) admit(p *plan, it *item, tooMany bool) error {
 	return dfs.Errorf(dfs.Exists, "%s is in the way: only one side has a directory there; %s", r.target.path(it.key), advice)
 }
 
+// add puts an item into its phase of the plan, and counts the bytes that it may need.
 func (r *run) add(p *plan, it *item) {
 	composed := norm.NFC.String(it.key)
-	twin := composed != it.key && r.wanted[composed] != nil
+	twin := composed != it.key && r.wanted[composed] != nil // the source also has the name in its composed form
 	if twin {
 		r.notice(r.source.path(it.key), fmt.Errorf("%+q and %+q differ only in their Unicode form; they stay two names here, but some file systems take them for one", it.key, composed))
 	}

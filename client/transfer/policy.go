@@ -9,38 +9,42 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// directoryAttributes returns the attributes that a directory gets from its source. They lower neither the
-// redundancy of old, if it exists, nor one that is set above a new directory.
+// directoryAttributes returns the attributes that a directory in the cluster gets from its source item. They include
+// the source's storage policy, but a copy must not lower the redundancy: neither that of old, the existing directory,
+// nor one that a new directory (old is nil) would inherit. The target then keeps its own setting.
 func (t *remote) directoryAttributes(ctx context.Context, it, old *item) (client.Attributes, error) {
 	attributes, err := it.attributes(old, t.preserve, t.scope)
-	brought := policyIn(attributes)
-	if err != nil || brought == nil {
+	sourcePolicy := policyIn(attributes)
+	if err != nil || sourcePolicy == nil {
 		return attributes, err
 	}
-	var own dfs.StoragePolicy
+	var targetPolicy dfs.StoragePolicy
 	if old != nil {
-		own = policyIn(old.stored)
+		targetPolicy = policyIn(old.stored)
 	}
-	switch redundancy := brought[dfs.SettingRedundancy]; redundancy {
-	case own[dfs.SettingRedundancy]:
+	switch redundancy := sourcePolicy[dfs.SettingRedundancy]; redundancy {
+	case targetPolicy[dfs.SettingRedundancy]: // both have the same setting, or none
 		return attributes, nil
-	case "":
-	default:
+	case "": // only the target sets a redundancy, and keeps it below
+	default: // the source sets another redundancy, which is taken unless it is weaker
 		name := t.path(it.key)
-		floor, err := client.RedundancyAt(ctx, t.c, name)
-		if err != nil || floor.Default && old == nil || !brought.Weakens(dfs.StoragePolicy{dfs.SettingRedundancy: floor.Value}) {
+		floor, err := client.RedundancyAt(ctx, t.c, name) // what holds at the target now, set there or inherited
+		// A new directory may go below the cluster's default, which nobody has chosen for it.
+		if err != nil || floor.Default && old == nil || !sourcePolicy.Weakens(dfs.StoragePolicy{dfs.SettingRedundancy: floor.Value}) {
 			return attributes, err
 		}
 		t.notice(name, fmt.Errorf("%s keeps the redundancy %s, and its source has %s; 'dfs policy set --allow-weaker' lowers it", name, floor.Value, redundancy))
 	}
+	// Take the source's policy, but with the target's own redundancy setting, or with none.
 	all := maps.Collect(attributes.All())
-	all[dfs.AttrStorage] = brought.WithRedundancyOf(own).String()
+	all[dfs.AttrStorage] = sourcePolicy.WithRedundancyOf(targetPolicy).String()
 	if all[dfs.AttrStorage] == "" {
 		delete(all, dfs.AttrStorage)
 	}
 	return client.NewAttributes(all)
 }
 
+// policyIn returns the storage policy among the attributes of a directory, or nil.
 func policyIn(attributes client.Attributes) dfs.StoragePolicy {
 	text, _ := attributes.Get(dfs.AttrStorage)
 	policy, _ := dfs.ParseStoragePolicy(text) // what is no policy has no effect

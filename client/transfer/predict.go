@@ -27,7 +27,7 @@ func (t *local) predictRead(key string) error {
 
 func (t *local) predictChange(_ context.Context, it, old *item) error {
 	key := cmp.Or(it, old).key
-	if old != nil && key == top && old.isSpecial() {
+	if old != nil && key == top && old.isSpecial() { // a device or pipe that is named as the target is written to as it is
 		return nil
 	}
 	// A directory that the real run makes is writable if the one above it is.
@@ -41,6 +41,7 @@ func (t *local) predictChange(_ context.Context, it, old *item) error {
 		return err
 	}
 	err = unix.Access(dir, unix.W_OK|unix.X_OK)
+	// With Preserve, the real run makes the user's own directories writable when it enters them.
 	opened := key != top && t.preserve && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()
 	if err == nil || opened && errors.Is(err, fs.ErrPermission) {
 		return nil
@@ -50,6 +51,7 @@ func (t *local) predictChange(_ context.Context, it, old *item) error {
 
 func (t *local) predictStamp(_ context.Context, old *item) error {
 	info, err := os.Lstat(t.path(old.key))
+	// Only root and the owner may change metadata.
 	if user := os.Geteuid(); err == nil && user != 0 && user != int(info.Sys().(*syscall.Stat_t).Uid) {
 		err = &fs.PathError{Op: "chmod", Path: t.path(old.key), Err: syscall.EPERM}
 	}
@@ -62,8 +64,8 @@ func (t *local) denied(accessRequest, string) error { return nil }
 type accessRequest func(*client.Preflight, string) error
 
 var (
-	toStage     accessRequest = (*client.Preflight).Stage
-	toEdit      accessRequest = (*client.Preflight).Edit
+	toStage     accessRequest = (*client.Preflight).Stage // rename from and onto the path
+	toEdit      accessRequest = (*client.Preflight).Edit  // change its attributes in place
 	toOverwrite accessRequest = func(p *client.Preflight, name string) error { return p.Put(name, client.Amount{}, false) }
 )
 
@@ -83,13 +85,13 @@ func (t *remote) predictRead(string) error { return nil }
 func (t *remote) predictChange(_ context.Context, it, old *item) error {
 	name, err := t.realPath(cmp.Or(it, old).key)
 	changesType := it != nil && old != nil && it.mode.IsDir() != old.mode.IsDir()
-	if err == nil && changesType {
+	if err == nil && changesType { // such a replacement is staged and renamed
 		err = t.preflight.Stage(name)
 	}
 	switch {
 	case err != nil:
 		return err
-	case it == nil:
+	case it == nil: // old is to be deleted
 		return t.preflight.Delete(name, client.DeleteOptions{Recursive: true, Permanent: t.permanent})
 	case it.mode.IsDir():
 		return t.preflight.Mkdir(name)

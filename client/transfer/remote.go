@@ -19,18 +19,19 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
-// remote is a tree in a cluster.
+// remote is a tree in a cluster. It implements tree and destination; tree.go says what their methods do. Local names
+// that the cluster cannot store are escaped in its paths, and keys have the local form.
 type remote struct {
 	c                   *client.Client
 	root                string
-	limit               *limiter
-	preserve, permanent bool
-	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
-	receives            bool // it is the target of an upload
-	scope               posix.Scope
-	facesLocal          bool // the other tree is local
-	preflight           *client.Preflight
-	realRoot            func() (string, error)
+	limit               *limiter                     // of the bandwidth
+	preserve, permanent bool                         // as in Options
+	partial             bool                         // the scan may skip what the caller may not read; never with Delete
+	receives            bool                         // it is the target of an upload
+	scope               posix.Scope                  // which metadata is kept
+	facesLocal          bool                         // the other tree is local
+	preflight           *client.Preflight            // asks whether a change would be accepted
+	realRoot            func() (string, error)       // root without symbolic links; resolved once
 	replication         int                          // of uploads
 	writers             *semaphore.Weighted          // see putWithinQuota
 	notice              func(path string, err error) // of a target; set with the plan
@@ -41,7 +42,7 @@ func newRemote(ctx context.Context, c *client.Client, root string, o Options, li
 	t.scope = o.scope()
 	t.writers = semaphore.NewWeighted(allWriters)
 	resolve := sync.OnceValues(func() (string, error) { return t.resolveRoot(ctx) })
-	var resolving iolock.Mutex // or others would wait for the call on the sync.Mutex inside resolve
+	var resolving iolock.Mutex // others wait for the request on this lock, not on the sync.Mutex inside resolve
 	t.realRoot = func() (string, error) {
 		resolving.Lock()
 		defer resolving.Unlock()
@@ -51,7 +52,8 @@ func newRemote(ctx context.Context, c *client.Client, root string, o Options, li
 	return t
 }
 
-// facing returns the tree for a transfer from or to this machine.
+// facing marks t as one side of a transfer from or to this machine, gives it the scope of the local side, and returns
+// it.
 func (t *remote) facing(other *local) *remote {
 	t.scope, t.facesLocal = other.scope, true
 	return t
@@ -74,6 +76,7 @@ func (t *remote) itemOf(key string, e *client.Entry) *item {
 		key: key, mode: e.Mode(), size: e.Size, mtime: e.MTime, target: posix.UnescapeTarget(e.Target(), e.Attributes), stored: e.Attributes,
 		replication: e.Replication, id: fileID{e.Version, e.Inode}, linked: e.Links > 1,
 	}
+	// A pipe or a device is stored as an empty file with this attribute. Within a cluster it is copied as that file.
 	text, _ := e.Attributes.Get(dfs.AttrNode)
 	if node, special := dfs.ParseNode(text); special && t.facesLocal && e.Type == client.TypeFile && e.Size == 0 {
 		it.mode |= node.Type
@@ -94,7 +97,7 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 	if t.root = entry.Path; !visit(t.itemOf(top, &entry)) || !entry.IsDir() {
 		return nil
 	}
-	skipped := "/"
+	skipped := "/"                     // the last directory that visit has declined; no name begins with "/"
 	escaped := make(map[string]string) // the keys of directories, where they differ from their names in the walk
 	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial, PastClosed: true}) {
 		if t.receives && t.partial && errors.Is(err, client.ErrForbidden) && !entry.Closed { // a policy may allow only uploads, which then replace nothing
@@ -113,7 +116,7 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 		}
 		if !visit(t.itemOf(key, &e)) && e.IsDir() {
 			skipped = e.Name
-		} else if e.Closed && e.IsDir() {
+		} else if e.Closed && e.IsDir() { // the caller may not list it
 			failed(key, e.Refusal())
 		}
 	}
@@ -135,7 +138,7 @@ func (t *remote) vanished(ctx context.Context, key string, err error) bool {
 
 func (t *remote) fingerprint(ctx context.Context, key string) (fingerprint, error) {
 	layout, err := t.c.Layout(ctx, t.path(key))
-	if layout.Mapped {
+	if layout.Mapped { // edited in place
 		return t.readFingerprint(ctx, key)
 	}
 	var sum dfs.Checksum
@@ -201,6 +204,7 @@ func (t *remote) close(ctx context.Context, it, old *item) error {
 		return nil
 	}
 	differs := t.differences(it, old) &^ posix.InXattrs
+	// Another owner alone is accepted if the key may not change it.
 	if differs == 0 || differs == posix.InOwner && t.denied(toEdit, it.key) != nil {
 		return nil
 	}
@@ -236,9 +240,10 @@ func (t *remote) differences(it, old *item) posix.Difference {
 	return it.replacing(old, t.scope).Over(now, t.scope).Compare(now)
 }
 
+// stamped also compares the attributes that a copy takes unchanged; see isOpaque.
 func (t *remote) stamped(it, old *item) bool {
 	for name, value := range it.stored.All() {
-		if has, _ := old.stored.Get(name); has != value && isOpaque(name) && name != dfs.AttrOwnerKey { // the target may have chosen another
+		if has, _ := old.stored.Get(name); has != value && isOpaque(name) && name != dfs.AttrOwnerKey { // the target may have another owner key
 			return false
 		}
 	}

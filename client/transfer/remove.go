@@ -18,15 +18,16 @@ const cleanupTimeout = 10 * time.Second
 // replacement is a directory that takes the place of something else, or the other way round. It
 // is built under a staging key, and put in place only when it is complete and deletion is safe.
 type replacement struct {
-	key, staged string
-	failed      atomic.Bool
-	inPlace     bool
+	key, staged string      // where it belongs, and where it is built
+	failed      atomic.Bool // some part of it could not be written
+	inPlace     bool        // it has been swapped in
 
 	mu    sync.Mutex
-	begun bool // the staging key exists
-	steps []Step
+	begun bool   // the staging key exists
+	steps []Step // reported only once it is in place
 }
 
+// hold records that an item of the replacement is written, and keeps its step for later.
 func (p *replacement) hold(it *item, step Step) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,7 +53,7 @@ func (r *run) removeObsolete(ctx context.Context, p *plan) {
 		}
 		return
 	}
-	for key := range r.protected {
+	for key := range r.protected { // each works only below entered directories, and these may hold surplus items
 		if old := r.found[key]; old != nil && r.wanted[key] == nil {
 			r.entered.Store(key, old)
 		}
@@ -76,6 +77,7 @@ func (r *run) deleted(key string, files int64) {
 	r.report(Step{Action: Deleted, Path: r.target.path(key)})
 }
 
+// replace swaps a complete replacement in, and reports its steps. files is how many files that removes.
 func (r *run) replace(ctx context.Context, it *item, files int64) error {
 	p := it.replacement
 	if !p.begun || p.failed.Load() {
@@ -97,7 +99,7 @@ func (r *run) replace(ctx context.Context, it *item, files int64) error {
 // prepareStaging is called before an item is written to a key. If that is a staging key, it
 // removes what a killed run has left there; the scan has not looked beside the top.
 func (r *run) prepareStaging(ctx context.Context, it *item, key string) error {
-	if key == it.key || r.found[it.key] == nil {
+	if key == it.key || r.found[it.key] == nil { // not staged, or inside a staged directory
 		return nil
 	}
 	// A key that may only add files could neither put the staged entry in place nor remove it.

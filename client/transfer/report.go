@@ -37,6 +37,8 @@ func (r *reporter) report(step Step) {
 		r.summary.Bytes += step.Bytes
 	case Failed:
 		r.summary.Failed++
+		// Three failures are harmless: an isolated one, metadata that was not kept, and a private entry that the
+		// caller may not read.
 		r.unsafe = r.unsafe || !errors.As(step.Err, new(isolated)) && !errors.Is(step.Err, posix.ErrNotKept) && dfs.ReasonOf(step.Err) != dfs.Closed
 	}
 	if r.callback != nil {
@@ -69,14 +71,14 @@ func (r *reporter) fail(ctx context.Context, where string, err error) {
 // parallel works on items with several goroutines. Work reports its own errors; when they say
 // again and again that the cluster does not respond, the run stops.
 func (r *reporter) parallel(ctx context.Context, items []*item, workers int, work func(*item) error) {
-	var next, silences atomic.Int64 // the latter in a row
+	var next, silences atomic.Int64 // silences counts the items in a row that got no response
 	var all sync.WaitGroup
 	for range min(workers, len(items)) {
 		all.Go(func() {
 			for i := next.Add(1); i <= int64(len(items)) && ctx.Err() == nil; i = next.Add(1) {
 				if err := work(items[i-1]); !unanswered(err) {
 					silences.Store(0)
-				} else if silences.Add(1) >= 2*int64(workers) {
+				} else if silences.Add(1) >= 2*int64(workers) { // about two for each worker
 					r.stop(err)
 				}
 			}

@@ -18,15 +18,15 @@ import (
 const (
 	smallFile = 256 << 10 // bytes
 	manySmall = 128       // in flight at once: one batch fills while another travels
-	manyLarge = 4
+	manyLarge = 4         // files beyond smallFile in flight at once
 )
 
 // job is the copying of one file.
 type job struct {
 	*item
 	to        string // the key in the target
-	overwrite bool
-	replaced  *item // nil for none
+	overwrite bool   // the target has an entry at the item's key
+	replaced  *item  // the target's item that it replaces; nil for none
 	progress  func(bytes int64)
 }
 
@@ -37,8 +37,8 @@ type run struct {
 	listing
 	source       tree
 	target       destination
-	copy         func(context.Context, job) (moved int64, err error)
-	sharesChunks bool // copy moves no bytes
+	copy         func(context.Context, job) (moved int64, err error) // uploads, downloads or copies one regular file
+	sharesChunks bool                                                // copy moves no bytes
 
 	entered     sync.Map  // the directories that are ready: key to the *item that was there
 	led         sync.Map  // the items with hard links that are up to date
@@ -72,6 +72,7 @@ func (r *run) do(ctx context.Context) (_ Summary, err error) {
 	}
 	small, large := manySmall, manyLarge
 	if r.BandwidthLimit > 0 { // what is in flight at once is a burst
+		// Four small files, and as many more as fill a second.
 		small, large = int(min(manySmall, 4+r.BandwidthLimit/smallFile)), 1
 	}
 	var others sync.WaitGroup
@@ -128,6 +129,7 @@ func (r *run) done(it *item, action string, bytes int64) {
 	}
 }
 
+// enter makes or prepares a directory in the target, and marks it as ready for its content.
 func (r *run) enter(ctx context.Context, it *item) (err error) {
 	old, key := r.counterpart(it)
 	switch {
@@ -135,7 +137,7 @@ func (r *run) enter(ctx context.Context, it *item) (err error) {
 		if err = r.prepareStaging(ctx, it, key); err == nil {
 			err = r.target.enter(ctx, key, it, old)
 		}
-	case old == nil:
+	case old == nil: // a dry run checks only directories that it would make
 		err = r.target.predictChange(ctx, it, r.found[it.key])
 	}
 	if err != nil {
@@ -147,6 +149,7 @@ func (r *run) enter(ctx context.Context, it *item) (err error) {
 	return nil
 }
 
+// leave gives a directory its metadata and time, after its content is written.
 func (r *run) leave(ctx context.Context, it *item) error {
 	there, entered := r.entered.Load(it.key)
 	if !entered || !r.Preserve || it.unlisted || it.replacement != nil && !it.replacement.inPlace {
@@ -162,7 +165,7 @@ func (r *run) leave(ctx context.Context, it *item) error {
 		})
 	case !r.DryRun:
 		return r.target.leave(ctx, it, old)
-	case differs:
+	case differs: // in a dry run
 		return r.target.predictStamp(ctx, old)
 	}
 	return nil
@@ -175,9 +178,11 @@ func mayBeSame(it, old *item) bool {
 
 // forced tells whether a file is copied without comparing it.
 func (r *run) forced(it *item) bool {
+	// Parted: its counterpart is hard-linked to another file.
 	return (r.IgnoreTimes && it.mode.IsRegular() || it.parted) && r.Existing != Refuse
 }
 
+// looksSame tells whether a file counts as unchanged by its size and time alone.
 func (r *run) looksSame(it, old *item) bool {
 	return mayBeSame(it, old) && !r.forced(it) && (it.size == 0 || !r.Checksum && it.mtime.Equal(old.mtime))
 }
@@ -235,14 +240,14 @@ func (r *run) meter(it *item) func(int64) {
 // file brings a file or a link up to date.
 func (r *run) file(ctx context.Context, it *item) error {
 	progress := r.meter(it)
-	defer progress(it.size)
+	defer progress(it.size) // whatever was not copied counts as dealt with
 	err := r.update(ctx, it, progress)
 	if err != nil && ctx.Err() == nil && r.source.vanished(ctx, it.key, err) {
 		r.noticeVanished(r.source.path(it.key))
 		return nil
 	}
 	if (err == nil || errors.Is(err, posix.ErrNotKept)) && it.linked {
-		r.led.Store(it, nil)
+		r.led.Store(it, nil) // its other names can now be linked to it
 	}
 	return err
 }
@@ -276,7 +281,7 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 		}
 	}
 	moved, err := r.putWithinQuota(ctx, job{it, key, r.found[it.key] != nil, old, progress})
-	var notKept error
+	var notKept error // the file is copied, but without some of its metadata
 	if errors.Is(err, posix.ErrNotKept) {
 		notKept, err = err, nil
 	}
@@ -307,6 +312,7 @@ func (r *run) restamp(ctx context.Context, it, old *item) error {
 	return nil
 }
 
+// write writes the item of a job to j.to, and returns the bytes that have moved. A dry run only predicts both.
 func (r *run) write(ctx context.Context, j job) (moved int64, err error) {
 	if r.DryRun {
 		if j.mode.IsRegular() {

@@ -29,12 +29,13 @@ type scanner struct {
 	*reporter
 	Options
 	source, target tree
-	rules          *matcher
-	list           *fileList
+	rules          *matcher        // the patterns of the Filter
+	list           *fileList       // Filter.Files; nil if all paths take part
 	skipped        map[string]bool // keys of the file list that are left out for another reason
-	hollow         bool            // a listed directory has entries that are not listed
+	hollow         bool            // the user was told that listed directories are copied without their content
 }
 
+// scan reads both trees and applies the filter. It fails if a pattern seems to be a mistake.
 func scan(ctx context.Context, source, target tree, o Options, r *reporter) (listing, error) {
 	rules, errRules := newMatcher(o.Filter)
 	list, errList := newFileList(o.Filter)
@@ -43,7 +44,7 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	}
 	s := &scanner{reporter: r, Options: o, source: source, target: target, rules: rules, list: list, skipped: make(map[string]bool)}
 	s.listing = listing{make(map[string]*item), make(map[string]*item), make(map[string]bool), make(map[string]bool), make(map[string]*item)}
-	roots := source.spellings()
+	roots := source.spellings() // a pattern that begins with one of these paths is suspect
 	name := path.Base(roots[0]) // rsync has it in every path, unless SRC ends in a slash
 	targets := target.spellings()
 	if !o.Delete { // the third, relative spelling is often a name in the tree too; suspect it only with Delete
@@ -59,7 +60,7 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	if err := rules.mistake(); err != nil {
 		return listing{}, err
 	}
-	return s.listing, s.place(ctx)
+	return s.listing, s.place(ctx) // place finds whose permissions an upload inherits
 }
 
 func (s *scanner) scanSource(ctx context.Context) error {
@@ -68,6 +69,7 @@ func (s *scanner) scanSource(ctx context.Context) error {
 		switch {
 		case key == top:
 			errTop = err
+		// It cannot be read, but the filter leaves it out anyway.
 		case s.wanted[key] == nil && (s.rules.excludes(key, true) || !s.list.contains(key) && !s.list.names(&item{key: key, mode: fs.ModeDir})):
 			s.unknown[key] = true
 		case s.source.vanished(ctx, key, err):
@@ -102,6 +104,7 @@ func (r *reporter) noticeVanished(name string) {
 	r.notice(name, fmt.Errorf("skipped %s: it has vanished", name))
 }
 
+// visitSource records an entry of the source as wanted, unless the filter leaves it out.
 func (s *scanner) visitSource(it *item) (descend bool) {
 	if it.key == top {
 		if it.mode.IsDir() || !s.rules.excludes(path.Base(s.source.path(top)), false) {
@@ -110,18 +113,18 @@ func (s *scanner) visitSource(it *item) (descend bool) {
 		it.unlisted = s.list != nil && s.list.listed[top] == nothing
 		return true
 	}
-	named := s.list.names(it)
+	named := s.list.names(it) // the file list has it, or something below it
 	switch name := s.source.path(it.key); {
-	case !named && !s.list.contains(it.key):
+	case !named && !s.list.contains(it.key): // outside the file list
 		if dir := path.Dir(it.key); !s.hollow && s.list.isHollow(dir) {
 			s.hollow = true
 			s.notice(s.source.path(dir), fmt.Errorf("listed directories such as %s are copied without their content; -r copies that too", dir))
 		}
-	case client.IsPartial(it.key) || s.rules.excludes(it.key, it.mode.IsDir()):
+	case client.IsPartial(it.key) || s.rules.excludes(it.key, it.mode.IsDir()): // temporary or excluded: left out silently
 	case it.isSkipped(s.Preserve):
 		s.count(&s.summary.Skipped, 1)
 		s.notice(name, fmt.Errorf("skipped %s: it is a device, a socket or a named pipe", name))
-	case s.OneFileSystem && it.mounted:
+	case s.OneFileSystem && it.mounted: // the mount point is copied, but not its content
 		s.wanted[it.key], s.unknown[it.key] = it, true
 	default:
 		s.wanted[it.key] = it
@@ -142,12 +145,13 @@ func (s *scanner) scanTarget(ctx context.Context) error {
 		if s.target.vanished(ctx, key, err) {
 			return
 		}
+		// An unreadable entry is never deleted. It is a failure only if the run would have written or deleted it.
 		if s.protect(key); s.wanted[key] != nil || s.Delete && s.list.contains(key) && !s.rules.excludes(key, true) {
 			s.fail(ctx, s.target.path(key), err)
 		}
 	})
 	switch old := s.found[top]; {
-	case old == nil && errors.Is(err, fs.ErrNotExist):
+	case old == nil && errors.Is(err, fs.ErrNotExist): // the target does not exist yet
 		return nil
 	case old != nil && it.mode.IsDir() != old.mode.IsDir():
 		return dfs.Errorf(dfs.Invalid, "of %s and %s one is a directory and the other is not; name two of a kind", s.source.path(top), s.target.path(top))
@@ -160,21 +164,21 @@ func (s *scanner) scanTarget(ctx context.Context) error {
 func (s *scanner) visitTarget(old *item) (descend bool) {
 	it := s.wanted[old.key]
 	switch {
-	case old.key == top:
+	case old.key == top: // always recorded
 	case client.IsPartial(old.key):
 		s.leftovers[old.key] = old
 		return false
 	case it == nil && (s.unknown[old.key] || !s.list.contains(old.key) || s.leavesOut(old)):
 		s.protect(old.key)
 		return false
-	case it != nil && it.mode.IsDir() != old.mode.IsDir() && s.leavesOut(old):
+	case it != nil && it.mode.IsDir() != old.mode.IsDir() && s.leavesOut(old): // in the way, but excluded
 		s.found[old.key] = old
 		s.protect(old.key)
 		return false
 	}
 	s.found[old.key] = old
 	if it == nil || !it.mode.IsDir() {
-		return s.Delete
+		return s.Delete // its content matters only if it is to be deleted
 	}
 	return !s.unknown[old.key]
 }

@@ -19,14 +19,14 @@ type Existing int
 const (
 	Refuse Existing = iota // it stays, and counts as failed
 	Overwrite
-	Skip
+	Skip    // it stays, and counts as skipped
 	IfNewer // overwrite it when the source is newer, else skip
 )
 
 // Options say how a tree is moved. With the zero value, nothing at the target is replaced.
 // Existing: Overwrite, Preserve and Delete together make the target a mirror.
 type Options struct {
-	Existing Existing
+	Existing Existing // what becomes of files that differ
 	// Preserve keeps modes, times, ACLs and extended attributes. Owners, and extended attributes outside
 	// user.*, are kept within a cluster, and else only by root. Symbolic links stay links in any case.
 	Preserve bool
@@ -41,7 +41,7 @@ type Options struct {
 
 	// These are called one at a time, and may be nil.
 	Start    func(bytes int64) // with what may have to move, once both trees are read
-	Progress func(bytes int64) // with bytes of those that are dealt with
+	Progress func(bytes int64) // with each further part of those bytes that is dealt with
 	Report   func(Step)
 
 	NoOwner        bool   // leave owners out of Preserve, from and to this machine
@@ -112,17 +112,18 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 		if err != nil {
 			return 0, err
 		}
-		defer file.Close() // only read from
-		it.location, it.rewritten = j.location, true
+		defer file.Close()                           // only read from
+		it.location, it.rewritten = j.location, true // it was read anew, so carry over what the scan has found
 		options := client.UploadOptions{
 			Size: file.Size(), ExactSize: true, Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
 		}
-		options.Journal = Journal(source.path(it.key), target.path(j.to), options)
+		options.Journal = Journal(source.path(it.key), target.path(j.to), options) // lets an interrupted upload resume
 		if options.Attributes, err = it.attributes(j.replaced, o.Preserve, source.scope); err != nil {
 			return 0, err
 		}
 		if file.HasHoles() {
+			// After errDense, upload it as any file.
 			if sent, err := target.uploadSparse(ctx, j.to, file, options); err != errDense {
 				return sent, err
 			}
@@ -135,7 +136,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			switch sent, err := target.keepingOwner(ctx, j, func() (int64, error) { return upload(ctx, j) }); {
 			case !errors.Is(err, localfile.ErrChanged):
 				return sent, err
-			case try == uploadTries || j.size > retrySize:
+			case try == uploadTries || j.size > retrySize: // it keeps changing, or is too large to try again
 				return 0, isolated{err}
 			}
 		}

@@ -25,7 +25,7 @@ type item struct {
 	mtime  time.Time
 	target string            // of a link
 	node   string            // of a pipe, a socket or a device: its dfs.AttrNode
-	stored client.Attributes // of a local item, those that stand for its metadata
+	stored client.Attributes // its attributes; of a local item, its metadata in that form
 
 	replication int // of a file in a cluster
 
@@ -36,15 +36,16 @@ type item struct {
 	leader *item // the first name of the same source file, if this item is to be a hard link to it
 
 	// Of a local item.
-	parent  fileID
-	mounted bool // it is a mount point, or below one
-	location
-	rewritten bool // its content is being uploaded
+	parent    fileID // its directory, as scanned
+	mounted   bool   // it is a mount point, or below one
+	location         // of an upload: the stored entry whose permissions it inherits
+	rewritten bool   // its content is being uploaded
 
 	unlisted    bool         // the top, if a list of files lacks it: its metadata and time are not copied
 	replacement *replacement // that it is a part of, or nil
 }
 
+// isSpecial tells whether it is a pipe, a socket or a device.
 func (it *item) isSpecial() bool { return it.mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
 
 // isSkipped tells whether a transfer leaves an item out. A socket is of use only to the program that has
@@ -69,8 +70,8 @@ func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
 	return it.metadata().At(p, scope)
 }
 
-// attributes returns the attributes to store on the item's copy in a cluster. Without preserve, that is only the
-// long forms of its names.
+// attributes returns the attributes to store on the item's copy in a cluster. Without preserve, they hold only the
+// full form of a name or a link target that is too long to be stored as it is.
 func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ client.Attributes, err error) {
 	all := make(map[string]string)
 	if preserve && !it.unlisted {

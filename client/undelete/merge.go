@@ -19,7 +19,7 @@ import (
 type merger struct {
 	*folderRun
 	item        client.Trashed
-	to, staging string
+	to, staging string // the existing directory, and the temporary one inside it
 }
 
 // merge restores item into the existing directory to. Entries that cannot be moved there return to the trash, under
@@ -34,10 +34,10 @@ func (r *folderRun) merge(ctx context.Context, item client.Trashed, to string) e
 	if err != nil {
 		return err
 	}
-	for taken := []string{""}; len(taken) > 0 && err == nil; {
+	for taken := []string{""}; len(taken) > 0 && err == nil; { // a stack of paths that exist on both sides; "" is the top
 		rest := taken[len(taken)-1]
 		var more []string
-		if more, err = m.moveContent(ctx, rest); concernsOne(err) {
+		if more, err = m.moveContent(ctx, rest); concernsOne(err) { // a rejection stops only this directory
 			m.report(rest, 0, err)
 			err = nil
 		}
@@ -121,7 +121,7 @@ func (m merger) countFiles(ctx context.Context, rest string, isDir bool) (int64,
 
 // wouldExpose tells whether others could read in the present directory what the deleted one has hidden.
 func wouldExpose(deleted, present client.Entry) bool {
-	return deleted.Mode().Perm()&0o005 != 0o005 && slices.ContainsFunc(
+	return deleted.Mode().Perm()&0o005 != 0o005 && slices.ContainsFunc( // 0o005: others may list and enter it
 		[]string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrOwnerKey, dfs.AttrAccessACL},
 		func(name string) bool {
 			was, _ := deleted.Attributes.Get(name)
@@ -130,6 +130,7 @@ func wouldExpose(deleted, present client.Entry) bool {
 		})
 }
 
+// report passes one part of the item on to Report, and records it if it has come back.
 func (m merger) report(rest string, files int64, err error) {
 	part := m.item
 	part.Path += rest

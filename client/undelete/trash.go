@@ -37,10 +37,11 @@ func IsEmptyDirectory(item client.Trashed) bool {
 // time and a directory at another, the later one counts.
 func Newest(items []client.Trashed) []client.Trashed {
 	items = slices.Clone(items)
+	// IDs sort by time: the newest first.
 	slices.SortFunc(items, func(a, b client.Trashed) int { return strings.Compare(b.ID, a.ID) })
 	chosen := make(map[string]client.Trashed)
-	parents := make(map[string]bool) // of what is chosen
-	inFile := func(name string) bool {
+	parents := make(map[string]bool)   // of what is chosen
+	inFile := func(name string) bool { // a directory above name has been chosen as a file
 		for dir := range Above(name) {
 			if above, found := chosen[dir]; found && above.Type != client.TypeDirectory {
 				return true
@@ -109,12 +110,13 @@ func interrupted(ctx context.Context) error {
 	return nil
 }
 
+// folderRun is the state of one call of Folder.Restore.
 type folderRun struct {
 	*Folder
 	client *client.Client
 
 	mu      sync.Mutex        // guards what follows, and Report
-	trees   map[string]string // by path, the IDs of the directories that came back with their content, or of which it is a merged part
+	trees   map[string]string // by path, the trash IDs of directories and merged parts that came back with content
 	blocked map[string]bool   // the paths of directories that were refused
 }
 
@@ -131,7 +133,7 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 	if code := dfs.CodeOf(err); superseded && (code == dfs.Exists || code == dfs.NotDirectory) {
 		return nil
 	}
-	mayEnter := false
+	mayEnter := false // a directory is at the path, so the items below it can still come back
 	if dfs.CodeOf(err) == dfs.Exists {
 		now, failure := r.client.Lstat(ctx, to)
 		if failure != nil && !concernsOne(failure) {

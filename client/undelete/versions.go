@@ -21,6 +21,7 @@ type Object struct {
 	markers []marker // that hide that version, the newest first
 }
 
+// marker is a delete marker: its S3 version ID, and its Entry.Version.
 type marker struct {
 	id      string
 	version uint64
@@ -31,9 +32,9 @@ type marker struct {
 // which a transfer has written files.
 func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		var key Object
-		hasContent := false
-		finish := func() bool {
+		var key Object          // the one whose versions are being listed
+		hasContent := false     // its newest version with content has been seen
+		finish := func() bool { // yields key if it qualifies, and tells whether to go on
 			return !hasContent || len(key.markers) == 0 || key.Deleted.Before(since) || client.IsPartial(key.Key) || yield(key, nil)
 		}
 		for v, err := range versions {
@@ -49,7 +50,7 @@ func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq
 				hasContent = false
 			}
 			switch {
-			case hasContent:
+			case hasContent: // older versions do not matter
 			case v.DeleteMarker:
 				key.markers = append(key.markers, marker{v.VersionID, v.Version})
 				key.Deleted = v.MTime // the oldest marker has deleted it; a later one found nothing
