@@ -17,11 +17,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
+// This file serves batches: one request that carries many small chunks, each with its own result and its own proof
+// of access. An item that gets ErrAlone was not processed, and the client sends it as a plain request.
+
 // putChunks stores a batch of small chunks with one wait for the disk.
 func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 	if err := s.standing.check(); err != nil {
 		return err
 	}
+	// A batch is not forwarded, so it takes a slot of the uploads with 0 following nodes.
 	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], func(chunks []frame.Chunk, results []frame.Result[protocol.ChunkInfo], _ *admission.Account) error {
 		admitted := make([]chunkstore.Small, len(chunks)) // the store leaves out the zero ones
 		for i, c := range chunks {
@@ -52,13 +56,14 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 				admitted[i], size = c.ID, size+min(held.Size, frame.MaxChunk)
 			}
 		}
-		// For the data and for its frame. Nobody waits for memory while holding a slot.
+		// Twice the size: once for the data, and once for its copy in the response. TryTake does not wait, because
+		// nobody may wait for memory while holding a slot.
 		if err := account.TryTake(2 * size); err != nil {
 			return err
 		}
 		data, errs := s.store.ReadTogether(admitted, frame.MaxChunk)
 		for i := range results {
-			if admitted[i].IsDecompressed() {
+			if admitted[i].IsDecompressed() { // only a plain GET decompresses
 				errs[i] = chunkstore.ErrAlone
 			}
 			results[i].Response, results[i].Err = data[i], cmp.Or(results[i].Err, errs[i])
@@ -68,9 +73,10 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// serveBatch reads a batch, lets serve fill in the results, and sends them. The batch holds one slot, and only
-// while serve runs, so a slow caller blocks no slot. An error means that nothing was done.
-func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], of *slots, serve func([]Q, []frame.Result[A], *admission.Account) error) error {
+// serveBatch reads a batch of requests of type Q, lets serve fill in the responses of type A, and sends them. The
+// batch holds one slot of pool, and only while serve runs, so a slow caller blocks no slot. An error means that
+// nothing was done.
+func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], pool *slots, serve func([]Q, []frame.Result[A], *admission.Account) error) error {
 	started := time.Now()
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
 	defer account.Close()
@@ -82,7 +88,7 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	if err != nil {
 		return err
 	}
-	place, err := of.take(w, r, func() {})
+	place, err := pool.take(w, r, func() {})
 	if err != nil {
 		return err
 	}
@@ -112,7 +118,7 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 func (s *server) itemEnded(route *protocol.Route, item inspect.Ended) error {
 	item.Status = http.StatusOK
 	switch {
-	case errors.Is(item.Err, chunkstore.ErrAlone):
+	case errors.Is(item.Err, chunkstore.ErrAlone): // counted when the client sends it again
 		return frame.ErrAlone
 	case item.Err != nil:
 		item.Status = protocol.StatusOf(dfs.CodeOf(item.Err))

@@ -30,8 +30,8 @@ type Config struct {
 	Reserve   int64    // bytes of each disk to stay free; 0: the larger of 128 MiB and 1 %
 
 	Disks chunkstore.DirSettings // the zero value asks the kernel for their kinds, and keeps them as they are
-	// RepairShare is the percentage of the time that copies of large chunks get beside clients:
-	// 5 to 100; 50 when 0. Those of chunks without redundancy get all.
+	// RepairShare is the percentage of the time in which repair may copy large chunks while clients are being
+	// served: 5 to 100; 50 when 0. Chunks without redundancy are copied without this limit.
 	RepairShare int
 
 	// SecretFile has a join string, or the secrets of the cluster. Without one only this
@@ -43,7 +43,7 @@ type Config struct {
 	// Keyring unlocks or encrypts the data directories; nil means one without a master key.
 	Keyring *encryption.Keyring
 
-	Cache Cache // "" means CacheFirst
+	Cache Cache // which uploads stay in the page cache; "" means CacheFirst
 
 	// S3Endpoint is the URL of S3 on this machine, for S3 clients that come here; "" if there is none.
 	S3Endpoint string
@@ -81,23 +81,20 @@ type Config struct {
 	DoubtsLeader func() bool
 }
 
-// Limits bound what others can make the node do. Zero takes the default.
+// Limits bound what others can make the node do. Zero takes the default, which each comment gives after a semicolon.
 type Limits struct {
 	// Writes is how many PUTs run at a time, for each place in a pipeline; 64.
 	// More wait for half of ForwardTimeout.
 	Writes int
 	Reads  int // GETs at a time; 1024. More wait as PUTs do
 	Copies int // batches of copies carried out at a time for each disk, 32 at most in all; each is one large chunk or 4 MiB of smaller ones; 2
-	// BodyTimeout is how long a transfer may stand still, and any other body or
-	// answer may take as a whole; 10 s. Three times as long is what a transfer has
-	// besides a second for each 16 KiB.
+	// BodyTimeout is how long a chunk transfer may stand still, and any other body or response may take as a whole;
+	// 10 s. A whole transfer may take 3 x BodyTimeout, plus a second for each 16 KiB.
 	BodyTimeout time.Duration
-	// ForwardTimeout is how long the last node of a pipeline may show no sign of
-	// life, and a copy may take for its next 128 KiB; 6 s. Each node before the
-	// last gets a quarter more, so that it is the node that hangs that is given
-	// up, and not the one that waits for it. A pipeline of three is judged before
-	// a client's 10 s are over. Half of it is how long a request waits for its
-	// turn, so that a busy node does not seem to hang.
+	// ForwardTimeout is how long the last node of a pipeline may show no sign of life, and a copy may take for its
+	// next 128 KiB; 6 s. Each earlier node gets a quarter more (6, 7.5, 9 s), so that the node that hangs times out
+	// before the nodes that wait for it, and before a client's 10 s are over. A request waits half of ForwardTimeout
+	// for a slot, so that a busy node does not seem to hang.
 	ForwardTimeout time.Duration
 	// ReportSize is how many chunk IDs a heartbeat carries at most;
 	// dfs.MaxChunksPerReport, which is also the most.

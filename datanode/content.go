@@ -43,7 +43,7 @@ func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 		if r.Context().Err() != nil {
 			return dfs.Errorf(dfs.Unavailable, "the request was canceled")
 		}
-		place.moves()
+		place.moves() // working again, so other requests may not cut this one off
 		if request.Describe {
 			reply.Chunks[i], err = s.describeParity(id)
 		} else {
@@ -68,14 +68,14 @@ func (s *server) examine(id dfs.ChunkID, withDigest bool) (found protocol.ChunkC
 	if withDigest {
 		sum.digest = sha256.New()
 	}
-	source := watchedChunk{s, chunk}
+	source := watchedChunk{s, chunk} // tells the store of read errors and hangs
 	if id.IsDecompressed() {
 		err = sum.addFrames(source, chunk.Size)
 	} else {
 		err = sum.addStored(source, protocol.ChunkInfo(chunk.Info))
 	}
 	if dfs.CodeOf(err) == dfs.Corrupt {
-		s.maintenance.Suspect(chunk.ID)
+		s.maintenance.Suspect(chunk.ID) // has the chunk verified soon
 	}
 	if withDigest {
 		sum.digest.Sum(sum.Digest[:0])
@@ -107,6 +107,7 @@ func (c *contentSum) addStored(source io.ReaderAt, stored protocol.ChunkInfo) er
 	return err
 }
 
+// addFrames adds the decompressed content of a compressed chunk, block by block.
 func (c *contentSum) addFrames(source io.ReaderAt, size int64) error {
 	frames, err := compressed.NewReader(source, size)
 	for i := 0; err == nil && i < len(frames.Blocks); i++ {
@@ -154,6 +155,7 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 		}
 	}()
 	frames, err := compressed.NewReader(source, stored.Size)
+	// A chunk that cannot be decompressed, but matches its checksum, is not damaged: it was never compressed.
 	if dfs.CodeOf(err) == dfs.Corrupt && new(contentSum).addStored(source, stored) == nil {
 		return dfs.Errorf(dfs.Invalid, "chunk %s is intact, but not compressed: ask for it by that ID", stored.ID)
 	}
@@ -161,9 +163,10 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 		return err
 	}
 	part, ok := wantedPart(w, r, protocol.ChunkInfo{ID: stored.ID, Size: frames.Length, CRC32C: frames.Checksum})
-	if !ok {
+	if !ok { // wantedPart has sent the refusal
 		return nil
 	}
+	// The request may name an exact range within part.
 	if part, err = narrow(r, part, frames.Length, frames.Blocks, frames.Block); err != nil {
 		return err
 	}
@@ -179,11 +182,11 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 				return nil
 			}
 		}
-		place.waits()
+		place.waits() // waiting for the client, so this request may be cut off
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
-		block = block[at%dfs.BlockSize:]
+		block = block[at%dfs.BlockSize:] // the range may begin inside a block
 		n, err := w.Write(block[:min(int64(len(block)), end-at)])
 		s.metrics.sent.Add(float64(n))
 		if at += int64(n); err != nil {

@@ -42,19 +42,19 @@ type DataNode struct {
 	config Config
 	log    hclog.Logger
 
-	self     string
+	self     string // the base URL that the node announces
 	store    *chunkstore.Store
-	caller   *leader.Caller
+	caller   *leader.Caller // sends requests to the NameNodes
 	http     *http.Server
-	pipes    *pipeListener
-	server   *server
-	gate     *gate
-	forward  *forwarder
-	standing *standing
+	pipes    *pipeListener // connections from gateways in this process; see Connect
+	server   *server       // the handlers behind http
+	gate     *gate         // counts running requests, and refuses new ones after Close
+	forward  *forwarder    // passes chunks on along a pipeline
+	standing *standing     // whether the NameNodes accept this node
 
-	inspector *inspect.Inspector
-	secrets   credential.Secrets
-	enrolment *enrolment.Enrolment
+	inspector *inspect.Inspector   // logs and profiles for operators
+	secrets   credential.Secrets   // empty without a secret file
+	enrolment *enrolment.Enrolment // certificate and keys; authorizes requests
 
 	stopTasks  context.CancelFunc
 	goroutines sync.WaitGroup
@@ -141,13 +141,13 @@ type node struct {
 	metrics   *metrics
 	log       hclog.Logger
 	enrolment *enrolment.Enrolment
-	layouts   *layouts
-	losses    *lossReports
+	layouts   *layouts     // cached stripes, for degraded reads
+	losses    *lossReports // which failed disks the NameNodes know of
 }
 
 // start sets the parts to work. From here on only Close ends them.
 func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
-	progress := newProgress()
+	progress := newProgress() // the watchdog of the heartbeat and maintenance loops
 	n := node{config: d.config, store: d.store, enrolment: d.enrolment, standing: &standing{progress: progress}, metrics: newMetrics(d.store), log: d.log}
 	d.standing = n.standing
 	n.layouts = &layouts{self: d.config.ID, caller: d.caller}
@@ -187,13 +187,13 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	d.stopTasks = cancel
 	d.server, d.inspector = server, server.inspector
 	d.goroutines.Go(func() { progress.run(ctx, d.log) })
-	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) })
+	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) }) // frees memory after bursts
 	d.goroutines.Go(func() { heartbeats.run(ctx) })
 	d.goroutines.Go(func() { work.Run(ctx, &progress.maintenance) })
 	d.goroutines.Go(func() {
 		err := d.store.WaitLoaded(ctx)
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil: // the node is being closed
 		case err != nil:
 			d.stopped(err) // without chunks there is nothing to serve
 		default:
@@ -218,11 +218,11 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 func (d *DataNode) tlsConfig() *tls.Config {
 	config := credential.ServerConfig(d.enrolment.TLSIdentity, "http/1.1")
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		own := d.enrolment.TLSIdentity().Certificate
+		nodeCertificate := d.enrolment.TLSIdentity().Certificate
 		if d.config.HostCertificate == nil || credential.IsOfTLSIdentity(hello) {
-			return own, nil
+			return nodeCertificate, nil
 		}
-		return cmp.Or(d.config.HostCertificate(), own), nil
+		return cmp.Or(d.config.HostCertificate(), nodeCertificate), nil
 	}
 	return config
 }
@@ -265,13 +265,13 @@ func (d *DataNode) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		d.log.Warn("some transfers are cut off")
 	}
-	closed := d.http.Close()
+	closeErr := d.http.Close()
 	d.stopTasks()
-	left := d.awaitRest()
+	abandoned := d.awaitRest() // not nil if a disk hangs
 	d.inspector.Close()
 	d.forward.close()
 	d.caller.Close()
-	err := errors.Join(closed, left, d.store.Close())
+	err := errors.Join(closeErr, abandoned, d.store.Close())
 	d.stopped(nil)
 	return err
 }
@@ -295,6 +295,7 @@ func (d *DataNode) awaitRest() error {
 	}
 }
 
+// stopped ends Wait, with the fault of the first call.
 func (d *DataNode) stopped(fault error) {
 	d.end.Do(func() {
 		d.fault = fault

@@ -18,6 +18,9 @@ import (
 
 // A degraded read serves a chunk that this node does not hold. A node that holds a parity shard of the chunk's
 // stripe reconstructs the chunk from other shards. The layout of a stripe lists its shards and their holders.
+//
+// The node asks the leader for the layout, and shows the reader's voucher: a MAC in the reader's access token, by
+// which the leader checks that a NameNode has allowed this node to reconstruct this chunk.
 
 const (
 	decodesAtATime = 16
@@ -25,7 +28,7 @@ const (
 	// waiting, and other shards may serve instead.
 	decodeTimeout = 3 * time.Second
 	layoutLife    = 2 * time.Second // how long a layout is cached
-	maxLayouts    = 1024
+	maxLayouts    = 1024            // in the cache
 )
 
 // layouts asks the leader for the stripes of chunks that readers want.
@@ -36,10 +39,11 @@ type layouts struct {
 
 	mu    sync.Mutex
 	known map[dfs.ChunkID]*protocol.Stripe // guarded by mu
-	since time.Time                        // when known was begun; guarded by mu
+	since time.Time                        // when known was last emptied; guarded by mu
 }
 
-// find returns the stripe of a chunk. Errors: NotFound unless this node holds parity of it.
+// find returns the stripe of a chunk, from the cache or from the leader. The whole cache is emptied when it is old
+// or full. Errors: NotFound unless this node holds parity of the stripe.
 func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*protocol.Stripe, error) {
 	l.mu.Lock()
 	if time.Since(l.since) > layoutLife || len(l.known) >= maxLayouts {
@@ -59,7 +63,7 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 		}
 		return nil, dfs.Errorf(dfs.Unavailable, "chunk %s is not on this DataNode, and no NameNode tells how to reconstruct it%w", id, dfs.Private(err, ""))
 	}
-	if at := stripe.Index(found, id); at < 0 || at >= found.Data {
+	if at := stripe.Index(found, id); at < 0 || at >= found.Data { // the data shards come first
 		return nil, dfs.Errorf(dfs.Unavailable, "the leader has named a stripe without chunk %s", id)
 	}
 	l.mu.Lock()
@@ -68,9 +72,9 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	return found, nil
 }
 
-// mayDecode tells whether to try to reconstruct a chunk that is not held. The cluster must have stripes, and
-// the request must not ask for stored bytes only. An access token without a voucher ("0") was meant for a
-// replica.
+// mayDecode tells whether to try to reconstruct a chunk that is not held. The cluster must have stripes, and the
+// request must not ask for stored bytes only. The voucher "0" marks a token for reading a replica, which allows no
+// reconstruction. A request without a token has the voucher "", which the leader validates.
 func (s *server) mayDecode(r *http.Request) bool {
 	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && accesstoken.Voucher(r.Header) != "0"
 }
@@ -109,13 +113,13 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 	if err != nil {
 		return err
 	}
-	part, ok := wantedPart(w, r, layout.Shards[index].ChunkInfo)
+	part, ok := wantedPart(w, r, layout.Shards[index].ChunkInfo) // sends the refusal itself
 	if !ok {
 		return nil
 	}
 	pace, started := paceOf(s.limits.BodyTimeout), time.Now()
 	for at, end := part.start, part.start+part.length; at < end; {
-		place.moves()
+		place.moves() // working, so other requests may not cut this one off
 		data, err := session.Read(r.Context(), index, at, end)
 		if err != nil {
 			return err
@@ -126,7 +130,7 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 				return nil
 			}
 		}
-		place.waits()
+		place.waits() // waiting for the client, so this request may be cut off
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
@@ -143,11 +147,11 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 type shardReader struct {
 	ctx     context.Context
 	session *stripe.Session
-	index   int
+	index   int // of the chunk in its stripe
 	size    int64
 
-	at   int64
-	data []byte
+	at   int64  // offset of data in the chunk
+	data []byte // decoded last
 }
 
 // ReadAt implements io.ReaderAt.
@@ -159,6 +163,7 @@ func (r *shardReader) ReadAt(p []byte, offset int64) (n int, err error) {
 		}
 		if at < r.at || at >= r.at+int64(len(r.data)) {
 			r.at = at
+			// Decode up to the next block boundary after the end of p.
 			end := min(r.size, (offset+int64(len(p)))/dfs.BlockSize*dfs.BlockSize+dfs.BlockSize)
 			if r.data, err = r.session.Read(r.ctx, r.index, at, end); err != nil {
 				return n, err

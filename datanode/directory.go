@@ -29,20 +29,20 @@ type directory struct {
 	caller caller
 
 	mu    sync.Mutex
-	urls  map[dfs.NodeID]string // guarded by mu
-	peers []protocol.Target     // that a drain may ask to confirm their replicas; guarded by mu
+	urls  map[dfs.NodeID]string // base URLs; guarded by mu
+	peers []protocol.Target     // nodes that the drain of a disk may ask to confirm their replicas; guarded by mu
 
 	failed map[dfs.NodeID]time.Time // when nodes could not be reached last; guarded by mu
 
-	asking      iolock.Mutex
-	requestedAt time.Time // guarded by asking
+	asking      iolock.Mutex // one request to the NameNodes at a time
+	requestedAt time.Time    // guarded by asking
 }
 
 func newDirectory(caller caller) *directory {
 	return &directory{caller: caller, urls: make(map[dfs.NodeID]string), failed: make(map[dfs.NodeID]time.Time)}
 }
 
-// learn takes over the list of a heartbeat's response.
+// learn replaces all known addresses with a list from the NameNodes.
 func (d *directory) learn(nodes []protocol.Target) {
 	urls := make(map[dfs.NodeID]string, len(nodes))
 	for _, node := range nodes {

@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file serves `dfs admin disk`: it adds and removes data directories while the node runs. To remove a directory
+// begins a drain, which moves its chunks to the other disks; the response describes the progress.
+
 // maxDirLength bounds the path of a directory in a request, in bytes.
 const maxDirLength = 1024
 
@@ -28,6 +31,7 @@ func (s *server) diskEndpoints() []endpoint {
 	}
 }
 
+// parseDir validates an absolute path, and splits off the kind of disk (SSD or hard disk) that the text may name.
 func parseDir(text string) (string, disk.Kind, error) {
 	if !filepath.IsAbs(text) || len(text) > maxDirLength || dfs.Printable(text) != text || strings.Contains(text+"/", "/../") {
 		return "", "", dfs.Errorf(dfs.Invalid, "%.200q is not the full path of a directory, like /disk2/dfs", text)
@@ -53,8 +57,8 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 		return protocol.DiskReply{}, err
 	}
 	switch {
-	case request.ReportOnly:
-	case request.ReduceRedundancy:
+	case request.ReportOnly: // change nothing, only describe the directory
+	case request.ReduceRedundancy: // chunks that do not fit may be deleted if another node has a copy
 		err = s.store.RemoveDirWith(ctx, dir, request.Abandon, drainPeers{s})
 	default:
 		err = s.store.RemoveDir(ctx, dir, request.Abandon)
@@ -68,11 +72,12 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskReply, error) {
 	status, removed, err := s.store.Dir(ctx, dir)
 	reply := protocol.DiskReply{Dir: dir, Kind: string(status.Kind), State: protocol.DiskInService, Chunks: status.Chunks, Bytes: status.Used}
+	// The reply may be outdated if the disk hangs, or if the NameNodes have not heard yet what this start has found.
 	reply.InDoubt = status.Obstacle == disk.Unresponsive || !s.losses.isUpToDate()
 	switch {
 	case removed:
 		reply.State = protocol.DiskRemoved
-	case status.Gone:
+	case status.Gone: // out of service
 		reply.State, reply.LossReported = protocol.DiskFailed, s.losses.isReported(status.ID)
 	case status.Draining:
 		reply.State, reply.Problem = protocol.DiskDraining, status.DrainProblem

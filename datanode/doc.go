@@ -7,6 +7,12 @@
 // out), and heartbeat.go (the reports). What is done with chunks besides, on command of
 // the leader or to find damage, is package maintenance.
 //
+// # Terms
+//
+// A slot is the permission to run one request of a kind (slots.go). While a request waits for its client, it may be
+// cut off for another that needs the slot. An account reserves memory from the budget that all requests share.
+// A stripe is a group of erasure-coded chunks, its shards. The standing of a node is whether the NameNodes accept it.
+//
 // # Writing
 //
 // The body of a PUT goes into a temporary file. When the request names further

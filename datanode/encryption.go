@@ -13,6 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 )
 
+// This file unlocks and sets up the encryption at rest of the data directories, before the chunk store uses them.
+
 // unlockDirs unlocks the encrypted data directories, and must run before anything else looks at them. It writes
 // nothing. It returns the new directories, which need Keyring.Prepare. A directory without an identity is not
 // new if another directory lists its path: it is the mount point of a missing disk.
@@ -22,11 +24,11 @@ func (d *DataNode) unlockDirs() (fresh []string, err error) {
 		return nil, err
 	}
 	if keyring.Master() == nil && !keyring.Required() {
-		return nil, nil
+		return nil, nil // encryption is neither configured nor required
 	}
 	var stores []chunkstore.FoundIdentity
 	for _, dir := range d.config.DataDirs {
-		if keyring.Report(dir).Method == "" { // it may hang
+		if keyring.Report(dir).Method == "" { // not unlocked; reading its identity might hang
 			fresh = append(fresh, dir)
 			continue
 		}
@@ -37,7 +39,7 @@ func (d *DataNode) unlockDirs() (fresh []string, err error) {
 			stores = append(stores, chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document})
 		}
 	}
-	_, known, err := chunkstore.AgreeOnIdentity(d.config.ID, stores)
+	_, known, err := chunkstore.AgreeOnIdentity(d.config.ID, stores) // known: the directories of the last start
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +74,7 @@ func (d *DataNode) protectDirs() error {
 			return err
 		}
 	}
-	if err := d.config.Keyring.Mend(); err != nil {
+	if err := d.config.Keyring.Mend(); err != nil { // repairs the copies of each directory's key
 		d.log.Warn("the key of an encrypted directory needs attention", "error", err)
 	}
 	return nil

@@ -58,7 +58,7 @@ type noting struct {
 func (n *noting) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := n.RoundTripper.RoundTrip(request)
 	switch id := dfs.NodeID(request.Header.Get(protocol.HeaderNodeID)); {
-	case id == "":
+	case id == "": // the request names no DataNode
 	case err == nil:
 		n.nodes.met(id)
 	case request.Context().Err() == nil:
@@ -72,7 +72,7 @@ func (f *forwarder) close() { f.peers.Close() }
 // stallTimeout is how long a node that has the given number of nodes behind it may
 // show no sign of life; see Limits.ForwardTimeout.
 func (f *forwarder) stallTimeout(behind int) time.Duration {
-	return f.timeout + time.Duration(behind)*f.timeout/4
+	return f.timeout + time.Duration(behind)*f.timeout/4 // a quarter more for each
 }
 
 // result lists which of the following nodes of the pipeline have stored the chunk, and which have failed.
@@ -103,7 +103,7 @@ func ofAnother(id dfs.NodeID, err error) error {
 		why = "did not accept the chunk access token"
 	case dfs.OverLimit:
 		why = "is busy"
-	case dfs.Invalid, dfs.Corrupt, dfs.Internal, dfs.Unavailable:
+	case dfs.Invalid, dfs.Corrupt, dfs.Internal, dfs.Unavailable: // these keep their code and the general text
 	default:
 		code = dfs.Unavailable // of a later version, or of no DataNode
 	}
@@ -114,14 +114,14 @@ func ofAnother(id dfs.NodeID, err error) error {
 // that goes nowhere.
 type transfer struct {
 	f      *forwarder
-	up     upload
-	tail   *tail
+	up     upload    // what the PUT announced
+	tail   *tail     // the data, readable as it arrives
 	file   io.Closer // nil when the chunk is in memory
 	cancel context.CancelFunc
 	done   chan struct{}
 	result result // set before done is closed
 
-	trailer *accesstoken.Trailer // set before trailed is closed
+	trailer *accesstoken.Trailer // the signed checksum after the data; set before trailed is closed
 	trailed chan struct{}
 }
 
@@ -157,6 +157,7 @@ func (f *forwarder) start(ctx context.Context, up upload, data *tail, file io.Cl
 	return t
 }
 
+// grow announces that n more bytes of the chunk have been written, and may be forwarded.
 func (t *transfer) grow(n int64) {
 	if t != nil {
 		t.tail.grow(n)
@@ -175,9 +176,9 @@ func (t *transfer) trail(trailer *accesstoken.Trailer) {
 // isChecksum tells whether a checksum is the one that was sent.
 func (t *transfer) isChecksum(sum dfs.Checksum) bool {
 	select {
-	case <-t.trailed:
+	case <-t.trailed: // the checksum came in the trailer
 		return sum == t.trailer.Checksum()
-	default:
+	default: // it came in the header, or the trailer is still missing
 		return !t.up.trailed && sum == t.up.crc
 	}
 }
@@ -310,6 +311,7 @@ func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.
 		x.Header.Set(protocol.HeaderChecksum, t.up.crc.String())
 	}
 	x.Header.Set(protocol.HeaderForwarded, "1")
+	// The sender has signed once for each node. Pass on the signatures of the receiver and of the nodes behind it.
 	if signatures := accesstoken.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
 		x.Header.Set(protocol.HeaderGrant, signatures)
 	}
@@ -322,6 +324,7 @@ func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.
 	}
 }
 
+// unreachable explains why a forwarded PUT got no response.
 func unreachable(x *peer.Exchange, id dfs.NodeID, limit time.Duration, err error) error {
 	switch {
 	case x.Stalled():

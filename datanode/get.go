@@ -32,7 +32,7 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if id.IsDecompressed() {
+	if id.IsDecompressed() { // the ID asks for the content of a compressed chunk, which takes memory
 		account := s.budget.Open(admission.Address(r.RemoteAddr))
 		defer account.Close()
 		if err := account.Take(r.Context(), compressed.Memory); err != nil {
@@ -46,12 +46,12 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if r.Header.Get(protocol.HeaderSalvage) != "" {
+	if r.Header.Get(protocol.HeaderSalvage) != "" { // another DataNode wants what is left of a damaged chunk
 		defer place.release()
 		return s.getRemains(w, r, id)
 	}
 	chunk, err := s.store.OpenChunk(id.Stored())
-	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) {
+	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) { // reconstruct it from its stripe
 		place.release()
 		return s.getDecoded(w, r, id)
 	}
@@ -63,10 +63,12 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if id.IsDecompressed() {
 		return s.sendDecompressed(w, r, place, watchedChunk{s, chunk}, protocol.ChunkInfo(chunk.Info))
 	}
-	part, ok := wantedPart(w, r, protocol.ChunkInfo(chunk.Info))
+	part, ok := wantedPart(w, r, protocol.ChunkInfo(chunk.Info)) // sends the refusal itself
 	if !ok {
 		return nil
 	}
+	// For an exact range, the blocks at its two edges are read to compute the checksums of the bytes outside it. If
+	// the range lies within such a block, data has its bytes already.
 	buffer := edgeBlocks.Get().(*[dfs.BlockSize]byte)
 	part, data, err := s.narrowStored(r, part, chunk, buffer)
 	if data != nil {
@@ -126,11 +128,11 @@ func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.Respon
 	} else {
 		conn = nil // it sends record by record, which is slower and waits for nobody
 	}
-	defer edge.Gather(conn, 0)
+	defer edge.Gather(conn, 0) // 0 ends the gathering
 	chunk.WillSend(part.start, part.length)
 	pace, started := paceOf(s.limits.BodyTimeout), time.Now()
 	for at, end := part.start, part.start+part.length; at < end; {
-		place.waits()
+		place.waits() // waiting for the client, so this request may be cut off
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
@@ -175,7 +177,7 @@ type byteRange struct {
 	start   int64
 	length  int64
 	partial bool             // 206, even if it is everything
-	outer   *byterange.Outer // of an exact range; else nil
+	outer   *byterange.Outer // checksums of the bytes around an exact range; else nil
 }
 
 // parseRange parses a Range header of the form a-b, a- or -n. As RFC 9110 allows, it returns the whole chunk

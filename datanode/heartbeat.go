@@ -46,29 +46,29 @@ type heartbeater struct {
 	self      protocol.HeartbeatRequest // what stays the same
 	store     *chunkstore.Store
 	caller    caller
-	nodes     *directory
+	nodes     *directory // gets the addresses from each response
 	standing  *standing
 	enrolment *enrolment.Enrolment
 	commands  commandExecutor
-	scrubbed  func() health.Scrub
+	scrubbed  func() health.Scrub   // the progress of scrubbing, for the report
 	server    func() *health.Server // nil for a separate daemon
 	doubts    func() bool           // Config.DoubtsLeader; may be nil
-	received  uint64                // see protocol.CommandReport
+	received  uint64                // the ID of the last command; shows the leader a lost response
 	coded     func(bool)            // is told whether the cluster has stripes
 	metrics   *metrics
 	log       hclog.Logger
-	steps     *watchdog.Steps
-	limit     int // chunk IDs in a report
+	steps     *watchdog.Steps // watches the local work before and after a request
+	limit     int             // chunk IDs in a report
 	interval  time.Duration
-	seq       uint64
+	seq       uint64         // the number of the last heartbeat
 	era       chunkstore.Era // the latest seen, in earlier runs too
 	failures  int            // heartbeats without a response, in a row
-	silent    bool           // no disk answers
+	silent    bool           // no disk responds, so no heartbeats are sent
 	loading   bool           // the last report was made before the directories had been read
 	inventory inventory
 
-	scrubbedIn func(dir string) chunkstore.ScrubState
-	settled    func([]chunkstore.VolumeStatus) // is told the directories as of a report that has left nothing to tell
+	scrubbedIn func(dir string) chunkstore.ScrubState // the progress of scrubbing in one directory
+	settled    func([]chunkstore.VolumeStatus)        // gets the directories once all changes are reported
 
 	keyring            *encryption.Keyring
 	encryptionRequired func() // is called whenever a response says so
@@ -163,7 +163,7 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.steps.Begin()
 	results, stripes, acknowledge := h.commands.Results() // first, so that the report has what they speak of
 	volumes := h.store.Volumes()
-	reportIsComplete := h.store.BeginReport()
+	reportIsComplete := h.store.BeginReport() // call it once the leader knows all chunks
 	report := h.report()
 	request := h.request(report)
 	request.Commands = &protocol.CommandReport{Received: h.received, Results: results}
@@ -187,18 +187,18 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	switch code := dfs.CodeOf(err); {
 	case ctx.Err() != nil:
 		return h.interval // the node is being closed
-	case code == dfs.Conflict || code == dfs.WrongCluster:
+	case code == dfs.Conflict || code == dfs.WrongCluster: // a wrong identity, which will last
 		return refusedFactor * h.refused(err)
 	case code == dfs.Unreachable, code == dfs.Unauthenticated, code == dfs.Forbidden: // somebody may be mending it just now
 		return h.refused(err)
 	case err != nil:
 		return h.failed(err)
 	}
-	if reply.UsedIncarnation > 0 {
+	if reply.UsedIncarnation > 0 { // the leader has seen this count of starts before
 		return h.startAbove(reply.UsedIncarnation)
 	}
-	mustEnrol := h.enrolment.Heard(reply.Stamp)
-	if request.Starting {
+	mustEnrol := h.enrolment.Heard(reply.Stamp) // the security settings have changed
+	if request.Starting {                       // the leader has only registered the node
 		h.succeeded(report, reply)
 		return shortestInterval // the report is not acknowledged, so the next heartbeat repeats it
 	}
@@ -206,13 +206,15 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	acknowledge()
 	h.coded(reply.Coded)
 	h.store.SetBalancing(reply.BalanceDisks)
-	if slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) { // only then there are tokens
+	// Only a node with a draining disk gets access tokens for its peers.
+	if slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
 		h.nodes.setPeers(reply.Nodes)
 	} else {
 		h.nodes.setPeers(nil)
 	}
 	h.succeeded(report, reply)
 	pause := h.planNext(report, reply)
+	// With nothing left to load, report or list, the leader knows all chunks of this node.
 	if !h.loading && !report.More && !reply.WantInventory && !h.inventory.running {
 		h.settled(volumes)
 		reportIsComplete()
@@ -262,9 +264,9 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 		request.Starting = true
 		request.Seq = 0
 	}
-	if space, err := h.store.Space(); err == nil { // Writable has said the same
+	if space, err := h.store.Space(); err == nil { // it fails only if no directory is in service
 		request.Capacity, request.Free = space.Capacity, space.Free
-		request.Reserve = h.store.Lendable()
+		request.Reserve = h.store.Lendable() // the part of the reserve that may still be used
 	}
 	request.Unreachable, request.Vitals = h.nodes.unreachable(), h.vitals()
 	request.PairReport = h.store.PairReport()
@@ -295,7 +297,7 @@ func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 		}
 	}
 	if era.Generation != h.era.Generation { // a restored namespace has other stripes
-		h.store.SweepPairs(true)
+		h.store.SweepPairs(true) // checks that two shards of one stripe never share a disk
 	}
 	h.era = era
 	h.nodes.learn(reply.Nodes)
@@ -323,19 +325,19 @@ func (h *heartbeater) succeeded(report *chunkstore.Report, reply protocol.Heartb
 func (h *heartbeater) planNext(report *chunkstore.Report, reply protocol.HeartbeatReply) time.Duration {
 	wasRunning := h.inventory.running
 	switch {
-	case wasRunning && !report.Page.Last:
+	case wasRunning && !report.Page.Last: // the next page follows at once
 		h.inventory.after = report.Page.Through
 		return 0
-	case wasRunning:
+	case wasRunning: // that was the last page
 		h.inventory = inventory{running: reply.WantInventory}
 		return h.interval // if it was in vain, there is no hurry to repeat it
 	case reply.WantInventory && h.loading:
-		return h.interval // nothing is known yet, and that must not be taken for nothing held
+		return h.interval // an inventory now would seem to say that no chunks are held
 	case reply.WantInventory:
 		h.log.Info("a NameNode asks for the inventory", "chunks", report.Count)
 		h.inventory = inventory{running: true}
 		return 0
-	case report.More:
+	case report.More: // some changes did not fit
 		return 0
 	}
 	return h.interval

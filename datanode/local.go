@@ -15,6 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
+// This file lets a gateway in the same process read replicas directly, without HTTP. Start at OpenReplica.
+
 // localAddress stands for all readers in this process, which share the slots like one caller.
 const localAddress = enrolment.InProcess
 
@@ -51,8 +53,8 @@ func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string
 // keeps its slot, its buffer and the file until the disk responds.
 type localReplica struct {
 	s        *server
-	steps    sync.WaitGroup
-	readWell bool // the last read has succeeded
+	steps    sync.WaitGroup // steps that still run
+	readWell bool           // the last read has succeeded
 
 	// A running step owns these.
 	chunk *chunkstore.Chunk // nil unless it was opened
@@ -156,7 +158,7 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 	return func() {
 		took := time.Since(began)
 		r.took += took
-		s.maintenance.ServedClient(took)
+		s.maintenance.ServedClient(took) // background work yields to busy clients
 		s.reads.slots.Give(localAddress)
 		s.gate.leave()
 	}, nil

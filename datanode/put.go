@@ -20,13 +20,13 @@ import (
 // upload is what a PUT announces.
 type upload struct {
 	id         dfs.ChunkID
-	partner    dfs.ChunkID // see protocol.HeaderPartner; 0 for none
+	partner    dfs.ChunkID // another shard of the stripe, whose disk to avoid; 0 for none
 	size       int64
 	crc        dfs.Checksum // unless trailed
 	trailed    bool         // the checksum follows the data, in an accesstoken.Trailer
 	pipeline   []dfs.NodeID // to forward to, in order
 	trace      string       // "" for none
-	signatures string       // of the sender, for this node and for each of the pipeline
+	signatures string       // the sender's proofs of access: for this node, and for each of the pipeline
 }
 
 func (s *server) parseUpload(r *http.Request) (upload, error) {
@@ -101,16 +101,19 @@ func (s *server) putChunk(w http.ResponseWriter, r *http.Request) error {
 	}
 	body := s.newIntake(w, r, up)
 	defer body.close()
+	// A chunk of one block is received into memory. So is one that the store packs into a segment, unless it has a
+	// partner, because only putLarge chooses the disk.
 	put := s.putLarge
 	if up.size <= dfs.BlockSize || up.partner == 0 && s.store.Packs(up.size) {
 		put = s.putSmall
 	}
-	below, err := put(r, up, body)
+	below, err := put(r, up, body) // below: the results of the following nodes
 	if err != nil {
 		return err
 	}
+	// A direct upload without a pipeline may be a lost shard from the off-site copy, whose sender knows no partner.
 	if up.size > dfs.BlockSize && len(up.pipeline) == 0 && r.Header.Get(protocol.HeaderForwarded) == "" {
-		s.store.SweepChunk(up.id, false) // it may be a lost shard from the off-site copy, whose sender knows no partner
+		s.store.SweepChunk(up.id, false) // checks that it shares no disk with another shard of its stripe
 	}
 	s.metrics.forwardFailures.Add(float64(len(below.failed)))
 	protocol.WriteJSON(w, http.StatusCreated, protocol.ChunkReply{
@@ -148,13 +151,13 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (result, err
 		s.buffers.Put(buffer)
 		return result{}, err
 	}
-	writer, err := s.store.CreateApart(up.id, up.partner, up.size, false)
+	writer, err := s.store.CreateApart(up.id, up.partner, up.size, false) // false: not in the disk's reserve
 	if err != nil {
 		s.buffers.Put(buffer)
 		return result{}, err
 	}
 	defer writer.Abort()
-	down, err := s.forward.follow(r.Context(), up, writer)
+	down, err := s.forward.follow(r.Context(), up, writer) // forwards while the chunk is written
 	if err != nil {
 		return result{}, err
 	}
@@ -185,6 +188,7 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (result, err
 		return result{}, err
 	}
 	below := down.wait() // the next node gets its bytes from the cache
+	// Config.Cache may keep a large chunk in the page cache only on the first node of its pipeline, or on none.
 	if up.size >= dfs.LargeChunk && !s.cache.keeps(r.Header.Get(protocol.HeaderForwarded) == "") {
 		writer.Uncache()
 	}
@@ -197,7 +201,7 @@ func (s *server) putSmall(r *http.Request, up upload, body *intake) (result, err
 	if err := body.begin(up.size); err != nil {
 		return result{}, err
 	}
-	class, _ := slices.BinarySearch(wholeSizes[:], up.size)
+	class, _ := slices.BinarySearch(wholeSizes[:], up.size) // the smallest buffer that fits
 	buffers := &s.wholeBuffers[class]
 	buffer := buffers.Get().(*[]byte)
 	data := (*buffer)[:up.size]
@@ -238,9 +242,9 @@ type intake struct {
 
 	started time.Time
 	set     time.Time // when the read deadline was last set
-	moved   int64
-	first   [1]byte
-	ahead   int // bytes in first
+	moved   int64     // bytes of the body that fill has delivered
+	first   [1]byte   // the byte that begin has read ahead
+	ahead   int       // 1 while first is not delivered, else 0
 }
 
 func (s *server) newIntake(w http.ResponseWriter, r *http.Request, up upload) *intake {
@@ -271,7 +275,7 @@ func (b *intake) fill(piece []byte) error {
 			return err
 		}
 		if b.slot != nil {
-			b.slot.waits()
+			b.slot.waits() // waiting for the client, so this request may be cut off
 		}
 		n, err := b.r.Body.Read(rest)
 		rest = rest[n:]

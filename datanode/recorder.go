@@ -16,11 +16,11 @@ import (
 // sendfile working.
 type recorder struct {
 	http.ResponseWriter
-	status int
+	status int // 0 until the header is written
 	body   *body
-	cork   *corked
-	limit  time.Duration // for the rest of the body, and for the response; transfers extend it piece by piece
-	pass   enrolment.Pass
+	cork   *corked        // buffers output, so that a header and a small body go out in one write
+	limit  time.Duration  // for the rest of the body, and for the response; transfers extend it piece by piece
+	pass   enrolment.Pass // the result of authorizing the request
 }
 
 // record wraps the writer and the body of a request. The handler must use the request that it returns.

@@ -46,14 +46,14 @@ type server struct {
 	limits      Limits
 	cache       Cache
 	store       *chunkstore.Store
-	gate        *gate
-	standing    *standing
-	enrolment   *enrolment.Enrolment
+	gate        *gate                // counts running requests; closed at shutdown
+	standing    *standing            // whether the NameNodes accept this node
+	enrolment   *enrolment.Enrolment // authorizes requests
 	forward     *forwarder
 	maintenance *maintenance.Worker
-	layouts     *layouts
-	losses      *lossReports
-	decoder     *stripe.Node
+	layouts     *layouts     // cached stripes, for degraded reads
+	losses      *lossReports // which failed disks the NameNodes know of
+	decoder     *stripe.Node // reconstructs chunks from their stripes
 	inspector   *inspect.Inspector
 	metrics     *metrics
 	log         hclog.Logger
@@ -65,14 +65,14 @@ type server struct {
 
 	budget        *admission.Budget          // of memory for what others send and do not take
 	writes        [dfs.MaxReplication]*slots // indexed by the number of nodes that follow in the pipeline
-	reads         *slots
-	decodes       *slots
-	arrivals      arrivals
-	gathering     *admission.Slots
-	confirmations *slots
-	separations   *slots
-	queries       *slots
-	assemblies    *slots
+	reads         *slots                     // for GETs
+	decodes       *slots                     // for GETs that reconstruct a chunk
+	arrivals      arrivals                   // wakes those who wait for an upload to be durable
+	gathering     *admission.Slots           // for downloads that buffer their TLS records
+	confirmations *slots                     // for verifying a replica before another node removes its own
+	separations   *slots                     // for moving two shards of a stripe to different disks
+	queries       *slots                     // for StatChunks and Reach
+	assemblies    *slots                     // for protocol.Assemble
 	buffers       sync.Pool                  // of *[transferBuffer]byte
 	wholeBuffers  [len(wholeSizes)]sync.Pool // of *[]byte
 }
@@ -222,7 +222,7 @@ func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 		return
 	}
 	defer s.gate.leave()
-	if r.ContentLength == 0 { // or else it is served when its body is here
+	if r.ContentLength == 0 { // with a body, the connection counts as busy only when that has come
 		admission.ConnectionOf(r.Context()).Busy()
 	}
 	started := time.Now()
@@ -233,6 +233,7 @@ func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 		recorder.finish()
 		took := time.Since(started)
 		s.metrics.responded(e.Pattern, recorder.status, took)
+		// Background work slows down while clients keep the node busy.
 		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
 			s.maintenance.ServedClient(took)
 		}

@@ -26,9 +26,9 @@ const (
 // between crossing pipelines, a node has separate slots for each number of following nodes: an upload with two
 // nodes to go waits only for a slot of uploads with one to go.
 type slots struct {
-	slots   *admission.Slots
-	count   int
-	timeout time.Duration
+	slots   *admission.Slots // does the counting and the queueing
+	count   int              // of all slots
+	timeout time.Duration    // how long a request waits for one
 
 	mu      sync.Mutex
 	resting map[string]*list.List // of *slot, by address, the longest first; guarded by mu
@@ -76,7 +76,7 @@ func (s *slots) wait(ctx context.Context, address string) error {
 		began := time.Now()
 		err = s.slots.Wait(ctx, address, min(left, cutInterval))
 		if pause := min(left, cutInterval) - time.Since(began); err != nil && pause > 0 {
-			select { // too many wait already
+			select { // Wait has failed early, because too many wait already; do not spin
 			case <-ctx.Done():
 			case <-time.After(pause):
 			}
@@ -103,7 +103,8 @@ func (s *slots) cutResting(address string) {
 	s.cutOldest(most)
 }
 
-// cutOldest is called with mu held.
+// cutOldest cuts off the first request of a list, if that has rested for restingTime, and tells whether it did. The
+// caller holds mu.
 func (s *slots) cutOldest(of *list.List) bool {
 	if of == nil {
 		return false
@@ -137,7 +138,7 @@ func (t *slot) moves() {
 	t.leave()
 }
 
-// leave is called with of.mu held.
+// leave takes the request out of the list of resting ones. The caller holds of.mu.
 func (t *slot) leave() {
 	if t.rest == nil {
 		return

@@ -91,7 +91,7 @@ func inOwnWords(rejection error) error {
 	return dfs.Errorf(code, "%s%w", why, dfs.Private(rejection, ""))
 }
 
-// standstill returns which work of this node stands still, or nil.
+// standstill returns an error if the watchdog finds the heartbeat or the maintenance loop stuck, and else nil.
 func (s *standing) standstill() error {
 	if s.progress == nil {
 		return nil

@@ -11,9 +11,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file answers questions about the node: which chunks it holds, who it is, what it reaches, and its health.
+
 // statChunks tells which of the requested chunks are held durably. It fails if that is not known yet for one of
-// them. The request may also ask it to wait for an upload (Await), to read the chunks again (Verify), or to put
-// two shards on different disks (Partner).
+// them. The request may also ask it to wait for an upload (Await), to read the chunks again (Verify), or to put the
+// chunk and another shard of its stripe on different disks (Partner).
 func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	var request protocol.StatChunksRequest
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
@@ -88,7 +90,7 @@ func readBody(w http.ResponseWriter, r *http.Request, route protocol.Route, acco
 	return body.ReadAll()
 }
 
-// The levels of disk and wire that this version reads and writes.
+// The range of cluster feature levels, and so of disk and wire formats, that this version reads and writes.
 const (
 	minLevel = 1
 	maxLevel = 13
@@ -129,9 +131,9 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 // health is bad when a person has to do something before this node works.
 // While some directories serve it does work, and the response names the others.
 func (s *server) health(w http.ResponseWriter, _ *http.Request) error {
-	err := s.standing.ill()
-	reading := s.store.Ready()
-	reason, obstacle := s.store.Obstacle()
+	err := s.standing.ill()                // refused by the NameNodes, or stuck
+	reading := s.store.Ready()             // not nil while the directories are being loaded
+	reason, obstacle := s.store.Obstacle() // why the store takes no new chunks
 	if err == nil {
 		err = obstacle
 		if code := dfs.CodeOf(err); code == dfs.NoSpace || code == dfs.Unavailable {

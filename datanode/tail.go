@@ -35,10 +35,12 @@ func wholeTail(data []byte) *tail {
 	return &tail{data: bytes.NewReader(data), memory: data, size: size, available: size, changed: make(chan struct{})}
 }
 
+// follow returns a reader from the beginning. The guard ends the forwarded PUT after limit without progress.
 func (t *tail) follow(ctx context.Context, guard *peer.StallGuard, limit time.Duration) *tailReader {
 	return &tailReader{ctx: ctx, tail: t, guard: guard, limit: limit}
 }
 
+// grow makes n more bytes readable, and wakes the reader.
 func (t *tail) grow(n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -146,7 +148,7 @@ func (r *tailReader) await() (available int64, err error) {
 		}
 		select {
 		case <-changed:
-		case <-time.After(r.limit / 2):
+		case <-time.After(r.limit / 2): // tell the guard of progress well before its limit
 		case <-r.ctx.Done():
 			return 0, r.ctx.Err()
 		}

@@ -40,7 +40,7 @@ func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []VolumeRe
 	mine.Role = dfs.RoleDataNode
 	mine.Incarnation++
 	records, err = set.begin(mine, found)
-	set.recordKinds()
+	set.recordKinds() // tells each disk whether there is a hard disk
 	return mine, records, err
 }
 
@@ -60,8 +60,9 @@ func (set *volumeSet) lookAt() (attachment, error) {
 			v.id = doc.Volume
 			found.known[v] = true
 			found.say = append(found.say, FoundIdentity{Dir: v.Dir, IdentityDocument: doc})
-		case errors.Is(err, fs.ErrNotExist):
-			// It is new, or was this node's: setAside tells.
+		case errors.Is(err, fs.ErrNotExist): // no identity.json
+		// The directory is new, or its disk is not mounted: setAside decides. These fail the start: the directory is
+		// in use, the process lacks resources, or there is no other directory.
 		case dfs.CodeOf(err) == dfs.Conflict, disk.IsShortage(err), len(set.volumes()) == 1:
 			return found, err
 		default:
@@ -108,7 +109,7 @@ func (v *volume) mayUse() (*owner.Directory, error) {
 // setAside takes out of service each directory that the last start listed (in before) but whose identity is
 // missing or unreadable now. Otherwise a new directory would be made where a disk should be mounted.
 func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
-	unseen := make(map[string]string) // IDs by directory
+	unseen := make(map[string]string) // IDs of the last start's volumes that were not found, by directory
 	for _, record := range before {
 		here := func(v *volume) bool { return found.known[v] && v.id == record.ID }
 		if !slices.ContainsFunc(set.volumes(), here) {
@@ -126,16 +127,16 @@ func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
 		fault, id := found.faults[v], unseen[path]
 		delete(unseen, path)
 		switch {
-		case id == "" && fault != nil:
+		case id == "" && fault != nil: // unreadable, and not listed at the last start
 			return fault
 		case id == "":
 			continue // it is new
-		case fault == nil:
+		case fault == nil: // listed, but without identity.json
 			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it, or abandon it: start a server with --drop-data-dir, a separate daemon once without this directory", v.Dir, IdentityFile)
 		}
 		v.id = id
-		v.absence.away.Store(true)
-		v.Leave(fault)
+		v.absence.away.Store(true) // take it back when it returns
+		v.Leave(fault)             // out of service
 		v.Log.Error("a data directory is out of service", "error", fault)
 	}
 	for dir, id := range unseen {
@@ -200,7 +201,7 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]VolumeRecord, er
 			}
 			failure = err
 			allReadOnly = allReadOnly && disk.Scarcity(err) == disk.ReadOnly
-			if disk.Scarcity(err) == "" { // or else a probe writes it when there is room
+			if disk.Scarcity(err) == "" { // a full or read-only disk gets it from a later probe
 				v.Fail("write "+IdentityFile, err)
 			}
 			continue
@@ -313,7 +314,7 @@ func (v *volume) makeDirectories(isNew bool) error {
 	}
 	dir, err := filepath.Abs(v.Dir)
 	if err == nil {
-		err = v.Settle(dir)
+		err = v.Settle(dir) // fsyncs the parent
 	}
 	if err != nil {
 		return disk.Unreadable(v.Dir, err)

@@ -36,8 +36,8 @@ const (
 
 // balancer is the state of the disk balancer. Store.managing guards all but enabled.
 type balancer struct {
-	enabled   atomic.Bool
-	active    bool
+	enabled   atomic.Bool // see SetBalancing
+	active    bool        // a gap was above balanceStart, and one is still above balanceStop
 	passes    map[route]balancePass
 	estimated time.Time // when volume.toBalance was computed
 }
@@ -67,7 +67,8 @@ func (u usages) gap(r route) float64 {
 	return min(inChunks, inFreeSpace)
 }
 
-// bytesFor returns how many bytes must move along a route to narrow its gap by a share.
+// bytesFor returns how many bytes must move along a route to narrow its gap by a share. Each byte counts twice: it
+// empties the source by 1/capacity, and fills the target by 1/capacity.
 func (u usages) bytesFor(r route, share float64) float64 {
 	return share / (1/u[r.from].capacity + 1/u[r.to].capacity)
 }
@@ -82,11 +83,12 @@ func (u usages) widest(routes []route, threshold float64) (widest route, ok bool
 	return widest, ok
 }
 
-// estimate balances the figures in u, and returns how many bytes have left each volume.
+// estimate simulates balancing, narrowing a gap by 0.01 at a time, and returns how many bytes would leave each
+// volume. It changes the figures in u.
 func (u usages) estimate(routes []route) map[*volume]float64 {
 	const resolution = 0.01
 	leaving := make(map[*volume]float64)
-	for range 100 * len(u) {
+	for range 100 * len(u) { // a bound: 1/resolution steps for each volume
 		r, ok := u.widest(routes, balanceStop)
 		if !ok {
 			break
@@ -140,6 +142,7 @@ func (s *Store) balanceStep(ctx context.Context) bool {
 	return true
 }
 
+// showToBalance publishes the estimate for VolumeStatus.ToBalance; nil clears it.
 func (s *Store) showToBalance(leaving map[*volume]float64) {
 	for _, v := range s.listed() {
 		v.toBalance.Store(int64(leaving[v]))
@@ -197,9 +200,9 @@ func (s *Store) suitsBalancing(r route) bool {
 func (s *Store) advance(ctx context.Context, r route, pass balancePass, limit int64) balancePass {
 	chunks := s.nextFiles(r.from, pass.after, drainStepChunks)
 	switch {
-	case len(chunks) == 0 && pass.moved:
+	case len(chunks) == 0 && pass.moved: // the pass was useful, so another begins
 		return balancePass{}
-	case len(chunks) == 0:
+	case len(chunks) == 0: // nothing could move
 		return balancePass{resume: time.Now().Add(balanceRest)}
 	}
 	err := s.moveAlong(ctx, r, &pass, chunks, limit)
@@ -216,7 +219,7 @@ func (s *Store) advance(ctx context.Context, r route, pass balancePass, limit in
 // moveAlong moves the first of some chunks, until that is enough for one step. It passes over chunks
 // that are too large, and shards whose stripe has another shard on the target.
 func (s *Store) moveAlong(ctx context.Context, r route, pass *balancePass, chunks []Info, limit int64) error {
-	stripes, err := s.askLeader(ctx, chunks)
+	stripes, err := s.askLeader(ctx, chunks) // which chunks must stay on different disks
 	if err != nil {
 		return err
 	}

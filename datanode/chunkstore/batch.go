@@ -39,7 +39,7 @@ func (s *Store) PutTogether(chunks []Small) []error {
 		return errs
 	}
 	v := s.volumes()[disks[0].Index]
-	v.Expect(size)
+	v.Expect(size)                  // counts as load on the disk until Done
 	last := claimed[len(claimed)-1] // writes end in their order
 	last.Done = func() { v.Expect(-size); release() }
 	task, err := v.segments.Write(claimed...)
@@ -50,10 +50,10 @@ func (s *Store) PutTogether(chunks []Small) []error {
 	hangs := task.Wait(disk.WriteTimeout) != nil
 	for i, w := range writes {
 		switch {
-		case w == nil:
+		case w == nil: // left out; stays ErrAlone
 		case hangs:
 			errs[i] = disk.Unanswered(w.ID)
-		case dfs.CodeOf(w.Err) != dfs.NoSpace:
+		case dfs.CodeOf(w.Err) != dfs.NoSpace: // after NoSpace it stays ErrAlone, since Put tries other disks
 			errs[i] = w.Err
 		}
 	}
@@ -78,9 +78,9 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 		case !isShortRecord(e) || e.Size > limit:
 			errs[i] = ErrAlone
 		case s.volumes()[e.Volume].segments.ReadNow(e.Record(id), e.Segment, buffer) == nil:
-			s.volumes()[e.Volume].ReadWell()
+			s.volumes()[e.Volume].ReadWell() // resets the disk's count of failed reads
 			data[i] = bytes.Clone(buffer.Data(e.Size))
-		default:
+		default: // not in the page cache, or not intact there
 			cold, errs[i] = append(cold, i), ErrAlone
 		}
 	}
@@ -117,11 +117,11 @@ func (s *Store) readCold(ids []dfs.ChunkID, cold []int, limit uint32, data [][]b
 			begun++
 		}
 	}
-	for late := time.After(coldTimeout); begun > 0; begun-- {
+	for timeout := time.After(coldTimeout); begun > 0; begun-- {
 		select {
 		case note := <-notes:
 			note()
-		case <-late:
+		case <-timeout:
 			return
 		}
 	}

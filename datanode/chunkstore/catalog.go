@@ -56,7 +56,7 @@ func (c *catalog) install(found *inventory.Inventory, lost []dfs.ChunkID, disks 
 			found.RemoveAll(d.Index)
 		}
 	}
-	found.Begin()
+	found.Begin() // what was found counts as reported already
 	c.inventory.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
 		found.Add(id, e)
 		return true
@@ -176,7 +176,7 @@ func (c *catalog) addPacked(writes []*segment.Write, on *disk.Disk) {
 		switch {
 		case rejection != nil:
 			w.Err = rejection
-		case w.Moves():
+		case w.Moves(): // by compaction, within the volume
 			if !c.inventory.Move(w.ID, w.From, w.At) {
 				w.Err = notHeld(w.ID)
 			}
@@ -383,7 +383,7 @@ func (c *catalog) Totals() Totals {
 func (c *catalog) Report(limit int) *Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.admitted != nil {
+	if c.admitted != nil { // still loading
 		return new(Report) // a count and a digest of a part would mean nothing
 	}
 	return c.inventory.Report(limit)

@@ -83,22 +83,22 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 		case c.unready != nil:
 			errs[i] = c.unready
 			continue
-		case busy, held && (!e.Packed() || !volumes[e.Volume].Responds()):
+		case busy, held && (!e.Packed() || !volumes[e.Volume].Responds()): // Remove must handle these
 			errs[i] = ErrAlone
 			continue
 		case !held:
 			errs[i] = notHeld(id)
 			continue
 		}
-		p := batches[e.Volume]
-		if p == nil {
-			p = &removalBatch{volume: volumes[e.Volume], claim: make(chan struct{})}
-			batches[e.Volume] = p
+		batch := batches[e.Volume]
+		if batch == nil {
+			batch = &removalBatch{volume: volumes[e.Volume], claim: make(chan struct{})}
+			batches[e.Volume] = batch
 		}
-		c.claims[id] = p.claim
+		c.claims[id] = batch.claim
 		c.inventory.Remove(id)
 		removals[i] = &leaving{id: id, entry: e}
-		p.removals = append(p.removals, removals[i])
+		batch.removals = append(batch.removals, removals[i])
 	}
 	return removals, batches
 }

@@ -30,6 +30,12 @@
 //   - A chunk is held when it is in the catalog. A file on a disk that the catalog does not list is not held.
 //   - A claim is the lock on one chunk ID.
 //   - A volume serves, or is in service, as long as its chunks count as held; see disk.Disk.
+//   - A volume is steady unless its disk has failed, hangs or is read-only; a full one is steady.
+//   - The reserve is the space that each disk keeps free. Only writes that free space or save data may use it.
+//   - A short record is a packed chunk of one block, a long record one of several blocks.
+//   - A spare is a second copy of a chunk on this node, which is not held.
+//   - A pair is two shards of one erasure-coded stripe on this node; each is the partner of the other.
+//   - To hurry is to ask for an early heartbeat.
 //   - The incarnation counts the starts of the node; see Identity.
 //
 // # A data directory

@@ -35,7 +35,7 @@ const (
 type drainState struct {
 	after      dfs.ChunkID          // the last chunk that this pass has tried
 	unreadable map[dfs.ChunkID]bool // chunks that the disk has refused once
-	problem    atomic.Value         // string: why the last step has failed
+	problem    atomic.Value         // string: why the last step has failed; "" if it has not
 
 	shedState
 }
@@ -69,8 +69,8 @@ func (s *Store) DrainDirs(ctx context.Context, pace func(step func())) {
 			pace(func() { progress = s.balanceStep(ctx) })
 		}
 		switch {
-		case progress:
-		case len(draining) > 0:
+		case progress: // the next step follows at once
+		case len(draining) > 0: // a drain is held up
 			_ = dfs.Sleep(ctx, drainRetry) // the loop looks at ctx
 		default:
 			select {
@@ -101,7 +101,7 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 		err = s.moveOrShed(ctx, v, chunks)
 	case !s.settleSpares(ctx, v): // one of them may turn out to be needed
 		return false
-	case v.Load().Writers == 0 && s.sealIfEmpty(v.Index):
+	case v.Load().Writers == 0 && s.sealIfEmpty(v.Index): // empty, and from now on it takes no chunk
 		err = s.finishDrain(ctx, v)
 	default: // chunks were still being written, or could not be moved
 		v.drain.after = 0
@@ -135,7 +135,7 @@ func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error
 	if v.drain.peers != nil && isNoSpace(err) {
 		err = s.shed(ctx, v, chunks)
 	}
-	if s.staysOnItsDisk(v) && v.Steady() == nil {
+	if s.staysOnItsDisk(v) && v.Steady() == nil { // the chunks move within one file system
 		s.compact(ctx, v) // or packed chunks would take their space twice until the drain ends
 	}
 	if s.tally(v.Index).Count < before {
@@ -167,7 +167,8 @@ func (s *Store) nextToMove(v *volume) (chunks []found) {
 
 // finishDrain removes a volume that is empty and takes no chunks any more.
 func (s *Store) finishDrain(ctx context.Context, v *volume) error {
-	v.segments.Expire(time.Now().Add(time.Hour))
+	v.segments.Expire(time.Now().Add(time.Hour)) // a time in the future expires the whole trash
+	// Compact until the segments stop shrinking.
 	for before := int64(-1); v.segments.Status().Bytes != before && v.Steady() == nil; {
 		before = v.segments.Status().Bytes
 		s.compact(ctx, v) // deletes one segment, since nothing lives in it
@@ -176,14 +177,14 @@ func (s *Store) finishDrain(ctx context.Context, v *volume) error {
 	s.erasing.Store(v)
 	defer s.erasing.Store(nil)
 	s.retireAndErase(v)
-	for told := false; ; told = true {
+	for logged := false; ; logged = true {
 		err := s.config.Registry.Remove(ctx, v.Dir)
 		if err == nil {
 			v.Log.Info("the data directory is drained and removed")
 			return nil
 		}
 		v.drain.problem.Store("it is empty, but that could not be saved: " + dfs.MessageOf(err))
-		if !told {
+		if !logged {
 			v.Log.Warn("the removal of the data directory cannot be saved, and is tried again", "error", err)
 		}
 		if dfs.Sleep(ctx, drainRetry) != nil {
@@ -192,6 +193,7 @@ func (s *Store) finishDrain(ctx context.Context, v *volume) error {
 	}
 }
 
+// retireAndErase ends the use of a drained volume, and deletes the store's files in it.
 func (s *Store) retireAndErase(v *volume) {
 	select {
 	case <-s.retire(v):
@@ -224,11 +226,11 @@ func (v *volume) erase() error {
 			return err
 		}
 	}
-	quarantined := v.removeIfThere(v.files.QuarantineDir())
+	quarantineErr := v.removeIfThere(v.files.QuarantineDir())
 	if err := v.removeIfThere(v.identityPath()); err != nil {
 		return err
 	}
-	return errors.Join(quarantined, v.SyncDir(v.Dir))
+	return errors.Join(quarantineErr, v.SyncDir(v.Dir))
 }
 
 func (v *volume) removeIfThere(path string) error {

@@ -18,24 +18,24 @@ func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent)
 	}
 	kept := new(inventory.Inventory)
 	var best found
-	held := false
+	haveBest := false // best is set
 	for next := range merged(lists) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if held && next.id == best.id {
+		if haveBest && next.id == best.id {
 			var spare found
 			best, spare = set.rank(best, next)
 			set.volumes()[spare.Volume].addSpare(spare)
 			continue
 		}
-		if held {
+		if haveBest {
 			kept.Load(best.id, best.Entry)
 		}
 		best = next
-		held = true
+		haveBest = true
 	}
-	if held {
+	if haveBest {
 		kept.Load(best.id, best.Entry)
 	}
 	return kept, nil
@@ -67,7 +67,7 @@ func (set *volumeSet) rank(first, second found) (preferred, other found) {
 	onA, onB := a.Status(), b.Status()
 	var swap bool
 	switch {
-	case first.Info(first.id) != second.Info(second.id):
+	case first.Info(first.id) != second.Info(second.id): // different content: keep the order
 	case (onA.Failure == nil) != (onB.Failure == nil):
 		swap = onB.Failure == nil
 	case a.Draining() != b.Draining():
@@ -86,7 +86,7 @@ func sameFileSystem(a, b disk.Status) bool { return a.FileSystem != "" && a.File
 // dropCopy deletes a copy that is not held, after the held one was found good.
 func (set *volumeSet) dropCopy(f found) {
 	v := set.volumes()[f.Volume]
-	err := v.settling("delete a second copy", func() error { return v.throwAway(f.id, f.Entry, 0) })
+	err := v.settling("delete a second copy", func() error { return v.throwAway(f.id, f.Entry, 0) }) // 0: no trash
 	if err == nil {
 		return
 	}

@@ -55,7 +55,7 @@ func (v *volume) lookup(id dfs.ChunkID) (inventory.Entry, error) {
 			return (*packed)[at].Entry, nil
 		}
 	}
-	if !v.Reads() {
+	if !v.Reads() { // a read of this disk hangs
 		return inventory.Entry{}, errLoading
 	}
 	var info Info
@@ -66,7 +66,7 @@ func (v *volume) lookup(id dfs.ChunkID) (inventory.Entry, error) {
 	switch {
 	case err == nil:
 		return inventory.Entry{Size: uint32(info.Size), CRC32C: info.CRC32C, Volume: v.Index}, nil
-	case disk.IsMissing(err) && packed != nil:
+	case disk.IsMissing(err) && packed != nil: // neither a file nor in the segments
 		return inventory.Entry{}, notHeld(id)
 	}
 	return inventory.Entry{}, errLoading
@@ -107,7 +107,7 @@ func (set *volumeSet) mayWriteChunk(id dfs.ChunkID) error {
 // and else like Ready.
 func (set *volumeSet) Find(id dfs.ChunkID) (Info, error) {
 	e, err := set.lookup(id)
-	if err != nil || e.Packed() || e.At != 0 {
+	if err != nil || e.Packed() || e.At != 0 { // At == 0: see volume.lookup
 		return e.Info(id), err
 	}
 	// The file was found by its name, which the last process may not have made durable.

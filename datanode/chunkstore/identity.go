@@ -40,7 +40,7 @@ func (s *identityState) SetClusterID(id dfs.ClusterID) error {
 	switch bound.ClusterID {
 	case id:
 		return nil
-	case "":
+	case "": // not bound yet: bind it below
 	default:
 		return dfs.Errorf(dfs.WrongCluster, "the data directory %s belongs to cluster %s, the NameNode to cluster %s; correct the NameNode addresses, or choose another -data-dir (on a server, give it up with --drop-data-dir)",
 			s.dirs.listed()[0].Dir, bound.ClusterID, id)
@@ -85,8 +85,8 @@ func (s *identityState) RaiseIncarnation(incarnation uint64) error {
 	return nil
 }
 
-// SetTrust notes, durably, what the node has to know of secrets at its next start. It
-// writes only what is new. It fails with Internal when no disk takes it.
+// SetTrust durably saves the node's key and the secrets that it trusts, for its next start. It writes, with a higher
+// revision, only if they have changed. It fails with Internal when no disk takes it.
 func (s *identityState) SetTrust(trust dfs.Trust) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -159,6 +159,8 @@ func (s *identityState) catchUp(v *volume) error {
 	v.saving.Lock()
 	defer v.saving.Unlock()
 	now, records := s.Identity(), *s.records.Load()
+	// The saved identity is up to date unless it has an older leader, lacks the cluster ID, or has older trust
+	// settings.
 	upToDate := !v.saved.Era().Before(now.Era()) && (v.saved.ClusterID != "" || now.ClusterID == "") && v.saved.TrustRevision() >= now.TrustRevision()
 	if upToDate && v.saved.Pairs == now.Pairs && slices.Equal(v.savedRecords, records) {
 		return nil

@@ -29,8 +29,8 @@ type Registry interface {
 	Prepare(dir string) error
 	// Add notes that a directory is in service. The kind may be "", which keeps what was noted.
 	Add(ctx context.Context, dir string, kind disk.Kind) error
-	Drain(ctx context.Context, dir string) error
-	Remove(ctx context.Context, dir string) error
+	Drain(ctx context.Context, dir string) error  // notes that its removal has begun
+	Remove(ctx context.Context, dir string) error // notes that it is removed
 	WasRemoved(ctx context.Context, dir string) (bool, error)
 }
 
@@ -118,7 +118,7 @@ func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
 		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed to write; to write to it again, repair it and restart the server; to put an empty disk in its place, remove it first", v.Dir)
 	}
 	if !v.Serves() {
-		v.absence.away.Store(true)
+		v.absence.away.Store(true) // lets reattach try even a directory that has failed
 		if err := s.reattach(ctx, v); err != nil {
 			replace := "to put an empty disk in its place, remove it first"
 			if !slices.ContainsFunc(s.listed(), (*volume).Serves) { // so the removal would be refused
@@ -126,7 +126,7 @@ func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
 			}
 			return dfs.Errorf(dfs.Conflict, "the data directory %s has failed (%w); %s; to use its chunks again, mount it", v.Dir, err, replace)
 		}
-		v = s.volumes()[len(s.volumes())-1]
+		v = s.volumes()[len(s.volumes())-1] // reattach has added a new volume in its place
 	}
 	if err := s.config.Registry.Add(ctx, v.Dir, kind); err != nil {
 		return err
@@ -169,9 +169,10 @@ func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, pee
 	defer end()
 	v := s.find(dir)
 	switch {
-	case v == nil:
+	case v == nil: // removed already (no error), or unknown
 		_, _, err := s.Dir(ctx, dir)
 		return err
+	// Nothing to do: the drain is running already, or the directory has failed and is not to be abandoned.
 	case v.Serves() && v.Draining() && peers == nil, !v.Serves() && !abandon:
 		return nil
 	case len(s.listed()) == 1:
@@ -179,12 +180,13 @@ func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, pee
 	case !v.Serves():
 		return s.abandon(ctx, v)
 	}
-	if err := s.checkSpaceFor(v); err != nil && (peers == nil || !isNoSpace(err)) {
+	if err := s.checkSpaceFor(v); err != nil && (peers == nil || !isNoSpace(err)) { // peers make up for space
 		return err
 	}
 	if err := s.checkSpaceForPairs(ctx, v); err != nil {
 		return err
 	}
+	// The checks have passed, and the drain begins.
 	if err := s.config.Registry.Drain(ctx, dir); err != nil {
 		return err
 	}
@@ -263,9 +265,9 @@ func (set *volumeSet) leavingTheirDisks(next *volume) []*volume {
 // staysOnItsDisk tells whether another directory on the file system of a volume takes chunks. A drain
 // then frees as much space as it takes.
 func (set *volumeSet) staysOnItsDisk(leaving *volume) bool {
-	own := leaving.Status()
+	leavingStatus := leaving.Status()
 	return slices.ContainsFunc(set.listed(), func(v *volume) bool {
-		return v != leaving && !v.Draining() && v.Steady() == nil && sameFileSystem(own, v.Status())
+		return v != leaving && !v.Draining() && v.Steady() == nil && sameFileSystem(leavingStatus, v.Status())
 	})
 }
 

@@ -89,7 +89,7 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 		return blameSource(err)
 	}
 	defer source.discard()
-	if source.volume != v || source.file == nil {
+	if source.volume != v || source.file == nil { // no longer here, or a short record now
 		return nil // it was removed and put anew
 	}
 	size := chunkfile.SizeOf(source.Size)
@@ -105,13 +105,14 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 	if err := s.copyData(w, source); err != nil {
 		return err
 	}
-	if err := w.file.Complete(source.CRC32C); err != nil {
+	if err := w.file.Complete(source.CRC32C); err != nil { // verifies what was read
 		return v.condemn(id, source.location, errors.New("its data does not match its checksum"))
 	}
 	release, err := s.claim(id)
 	if err != nil {
 		return err
 	}
+	// The copy was made without the claim. It is dropped if the chunk was removed or has moved meanwhile.
 	if e, err := s.entry(id); err != nil || e.Volume != v.Index || e.Location != source.location {
 		release()
 		return err
@@ -193,7 +194,7 @@ func (s *Store) movePacked(v *volume, chunks []found) error {
 		if failure = err; err != nil {
 			break
 		}
-		if w == nil {
+		if w == nil { // not held there any more, or unreadable
 			if e, err := s.entry(chunk.id); err == nil && e == chunk.Entry {
 				v.giveUpIfRefusedTwice(chunk)
 			}
@@ -216,7 +217,7 @@ func (s *Store) movePacked(v *volume, chunks []found) error {
 	var moved []*segment.Removal
 	for i, w := range writes {
 		switch {
-		case w == nil:
+		case w == nil: // the chunk stays
 		case w.Err != nil:
 			failure = cmp.Or(failure, w.Err)
 		default:
@@ -232,7 +233,7 @@ func (v *volume) deleteMovedRecords(records []*segment.Removal) error {
 		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.At, b.At))
 	})
 	return v.NewTask("delete moved chunks").Run(disk.HangTimeout, func(t *disk.Task) error {
-		v.segments.ThrowAwayAll(records, 0, t.Moved)
+		v.segments.ThrowAwayAll(records, 0, t.Moved) // 0: not into the trash
 		return nil
 	}, nil)
 }

@@ -138,9 +138,9 @@ func (s *Store) askLeader(ctx context.Context, chunks []Info) (response, error) 
 // moveRule names the chunks whose disks a move is to avoid.
 type moveRule struct {
 	response
-	avoid           []dfs.ChunkID
-	avoidIfPossible []dfs.ChunkID
-	inReserve       bool // the move may take a part of the target's reserve
+	avoid           []dfs.ChunkID // never to a disk with one of these
+	avoidIfPossible []dfs.ChunkID // to a disk with one of these only as a last choice
+	inReserve       bool          // the move may take a part of the target's reserve
 }
 
 // forDrain returns the rule for a drain. As a last resort, the chunk may join other shards of its stripe on one
@@ -203,14 +203,15 @@ func (s *Store) mayMove(id dfs.ChunkID, from, to *disk.Disk, rule moveRule) bool
 	return !slices.ContainsFunc(rule.avoid, func(other dfs.ChunkID) bool { return s.isOn(other, device) })
 }
 
-// targetsOfMove sorts the disks that take chunks by a rule. It fails if the rule excludes them all.
+// targetsOfMove splits the writable targets by a rule into the preferred disks, and those that are allowed as a last
+// choice. It fails if the rule excludes them all.
 func (s *Store) targetsOfMove(id dfs.ChunkID, from *disk.Disk, targets []*disk.Disk, rule moveRule) (preferred, allowed []*disk.Disk, err error) {
 	s.partners.mu.Lock()
 	defer s.partners.mu.Unlock()
 	excluded := false
 	for _, d := range targets {
 		switch {
-		case !d.Load().Writable:
+		case !d.Load().Writable: // no target, whatever the rule says
 		case !s.mayMove(id, from, d, rule):
 			excluded = true
 		case slices.ContainsFunc(rule.avoidIfPossible, func(other dfs.ChunkID) bool { return s.isOn(other, d.Device()) }):
@@ -313,6 +314,8 @@ func (s *Store) endWriting(id dfs.ChunkID) {
 func (s *Store) holdShard(w *Writer, info Info) error {
 	s.partners.mu.Lock()
 	defer s.partners.mu.Unlock()
+	// A pair that cannot be remembered, or that shares a disk, is left to a sweep. True marks the pairs as
+	// unchecked.
 	if !s.partners.remember(w.id, w.partner) || s.isOn(w.partner, w.volume.Device()) {
 		defer s.SweepChunk(w.id, true)
 	}

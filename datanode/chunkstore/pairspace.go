@@ -65,9 +65,9 @@ func (s *Store) checkSpaceForPairs(ctx context.Context, leaving *volume) error {
 	if !s.partners.enabled.Load() || s.staysOnItsDisk(leaving) {
 		return nil
 	}
-	oneSlot := len(freeByDevice(s.slotVolumes(leaving))) < dfs.MaxShardsPerNode
+	oneSlot := len(freeByDevice(s.slotVolumes(leaving))) < dfs.MaxShardsPerNode // too few disks for a pair
 	free := freeByDevice(s.stayingVolumes(leaving))
-	var freeSpace, emptiest int64
+	var freeSpace, emptiest int64 // free bytes of all disks, and of the one with the most
 	for _, bytes := range free {
 		freeSpace += bytes
 		emptiest = max(emptiest, bytes)

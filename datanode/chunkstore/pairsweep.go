@@ -22,9 +22,9 @@ import (
 const (
 	sweepRequested = iota // until the next report begins
 	sweepReporting        // until a report has left nothing to tell
-	sweepReady
-	sweepRunning
-	sweepStages
+	sweepReady            // until KeepPairsApart takes it
+	sweepRunning          // until the sweep ends
+	sweepStages           // the number of stages
 )
 
 const (
@@ -46,7 +46,7 @@ func pairOf(a, b dfs.ChunkID) pair { return pair{min(a, b), max(a, b)} }
 
 // sweep is a request to look for pairs on one disk.
 type sweep struct {
-	all      bool
+	all      bool          // sweep all chunks
 	chunks   []dfs.ChunkID // unless all
 	doubtful bool          // until the sweep has ended, heartbeats say that the pairs are not checked
 }
@@ -66,10 +66,10 @@ type sweeper struct {
 
 	// Of KeepPairsApart alone.
 	retryAt time.Time // zero while no retry is planned
-	warned  time.Time
+	warned  time.Time // when a pair that stays on one disk was last logged
 
-	mu      sync.Mutex // guards what follows
-	stages  [sweepStages]sweep
+	mu      sync.Mutex                  // guards what follows
+	stages  [sweepStages]sweep          // the merged requests of each stage
 	devices []uint64                    // of the volumes, at the last report
 	shared  map[dfs.ChunkID]dfs.ChunkID // the pairs that the leader relies on and that share a disk
 	queue   map[pair]struct{}           // to be separated
@@ -335,7 +335,7 @@ func (s *Store) sweepPage(ctx context.Context, page []Info) error {
 		sharesItsDisk := func(other dfs.ChunkID) bool { return s.shareADisk(chunk.ID, other) }
 		partner := siblings.Partner
 		if partner != 0 && !sharesItsDisk(partner) {
-			partner = 0
+			partner = 0 // apart already, so nothing to record
 		}
 		undecided := siblings.Undecided && slices.ContainsFunc(siblings.Others, sharesItsDisk)
 		if s.sweeper.record(chunk.ID, partner, undecided) {

@@ -18,17 +18,17 @@ import (
 type Chunk struct {
 	Info
 
-	file   *os.File // of a chunk with a file of its own, or the segment of a long record
-	start  int64    // of the data in file
-	at     int64    // position in file; negative when it is not known
-	blocks []dfs.Checksum
-	ahead  disk.ReadAhead
+	file   *os.File       // of a chunk with a file of its own, or the segment of a long record
+	start  int64          // of the data in file
+	at     int64          // position in file; negative when it is not known
+	blocks []dfs.Checksum // of each block; nil for a short record
+	ahead  disk.ReadAhead // see WillSend
 
 	data    []byte // of a short record: all of it, verified, in buffer
 	buffer  *segment.Buffer
-	buffers *sync.Pool
+	buffers *sync.Pool // where Close returns buffer
 
-	location segment.Location
+	location segment.Location // at the time of opening; tells this copy from a later one
 	volume   *volume
 }
 
@@ -135,6 +135,8 @@ func (s *Store) OpenChunk(id dfs.ChunkID) (*Chunk, error) {
 	return c, err
 }
 
+// openChunk is OpenChunk that does not count as client load. It looks the chunk up again if compaction
+// (segment.ErrGone) or a move to another volume has made the opening fail.
 func (s *Store) openChunk(id dfs.ChunkID) (*Chunk, error) {
 	for {
 		e, err := s.lookup(id)
@@ -248,14 +250,14 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	var bad disk.Damage
 	switch {
 	case errors.As(err, &bad):
-		return c.volume.condemn(id, c.location, err)
+		return c.volume.condemn(id, c.location, err) // quarantines it
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	case err != nil:
 		v.readFailed(spotOf(id, c.location), err)
 		return readError(id, err)
 	}
-	c.volume.ReadWell()
+	c.volume.ReadWell() // resets the disk's count of failed reads
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 	}
 	select {
 	case <-old.Close(old.segments.Close): // from then on its disk can be unmounted
-	default:
+	default: // a task of the old volume still hangs
 		return errors.New("its disk does not respond")
 	}
 	if err := s.lookFor(old); err != nil {
@@ -68,7 +68,7 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 	content, err := s.loadReturned(ctx, v, old)
 	if err != nil {
 		v.Close(v.segments.Close)
-		old.absence.away.Store(ctx.Err() != nil || disk.IsShortage(err))
+		old.absence.away.Store(ctx.Err() != nil || disk.IsShortage(err)) // try again only if the disk is not at fault
 		return err
 	}
 	v.compacting.Lock() // compaction would discard what is not held yet
@@ -81,8 +81,8 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 		return err
 	}
 	v.Log.Info("the data directory is back in service", "chunks", s.tally(v.Index).Count, "second_copies", len(v.spare.spares))
-	v.refreshInventory(1)
-	s.SweepPairs(true)
+	v.refreshInventory(1) // rewrites the inventory file if it lacks even one chunk file
+	s.SweepPairs(true)    // a returned shard may share a disk with its partner
 	s.wakeDrain()
 	s.Hurry()
 	return nil

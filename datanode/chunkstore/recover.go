@@ -19,9 +19,9 @@ import (
 // volumeContent is what a volume was found to have.
 type volumeContent struct {
 	volume *volume
-	packed []found // sorted; a chunk may be there twice
-	files  []found // sorted
-	lost   []dfs.ChunkID
+	packed []found       // sorted; a chunk may be there twice
+	files  []found       // sorted
+	lost   []dfs.ChunkID // found damaged
 }
 
 // Expect preallocates the list of packed chunks: growing a list of millions step by step would take twice the
@@ -83,7 +83,7 @@ func (set *volumeSet) load(ctx context.Context) {
 	}
 	set.chunks.install(held, lost, set.disks())
 	for _, v := range set.volumes() {
-		v.refreshInventory(1)
+		v.refreshInventory(1) // rewrites the inventory file if it lacks even one chunk file
 	}
 }
 
@@ -112,6 +112,8 @@ func (set *volumeSet) examineAll(ctx context.Context) ([]volumeContent, error) {
 			contents[i] = volumeContent{volume: v}
 		}
 	}
+	// One volume in service is enough. A node's only volume was not taken out of service above, so it must have no
+	// error.
 	for _, v := range set.volumes() {
 		if v.Serves() && (failure == nil || len(set.volumes()) > 1) {
 			return contents, nil
@@ -150,7 +152,7 @@ func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeConten
 	ticker := time.NewTicker(disk.LoadTimeout)
 	defer ticker.Stop()
 	before := make(map[int]int64) // signs of life
-	for others := false; len(waiting) > 0; {
+	for anyLoaded := false; len(waiting) > 0; {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -158,12 +160,12 @@ func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeConten
 			if _, awaited := waiting[r.at]; awaited {
 				delete(waiting, r.at)
 				contents[r.at], errs[r.at] = r.content, r.err
-				others = others || r.err == nil
+				anyLoaded = anyLoaded || r.err == nil
 			}
 		case <-ticker.C:
 			for i, t := range waiting {
 				moves := t.Signs()
-				if others && moves == before[i] {
+				if anyLoaded && moves == before[i] {
 					delete(waiting, i)
 					errs[i] = t.GiveUp()
 				}
@@ -184,8 +186,8 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 		return content, err
 	}
 	slices.SortFunc(content.packed, found.compare)
-	v.earlyPacked.Store(new(content.packed))
-	shards, err := v.files.LoadExcept(ctx, moved, v.chunks.wasAdmitted)
+	v.earlyPacked.Store(new(content.packed))                            // enables the lookups of early.go
+	shards, err := v.files.LoadExcept(ctx, moved, v.chunks.wasAdmitted) // one for each subdirectory
 	if err != nil {
 		return content, err
 	}

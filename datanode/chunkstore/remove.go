@@ -31,7 +31,7 @@ func (s *Store) Remove(id dfs.ChunkID) error {
 		return err
 	}
 	v := s.volumes()[e.Volume]
-	if !s.remove(id) {
+	if !s.remove(id) { // from the catalog
 		release()
 		return notHeld(id) // its directory went out of service this moment
 	}
@@ -56,7 +56,7 @@ func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
 	if err == nil || disk.IsMissing(err) || errors.Is(err, segment.ErrGone) {
 		return nil
 	}
-	if s.disks()[e.Volume].Draining() && disk.Scarcity(err) == disk.ReadOnly {
+	if s.disks()[e.Volume].Draining() && disk.Scarcity(err) == disk.ReadOnly { // a read-only disk that is being drained
 		return nil // it leaves with its disk
 	}
 	_ = s.add(id, e, s.disks()[e.Volume]) // fails when the disk is out of service, and the chunk is gone with it

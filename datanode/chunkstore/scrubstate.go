@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A scrub reads all chunks again to find damage. This file saves its position in scrub.json, so that a pass
+// continues after a restart.
+
 const (
 	scrubFile    = "scrub.json"
 	scrubFormat  = 1

@@ -81,7 +81,7 @@ func (s *Store) bytesToKeep(ctx context.Context, v *volume, limit int64) (bytes 
 		return s.tally(v.Index).Used
 	}
 	var batch []Info
-	count := func() {
+	count := func() { // adds the batch's chunks that no peer has
 		for _, chunk := range v.drain.peers.Lacking(ctx, batch) {
 			bytes += chunk.Size
 		}

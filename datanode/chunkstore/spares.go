@@ -69,7 +69,8 @@ func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
 	return true
 }
 
-// settleNext takes one step. After an error, the next call repeats the step.
+// settleNext takes one step: it settles a spare, or else a file in quarantine, or else lists the quarantine. After
+// an error, the next call repeats the step.
 func (set *volumeSet) settleNext(v *volume) error {
 	state := &v.spare
 	switch {
@@ -125,7 +126,7 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		return err
 	}
 	if intact < 0 { // a reader or the scrubber reports the held copy
-		set.drop(spare, "it is damaged")
+		set.drop(spare, "it is damaged") // into quarantine
 		return nil
 	}
 	kept := copies[intact]
@@ -140,13 +141,13 @@ func (set *volumeSet) settleClaimed(spare found) error {
 	keptIn := set.volumes()[kept.Volume].Dir
 	for i, other := range copies {
 		switch {
-		case i == intact:
-		case i < intact:
+		case i == intact: // the copy that stays
+		case i < intact: // firstIntact has found it damaged
 			set.drop(other, "it is damaged, and the copy in "+keptIn+" is not")
 		case other.Info(other.id) != kept.Info(kept.id):
 			set.drop(other, "it differs from the copy in "+keptIn)
 		default:
-			set.dropCopy(other)
+			set.dropCopy(other) // an equal copy is simply deleted
 		}
 	}
 	return nil

@@ -59,9 +59,9 @@ type Store struct {
 	*volumeSet     // the data directories, and their health and free space
 	*identityState // whose the directories are
 
-	keep     time.Duration
-	unpacked bool
-	level    atomic.Uint64 // see SetLevel
+	keep     time.Duration // Config.TrashKeep
+	unpacked bool          // Config.Unpacked
+	level    atomic.Uint64 // the cluster's feature level; 0 until SetLevel
 	buffers  *sync.Pool    // of *segment.Buffer
 	balancer balancer
 

@@ -31,8 +31,8 @@ type volumeSet struct {
 	probing  iolock.Mutex           // one Probe at a time
 	emptying iolock.Mutex           // one EmptyTrash at a time
 
-	partners *partners
-	sweeper  *sweeper
+	partners *partners // pairs of shards that must stay on different disks (pairs.go)
+	sweeper  *sweeper  // finds pairs that share a disk (pairsweep.go)
 }
 
 // slots is an immutable snapshot of the volumes, each at its Index. A new snapshot only adds volumes, so the
@@ -128,9 +128,9 @@ type VolumeStatus struct {
 	DeadBytes    int64 // of packed chunks that were removed, and are gone when their segment is compacted
 
 	Kind          disk.Kind
-	Loading       bool // the store does not know yet what it holds
-	LoadedPercent int  // of this directory, meanwhile
-	Draining      bool
+	Loading       bool   // the store does not know yet what it holds
+	LoadedPercent int    // of this directory, meanwhile
+	Draining      bool   // it is being emptied for its removal
 	DrainProblem  string // why the drain is held up; "" while it is not
 	ToBalance     int64  // an estimate of the bytes that the disk balancer will still move to other disks
 }

@@ -38,11 +38,11 @@ const InProcess = "this process"
 // Config is a DataNode, as far as its enrolment needs it.
 type Config struct {
 	ID       dfs.NodeID
-	Hosts    []string           // under which it is known
-	Secrets  credential.Secrets // empty without a secret file
-	Insecure bool
-	Kept     *dfs.Trust            // from the last run; nil for nothing
-	Keep     func(dfs.Trust) error // durably
+	Hosts    []string              // under which it is known
+	Secrets  credential.Secrets    // empty without a secret file
+	Insecure bool                  // -insecure: also serve callers without access tokens
+	Kept     *dfs.Trust            // the key and trusted secrets that the last run saved; nil for none
+	Keep     func(dfs.Trust) error // saves them durably for the next run
 	Logger   hclog.Logger
 }
 
@@ -58,14 +58,14 @@ type Enrolment struct {
 	// not be kept: no access token counts before the enrolment that tells it.
 	tlsFrom atomic.Pointer[time.Time]
 
-	trust   dfs.Trust
-	stamp   string // "" when it has to enrol
-	problem string // why it could not, while that stops nothing
+	trust   dfs.Trust // the node's key, and which secrets it trusts
+	stamp   string    // "" when it has to enrol
+	problem string    // the last failure to enrol that was logged
 }
 
 type keys struct {
 	accesstoken.Ring
-	confirmed time.Time
+	confirmed time.Time // when a leader last vouched for them; see keysLife
 }
 
 // Open makes the DataNode's key, if it has a secret file and no key yet. Errors:
@@ -241,14 +241,16 @@ type Pass struct {
 func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) {
 	mode := e.TLSIdentity().Mode
 	switch mode {
-	case dfs.ModeOpen:
+	case dfs.ModeOpen: // no secret, and -insecure
 		return Pass{}, e.admitOpenly(r, route)
-	case dfs.ModeLocal:
+	case dfs.ModeLocal: // no secret: only this machine is served
 		return Pass{}, e.count("not_local", edge.CheckLocal(r, e.config.Hosts))
 	}
 	// The metrics name no file, bucket or key, and must be readable while no NameNode is.
-	diagnosis := *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil
-	if r.TLS == nil && r.RemoteAddr != InProcess && e.refusesPlain() && route.Permission != protocol.Public && !diagnosis {
+	localMetrics := *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil
+	// A cluster that encrypts refuses plain HTTP, except within this process, for public routes, and for local
+	// metrics.
+	if r.TLS == nil && r.RemoteAddr != InProcess && e.refusesPlain() && route.Permission != protocol.Public && !localMetrics {
 		return Pass{}, e.count("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
 	}
 	var chunk dfs.ChunkID
@@ -259,11 +261,11 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	switch {
 	case errors.Is(err, accesstoken.ErrExpired):
 		return Pass{}, e.count("expired_ticket", err)
-	case !errors.Is(err, accesstoken.ErrMissing):
+	case !errors.Is(err, accesstoken.ErrMissing): // a token was shown: valid if err is nil
 		return Pass{Signature: signature}, e.count("bad_ticket", err)
-	case mode == dfs.ModeMixed:
+	case mode == dfs.ModeMixed: // no token, but -insecure
 		return Pass{}, e.admitOpenly(r, route)
-	case route.Permission == protocol.Public, diagnosis:
+	case route.Permission == protocol.Public, localMetrics:
 		return Pass{Stranger: true}, nil
 	}
 	return Pass{}, e.count("no_credentials", err)
@@ -297,6 +299,7 @@ func (e *Enrolment) ring() accesstoken.Ring {
 	return accesstoken.Ring{}
 }
 
+// count counts a rejection under a reason, unless err is nil, and returns err.
 func (e *Enrolment) count(reason string, err error) error {
 	if err != nil {
 		e.failures.WithLabelValues(reason).Inc()

@@ -24,11 +24,11 @@ type Files struct {
 	Incarnation uint64
 
 	disk   *disk.Disk
-	named  atomic.Uint64
-	shards [ShardCount]syncGroup
+	named  atomic.Uint64         // counts the names that were made up, to keep them unique
+	shards [ShardCount]syncGroup // lets the writers in one directory share an fsync
 
 	unlisted     atomic.Int64 // see Unlisted
-	loadedShards atomic.Int64
+	loadedShards atomic.Int64 // see LoadedPercent
 }
 
 // New returns the chunk files on a disk. It does no I/O.
@@ -94,8 +94,8 @@ func (c *Files) EmptyTemp() error {
 	return nil
 }
 
-// ThrowAway moves the file of a chunk with so many bytes of data into the trash. When
-// that is not possible, or not wanted, it is removed for good.
+// ThrowAway moves the file of a chunk with size bytes of data into the trash. If that fails, or keep is 0, the file
+// is removed for good.
 func (c *Files) ThrowAway(id dfs.ChunkID, size int64, keep time.Duration) error {
 	if keep > 0 {
 		name := c.newName(id)

@@ -13,7 +13,7 @@ const (
 	magic         = "DFSCHUNK"
 	formatVersion = 1
 	checksumSize  = 4
-	trailerSize   = 40
+	trailerSize   = 40 // the fixed fields after the block checksums; doc.go has their offsets
 	maxBlocks     = dfs.MaxChunkSize / dfs.BlockSize
 	maxFooterSize = maxBlocks*checksumSize + trailerSize
 )
@@ -70,7 +70,7 @@ func decodeFooter(tail []byte, length int64) (Footer, error) {
 		return Footer{}, disk.Damagef("the file has only %d bytes", length)
 	}
 	t := tail[len(tail)-trailerSize:]
-	size := binary.LittleEndian.Uint64(t[24:])
+	size := binary.LittleEndian.Uint64(t[24:]) // t: magic 0, format 8, ID 16, size 24, checksums 32 and 36
 	switch {
 	case string(t[:8]) != magic:
 		return Footer{}, disk.Damage("there is no footer at the end")

@@ -43,7 +43,7 @@ func (c *Files) SaveInventory(held iter.Seq[Info]) error {
 	switch count := (len(data) - inventoryHead) / inventoryEntry; {
 	case count < MinInventory:
 		return c.DropInventory()
-	case count > maxInventory:
+	case count > maxInventory: // too large; an older inventory is still valid
 		return nil
 	}
 	return c.disk.WriteFile(c.InventoryPath(), binary.LittleEndian.AppendUint32(data, uint32(dfs.ChecksumOf(data))))

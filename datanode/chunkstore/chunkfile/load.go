@@ -27,9 +27,9 @@ type Content struct {
 	Lost []dfs.ChunkID // damaged, and in quarantine now
 }
 
-// Load finds out what there is, directory by directory, from the files' names and
-// footers. Their data is not read: that would take hours. A file that the inventory
-// lists is not opened, but for one in each directory. Moved is called whenever the disk has answered.
+// Load finds the chunks, directory by directory, from the files' names and footers. Their data is not read: that
+// would take hours. Of the files that the inventory (a cached list; inventory.go) has, only one in each directory is
+// opened. Moved is called whenever the disk has responded, to show that it does not hang.
 func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
 	return c.LoadExcept(ctx, moved, func(dfs.ChunkID) bool { return false })
 }
@@ -137,6 +137,8 @@ func (c *Files) classify(id dfs.ChunkID, why error) (damaged bool, err error) {
 // Stat reads the footer of the file of a chunk. It fails like Open.
 func (c *Files) Stat(id dfs.ChunkID) (Info, error) { return c.examine(id, false) }
 
+// examine reads the footer of a chunk's file. Regular says that a listing has just shown a regular file, which
+// allows a cheaper open.
 func (c *Files) examine(id dfs.ChunkID, regular bool) (Info, error) {
 	open := c.disk.Open
 	if regular {

@@ -20,12 +20,12 @@ type Writer struct {
 	path  string   // of the temporary file; "" when there is none any more
 	file  *os.File // nil when closed
 
-	written int64
-	crc     dfs.Checksum // of the blocks that are complete
-	block   dfs.Checksum // of the block being filled
-	blocks  []dfs.Checksum
-	ended   bool // its Disk.Expect has been undone
-	lost    bool // a disk task hangs; that task now owns all other fields, and cleans up
+	written int64          // bytes of data so far
+	crc     dfs.Checksum   // of the blocks that are complete
+	block   dfs.Checksum   // of the block being filled
+	blocks  []dfs.Checksum // of each complete block
+	ended   bool           // it no longer counts as load on the disk; see leave
+	lost    bool           // a disk task hangs; that task now owns all other fields, and cleans up
 }
 
 // Create begins the file of a chunk with so many bytes, and takes its space. It fails
@@ -114,6 +114,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		w.Abort()
 		return 0, err
 	}
+	// Update the checksums, block by block.
 	for rest := p; len(rest) > 0; {
 		n := min(int64(len(rest)), dfs.BlockSize-w.written%dfs.BlockSize)
 		w.block = w.block.Update(rest[:n])
@@ -128,6 +129,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// over returns the error for a Writer that was published or aborted.
 func (w *Writer) over() error {
 	return dfs.Errorf(dfs.Internal, "chunk %s is not being written any more", w.id)
 }
@@ -174,6 +176,7 @@ func (w *Writer) Abort() {
 	}
 }
 
+// leave stops counting this write as load on the disk, once.
 func (w *Writer) leave() {
 	if !w.ended {
 		w.ended = true
@@ -256,7 +259,7 @@ func (w *Writer) publish() error {
 		}
 		return err
 	}
-	c.disk.WentWell(SizeOf(w.size), true)
+	c.disk.WentWell(SizeOf(w.size), true) // a disk that had refused such a write takes them again
 	c.unlisted.Add(1)
 	return nil
 }

@@ -35,10 +35,10 @@ func choose(disks []*Disk, size int64, preferred Kind) []*Disk {
 	var suited, others, full []*Disk
 	for _, d := range disks {
 		switch load := d.Load(); {
-		case !load.Writable:
+		case !load.Writable: // left out
 		case load.freeSpace < size:
 			full = append(full, d)
-		case load.crowded:
+		case load.crowded: // the first of the last resorts
 			full = slices.Insert(full, 0, d)
 		case d.Kind() == preferred:
 			suited = append(suited, d)
@@ -57,7 +57,7 @@ func drawLots(disks []*Disk) []*Disk {
 		weight float64 // 0 for the last
 	}
 	var candidates []candidate
-	sum, all := 0.0, 0
+	sum, all := 0.0, 0 // of the weights, and of the writers
 	loads := make([]Load, len(disks))
 	for i, d := range disks {
 		loads[i] = d.Load()
@@ -89,9 +89,9 @@ func drawLots(disks []*Disk) []*Disk {
 type Load struct {
 	Writable  bool
 	freeSpace int64
-	crowded   bool
-	Writers   int
-	Writing   int64
+	crowded   bool  // an SSD with a NameNode's log that is getting full; see metaPreferredPercent
+	Writers   int   // writes under way
+	Writing   int64 // their sizes together
 }
 
 // Load tells how much is being written.

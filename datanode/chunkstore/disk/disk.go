@@ -50,7 +50,7 @@ type Disk struct {
 
 	mounted   atomic.Pointer[mounted] // nil before the first Measure
 	kind      atomic.Pointer[Kind]    // see SetKind
-	besideHDD atomic.Bool
+	besideHDD atomic.Bool             // the owner also has a hard disk
 	draining  atomic.Bool
 
 	lock *os.File // held while this process uses the directory
@@ -67,13 +67,13 @@ type Disk struct {
 	last     func() error  // is done when the last task has ended
 	idle     chan struct{} // closed when closed and not busy
 	unlocked error         // what came of last and of giving the lock free; set before idle is closed
-	figures  Figures
-	short    rejection // a write that was refused although the figures allow it
-	told     Reason    // why the disk takes no files, as it was logged
-	toldAt   time.Time // when
-	silence  int       // probes on end for which the disk has not answered
-	writers  int       // files being written
-	writing  int64     // bytes that they will have
+	figures  Figures       // the free space, as last measured
+	short    rejection     // a write that was refused although the figures allow it
+	told     Reason        // why the disk takes no files, as it was logged
+	toldAt   time.Time     // when
+	silence  int           // probes on end for which the disk has not answered
+	writers  int           // files being written
+	writing  int64         // bytes that they will have
 	trash    trash
 	badReads map[Spot]struct{} // what could not be read since the last time that something could
 }

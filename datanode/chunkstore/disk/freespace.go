@@ -22,6 +22,7 @@ func (d *Disk) CreateInReserve(id dfs.ChunkID, path string, size int64) (*os.Fil
 	return d.create(id, path, size, credit)
 }
 
+// create implements CreateSized. Credit is how many bytes of the reserve the file may take.
 func (d *Disk) create(id dfs.ChunkID, path string, size, credit int64) (f *os.File, err error) {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
@@ -51,7 +52,7 @@ type Growth struct {
 	Chunk       dfs.ChunkID // that needs it, for messages
 	From, To    int64       // bytes that it has, and needs
 	Step        int64       // bytes to be taken at a time, if there are so many
-	FromReserve bool        // it gives space back in the end
+	FromReserve bool        // it may use the reserve, because it gives space back in the end
 }
 
 // Grow takes space for a file, and returns how many bytes it has. It fails with
@@ -88,7 +89,8 @@ func (d *Disk) took(size, files int64) {
 	d.figures.Files -= files
 }
 
-// HasSpace is makeRoom for a caller that does not allocate yet.
+// HasSpace fails unless size bytes and so many files fit beside the reserve. It deletes files from the trash to make
+// them fit, but allocates nothing.
 func (d *Disk) HasSpace(id dfs.ChunkID, size, files int64) error {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
@@ -105,12 +107,12 @@ func (d *Disk) makeRoom(id dfs.ChunkID, size, files int64) error {
 		d.mu.Lock()
 		now := d.figures
 		d.mu.Unlock()
-		enough := !now.CountsFiles || now.Files >= files
+		enoughInodes := !now.CountsFiles || now.Files >= files
 		switch {
-		case enough && now.Available >= size:
+		case enoughInodes && now.Available >= size:
 			return nil
-		case d.removeOldest(time.Now()):
-		case enough:
+		case d.removeOldest(time.Now()): // a file was deleted from the trash: measure again
+		case enoughInodes:
 			return dfs.Errorf(dfs.NoSpace, "the disk is full: chunk %s needs %d bytes and %d are free beyond the reserve; delete files or add a DataNode",
 				id, size, max(0, now.Available))
 		default:

@@ -89,12 +89,12 @@ func (d *Disk) learn(op Op, size int64, err error) {
 func (d *Disk) WentWell(size int64, named bool) {
 	d.mu.Lock()
 	short := d.short
-	over := short.reason != "" && size >= short.size && (named || !short.naming)
-	if over {
+	resolved := short.reason != "" && size >= short.size && (named || !short.naming)
+	if resolved {
 		d.short = rejection{}
 	}
 	d.mu.Unlock()
-	if over {
+	if resolved {
 		d.tell()
 	}
 }
@@ -110,7 +110,7 @@ func (d *Disk) lacks(size int64) Reason {
 		return ReadOnly
 	case !d.hasFiles(1):
 		return Inodes
-	case d.short.reason != "" && size >= d.short.size:
+	case d.short.reason != "" && size >= d.short.size: // a write that was no larger has been refused
 		return d.short.reason
 	case d.free() < size:
 		return Full

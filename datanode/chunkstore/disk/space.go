@@ -39,17 +39,17 @@ func (d *Disk) Measure() error {
 	if err != nil {
 		return err
 	}
-	if f.device != 0 {
+	if f.device != 0 { // 0: not known
 		f.device = d.identify(f.device)
 	}
 	reserve := d.config.Reserve
 	if reserve == 0 {
 		reserve = max(minReserve, f.Capacity/100)
 	}
-	f.lendable = reserve / 2
+	f.lendable = reserve / 2 // the rest is for whatever else shares the file system
 	f.Files -= ReservedFiles
 	d.mu.Lock()
-	if d.protectsMeta() {
+	if d.protectsMeta() { // an SSD beside hard disks keeps more space free for a NameNode's log
 		f.crowded = f.Available+d.trash.bytes <= f.Capacity/100*(100-metaPreferredPercent)
 		reserve = max(reserve, f.Capacity/100*(100-metaFullPercent))
 	}
@@ -119,7 +119,7 @@ func (d *Disk) Lendable() int64 {
 	if d.gone || d.Draining() || d.blocked() != nil || d.short.reason != "" || !d.hasFiles(1) {
 		return 0
 	}
-	lent := max(0, -d.figures.Available-d.trash.bytes)
+	lent := max(0, -d.figures.Available-d.trash.bytes) // of the reserve, already
 	return max(0, d.figures.lendable-lent)
 }
 

@@ -29,7 +29,7 @@ const (
 // the task ends.
 type Task struct {
 	disk    *Disk
-	what    string
+	what    string        // for the log and for errors
 	reading bool          // while it is overdue, further reads fail at once
 	moves   atomic.Int64  // signs of life
 	done    chan struct{} // closed by End

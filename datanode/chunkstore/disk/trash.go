@@ -38,7 +38,7 @@ func (t *trash) take(before time.Time) (trashed, bool) {
 	file := t.files[t.first]
 	t.first++
 	t.bytes -= file.size
-	if t.first > len(t.files)/2 {
+	if t.first > len(t.files)/2 { // most of the slice is dead, so free it
 		t.files, t.first = append([]trashed(nil), t.files[t.first:]...), 0
 	}
 	return file, true
@@ -71,8 +71,8 @@ func (d *Disk) EmptyTrash(before time.Time) {
 	}
 }
 
-// removeOldest removes one file from the trash, if there is one that is not
-// younger than before.
+// removeOldest removes the oldest file from the trash, unless that is younger than before. It tells whether the
+// trash has become shorter, which is also so if a file that cannot be removed was dropped from the list.
 func (d *Disk) removeOldest(before time.Time) bool {
 	d.mu.Lock()
 	file, ok := d.trash.take(before)

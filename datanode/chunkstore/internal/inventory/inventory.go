@@ -31,10 +31,10 @@ func (e Entry) Record(id dfs.ChunkID) segment.Record {
 // reported. It has no lock: its owner guards it. An empty one is ready for use.
 type Inventory struct {
 	held    table
-	used    int64 // bytes of data
-	digest  dfs.Digest
-	on      [disk.MaxDisks]Tally // what each volume has of it
-	pending btree.Map[dfs.ChunkID, change]
+	used    int64                          // bytes of data
+	digest  dfs.Digest                     // a fingerprint of the held IDs, which the NameNodes compare with theirs
+	on      [disk.MaxDisks]Tally           // what each volume has of it
+	pending btree.Map[dfs.ChunkID, change] // chunks whose state is still to be reported
 
 	// The set as the last acknowledged report left it.
 	reportedCount  int64

@@ -27,7 +27,7 @@ type Report struct {
 	More    bool  // some changes did not fit
 	Page    *Page // when one was asked for
 
-	changes []pendingChange
+	changes []pendingChange // what the report covers, for putBack
 }
 
 // change marks a chunk whose state must be reported. The report takes the latest state from the inventory. A
@@ -147,9 +147,9 @@ func (inv *Inventory) take(r *Report, taken []pendingChange, limit int) {
 		r.changes = append(r.changes, c)
 		_, held := inv.held.Get(c.id)
 		switch {
-		case held && !c.reported:
+		case held && !c.reported: // new to the reader
 			r.Count, r.Digest = r.Count+1, r.Digest.Add(c.id)
-		case !held && c.reported:
+		case !held && c.reported: // the reader believed that it was held
 			r.Count, r.Digest = r.Count-1, r.Digest.Remove(c.id)
 		}
 		list := &r.Removed

@@ -153,6 +153,7 @@ func (g *Segments) Compact(ctx context.Context) {
 		if err != nil && ctx.Err() == nil && dfs.CodeOf(err) != dfs.NoSpace {
 			g.disk.Log.Warn("a segment could not be compacted", "segment", seg.segmentName, "error", err)
 		}
+		// Continue only if the segment is gone and had long records.
 		if err != nil || g.lookup(seg.number) != nil || !seg.long { // nobody changes a segment that is gone
 			return
 		}
@@ -163,7 +164,7 @@ func (g *Segments) Compact(ctx context.Context) {
 // disk is full, it first expires the whole trash.
 func (g *Segments) worst(full bool) *segment {
 	if full {
-		g.Expire(time.Now().Add(packedTrash))
+		g.Expire(time.Now().Add(packedTrash)) // late enough for all of it
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -172,6 +173,7 @@ func (g *Segments) worst(full bool) *segment {
 		if !seg.worthCompacting(full) {
 			continue
 		}
+		// Compare dead/length without dividing. Of equal shares, more dead bytes win.
 		if best == nil || cmp.Or(cmp.Compare(seg.dead()*best.length, best.dead()*seg.length), cmp.Compare(seg.dead(), best.dead())) > 0 {
 			best = seg
 		}
@@ -189,7 +191,7 @@ func (seg *segment) worthCompacting(full bool) bool {
 		share = deadShareLong
 	}
 	switch {
-	case seg.failed, seg.waiting > 0, !seg.sealed && seg.length == headSize:
+	case seg.failed, seg.waiting > 0, !seg.sealed && seg.length == headSize: // set aside, has trash, or is new and empty
 		return false
 	case seg.live == 0:
 		return true
@@ -202,7 +204,7 @@ func (seg *segment) worthCompacting(full bool) bool {
 // compact copies what lives in a segment, and unlinks it when nothing does.
 func (g *Segments) compact(ctx context.Context, seg *segment) error {
 	d := g.disk
-	if task, err := g.End(seg.number); err != nil || task.Wait(disk.WriteTimeout) != nil {
+	if task, err := g.End(seg.number); err != nil || task.Wait(disk.WriteTimeout) != nil { // seals the tail
 		return errors.Join(err, d.Failure())
 	}
 	var records []Record
@@ -233,12 +235,12 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 			copied += r.length()
 		}
 		rest = rest[n:]
-		due := began.Add(time.Duration(float64(copied) / compactRate * float64(time.Second)))
+		due := began.Add(time.Duration(float64(copied) / compactRate * float64(time.Second))) // keeps to compactRate
 		if dfs.Sleep(ctx, time.Until(due)) != nil {
 			return ctx.Err()
 		}
 	}
-	if g.owner.Held(seg.number, records) {
+	if g.owner.Held(seg.number, records) { // a held chunk could not be moved
 		g.setAside(seg)
 		return nil
 	}

@@ -7,6 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// An index lists the records of a sealed segment. Its header has, at these offsets: magic 0, format 8, segment
+// number 12, salt 16, used length 24, count of entries 32, checksum 36. Each entry has: chunk ID 0, offset of the
+// record 8, size 12, CRC-32C of the data 16, checksum of the entry 20 (its complement if the record is removed).
+
 const (
 	indexMagic  = "DFSINDEX"
 	indexFormat = 1

@@ -45,7 +45,7 @@ type loading struct {
 
 	mu      sync.Mutex // guards what follows
 	into    catalog
-	back    map[string]struct{}      // which directories have got chunks that were brought back
+	back    map[string]struct{}      // directories that have got restored chunks, and need an fsync
 	full    bool                     // the disk has no room for all of them
 	missing map[dfs.ChunkID]struct{} // those of restore that were not found
 }
@@ -122,7 +122,7 @@ func (g *Segments) list() ([]segmentName, error) {
 		text, suffix = strings.CutSuffix(strings.TrimSuffix(e.Name(), ".tmp"), indexSuffix)
 		name, ok = parseSegmentName(text)
 		switch {
-		case suffix && ok && strings.HasSuffix(e.Name(), ".tmp"):
+		case suffix && ok && strings.HasSuffix(e.Name(), ".tmp"): // a half-written index
 			g.discard(path)
 		case suffix && ok:
 			indexes = append(indexes, name)
@@ -185,8 +185,8 @@ func (l *loading) load(name segmentName, last bool, moved func()) error {
 	return l.take(seg, found, moved)
 }
 
-// keepDamaged puts what is damaged in a segment into quarantine. When the disk is
-// full or read-only it stays where it is: that is no reason not to serve the rest.
+// keepDamaged copies what is damaged in a segment into quarantine, and tells whether all of it is there. When the
+// disk is full or read-only it stays where it is: that is no reason not to serve the rest.
 func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) (kept bool, err error) {
 	g, d := l.g, l.g.disk
 	kept = true
@@ -260,7 +260,7 @@ func (l *loading) take(seg *segment, s segmentContent, moved func()) error {
 		}
 	}
 	if trash.chunks > 0 {
-		l.g.await(trash)
+		l.g.await(trash) // into the trash
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -307,7 +307,7 @@ func (g *Segments) find(name segmentName, last bool, moved func()) (segmentConte
 	if records, length, err := g.readIndex(name); err == nil {
 		return known(records, length, stat.Size()), nil
 	}
-	s, err := name.scan(diskFile{d, f}, disk.DataEnd(f, min(stat.Size(), maxSegment)), !last, moved)
+	s, err := name.scan(diskFile{d, f}, disk.DataEnd(f, min(stat.Size(), maxSegment)), !last, moved) // !last: sealed
 	if err != nil {
 		return segmentContent{}, err
 	}

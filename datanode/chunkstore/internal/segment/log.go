@@ -57,7 +57,7 @@ type batch struct {
 type logWriter struct {
 	tail      *segment // nil when a new one is needed
 	file      *os.File // of tail
-	allocated int64    // bytes of tail
+	allocated int64    // bytes of disk space that tail has
 	written   int64    // length of its file: records, and then zeros
 	buffer    []byte
 	long      bool // a long record has come: tail and all later segments have longFormat
@@ -79,7 +79,7 @@ func (g *Segments) enqueue(writes []*Write, ending *segment) (*disk.Task, error)
 	if g.next == nil {
 		g.next = &batch{task: g.disk.NewTask("write small chunks")}
 	}
-	b, starts := g.next, !g.writing
+	b, starts := g.next, !g.writing // starts: no log writer is running
 	b.writes = append(b.writes, writes...)
 	g.writing = true
 	if ending != nil {
@@ -160,7 +160,7 @@ func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 		err = g.append(writes[:n], size)
 	}
 	if fault, ok := errors.AsType[*disk.Fault](err); ok {
-		g.disk.Blame(fault)
+		g.disk.Blame(fault) // may stop all writes to the disk
 		g.giveUpTail()
 	}
 	return n, err
@@ -172,6 +172,7 @@ func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 func (g *Segments) prepare(writes []*Write) (n int, size int64, err error) {
 	l := &g.log
 	firstLong := !l.long && slices.ContainsFunc(writes, (*Write).long)
+	// Seal the tail if the format changes, the next record does not fit, or the tail has too many records.
 	if l.tail != nil && (firstLong || l.tail.length+writes[0].length() > g.Limit || len(l.tail.records) >= maxRecords) {
 		g.seal()
 	}
@@ -269,7 +270,7 @@ func (g *Segments) append(writes []*Write, size int64) error {
 		at = r.end()
 		records = append(records, r)
 		w.At = Location{l.tail.number, r.At}
-		if at == durable+size && at > l.written && size <= smallWrite {
+		if at == durable+size && at > l.written && size <= smallWrite { // the last record; see smallWrite
 			ahead := min(zerosAhead, l.allocated-at, g.Limit-at) // only space that is the segment's already
 			buffer = append(buffer, make([]byte, max(0, ahead))...)
 		}
@@ -300,7 +301,7 @@ func (g *Segments) append(writes []*Write, size int64) error {
 	l.tail.live += size
 	l.tail.long = l.tail.long || long
 	g.mu.Unlock()
-	g.disk.WentWell(size, durable == headSize)
+	g.disk.WentWell(size, durable == headSize) // the first append counts as a new file
 	return nil
 }
 
@@ -326,10 +327,10 @@ func (g *Segments) giveUpTail() {
 	}
 	seg := l.tail
 	switch {
-	case seg.length == headSize:
+	case seg.length == headSize: // no record was ever durable in it
 		g.endTail()
 		g.unlink(seg)
-	case d.Failure() == nil:
+	case d.Failure() == nil: // the disk still takes writes
 		g.seal()
 		g.settleEnd(seg)
 	default:

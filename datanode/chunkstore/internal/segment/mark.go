@@ -55,7 +55,7 @@ func (g *Segments) markSome(seg *segment, removals []*Removal) (n int) {
 		g.markIndex(seg, removals)
 	} else {
 		removals = removals[:min(len(removals), headersAtOnce)]
-		failAll(removals, disk.Damage("there is no index"))
+		failAll(removals, disk.Damage("there is no index")) // sends them to markHeaders below
 	}
 	var scanned []*Removal // what the next start finds by scanning the segment
 	for _, r := range removals {
@@ -88,7 +88,7 @@ func (g *Segments) markIndex(seg *segment, removals []*Removal) {
 		if err == nil {
 			next = (offset-indexHead)/indexEntry + 1
 			r.Removed = true
-			last := indexEntry - checksumSize
+			last := indexEntry - checksumSize // only the entry's checksum changes
 			err = d.WriteAt(f, seg.appendEntry(nil, r)[last:], offset+int64(last))
 		}
 		one.Err = err

@@ -74,7 +74,7 @@ func (n segmentName) sum(at uint32, p []byte) uint32 {
 	return uint32(dfs.ChecksumOf(place[:]).Update(p))
 }
 
-// head is the beginning of the segment.
+// head returns the header of the segment. Its offsets: magic 0, format 8, number 12, salt 16, zeros 24, checksum 28.
 func (n segmentName) head(format uint32) []byte {
 	b := append(make([]byte, 0, headSize), magic...)
 	b = binary.LittleEndian.AppendUint32(b, format)
@@ -115,7 +115,7 @@ type Record struct {
 	Removed bool // the checksum is the complement of what it was
 }
 
-// RecordSize is how long a record with so many bytes of data is.
+// RecordSize is how long a record with so many bytes of data is, rounded up to recordAlign.
 func RecordSize(size int64) int64 {
 	return (dataOffset(size) + size + recordAlign - 1) / recordAlign * recordAlign
 }
@@ -175,8 +175,8 @@ func (r Record) length() int64 { return RecordSize(int64(r.Size)) }
 
 func (r Record) end() int64 { return int64(r.At) + r.length() }
 
-// appendRecord appends the header and the data of a record. Durable is how much
-// of the segment has been fsynced.
+// appendRecord appends the header and the data of a record. Durable is how much of the segment has been fsynced. The
+// header's offsets: magic 0, size 4, chunk ID 8, CRC-32C 16, durable 20, zeros 24, checksum 28.
 func (n segmentName) appendRecord(b []byte, r Record, durable uint32, data []byte) []byte {
 	from := len(b)
 	b = append(b, recordMagic...)

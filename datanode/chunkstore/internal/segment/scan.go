@@ -39,7 +39,7 @@ func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) 
 		if err != nil {
 			return scan{}, err
 		}
-		rec, since, ok := n.decodeHeader(head, uint32(at))
+		rec, declaredDurable, ok := n.decodeHeader(head, uint32(at))
 		if zeros := w.zeros(at); zeros > 0 { // a hole, or what was allocated and never written
 			at += zeros
 			continue
@@ -49,13 +49,13 @@ func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) 
 			at += recordHead
 			continue
 		}
-		if !ok {
+		if !ok { // no header here: try the next aligned offset
 			at += recordAlign
 			gaps = widen(gaps, head, known, at)
 			continue
 		}
 		known = int64(rec.At) + recordHead
-		durable = max(durable, min(int64(since), int64(rec.At)))
+		durable = max(durable, min(int64(declaredDurable), int64(rec.At)))
 		if rec.end() > size {
 			broken = append(broken, rec)
 			at += recordHead // something may lie in what is said to be its data
@@ -83,14 +83,14 @@ func (s *scan) classify(broken []Record, gaps []gap, durable, size int64) {
 		switch {
 		case int64(rec.At) >= durable && rec.end() > size: // others may lie where its data should
 			gaps = append(gaps, gap{int64(rec.At), int64(rec.At) + recordHead})
-		case int64(rec.At) >= durable:
+		case int64(rec.At) >= durable: // never durable, so torn
 			gaps = append(gaps, gap{int64(rec.At), rec.end()})
-		case !rec.Removed:
+		case !rec.Removed: // durable once and still wanted, so damaged
 			s.damaged = append(s.damaged, rec)
 			s.end = max(s.end, min(rec.end(), size))
 		}
 	}
-	var behind []gap
+	var behind []gap // the parts of gaps beyond durable
 	for _, g := range gaps {
 		if g.from < durable {
 			s.gaps = append(s.gaps, gap{g.from, min(g.to, durable)})
