@@ -26,7 +26,7 @@ func newBackups(n *self) *backups {
 	return &backups{self: n, waiting: make(chan struct{}, maxBackups), serving: make(chan struct{}, 1)}
 }
 
-// enter waits for the caller's turn.
+// enter waits until no other caller is served. The caller must call leave.
 func (b *backups) enter(ctx context.Context) (leave func(), err error) {
 	select {
 	case b.waiting <- struct{}{}:
@@ -42,8 +42,8 @@ func (b *backups) enter(ctx context.Context) (leave func(), err error) {
 	}
 }
 
-// backupCluster sends the state as it is now, or as it is when it has come to
-// the index asked for. Applying goes on meanwhile, however slow the caller is.
+// backupCluster sends a backup of the state, once that has reached the requested log index. With the flag leader, only
+// a confirmed leader responds. Applying goes on meanwhile, however slow the caller is.
 func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 	atLeast, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {

@@ -52,13 +52,14 @@ type Config struct {
 	// Keyring unlocks or encrypts the meta-dir, and encrypts the backups; default one without a master key.
 	Keyring *encryption.Keyring
 
-	Timing            cluster.Timing
-	SnapshotThreshold uint64 // log entries; default: by the size of the last snapshot
+	Timing            cluster.Timing // Raft's timeouts
+	SnapshotThreshold uint64         // log entries; default: by the size of the last snapshot
 	SnapshotInterval  time.Duration
 	TrailingLogs      uint64        // log entries kept behind a snapshot
 	DiskTimeout       time.Duration // a write that takes longer ends the process
 
-	leader.Config // how often, how fast and how patiently a leader does its work
+	// The intervals, rates and timeouts of a leader's work.
+	leader.Config
 
 	// LocalSettings returns what this machine says about the settings of the cluster; by default nothing.
 	// Where NameNodes differ, the value that deletes least applies.
@@ -93,7 +94,7 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 
 	BackupDir   string       // where backups of the namespace are kept; "" for nowhere
-	BackupShelf backup.Shelf // when BackupDir names no directory; default that directory
+	BackupShelf backup.Shelf // the store for BackupDir, such as a bucket; default that local directory
 
 	// Memory is what the process may take in all; default admission.DefaultMemory. What
 	// bodies and responses may take follows from it.
@@ -121,8 +122,8 @@ type Config struct {
 
 	// For tests.
 	checkSpace   func() error                              // default: what the group says
-	foundingTime time.Duration                             // default: 10 minutes
-	maxLevel     uint64                                    // that it tells the other members; 0 for fsm.MaxLevel
+	foundingTime time.Duration                             // how long a group counts as new; default 10 minutes
+	maxLevel     uint64                                    // the feature level that it reports; 0 for fsm.MaxLevel
 	carry        func(http.RoundTripper) http.RoundTripper // wraps what dials others
 	wrapFSM      func(*metadir.StateMachine) raft.FSM      // wraps what Raft applies entries to
 }
@@ -179,6 +180,7 @@ func (c *Config) setDefaults() {
 	}
 }
 
+// set gives a field a default, if it is zero.
 func set[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
@@ -186,7 +188,7 @@ func set[T comparable](field *T, value T) {
 	}
 }
 
-// validate reports all faults at once.
+// validate normalizes the URLs in c, and reports all faults at once.
 func (c *Config) validate() error {
 	var faults []error
 	if _, err := dfs.ParseNodeID(string(c.ID)); err != nil {
@@ -229,7 +231,7 @@ func (c *Config) checkSecretFile() error {
 	switch {
 	case (c.CertFile == "") != (c.KeyFile == ""):
 		return dfs.Errorf(dfs.Invalid, "-tls-cert and -tls-key must be given together")
-	case c.SecretFile != "":
+	case c.SecretFile != "": // the cases below are for a missing secret
 	case c.CertFile != "":
 		return dfs.Errorf(dfs.Invalid, "-tls-cert needs -secret-file: without a secret a NameNode serves no TLS")
 	case c.AdoptSecret:
@@ -314,5 +316,5 @@ func (c *Config) StateLimit() int64 {
 	if memory == 0 {
 		memory = admission.DefaultMemory()
 	}
-	return int64(memory) / 2
+	return int64(memory) / 2 // the other half is for snapshots and requests
 }

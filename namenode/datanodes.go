@@ -18,7 +18,7 @@ import (
 type dataNodeClient struct {
 	ctx   context.Context // ends with the NameNode
 	peers *peer.Client
-	guard *api.Guard
+	guard *api.Guard // mints the access tokens with which one DataNode reads from another
 }
 
 const statTimeout = 5 * time.Second // for one DataNode to answer for up to MaxChunksPerReport chunks
@@ -50,7 +50,7 @@ func (d *dataNodeClient) askHolding(ctx context.Context, node fsm.Node, request 
 
 const assembleTimeout = time.Minute // for one DataNode to put a chunk together
 
-// Assemble is part of leader.DataNodeClient.
+// Assemble has a DataNode build a new chunk from ranges of others. It is part of leader.DataNodeClient.
 func (d *dataNodeClient) Assemble(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (info protocol.ChunkInfo, err error) {
 	ctx, cancel := context.WithTimeout(ctx, assembleTimeout)
 	defer cancel()
@@ -64,7 +64,7 @@ func (d *dataNodeClient) Assemble(ctx context.Context, node protocol.Target, req
 
 const contentTimeout = 10 * time.Second // for one DataNode to read a chunk, or a batch of small ones
 
-// Contents is part of namespace.DataNodeClient.
+// Contents has a DataNode read chunks and describe their content. It is part of namespace.DataNodeClient.
 func (d *dataNodeClient) Contents(ctx context.Context, node fsm.Node, request protocol.ContentRequest) (reply protocol.ContentReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, contentTimeout)
 	defer cancel()
@@ -72,13 +72,13 @@ func (d *dataNodeClient) Contents(ctx context.Context, node fsm.Node, request pr
 	return reply, err
 }
 
-// Examine is part of leader.DataNodeClient.
+// Examine is Contents for the leader, which may also ask about a whole stripe. It is part of leader.DataNodeClient.
 func (d *dataNodeClient) Examine(ctx context.Context, node protocol.Target, request protocol.ContentRequest) (reply protocol.ContentReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, assembleTimeout)
 	defer cancel()
 	expected := len(request.IDs)
 	if stripe := request.Stripe; stripe != nil {
-		expected = len(stripe.Shards) - stripe.Data
+		expected = len(stripe.Shards) - stripe.Data // the response describes the parity shards
 		request.Stripe = &protocol.Stripe{Data: stripe.Data}
 		for _, shard := range stripe.Shards {
 			shard.Holders = d.guard.Mint().Targets(slices.Clone(shard.Holders), accesstoken.Scope{Operation: accesstoken.Read, Chunk: shard.ID})

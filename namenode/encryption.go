@@ -55,7 +55,7 @@ func (n *self) protectMetaDir() error {
 	if n.metaDirIsNew() {
 		return n.config.Keyring.Prepare(n.config.MetaDir)
 	}
-	if err := n.config.Keyring.Mend(); err != nil {
+	if err := n.config.Keyring.Mend(); err != nil { // repairs and rotates the copies of the directory's key
 		n.logger.Warn("the key of an encrypted directory needs attention", "error", err)
 	}
 	return nil
@@ -96,8 +96,9 @@ func (n *NameNode) describeEncryption() health.Encryption {
 	return report
 }
 
-// serverProtectsBackups is false if backups/ is a mount point or a link that leads out of an
-// encrypted directory to a plain one.
+// serverProtectsBackups tells whether the backups lie in backups/ of a 'dfs server' directory, and are as well
+// protected there as the meta-dir. They are not if backups/ is a mount point or a link that leads out of an encrypted
+// directory to a plain one.
 func (c *Config) serverProtectsBackups() bool {
 	dir := filepath.Dir(c.MetaDir)
 	if !c.Server || c.BackupDir != filepath.Join(dir, "backups") {
@@ -159,7 +160,7 @@ func checkAllEncrypted(dirs []health.Directory) error {
 			faults = append(faults, dir.String()+" has lost its key, and cannot be unlocked again after a reboot")
 		case dir.Encryption.KeyFileProblem != "":
 			faults = append(faults, dir.String()+" cannot be unlocked again after a reboot: "+dir.Encryption.KeyFileProblem)
-		case dir.Encryption.Encrypted():
+		case dir.Encryption.Encrypted(): // as required
 		case dir.Encryption.Method == health.Plain:
 			faults = append(faults, dir.String()+" is plain")
 		default:

@@ -23,7 +23,7 @@ func (n *NameNode) lead(ctx context.Context, group *cluster.Group) error {
 	case <-ctx.Done():
 		return nil
 	}
-	if err := n.progress.standstill(); err != nil {
+	if err := n.progress.standstill(); err != nil { // a stalled NameNode must not lead
 		return err
 	}
 	tasks, ctx := errgroup.WithContext(ctx)
@@ -38,7 +38,7 @@ func (n *NameNode) lead(ctx context.Context, group *cluster.Group) error {
 		return err
 	}
 	l.PrepareTasks()
-	n.current.Publish(l)
+	n.current.Publish(l) // from here on, handlers see this NameNode as the leader
 	n.logger.Info("leading", "term", term)
 	n.runTasks(ctx, tasks, l)
 	err := tasks.Wait()
@@ -69,7 +69,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 	}
 	n.member.URLSettled.Store(true) // not before the state says it
 	n.settings.StoreReports(ctx)
-	if n.member.Founding() {
+	if n.member.Founding() { // a new group has no older version to go back to: raise its feature level now
 		l.Upgrade.RaiseFounded()
 	}
 	return nil

@@ -31,12 +31,12 @@ type loading struct {
 	*self
 	steps func() uint64 // grows while the load makes progress
 
-	read, size atomic.Int64 // bytes of the snapshot; 0 until its checksum is verified
-	stalled    atomic.Bool
+	read, size atomic.Int64  // bytes of the snapshot; 0 until its checksum is verified
+	stalled    atomic.Bool   // no progress for loadStandstill
 	slow       chan struct{} // closed after briefLoad
 
-	handler http.Handler // of the open NameNode; set before done is closed
-	done    chan struct{}
+	handler http.Handler  // of the open NameNode; set before done is closed
+	done    chan struct{} // closed by finish
 }
 
 func newLoading(n *self, steps func() uint64) *loading {
@@ -96,7 +96,8 @@ func (l *loading) log(ctx context.Context) {
 	}
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP waits for the load, for briefLoad from its start at most. It then passes the request to the open NameNode,
+// or reports the progress. Only a request for the identity waits until the load ends.
 func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	slow := l.slow
 	if r.URL.Path == protocol.Identity.Pattern {
@@ -116,8 +117,8 @@ func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// respond cannot know who asks, because the keys are not loaded yet. So it tells only the progress,
-// the time, the version and the count of starts.
+// respond serves a request during the load. It cannot know who asks, because the keys are not loaded yet. So it tells
+// only the progress, the time, the version and the count of starts.
 func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(protocol.HeaderNodeID, string(l.config.ID))
 	w.Header().Set(protocol.HeaderAppliedIndex, "0")

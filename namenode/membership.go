@@ -101,17 +101,18 @@ func (n *self) others() []string {
 }
 
 // membershipWatch announces this NameNode's addresses to the leader, and notices when this NameNode has been removed
-// from the group. Its announcements also check that a new leader has not been rolled back; see member.Doubts.
+// from the group. Its announcements also check that a new leader has not been rolled back; see member.Doubts. A doubt
+// is a log entry that this NameNode saw committed, and that the current leader has yet to confirm having.
 type membershipWatch struct {
 	*self
 	outcast chan struct{} // signals that another member has rejected this process
 
 	// What follows belongs to the goroutine of run.
-	wasMember  bool   // was one at some time
-	compared   bool   // -peers was compared with the membership
-	problem    string // why its announcement was refused
-	announced  bool   // in this run
-	lastLeader time.Time
+	wasMember  bool      // this NameNode was a member at some time
+	compared   bool      // -peers was compared with the membership
+	problem    string    // why its announcement was last refused, so that each reason is logged once
+	announced  bool      // the leader has accepted an announcement since the start
+	lastLeader time.Time // when a leader was last known
 }
 
 func newMembershipWatch(n *self) *membershipWatch {
@@ -149,7 +150,7 @@ func (w *membershipWatch) run(ctx context.Context) {
 			w.look(ctx)
 		case <-w.outcast:
 			w.doubt()
-			w.announce(ctx) // the leader's word is final
+			w.announce(ctx) // the leader decides whether this NameNode may go on
 		}
 	}
 }
@@ -217,9 +218,9 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 	case err == nil:
 		w.member.URLSettled.Store(true)
 		return true
-	case dfs.CodeOf(err) == dfs.Forbidden:
+	case dfs.CodeOf(err) == dfs.Forbidden: // it was removed
 		w.leaveForGood()
-	case dfs.CodeOf(err) == dfs.Conflict:
+	case dfs.CodeOf(err) == dfs.Conflict: // for example, it has lost its state
 		w.member.Fatal(err)
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		if w.problem != err.Error() {

@@ -131,7 +131,7 @@ func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
 // as drained, or as healed (its chunks were re-replicated), so that it does not keep an alarm on.
 func alarmState(node *fsm.Node) string {
 	switch {
-	case !leader.MissedByNobody(node):
+	case !leader.MissedByNobody(node): // it is up, or still needed
 		return leader.StateOf(node)
 	case node.Service == fsm.Drained:
 		return protocol.StateDrained
@@ -157,12 +157,12 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 			gauge(s.skew, skew.Seconds(), string(id))
 		}
 		for kind, took := range map[string]time.Duration{"replication": l.Repair.ScanTime(), "stripes": l.Stripes.ScanTime()} {
-			if took > 0 {
+			if took > 0 { // 0 before the first scan
 				gauge(s.scan, took.Seconds(), kind)
 			}
 		}
 		// After a restore, zeros would say that all is well before the DataNodes have reported.
-		if report := l.Repair.Surveyed(); report != nil && (len(report.Unreported) == 0 || report.Under > 0) {
+		if report := l.Repair.Surveyed(); report != nil && (len(report.Unreported) == 0 || report.Under > 0) { // the last scan
 			gauge(s.under, float64(report.Under))
 			gauge(s.missing, float64(report.Missing))
 			gauge(s.draining, float64(report.Draining))

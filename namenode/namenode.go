@@ -41,7 +41,7 @@ import (
 
 // NameNode is one NameNode of a group.
 type NameNode struct {
-	*self
+	*self           // what all parts of this package share
 	metrics         *metrics
 	apiServer       *api.Server
 	dataNodes       *dataNodeClient
@@ -53,10 +53,10 @@ type NameNode struct {
 	overview        *overview.Overview   // likewise
 	settings        *settings.Settings   // likewise
 	applied         *appliedSettings     // likewise
-	backups         *backups
-	backupScheduler *backup.Scheduler // nil when none are kept
+	backups         *backups             // serves requests for a backup
+	backupScheduler *backup.Scheduler    // nil when none are kept
 
-	progress   *progress
+	progress   *progress // the watchdog
 	inspection *nodes.Inspection
 
 	guarded chan struct{} // closed when the guard is open, which is before the namespace loads
@@ -66,14 +66,14 @@ type NameNode struct {
 
 	certificate *edge.CertFiles // the operator's; nil for none
 
-	membership *membershipWatch
-	desk       *probe.Desk // where others ask what this NameNode reaches
+	membership *membershipWatch // announces this NameNode, and notices its removal
+	desk       *probe.Desk      // where others ask what this NameNode reaches
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	serving    context.Context // ends before ctx: files are not sent to their end then
 	endServing context.CancelFunc
-	background sync.WaitGroup
+	background sync.WaitGroup // the goroutines that Close waits for
 }
 
 // New checks the configuration; nothing is opened or started yet.
@@ -160,7 +160,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if err := n.protectMetaDir(); err != nil {
 		return err
 	}
-	if err := renewal.RefuseHalfDone(n.config.MetaDir, n.config.ID); err != nil {
+	if err := renewal.RefuseHalfDone(n.config.MetaDir, n.config.ID); err != nil { // an unfinished restore
 		return err
 	}
 	if n.member.Meta, err = metadir.Open(n.config.MetaDir, n.config.ID); err != nil {
@@ -195,6 +195,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		}
 		return err
 	}
+	// The state is loaded. Nothing below can fail.
 	n.member.Raft = &raftGroup{Group: n.group, seconds: n.metrics.commits, checkSpace: n.config.checkSpace}
 	n.openSettings(auditLog)
 	n.openHandlers()
@@ -202,7 +203,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	load.finish(n.withPage(n.apiServer.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() { n.membership.run(n.ctx) })
 	n.background.Go(func() { n.progress.run(n.ctx) })
-	n.background.Go(func() { n.member.State.Recollect(n.ctx) })
+	n.background.Go(func() { n.member.State.Recollect(n.ctx) }) // notes how far the log is applied
 	n.background.Go(func() { n.security.Run(n.ctx) })
 	n.background.Go(func() { n.webhooks.Run(n.ctx) })
 	n.background.Go(func() { n.overview.Run(n.ctx) })
@@ -212,7 +213,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if n.backupScheduler != nil {
 		n.background.Go(func() { n.backupScheduler.Run(n.serving) })
 	}
-	n.background.Go(func() { n.apiServer.Relieve(n.ctx) })
+	n.background.Go(func() { n.apiServer.Relieve(n.ctx) }) // returns memory after bursts
 	n.logger.Info("NameNode started", "id", n.config.ID, "url", n.member.URL(), "raft", n.group.RaftAddr(), "meta_dir", n.config.MetaDir)
 	return nil
 }

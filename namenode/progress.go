@@ -74,7 +74,7 @@ func (p *progress) run(ctx context.Context) {
 	p.background.Go(func() {
 		p.loop.Repeat(ctx, loopPause, func() { p.group.AskLoop(ctx) })
 	})
-	stop := func() {}
+	stop := func() {} // cancels the endAfter timer of the current stall
 	p.member.Watch.Run(ctx, func(still error) {
 		if still == nil {
 			p.logger.Info("this NameNode is no longer stalled")
@@ -102,10 +102,10 @@ func (p *progress) yield(ctx context.Context, still error) {
 		err = dfs.Errorf(dfs.Timeout, "it did not complete within %s", handOverTime)
 	}
 	switch {
-	case ctx.Err() != nil || dfs.CodeOf(err) == dfs.NotLeader:
+	case ctx.Err() != nil || dfs.CodeOf(err) == dfs.NotLeader: // it is stopping, or has no leadership to hand over
 	case err == nil:
 		p.logger.Warn("leadership was transferred because this NameNode is stalled")
-	case p.standstill() != nil:
+	case p.standstill() != nil: // the handover has failed, and the stall goes on
 		p.logger.Error("leadership could not be transferred", "error", err)
 		p.abandon(still)
 	}

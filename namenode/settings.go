@@ -28,8 +28,8 @@ type appliedSettings struct {
 	backupScheduler *backup.Scheduler // may be nil
 	member          *member.Self
 
-	ownDownAfter string    // New has checked that it is longer than SuspectAfter
-	auditedAt    time.Time // when audit was last on; of apply alone
+	ownDownAfter string    // this machine's down-after, the fallback; New has checked that it exceeds SuspectAfter
+	auditedAt    time.Time // when the setting audit was last on; only apply uses it
 }
 
 func (n *NameNode) openSettings(log *audit.Log) {
@@ -40,6 +40,7 @@ func (n *NameNode) openSettings(log *audit.Log) {
 	})
 }
 
+// checkSetting refuses a new value of a setting that is well-formed, but does not fit this cluster.
 func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, value string) error {
 	if key == clusterconfig.Address {
 		status, err := n.overview.Status(ctx)
@@ -56,7 +57,7 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 		if err := n.member.State.ReadIndex(ctx); err != nil {
 			return err
 		}
-		return l.MaySetPairs(key.Number(value) > 1)
+		return l.MaySetPairs(key.Number(value) > 1) // a pair is two shards of one stripe on one server
 	}
 	if key == clusterconfig.EncryptTraffic && key.Number(value) == 1 {
 		var possible bool
@@ -71,6 +72,7 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 	return nil
 }
 
+// apply passes the settings in force to the member, the backup scheduler and the audit log.
 func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
 	values := snapshot.InForce
 	if values.Duration(clusterconfig.DownAfter) <= a.config.SuspectAfter { // the cluster does not know this machine's suspect-after
@@ -78,12 +80,15 @@ func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
 	}
 	a.member.SetSettings(values)
 
-	// Until the state has caught up, the cluster may want more kept than is known here.
+	// Delete no backups and no audit records until the state has caught up: the cluster may want more kept than is
+	// known here.
 	keep, auditSize := math.MaxInt, int64(math.MaxInt64)
 	if snapshot.CaughtUp {
 		keep, auditSize = int(values.Number(clusterconfig.BackupKeep)), values.Number(clusterconfig.AuditSize)
 	}
 	if a.backupScheduler != nil {
+		// During the grace period after a change of either setting, the backups from before that change are not
+		// removed.
 		_, keepChanged, _ := values.Spared(clusterconfig.BackupKeep)
 		_, intervalChanged, _ := values.Spared(clusterconfig.BackupInterval)
 		a.backupScheduler.Spare(slices.MaxFunc([]time.Time{keepChanged, intervalChanged}, time.Time.Compare))

@@ -56,7 +56,7 @@ func write(w io.Writer, s *fsm.State, h Header, format uint64) (Header, error) {
 	}
 	h.FilesSize, h.NodesSize = files.size, nodes.size
 	buffered := bufio.NewWriterSize(w, bufferSize)
-	passed := &tally{w: buffered}
+	passed := &tally{w: buffered} // counts and checksums what is written
 	archive := tar.NewWriter(passed)
 	if err := addJSON(archive, headerDocument, h); err != nil {
 		return h, err
@@ -101,7 +101,7 @@ func Read(r io.Reader) (Header, *fsm.State, error) {
 	if err != nil {
 		return Header{}, nil, err
 	}
-	if b.header.Level > fsm.MaxLevel {
+	if b.header.Level > fsm.MaxLevel { // the feature level of a newer version
 		return Header{}, nil, unusable(b.header.tooNew())
 	}
 	nodes := &lazyEntry{b: b, name: snapshot.Nodes, size: b.header.NodesSize}
@@ -171,7 +171,7 @@ func unusable(err error) error {
 
 // opened is a backup whose header has been read.
 type opened struct {
-	passed  *lateTally
+	passed  *lateTally // counts and checksums what was read; its checksum lags one tar block
 	archive *tar.Reader
 	header  Header
 }
@@ -249,6 +249,7 @@ func (b *opened) finish() error {
 	// The whole archive is the checksummed bytes, the tar header of end.json, its content padded to a block, and the
 	// two empty blocks that end a tar file.
 	whole := want.Bytes + block + (entry.Size+block-1)/block*block + 2*block
+	// Try to read one byte more than that, to detect trailing data.
 	if _, err := io.CopyN(io.Discard, b.passed, max(whole-b.passed.count, 0)+1); err != nil && err != io.EOF {
 		return err
 	}

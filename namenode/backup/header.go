@@ -40,13 +40,14 @@ type Header struct {
 	Created time.Time  `json:"created"`
 	Term    uint64     `json:"term"` // of NodeID at that time
 
-	// ClockJumpedFrom is that of the NameNode's identity. The time of the state may be wrong if it is set.
+	// ClockJumpedFrom is set if the NameNode has recorded a jump of its clock. The time of the state may then be
+	// wrong.
 	ClockJumpedFrom time.Time `json:"clock_jumped_from,omitzero"`
 
 	ClusterID  dfs.ClusterID `json:"cluster_id"`
-	Generation uint64        `json:"generation"`
-	Level      uint64        `json:"level"`
-	Index      uint64        `json:"index"` // of the last log entry that it holds
+	Generation uint64        `json:"generation"` // rises when the namespace is restored or recovered
+	Level      uint64        `json:"level"`      // the feature level of the state
+	Index      uint64        `json:"index"`      // of the last log entry that it holds
 	Members    []Member      `json:"members"`
 	DataNodes  int           `json:"datanodes"`
 	Files      int           `json:"files"`

@@ -22,15 +22,15 @@ func (k *Scheduler) PreviousKey() string {
 	if k.Key == nil {
 		return ""
 	}
-	fingerprints := k.Key().Fingerprints
+	fingerprints := k.Key().Fingerprints // the current key comes first
 	done, _ := k.rotatedTo.Load().(string)
 	switch {
-	case done == fingerprints[0] || len(fingerprints) == 1:
+	case done == fingerprints[0] || len(fingerprints) == 1: // all backups are rotated, or there is no previous key
 		return ""
-	case slices.Contains(fingerprints, done):
+	case slices.Contains(fingerprints, done): // the key of the last complete rotation
 		return done
 	}
-	return fingerprints[len(fingerprints)-1] // the shelf has not been looked at since the start
+	return fingerprints[len(fingerprints)-1] // no backup was checked since the start: assume the last key
 }
 
 // watchKey wakes Run when the first master key changes, until ctx ends.
@@ -64,11 +64,11 @@ func (k *Scheduler) rotateOne(ctx context.Context) error {
 		if !strings.HasSuffix(b.name, EncryptedSuffix) {
 			continue
 		}
-		if _, err := headerOf(ctx, withFirst, b.name); err == nil {
+		if _, err := headerOf(ctx, withFirst, b.name); err == nil { // the current key opens it already
 			continue
 		}
 		err := Look(ctx, k.Shelf, b.name, verify)
-		if err != nil && !errors.Is(err, ErrUnreachable) {
+		if err != nil && !errors.Is(err, ErrUnreachable) { // damaged, or its key is gone
 			if newest := k.newest.Load(); newest != nil && newest.name == b.name {
 				k.newest.Store(nil) // the next round looks for another, or writes one
 				k.wake()
@@ -81,7 +81,7 @@ func (k *Scheduler) rotateOne(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s cannot be encrypted to the new master key: %w", b.name, err)
 		}
-		k.wake()
+		k.wake() // the next round rewrites the next one
 		return nil
 	}
 	k.rotatedTo.Store(key.Fingerprints[0])

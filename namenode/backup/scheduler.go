@@ -24,7 +24,7 @@ import (
 const (
 	retryAfter   = 5 * time.Minute  // after a failure, if the interval is not shorter
 	writeTimeout = 10 * time.Minute // without progress, before the disk is taken to hang
-	stopTimeout  = 2 * time.Second  // that the stop of a NameNode waits for one
+	stopTimeout  = 2 * time.Second  // how long the stop of a NameNode waits for a backup in progress
 	clusterPoll  = time.Second      // until there is anything to back up
 	staleRetry   = 10 * time.Second // while the NameNode is cut off, so that even a new backup is old
 )
@@ -51,7 +51,7 @@ type Scheduler struct {
 	SchedulerConfig
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
 
-	progress *progress // of Shelf
+	progress *progress // tells how long Shelf has been idle, to detect a hang
 
 	schedule    atomic.Pointer[schedule] // nil for that of SchedulerConfig
 	spared      atomic.Int64             // in Unix milliseconds: backups up to this time are not removed; 0 for none
@@ -59,8 +59,8 @@ type Scheduler struct {
 	urgent      atomic.Bool              // the next round writes a backup, however young the newest is
 	rotatedTo   atomic.Value             // the fingerprint of the master key that opens all kept backups
 
-	failing string       // how the last one failed, "" when it did not; only Run uses it
-	shown   atomic.Value // failing, for others
+	failing string       // why the last backup failed, "" if it did not; only Run uses it
+	shown   atomic.Value // a copy of failing for other goroutines
 }
 
 // NewScheduler returns a Scheduler; Run makes it work.
@@ -143,7 +143,7 @@ func (k *Scheduler) Run(ctx context.Context) {
 		defer watching.Wait()
 		watching.Go(func() { k.watchKey(ctx) })
 	}
-	looked := false
+	looked := false // with backups off, the shelf is still listed once
 	for pause := time.Duration(0); k.sleep(ctx, pause); {
 		interval, _ := k.Schedule()
 		if interval == 0 && looked || k.ClusterID() == "" {
@@ -247,7 +247,7 @@ func (k *Scheduler) next() time.Duration {
 	if wait := k.untilDue(newest); wait > 0 {
 		return max(wait, min(interval, clusterPoll))
 	}
-	return min(interval, staleRetry)
+	return min(interval, staleRetry) // even the newest backup is already due
 }
 
 // untilDue returns the time until the backup after newest is due. If newest is dated in the future, a clock was or is
@@ -344,8 +344,8 @@ func (k *Scheduler) own(ctx context.Context) ([]keptBackup, error) {
 	for _, name := range names {
 		whole, left := strings.CutSuffix(name, unfinished)
 		switch index, ok := indexIn(whole, prefix); {
-		case !ok:
-		case left:
+		case !ok: // not the name of a backup of this NameNode
+		case left: // the remains of an unfinished Put
 			err = k.Shelf.Remove(ctx, name)
 		default:
 			header, fault := headerOf(ctx, k.Shelf, name)
@@ -387,6 +387,7 @@ func headerOf(ctx context.Context, shelf Shelf, name string) (header Header, err
 // sortBackups puts the oldest first: backups without a readable header, and then the others by generation and index.
 func sortBackups(kept []keptBackup) {
 	slices.SortFunc(kept, func(a, b keptBackup) int {
+		// Without a header, created is the zero time, whose Unix time is negative. All real times become 0.
 		unreadable := cmp.Compare(min(a.created.Unix(), 0), min(b.created.Unix(), 0))
 		return cmp.Or(unreadable, cmp.Compare(a.generation, b.generation), cmp.Compare(a.index, b.index))
 	})
@@ -406,7 +407,8 @@ func newestGood(ctx context.Context, shelf Shelf, kept []keptBackup) (*keptBacku
 	return nil, nil
 }
 
-// prune removes the oldest backups beyond Keep, and never the one called spare.
+// prune removes the oldest backups beyond Keep. It leaves those that Spare has exempted, and the one whose name is
+// spare, which was just written.
 func (k *Scheduler) prune(ctx context.Context, kept []keptBackup, spare string) error {
 	sortBackups(kept)
 	_, keep := k.Schedule()

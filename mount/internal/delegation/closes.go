@@ -17,9 +17,9 @@ import (
 const (
 	maxLateCloses  = 128     // files whose commit Config.Writeback does not wait for
 	maxLateSize    = 1 << 20 // bytes of each
-	closeGroupSize = 32
-	// minWindow is the window of a mount that has stored nothing lately. On a link of 1 Mbit/s, more would
-	// delay the renewals until the leader takes the mount for silent.
+	closeGroupSize = 32      // late closes whose commits begin together; see closeGroup
+	// minWindow is the window of a mount that has stored nothing lately. On a link of 1 Mbit/s, more would delay the
+	// renewals until the leader takes the mount for unresponsive.
 	minWindow = 128 << 10
 )
 
@@ -28,8 +28,8 @@ const (
 // delegation: after a revocation other clients may have written to the file, and the cluster then rejects the commit.
 type LateClose struct {
 	d      *Delegator
-	held   *delegation
-	size   int64
+	held   *delegation // the write delegation under which the file was closed
+	size   int64       // bytes that it takes of the window
 	group  *closeGroup
 	done   chan struct{}
 	failed bool // set before done is closed
@@ -38,11 +38,12 @@ type LateClose struct {
 // window bounds the content of late closes to what the cluster has lately stored in a second, so that a recall
 // is short on a slow link too. One file always fits. Delegator.mu guards it.
 type window struct {
-	pending        int64     // bytes
+	pending        int64     // bytes of the late closes that have not ended
 	stored, before int64     // bytes in this second, and in the one before
 	since          time.Time // when this second began
 }
 
+// advance starts a new second if the current one is over. After two seconds, nothing counts as stored lately.
 func (w *window) advance() {
 	switch age := time.Since(w.since); {
 	case age >= 2*time.Second:
@@ -52,6 +53,7 @@ func (w *window) advance() {
 	}
 }
 
+// admit adds size to the pending bytes if it fits, and tells whether it did. The caller must then call release.
 func (w *window) admit(size int64) bool {
 	w.advance()
 	if w.pending > 0 && w.pending+size > max(minWindow, w.stored, w.before) {

@@ -25,14 +25,14 @@ import (
 
 const (
 	maxQueuedAttributes = 1 << 10 // bytes of one operation, so that a batch fits into a request
-	maxPinsForQueue     = 1 << 14 // beyond which the cluster is to say whether the session has room
+	maxPinsForQueue     = 1 << 14 // pins (files that the session keeps open); beyond it, creates are not queued
 )
 
 // queuedAttributes are those that a queued setattr may have.
 var queuedAttributes = []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrMTime, dfs.AttrATime}
 
 func (d *Delegator) Stat(ctx context.Context, at inodes.Location) (inodes.Inode, error) {
-	lookup := at.Inode == 0
+	lookup := at.Inode == 0 // the caller asks for a name, whichever inode has it
 	if lookup {
 		d.fillAround(ctx, at)
 	}
@@ -42,7 +42,8 @@ func (d *Delegator) Stat(ctx context.Context, at inodes.Location) (inodes.Inode,
 			info, err = d.cluster.Stat(ctx, at)
 		}
 	}
-	// A directory that is found may only lie on the way to the work.
+	// Count the lookup towards asking for a delegation, unless it found a directory: that may only lie on the way to
+	// where programs work.
 	if lookup && (errors.Is(err, client.ErrNotFound) || err == nil && !info.IsDir()) {
 		d.record(at, false)
 	}
@@ -227,8 +228,8 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 	d.countChanges(dirs, -1)
 	d.noteUnknownResult(ctx, err)
 	switch {
-	case err != nil:
-	case len(result.Inodes) == 0: // it is not known what has become of them
+	case err != nil: // the subtrees stay as they are
+	case len(result.Inodes) == 0: // the response describes no inode, so the subtrees cannot be updated
 		d.retireAll()
 	default:
 		for _, g := range d.held {
@@ -257,6 +258,8 @@ func (d *Delegator) BeginRename(dir uint64) (end func()) {
 	return func() { count(-1) }
 }
 
+// countChanges records that a change in dirs begins (by is 1) or ends (-1), and invalidates their listings in flight.
+// The caller holds mu.
 func (d *Delegator) countChanges(dirs []uint64, by int) {
 	d.underWay += by
 	for _, id := range dirs {
@@ -301,7 +304,7 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Location, what inodes.
 // queueCreate adds a new file to the cached subtree, with a reserved inode number, and queues its creation. It
 // returns the zero Touched if the cluster must create the file. The caller holds mu.
 func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptions) inodes.Touched {
-	dir, exactly := g.dirs[at.Dir], time.Now().Round(0)
+	dir, exactly := g.dirs[at.Dir], time.Now().Round(0) // Round(0) strips the monotonic reading
 	now := inodes.ChangeTime(exactly)
 	if _, known := g.inode(at.Dir); !known || dir == nil || dir.names[at.Name] != 0 || dfs.CheckName(at.Name) != nil {
 		return inodes.Touched{}
@@ -322,7 +325,7 @@ func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptio
 		return inodes.Touched{}
 	}
 	if g.nextInode == g.endInode || len(g.inodes) > maxSubtreeInodes {
-		d.reservation = min(4*d.reservation, maxReservation)
+		d.reservation = min(4*d.reservation, maxReservation) // the next delegation reserves more inode numbers
 		d.retire(g)
 		return inodes.Touched{}
 	}
@@ -357,11 +360,13 @@ func (d *Delegator) Remove(ctx context.Context, at inodes.Location, directory bo
 	return d.change(ctx, []uint64{at.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Remove(ctx, at, directory, keep) },
 		func(g *delegation, res inodes.Touched) {
-			g.setName(at.Ref, 0)
+			g.setName(at.Ref, 0) // 0 frees the name
 			g.forget(res.Inode)
 		})
 }
 
+// queueRemove is queueCreate for an unlink or an rmdir. An rmdir is queued only if the directory is known to be empty,
+// and the subtree has no snapshots.
 func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keeping) inodes.Touched {
 	info, found, _ := g.find(at)
 	if _, known := g.inode(at.Dir); !known || !found || info.IsDir() != directory {
@@ -376,7 +381,7 @@ func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keepi
 		}
 		operation.Kind, subdirectories = inodes.OperationRmdir, -1
 	} else if keep.Inode == info.Inode {
-		operation.Session = keep.Session
+		operation.Session = keep.Session // the file is open, so the session pins it
 	}
 	g.operations = append(g.operations, operation)
 	g.setName(at, 0)
@@ -397,6 +402,8 @@ func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Location, set c
 		func(*delegation, inodes.Touched) {})
 }
 
+// queueSetAttributes is queueCreate for a change of queuedAttributes. The operation names the values that it replaces,
+// so that after a revocation it cannot undo another client's change.
 func (g *delegation) queueSetAttributes(at dfs.Ref, set client.Attributes) inodes.Touched {
 	info, found, _ := g.find(at)
 	_, hasACL := info.Attributes.Get(dfs.AttrAccessACL)
@@ -438,6 +445,7 @@ func (d *Delegator) Move(ctx context.Context, from, to inodes.Location, replace 
 	return d.change(ctx, []uint64{from.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },
 		func(g *delegation, result inodes.Touched) {
+			// Find the file that was moved. result.Inode is the one that it has replaced, if any.
 			i := slices.IndexFunc(result.Inodes, func(info inodes.Inode) bool {
 				return info.Name == to.Name && info.Inode != result.Inode && !info.IsDir() && !info.Deleted
 			})

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	maxHeld      = 8                // delegations of a mount that only reads under them
-	idleFor      = 10 * time.Second // after which a delegation is returned
-	farewell     = 2 * time.Second  // timeout for returning a delegation when the mount ends
-	renewalWait  = 500 * time.Millisecond
-	renewalPause = 100 * time.Millisecond
+	maxHeld      = 8                      // delegations of a mount that only reads under them
+	idleFor      = 10 * time.Second       // after which a delegation is returned
+	farewell     = 2 * time.Second        // timeout for returning a delegation when the mount ends
+	renewalWait  = 500 * time.Millisecond // how long a renewal long-polls for a recall
+	renewalPause = 100 * time.Millisecond // before the next try, after a failure or a recall
 	// doubtFor is how long a change may still happen after its caller has given it up.
 	doubtFor = time.Minute
 
@@ -44,23 +44,23 @@ type Delegator struct {
 	config  Config
 	cluster Cluster
 	mount   Mount
-	wishes  chan demand
+	wishes  chan demand // from record to Run: what to ask for
 
 	mu          sync.Mutex
-	held        []*delegation  // each until its queue is empty for good; the newest is last
-	underWay    int            // changes that were sent, and that the subtrees have yet to follow
-	listable    int            // names that may be listed for the sake of a lookup; see fillAround
-	changing    map[uint64]int // requests under way that change names, by directory
-	suspended   int            // changes under way that a subtree cannot follow
-	doubted     time.Time      // when the result of a change was last unknown
-	demand      demand
-	reservation int
+	held        []*delegation   // each until its queue is empty for good; the newest is last
+	underWay    int             // changes that were sent, and that the subtrees have yet to follow
+	listable    int             // names that may be listed for the sake of a lookup; see fillAround
+	changing    map[uint64]int  // requests under way that change names, by directory
+	suspended   int             // changes under way that a subtree cannot follow
+	doubted     time.Time       // when the result of a change was last unknown
+	demand      demand          // the current run of operations that no delegation covers
+	reservation int             // how many inode numbers the next write delegation reserves
 	lostInodes  map[uint64]bool // that were made and never stored
-	window      window
-	worked      workArea
-	outstanding int    // delegations that are asked for, held, or not returned yet
-	session     uint64 // of the mount
-	acting      uint64 // the session that its requests name
+	window      window          // limits the bytes of late closes
+	worked      workArea        // where programs work; limits how far a delegation widens
+	outstanding int             // delegations that are asked for, held, or not returned yet
+	session     uint64          // of the mount
+	acting      uint64          // the session that its requests name
 }
 
 // delegation is one that was granted. Delegator.mu guards what changes.
@@ -69,15 +69,15 @@ type delegation struct {
 	wish
 	subtree
 	queue
-	closing map[*LateClose]bool
-	group   *closeGroup // that the next late close joins; may be nil
+	closing map[*LateClose]bool // background commits in progress; see LateClose
+	group   *closeGroup         // that the next late close joins; may be nil
 
-	renewed  moment // when the request was sent that has granted or last renewed it
-	used     time.Time
-	retiring bool
+	renewed  moment         // when the request was sent that has granted or last renewed it
+	used     time.Time      // of the last call in its subtree; see idleFor
+	retiring bool           // it is no longer used, and is being returned; see retire
 	users    sync.WaitGroup // opens and closes that rely on it
 	retired  chan struct{}  // closed when it is no longer held
-	returned chan struct{}
+	returned chan struct{}  // closed after the request that returns it has ended
 }
 
 // New returns a Delegator that works until life ends. It takes no delegation unless Run is running.
@@ -268,7 +268,7 @@ func (d *Delegator) retire(g *delegation) {
 		d.mu.Lock()
 		d.held = slices.DeleteFunc(d.held, func(other *delegation) bool { return other == g })
 		d.mu.Unlock()
-		d.mount.PinReaders() // files that were opened without asking have no layout yet
+		d.mount.PinReaders() // files that were opened from the cache must be pinned before others can change them
 		close(g.retired)
 		d.release(g)
 		d.settle()

@@ -23,7 +23,7 @@ const (
 
 // wish is a delegation to ask for.
 type wish struct {
-	top   string
+	top   string // the root of the subtree
 	write bool
 }
 
@@ -32,9 +32,9 @@ func (w wish) covers(other wish) bool { return within(other.top, w.top) && (w.wr
 // demand is the latest run of operations that no delegation covered. Its wish is for their common ancestor.
 type demand struct {
 	wish
-	count         int
-	dir           string // of the last
-	began, latest time.Time
+	count         int       // operations in the run; 0 if none has begun
+	dir           string    // the directory of the last operation
+	began, latest time.Time // of the first and the last operation
 }
 
 func commonAncestor(a, b string) string {
@@ -84,13 +84,14 @@ func (d *Delegator) record(at inodes.Location, write bool) {
 	if m.count == d.config.AskAfter {
 		select {
 		case d.wishes <- *m:
-		default:
+		default: // Run has yet to take the previous demand
 		}
 		m.count = 0
 	}
 }
 
-// choices returns what to ask for, the best first.
+// choices returns what to ask for, the best first. It drops the candidates that are held already, and those wider than
+// the demand's last directory unless the workArea justifies them.
 func (d *Delegator) choices(m demand) []wish {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,9 +115,9 @@ func (d *Delegator) candidates(m demand) (all []wish) {
 		// A reader who goes from directory to directory would cost two log entries for each.
 		inUse := g.used.After(m.began) || !d.config.Writeback && time.Since(g.used) < demandGap
 		switch {
-		case inUse && m.write && !g.write:
+		case inUse && m.write && !g.write: // a writer displaces a reader
 			return append(all, m.wish, wish{m.dir, true})
-		case inUse:
+		case inUse: // only widen what is held
 			return all
 		}
 	}

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	defaultQueueDelay = 25 * time.Millisecond // an operation waits for twice that at most
-	maxLostInodes     = 1 << 16
-	maxQueued         = 4 * inodes.MaxOperations
+	defaultQueueDelay = 25 * time.Millisecond    // an operation waits for twice that at most
+	maxLostInodes     = 1 << 16                  // remembered in Delegator.lostInodes; then all are forgotten
+	maxQueued         = 4 * inodes.MaxOperations // operations; then further changes wait
 )
 
 // ErrLost refuses the commit of a file whose creation was dropped.
@@ -32,11 +32,11 @@ type queue struct {
 	applied             uint64 // operations before those, stored or lost
 	nextInode, endInode uint64 // of the numbers that are reserved
 
-	sending    int  // requests under way with operations
-	timed      bool // a timer looks after them
-	urgent     chan struct{}
+	sending    int           // requests under way with operations
+	timed      bool          // the timer of schedule is running
+	urgent     chan struct{} // see kick
 	progress   chan struct{} // closed and replaced when a request has ended
-	rejections rejections
+	rejections rejections    // temporary ones; its channel lasting is closed once they have gone on too long
 }
 
 func newQueue(firstInode uint64, inodes int) queue {
@@ -86,6 +86,8 @@ func (g *delegation) begin() inodes.Operations {
 	return inodes.Operations{Delegation: g.Token, After: g.applied, List: list, Replay: true}
 }
 
+// finish ends a batch, and drops the operations that the cluster has confirmed. Applied is the cluster's count of
+// them, or 0 if it is not known.
 func (q *queue) finish(applied uint64) {
 	if applied > q.applied && applied <= q.end() {
 		q.operations, q.applied = q.operations[applied-q.applied:], applied
@@ -147,13 +149,13 @@ func (d *Delegator) sendBatch(g *delegation) (pause time.Duration) {
 	defer d.mu.Unlock()
 	defer g.finish(applied)
 	switch {
-	case err == nil:
-	case transient(err):
+	case err == nil: // finish drops what was stored
+	case transient(err): // the cluster is unreachable or overloaded
 		return renewalPause
-	case temporary(err) || errors.Is(err, client.ErrInternal):
+	case temporary(err) || errors.Is(err, client.ErrInternal): // for example, it is full
 		return d.refused(g, err)
 	case batch.After < g.applied: // a commit has carried the first operation meanwhile
-	default: // the others may be in no conflict
+	default: // permanent, but only the first operation is known to fail
 		d.loseFirst(g, err)
 	}
 	return 0
@@ -285,7 +287,7 @@ func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, inod
 			return nil, inodes.Operations{}, nil
 		case g.sending == 0 && g.concerning(inode) <= inodes.MaxOperations:
 			return g, g.begin(), nil
-		case g.sending == 0:
+		case g.sending == 0: // too many for one batch: send the earlier ones first
 			g.kick()
 		}
 		progress, lasting := g.progress, g.rejections.lasting

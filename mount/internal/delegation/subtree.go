@@ -29,17 +29,17 @@ var errNoName = dfs.Errorf(dfs.NotFound, "%w", client.ErrNotFound)
 // subtree is what is known below the top of a delegation, with all changes of this mount, queued or stored.
 // Nobody else changes it, so what it has stays true. It may lack any directory and any inode.
 type subtree struct {
-	index   uint64 // the highest that it has seen
+	index   uint64 // the highest log index that it has seen
 	inodes  map[uint64]inodes.Inode
-	dirs    map[uint64]*directory // nil for one that is left to the cluster
-	listing map[uint64]*filling
+	dirs    map[uint64]*directory     // nil for one that is left to the cluster
+	listing map[uint64]*filling       // the listings in flight, by directory
 	long    map[uint64]*longDirectory // of those that are left to the cluster
 }
 
 // longDirectory is a directory that was too long to cache. See fill for when it is listed again.
 type longDirectory struct {
-	listed int // names, before that
-	earned int // names, by the calls since
+	listed int // names that were listed before fill gave up
+	earned int // the listing budget, in names, that calls have earned since
 }
 
 // directory is the complete list of names in a directory, in their stored form.
@@ -111,7 +111,7 @@ func (s *subtree) page(id uint64, after string) (page inodes.InodePage, known bo
 // setName gives a name to an inode, or for 0 frees it.
 func (s *subtree) setName(at dfs.Ref, inode uint64) {
 	switch dir := s.dirs[at.Dir]; {
-	case dir == nil:
+	case dir == nil: // not cached
 	case inode == 0:
 		delete(dir.names, at.Name)
 	default:
@@ -129,7 +129,7 @@ func (s *subtree) forget(inode uint64) {
 func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) inodes.Inode {
 	dir := s.inodes[id]
 	dir.MTime, dir.CTime = now, now
-	if dir.Subdirectories >= 0 {
+	if dir.Subdirectories >= 0 { // -1 means unknown
 		dir.Subdirectories += subdirectories
 	}
 	s.inodes[id] = dir
@@ -142,7 +142,7 @@ func (g *delegation) absorb(inodes ...inodes.Inode) {
 	for _, info := range inodes {
 		g.index = max(g.index, info.Index)
 		switch {
-		case info.Index < max(g.Index, g.inodes[info.Inode].Index):
+		case info.Index < max(g.Index, g.inodes[info.Inode].Index): // older than the grant, or than the cached inode
 		case info.Deleted || !within(info.Path, g.top):
 			delete(g.inodes, info.Inode)
 		default:
@@ -203,8 +203,8 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed
 	}
 	d.mu.Unlock()
 	switch {
-	case known:
-	case begun:
+	case known: // cached already, or left to the cluster
+	case begun: // another caller is listing it
 		select {
 		case <-f.done:
 		case <-ctx.Done():
@@ -255,7 +255,7 @@ func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.
 // learn caches the listing of a directory, or marks the directory as left to the cluster. It does not replace inodes
 // that are cached already, because they may have queued changes.
 func (g *delegation) learn(id uint64, all inodes.InodePage) {
-	// A new file can displace the alias of an S3 key.
+	// An alias is a name that stands in for an S3 key. A new file can displace it, so such a directory is not cached.
 	hasAlias := slices.ContainsFunc(all.Inodes, func(info inodes.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })
 	if delete(g.long, id); all.More {
 		g.long[id] = &longDirectory{listed: len(all.Inodes)}

@@ -21,10 +21,12 @@ type stream struct {
 	floor     uint64    // what is older than this log index may have changed unnoticed
 	latest    uint64    // the highest log index that it has taken in
 	confirmed time.Time // every change before it has been taken in
-	// The latest changes by inode, also of inodes that have no node yet.
+	// The log index of the latest change by inode, also of inodes that have no node yet. When recent is full it
+	// replaces earlier, and floor rises to cover what is forgotten.
 	recent, earlier map[uint64]uint64
 }
 
+// stamp returns the stamp for a response with a log index. Below floor it is the zero stamp, which is never current.
 func (s *stream) stamp(index uint64) stamp {
 	if index < s.floor {
 		return stamp{}
@@ -91,7 +93,7 @@ func (t *Table[F]) LatestIndex() uint64 {
 func (t *Table[F]) validFor(n *Node[F]) time.Duration {
 	since := n.requestedAt
 	switch {
-	case n.info.Index < n.changedAt || since.IsZero():
+	case n.info.Index < n.changedAt || since.IsZero(): // known to be outdated, or expired on purpose
 		return 0
 	case t.stream.follows(n.changedAt, n.stamp):
 		since = laterOf(since, t.stream.confirmed)
@@ -113,11 +115,11 @@ func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 // View is what the kernel is told of a node.
 type View struct {
 	Inode
-	Ino      uint64    // unless 0, its st_ino
-	Above    Ownership // with InheritOwner, what the directories above it have
-	Valid    time.Duration
-	Outdated uint64 // unless 0, the kernel's pages must be dropped first; pass it to PagesDropped
-	Behind   bool   // its write buffer has yet to follow a newer version
+	Ino      uint64        // unless 0, its st_ino
+	Above    Ownership     // with InheritOwner, what the directories above it have
+	Valid    time.Duration // how long the kernel may cache the attributes
+	Outdated uint64        // unless 0, the kernel's pages must be dropped first; pass it to PagesDropped
+	Behind   bool          // its write buffer has yet to follow a newer version
 }
 
 // View returns what the kernel is to be told of a node now.
@@ -128,7 +130,7 @@ func (t *Table[F]) View(n *Node[F]) View {
 	if t.InheritOwner {
 		v.Above = t.ownershipAbove(n)
 	}
-	if n.missing || n.queued {
+	if n.missing || n.queued { // the cluster has nothing newer to say about these
 		v.Valid = t.timeout
 	}
 	// A call may just have reached the file by a name that now leads to another. With a link count of 0

@@ -23,8 +23,8 @@ import (
 // ErrConflict says that a directory, an inode or a session is gone.
 type Client struct {
 	client        *client.Client
-	expected      []dfs.Ref
-	unlessAudited bool
+	expected      []dfs.Ref // see Expecting
+	unlessAudited bool      // see UnlessAudited
 }
 
 // NewClient returns a Client that works through c.
@@ -52,7 +52,7 @@ type Inode struct {
 	client.Entry
 	CTime          time.Time
 	Subdirectories int    // of a directory; -1 when it is not known
-	Deleted        bool   // and pinned; Path is where it was opened
+	Deleted        bool   // it has no name, but a session pins it (keeps it open); Path is where it was opened
 	Index          uint64 // it has all changes up to this one: see Client.Changes
 }
 
@@ -120,7 +120,7 @@ func (c Client) Stat(ctx context.Context, ref dfs.Ref) (Inode, error) {
 type InodePage struct {
 	Dir    Inode
 	Inodes []Inode
-	More   bool
+	More   bool // another page follows
 	// Replication is that of new files in the directory. It is 0 unless the Client acts as a session.
 	Replication int
 }
@@ -220,7 +220,7 @@ func (c Client) Changes(ctx context.Context, dir, since uint64, wait time.Durati
 		return nil, since, err
 	}
 	if since == 0 {
-		return []protocol.Invalidation{{Index: page.Index}}, page.Index, nil
+		return []protocol.Invalidation{{Index: page.Index}}, page.Index, nil // inode 0 invalidates everything
 	}
 	return page.Changes, page.Index, nil
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// These are the requests for delegations: leases on a subtree, under which a mount answers from its cache or queues
+// changes. mount/internal/delegation/doc.go describes the protocol.
+
 // ActAs has all later requests of the Client count as those of a session, whose delegations they do not recall.
 // A Client that is bound to an exclusive session stays so.
 func (c Client) ActAs(session uint64) {
@@ -76,7 +79,7 @@ const MaxOperations = 128
 // Operation is a change under a write delegation. The Inode of At is required: for something new, a reserved one
 // that is higher than those used before.
 type Operation struct {
-	Kind       string
+	Kind       string // OperationCreate or one of the constants after it
 	At         dfs.Ref
 	Attributes client.Attributes
 	Session    uint64 // pins a file that is made or unlinked, if it can
@@ -89,7 +92,7 @@ type Operation struct {
 
 // Operations are consecutive ones of a delegation. Sending them again does no harm.
 type Operations struct {
-	Delegation uint64
+	Delegation uint64 // its token
 	After      uint64 // how many come before these
 	List       []Operation
 	// Replay has the operations applied even after a revocation, unless another client has changed their inodes. An
@@ -107,7 +110,7 @@ func (c Client) request(o Operations) *protocol.Operations {
 		sent := protocol.Operation{Kind: op.Kind, At: op.At, Attributes: c.pack(op.Attributes), Session: op.Session}
 		if o.Replay {
 			sent.Version, sent.Previous = op.Version, c.pack(op.Previous)
-			sent.Time = max(0, op.Time.UnixMilli())
+			sent.Time = max(0, op.Time.UnixMilli()) // the zero time becomes 0
 		}
 		r.Operations = append(r.Operations, sent)
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
+// A session is the lease of a mount. It holds the mount's file locks and its pins. A pin keeps an open file alive
+// after the file is deleted.
+
 // NewSession is client.Client.NewSession with a label, which client.Client.Locks shows with the locks of the session.
 // From then on the Client is taken to pin what it reads: for a file that it has not pinned, the cluster
 // keeps the chunks only for reclaim-grace after a deletion.
@@ -82,8 +85,8 @@ func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at 
 	return opened, clientcore.Of(c.client).Room(reply.FreeSpace), nil
 }
 
-// Renew renews a session, and returns the inodes that it has lost, with their locks, while it was silent. Unless acknowledge
-// is 0, it is one of those, which the session may then lock and write again.
+// Renew renews a session, and returns the inodes that were revoked from it, with their locks, while it was
+// unresponsive. Unless acknowledge is 0, it is one of those inodes, which the session may then lock and write again.
 func (c Client) Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error) {
 	var reply protocol.KeepOpenReply
 	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}

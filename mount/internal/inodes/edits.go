@@ -72,7 +72,8 @@ func (t *Table[F]) TakeNewer(n *Node[F]) *Inode {
 	return newer
 }
 
-// WriteBufferState is what a write buffer says of itself.
+// WriteBufferState is what a write buffer says of itself. Changed means that it has something to commit, and Foreign
+// that it has met the commit of another writer.
 type WriteBufferState struct {
 	Version          uint64
 	Size, Allocated  int64
@@ -106,9 +107,9 @@ func (t *Table[F]) RecordWriteBuffer(n *Node[F], d WriteBufferState, what Edit) 
 	}
 	n.info.Version, n.info.Size, n.info.Holes = d.Version, d.Size, max(0, d.Size-d.Allocated)
 	switch {
-	case !d.Changed && len(e.deferred) == 0:
+	case !d.Changed && len(e.deferred) == 0: // nothing is left to commit
 		e.since, e.appended = time.Time{}, false
-	case e.since.IsZero():
+	case e.since.IsZero(): // the first change since the last commit
 		e.since = now
 	}
 }
@@ -219,6 +220,7 @@ func (t *Table[F]) Lose(n *Node[F]) {
 	}
 }
 
+// abandon marks a node as lost, so that no lookup finds it by name or by inode. The caller holds mu.
 func (t *Table[F]) abandon(n *Node[F]) {
 	n.lost = true
 	n.freeNames()

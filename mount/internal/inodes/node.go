@@ -14,20 +14,20 @@ import (
 // Node is an inode for as long as the kernel knows it. Table.mu guards all but ID, and the
 // methods here are for who holds it.
 type Node[F any] struct {
-	ID       uint64
+	ID       uint64    // by which FUSE requests name it
 	lookups  uint64    // that the kernel has not forgotten
 	names    []Name[F] // the one that was seen last comes first
-	last     Name[F]   // that it was given, also when it has lost it
+	last     Name[F]   // the latest name that it was given, even if that is gone
 	children map[string]*Node[F]
 
 	info        Inode     // with the size and the time of changes that are not committed
 	stamp       stamp     // of info
 	requestedAt time.Time // info was true at some moment after this; zero when it is outdated
-	known       time.Time // a response to an earlier request may be older than info
+	known       time.Time // when info was last updated; a response to an earlier request may be older
 	changedAt   uint64    // the log index of the latest change that is known
 	changed     time.Time // of a directory: when this mount has last changed a name in it
-	queued      bool      // the uploader has it, and the cluster not yet
-	ino         uint64    // the st_ino that it was given then; else 0
+	queued      bool      // a new file that waits for its background upload; see queued.go
+	ino         uint64    // the provisional st_ino that it got while queued; else 0
 	missing     bool      // the cluster does not find it any more
 
 	file  *F     // nil until it is needed
@@ -79,7 +79,7 @@ func (n *Node[F]) attach(at Name[F]) {
 		old.detach(at)
 	}
 	n.detach(at)
-	if n.info.Links < 2 {
+	if n.info.Links < 2 { // without hard links, its other names are outdated
 		n.detachAll()
 	}
 	if at.Dir.children == nil {

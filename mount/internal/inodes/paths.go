@@ -22,7 +22,7 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := at.Dir.children[at.Name]
-	if n != nil && n.queued {
+	if n != nil && n.queued { // a new file that waits for its upload: the cluster does not know it
 		n.lookups++
 		return n, t.timeout
 	}
@@ -34,7 +34,8 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 	if behind && !n.info.IsDir() {
 		return nil, 0
 	}
-	if n.info.Type == client.TypeSymlink { // a change behind it could not tell that it has been switched
+	// A symbolic link is always looked up: a change through it could not detect that the link has been replaced.
+	if n.info.Type == client.TypeSymlink {
 		return nil, 0
 	}
 	valid := t.confirms(at, n)
@@ -99,7 +100,7 @@ func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
 	}
 	var steps []string
 	for step := n; step != t.root; at = step.last {
-		ring := len(steps) > dfs.MaxPathDepth // renames elsewhere can make one of old names
+		ring := len(steps) > dfs.MaxPathDepth // renames by other clients can make outdated names form a cycle
 		if ring || at.Dir == nil || at.Dir.children[at.Name] != step {
 			return nil, syscall.ESTALE
 		}
@@ -120,6 +121,8 @@ func (t *Table[F]) FormerName(at Name[F], info Inode) (former Name[F], _ *Node[F
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.byInode[info.Inode]
+	// No rename can be inferred for an entry in a snapshot, a file with hard links, or a node that no longer has its
+	// last name.
 	if n == nil || !identifies(info) || info.Links > 1 || n.last == at || len(n.names) == 0 || n.last.Dir.children[n.last.Name] != n {
 		return former, nil
 	}

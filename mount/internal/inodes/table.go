@@ -30,16 +30,16 @@ const RootID = 1
 type Table[F any] struct {
 	InheritOwner bool // is set before the first use; see View
 
-	timeout time.Duration
+	timeout time.Duration // how long attributes are believed
 	root    *Node[F]
-	newFile func(*Node[F]) *F
+	newFile func(*Node[F]) *F // see FileOf
 
 	mu        sync.Mutex
 	lastID    uint64
 	byID      map[uint64]*Node[F]
 	byInode   map[uint64]*Node[F] // without those in snapshots, and those that are lost
-	open      map[*Node[F]]bool
-	stream    stream
+	open      map[*Node[F]]bool   // those that have a write buffer
+	stream    stream              // of invalidations; see cache.go
 	aboveRoot Ownership
 	expired   time.Time              // see ExpireAll
 	inKernel  map[*Node[F]]time.Time // until when the kernel believes the name of a directory
@@ -157,7 +157,7 @@ func (t *Table[F]) take(n *Node[F], info Inode, requestedAt time.Time) {
 	if older || !info.IsDir() && info.Version < n.info.Version {
 		return
 	}
-	if n.queued {
+	if n.queued { // its upload is pending, so keep the local size and attributes
 		n.info.Path, n.info.Index, n.known = info.Path, max(n.info.Index, info.Index), time.Now()
 		return
 	}
@@ -205,8 +205,8 @@ func (t *Table[F]) Learn(at Name[F], info Inode, requestedAt time.Time) *Node[F]
 	case waiting != nil && waiting.queued: // its upload has not responded yet
 		waiting.lookups++
 		return waiting
-	case n != nil && t.standsFor(n, info):
-	default:
+	case n != nil && t.standsFor(n, info): // the known node serves
+	default: // an unknown inode, or one that has replaced the node
 		t.lastID++
 		n = &Node[F]{ID: t.lastID, info: info, changedAt: t.stream.changedAt(info.Inode)}
 		if t.byID[n.ID] = n; identifies(info) {

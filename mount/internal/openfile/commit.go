@@ -19,6 +19,7 @@ import (
 
 // Commit makes the changes durable and visible. It outlasts an outage. After an error the file is Held or Lost.
 func (f *File[F]) Commit() error {
+	// Another machine may have set attributes that are deferred here. A fresh stat drops those from the commit.
 	if f.m.Nodes.MayBeOvertaken(f.Node) && f.State() != Lost {
 		_ = f.m.Restat(f.m.persistent(), f.Node) // the commit reports a file that is gone
 	}
@@ -38,9 +39,10 @@ func (f *File[F]) Commit() error {
 			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
 		}
 		return f.record(inodes.NoEdit, nil)
-	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayRetry(err):
+	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayRetry(err): // no retry can succeed
 		return f.Lose(err)
 	}
+	// The rejection may end: hold the file, and have the timer retry.
 	f.describe(inodes.NoEdit)
 	f.apply(refused, err)
 	f.postpone(time.Since(requestedAt))
@@ -66,7 +68,7 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	f.described = inodes.Inode{}
 	f.pending.Store(0) // the cluster may count them at any moment
 	switch {
-	case err != nil:
+	case err != nil: // returned below
 	case f.writeBuffer.Changed():
 		err = merge(f.writeBuffer, clientcore.Of(f.m.Client).Pack(attributes))
 	default: // the write buffer has committed its content by itself

@@ -24,12 +24,12 @@ type File[F any] struct {
 	Node *inodes.Node[F]
 
 	m       *Mount[F]
-	lock    chan struct{}
+	lock    chan struct{}                        // holds a token while the file is locked
 	state   atomic.Uint32                        // it changes only under the lock, as do the next two
 	fence   atomic.Uint64                        // the session of its locks; 0 without any
-	pending atomic.Int64                         // see charge
+	pending atomic.Int64                         // quota bytes that its next commit will take; see charge
 	retryAt atomic.Pointer[time.Time]            // nil unless the timer is set
-	late    atomic.Pointer[delegation.LateClose] // the late close that holds the lock; may be nil
+	late    atomic.Pointer[delegation.LateClose] // the background commit of CloseLater; may be nil
 	handles handleSet
 
 	writeBuffer *writebuffer.Buffer // nil while it is Closed
@@ -46,19 +46,19 @@ type whileOpen struct {
 	users     int          // between Enter and Leave
 	commits   uint64       // that have stored changes
 	described inodes.Inode // by the response to the last commit; may be zero
-	heldSince time.Time
-	saved     string // the local file with its lost bytes; "" for none
+	heldSince time.Time    // when it last became Held
+	saved     string       // the local file with its lost bytes; "" for none
 
 	made       bool // the current open created it, and nothing was committed since
 	removed    bool // this mount has deleted it, or knew it to be deleted before its changes were late
-	unfinished bool // it was made or changed since its last save was finished
+	unfinished bool // it was made or changed since finishSave last told the cluster that it is whole
 	appends    bool // its changes are appends
 	mapped     bool // one of them was written through a mapping
 	everEdited bool // it was written other than by appends
 	everMapped bool // it was written through a mapping
 
-	term      Term      // that the write buffer names
-	revoked   bool      // the cluster waits for an acknowledgement
+	term      Term      // the session that its commits name; see session.go
+	revoked   bool      // the cluster has revoked it from the session, and waits for Rejoin
 	guardedAt time.Time // what was written before is late
 	foreignAt time.Time // when the write buffer has last met the commit of another writer
 	deletedAt time.Time // when it has heard that another has deleted it
@@ -114,6 +114,7 @@ func (f *File[F]) Enter(ctx context.Context, stored *client.File) error {
 
 func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 	entry := f.m.Nodes.BeginEdits(f.Node)
+	// The write buffer must begin with the version that the node describes.
 	if stored != nil && stored.Entry().Version != entry.Version {
 		closeFile(stored)
 		stored = nil
@@ -140,6 +141,7 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 func (f *File[F]) newWriteBuffer(entry client.Entry, stored *client.File) (*writebuffer.Buffer, error) {
 	m := f.m
 	core := clientcore.Of(m.Client)
+	// A file in a snapshot never changes, so its write buffer only serves reads.
 	if inodes.SnapshotOf(entry.Path) != "" {
 		return core.NewWriteBuffer(m.Life, entry, stored, writebuffer.Options{Scratch: m.Scratch})
 	}
@@ -204,8 +206,9 @@ func (f *File[F]) Follow() {
 	if f.late.Load() != nil {
 		return
 	}
+	// If writeBuffer.Follow fails, the call that has broken the write buffer has already marked the file as Lost.
 	newer := f.m.Nodes.TakeNewer(f.Node)
-	if newer == nil || f.writeBuffer.Follow(clientcore.Of(f.m.Client).Committed(newer.Entry)) != nil { // the call that has failed the write buffer has lost the file
+	if newer == nil || f.writeBuffer.Follow(clientcore.Of(f.m.Client).Committed(newer.Entry)) != nil {
 		return
 	}
 	f.m.Nodes.Followed(f.Node, newer.Version)
@@ -220,11 +223,11 @@ func (f *File[F]) Ready() error {
 	f.checkSession()
 	f.Follow()
 	switch {
-	case f.State() == Lost:
-	case f.writeBuffer.Overtaken():
+	case f.State() == Lost: // Err returns the cause
+	case f.writeBuffer.Overtaken(): // another client has written to it, so its late commit would fail
 		return f.Lose(errOvertaken)
 	case f.State() != Held && !f.writeBuffer.Late() && f.removed != f.m.Nodes.Info(f.Node).Deleted:
-		f.removed, f.deletedAt = !f.removed, time.Now()
+		f.removed, f.deletedAt = !f.removed, time.Now() // the changes are not late, so removed follows the node
 	}
 	return f.Err()
 }

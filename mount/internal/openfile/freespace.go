@@ -22,8 +22,10 @@ const (
 	spaceBackoff = 10 * time.Second // until it is asked again after that
 	maxSpaces    = 4096             // directories that are remembered
 	maxGrowth    = 1 << 50          // bytes that one call counts as at most, so that sums do not overflow
-	maxHeld      = 1024             // files; each keeps a pin, memory and spool
+	maxHeld      = 1024             // files in the state Held; each takes a pin, memory and local disk
 )
+
+// This file rejects a write at once if its commit would fail for lack of quota or of space (rule 2 in doc.go).
 
 // spaceCache caches the free space of directories. Every write of the mount counts against all of them, since they
 // may share a quota. That overestimates usage, so the cache can only admit a write; a rejection needs a fresh
@@ -138,7 +140,7 @@ func (f *File[F]) checkSpace(growth int64) error {
 	if m.held.Load() >= maxHeld {
 		return dfs.Errorf(dfs.NoSpace, "the cluster refuses the changes of %d files of this mount; make room for them, or delete them", maxHeld)
 	}
-	if covered, quota := m.Cluster.Writable(info.Inode); covered && !quota {
+	if covered, quota := m.Cluster.Writable(info.Inode); covered && !quota { // a write delegation without a quota
 		return nil
 	}
 	dir, growth := path.Dir(info.Path), min(growth, maxGrowth)
@@ -162,7 +164,7 @@ func (f *File[F]) askSpace(dir string, growth int64) error {
 		return err
 	}
 	if err != nil {
-		m.space.learn(dir, math.MaxInt64, false, spaceBackoff)
+		m.space.learn(dir, math.MaxInt64, false, spaceBackoff) // no limit for a while
 		return nil
 	}
 	state := inodes.WriteBufferState{Size: f.writeBuffer.Size(), Allocated: f.writeBuffer.Allocated()}

@@ -31,7 +31,7 @@ type Handle struct {
 	closeCommits uint64    // its close commits until File.commits has reached this
 	closed       time.Time // when a descriptor of it was last closed
 	released     bool
-	refused      refusedGrowth
+	refused      refusedGrowth // its last write that exceeded a quota; see checkSpaceOf
 }
 
 // Reader returns a reader that works without the file's lock, or nil if the handle cannot be used.
@@ -101,7 +101,7 @@ func (f *File[F]) recordSave(h *Handle) {
 
 func (f *File[F]) recordWrite(h *Handle) {
 	f.recordSave(h)
-	h.closeCommits = f.commits + 1
+	h.closeCommits = f.commits + 1 // the next commit stores this write
 }
 
 // Check returns why a handle cannot be used, or nil.
@@ -130,7 +130,7 @@ func (f *File[F]) closeCommits(h *Handle) bool {
 // Mapped says that pages of a mapping may be on their way.
 func (f *File[F]) Idle(h *Handle, mapped bool) bool {
 	if !f.TryTake() {
-		// A late close has all writes so far.
+		// The lock is taken, so estimate without it. A background commit (CloseLater) already has all writes so far.
 		mayCommit := h.saving.Load() && f.late.Load() == nil || h.Mappable && mapped
 		return !mayCommit && !f.Locked()
 	}
@@ -210,6 +210,7 @@ func (f *File[F]) giveUpIfDeleted() {
 		_ = f.Lose(errDeleted) // it is recorded
 		return
 	}
+	// This mount has deleted the file itself, so nobody wants the changes.
 	f.writeBuffer.Discard()
 	f.m.Nodes.EndCommit(f.Node, f.writeBufferState())
 	f.m.Nodes.Rewritten(f.Node)

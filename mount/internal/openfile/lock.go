@@ -16,8 +16,9 @@ import (
 // ErrLeftRunning says that a request was given up, while its work goes on.
 var ErrLeftRunning = errors.New("the request was interrupted")
 
-// Take waits for the lock. If a late close holds the lock, Take hurries that commit, and fails once the cluster has
-// been rejecting it for long, as does every call that waits for a delegation's queue.
+// Take waits for the lock. If a late close (the background commit of CloseLater) holds the lock, Take hurries that
+// commit, and fails once the cluster has been rejecting it for long, as does every call that waits for a delegation's
+// queue.
 func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
 
 // TakeAtLast is Take, but keeps waiting through rejections. It fails only when ctx ends.
@@ -27,7 +28,7 @@ func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 	if f.TryTake() {
 		return nil
 	}
-	var lasting <-chan struct{}
+	var lasting <-chan struct{} // closed once the rejections have gone on too long; nil never is
 	late := f.late.Load()
 	if late != nil {
 		late.Hurry()

@@ -17,11 +17,14 @@ import (
 
 const (
 	// unlockWait is for how long after a rejection the cluster keeps the locks that programs release, so that the next
-	// holder finds the changes. Afterwards the guard of the write buffer protects what that holder writes.
+	// holder finds the changes. Afterwards rule 4 in doc.go protects what that holder writes.
 	unlockWait = 30 * time.Second
 	// recentClose is for how long after a close its release may still be on its way, on a machine that is overloaded.
 	recentClose = time.Second
 )
+
+// This file tracks the fcntl and flock locks that programs hold on a file. The cluster grants them to the mount's
+// session. An unlock commits first, so that the next holder sees the changes.
 
 // Holder is a process for fcntl(2), and an open file for flock(2) and for F_OFD_SETLK.
 type Holder struct {
@@ -38,8 +41,8 @@ func (holder Holder) unlock() dfs.FileLock {
 // holderLocks is the fcntl or flock locks that one Holder has on a file. The cluster may know of more: a request that
 // timed out may have been granted.
 type holderLocks struct {
-	through   *Handle        // it has asked last
-	exclusive bool           // what it has asked for last
+	through   *Handle        // the handle of its latest request
+	exclusive bool           // its latest request was for an exclusive lock
 	granted   []byteRange    // disjoint; the program relies on these, or its uncommitted changes do
 	deferred  []dfs.FileLock // unlocks that wait for the end of a rejection, in order
 }
@@ -120,10 +123,10 @@ func (f *File[F]) PrepareLock(h *Handle, wanted dfs.FileLock) error {
 		return err
 	}
 	switch held := f.holders[holder]; {
-	case held == nil:
-	case wanted.Kind == dfs.LockShared:
+	case held == nil: // the holder's first lock
+	case wanted.Kind == dfs.LockShared: // perhaps a downgrade
 		return f.Commit()
-	case holder.Flock && !held.exclusive:
+	case holder.Flock && !held.exclusive: // the upgrade of a flock
 		held.deferred = append(held.deferred, holder.unlock())
 		return f.commitAndUnlock(holder)
 	}
@@ -199,9 +202,9 @@ func (f *File[F]) commitAndUnlock(holder Holder) error {
 	}
 	err := f.Commit()
 	switch {
-	case f.unlocksWait() > 0:
+	case f.unlocksWait() > 0: // the unlocks stay deferred
 		return err
-	case f.State() == Held:
+	case f.State() == Held: // unlockWait is over: unlock without the commit
 		err = nil
 	}
 	return cmp.Or(err, f.sendUnlocks(holder))
@@ -215,7 +218,9 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 		return nil
 	}
 	lost := f.m.Cluster.Drain(f.m.Life)
-	if lost == nil && f.m.Losses.queuedIn(f.lockedIn) != f.lossesBeforeLock { // SQLite commits by unlinking the journal beside it
+	// Fail if a queued change in the file's directory was lost under the lock: SQLite commits by unlinking the journal
+	// beside the database.
+	if lost == nil && f.m.Losses.queuedIn(f.lockedIn) != f.lossesBeforeLock {
 		lost = syscall.EIO
 	}
 	for len(held.deferred) > 0 {
@@ -226,7 +231,7 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 		}
 		held.deferred = held.deferred[1:]
 		held.apply(l)
-		if l.Start == 0 && l.End == dfs.MaxOffset {
+		if l.Start == 0 && l.End == dfs.MaxOffset { // the whole file is unlocked
 			delete(f.holders, holder)
 			held.deferred = nil
 		}
@@ -247,6 +252,7 @@ func (f *File[F]) sendUnlock(l dfs.FileLock) error {
 	if !errors.Is(err, client.ErrConflict) {
 		return err
 	}
+	// A conflict means that the session, or its hold on the file, is gone. So is the lock.
 	f.m.Session.Renew(f.m.persistent())
 	f.checkSession()
 	return nil

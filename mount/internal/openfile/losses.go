@@ -30,18 +30,19 @@ const (
 	RootFsync   Audience = iota // fsync of the mount point, which a program may only mean for its names
 	SyncCommand                 // the same, by sync(1)
 	Unmounter                   // mount.Unmount
-	audiences
+	audiences                   // how many there are
 )
 
 // Losses keeps write-back errors until they are reported, also after their files are closed. The zero value is empty.
 type Losses struct {
 	mu      sync.Mutex
-	byInode map[uint64]error
-	pending [audiences]error // the first since each has asked
+	byInode map[uint64]error // until Take reports it
+	pending [audiences]error // for each audience, the first loss since it last asked
 	queued  map[uint64]int   // how many queued operations were lost, by directory
-	untold  error            // the first of a closed file since any has asked
+	untold  error            // the first loss of a closed file since any audience asked
 }
 
+// record keeps a loss for the inodes and for every audience. Closed says that no handle is left to report it.
 func (l *Losses) record(err error, closed bool, inodes ...uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,7 +145,7 @@ func (f *File[F]) Lose(cause error) error {
 	for _, h := range f.Handles() {
 		h.closeReader()
 	}
-	f.writeBuffer.Close() // others may need its spool
+	f.writeBuffer.Close() // others may need its local disk space
 	if conflict {
 		m.Nodes.Lose(f.Node)
 	} else {

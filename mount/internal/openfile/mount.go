@@ -29,9 +29,9 @@ type Mount[F any] struct {
 	Go       func(func())    // starts work that no request waits for
 	Log      hclog.Logger
 	Client   *client.Client
-	Scratch  *writebuffer.Scratch
-	SavedDir string        // takes the bytes that are lost
-	SpareDir func() string // makes and returns one for those that do not fit there, or ""
+	Scratch  *writebuffer.Scratch // the temporary storage that the write buffers share
+	SavedDir string               // takes the bytes that are lost
+	SpareDir func() string        // makes and returns one for those that do not fit there, or ""
 	Outages  *waiting.OutageMonitor
 	Nodes    *inodes.Table[F]
 	Cluster  *delegation.Delegator
@@ -39,7 +39,7 @@ type Mount[F any] struct {
 
 	CommitInterval time.Duration // after which the caller commits a change; 0 or less for never
 
-	Writeback bool
+	Writeback bool                                         // changes may be queued, and a close may return before its commit
 	Restat    func(context.Context, *inodes.Node[F]) error // asks the cluster for a node
 	Collect   func(context.Context, *inodes.Node[F]) error // has the mapped pages of a node written, without its lock
 	Discarded func(node uint64)                            // is told that a node no longer has the changes that it has shown
@@ -97,7 +97,7 @@ func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (
 	}
 	err = cmp.Or(m.Cluster.Drain(ctx), uncollected)
 	for _, f := range m.files() {
-		if err != nil && f.late.Load() != nil { // it may be waiting for room
+		if err != nil && f.late.Load() != nil { // its background commit holds the lock, and may wait for free space
 			continue
 		}
 		if !f.mayHaveChanges() || ctx.Err() != nil {

@@ -13,10 +13,10 @@ import (
 )
 
 // Every commit names the session of the mount. The cluster rejects the commit with a conflict if that session has
-// ended, or if the file was revoked from it: while the mount was silent, another client asked for the file's locks or
-// wrote to it. This also stops a commit that is already on its way. The mount then guards the write buffer, which
-// means that the commit succeeds only if it overwrites nobody. A commit that stalls while the session goes on is late
-// by its own deadline; see writebuffer/late.go.
+// ended, or if the file was revoked from it: while the mount did not renew the session, another client asked for the
+// file's locks or wrote to it. This also stops a commit that is already on its way. The mount then guards the write
+// buffer, which means that the commit succeeds only if it overwrites nobody. A commit that stalls while the session
+// goes on is late by its own deadline; see writebuffer/late.go.
 
 // Session is the lease of the mount, and the files that it pins.
 type Session interface {

@@ -25,7 +25,7 @@ const (
 	refused       // the cluster does not take the changes now
 	failed        // it never will, or a lock is lost
 	unused        // no handle and no lock is left
-	events
+	events        // how many there are
 )
 
 // transitions has the next state, by state and event.
@@ -47,9 +47,9 @@ func (f *File[F]) apply(e event, cause error) {
 	to := transitions[from][e]
 	f.state.Store(uint32(to))
 	switch {
-	case to != Held && to != Lost:
+	case to != Held && to != Lost: // only those two states have a cause
 		f.cause = nil
-	case cause != nil && from != Lost:
+	case cause != nil && from != Lost: // a lost file keeps its first cause
 		f.cause = cause
 	}
 	switch {
@@ -92,7 +92,8 @@ func (f *File[F]) postpone(took time.Duration) {
 // hurry has the timer look at the file at once. It needs no lock.
 func (f *File[F]) hurry() { f.retryAt.Store(new(time.Now())) }
 
-// RetryDue tells whether it is time for Retry. It needs no lock.
+// RetryDue tells whether it is time for Retry: the timer has expired, or none is set and the file has lost its locks
+// or was revoked from the session. It needs no lock.
 func (f *File[F]) RetryDue() bool {
 	at := f.retryAt.Load()
 	due := at != nil && !time.Now().Before(*at)

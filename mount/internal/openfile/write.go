@@ -76,7 +76,8 @@ func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err er
 		return len(w.Data), nil
 	}
 	n, err = put()
-	if w.Mapped && errors.Is(err, client.ErrNoSpace) && f.record(inodes.NoEdit, nil) == nil && f.Commit() == nil { // that frees its spool
+	// The spool, the local disk space for changes, is full. A commit frees it, so a mapped page gets a second try.
+	if w.Mapped && errors.Is(err, client.ErrNoSpace) && f.record(inodes.NoEdit, nil) == nil && f.Commit() == nil {
 		n, err = put()
 	}
 	if n == 0 {
@@ -131,7 +132,7 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 	if !grows && !punches {
 		return nil
 	}
-	if f.State() == Held || f.State() == Dirty && f.appends {
+	if f.State() == Held || f.State() == Dirty && f.appends { // commit first, as in Admit
 		if err := f.Commit(); err != nil {
 			return err
 		}
@@ -214,7 +215,7 @@ func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F
 		return err
 	})
 	if errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrTooLarge) {
-		err = ErrCannotClone
+		err = ErrCannotClone // the caller can still copy the bytes
 	}
 	f.m.Nodes.Rewritten(f.Node)
 	return copied, f.record(inodes.NoEdit, err)

@@ -28,7 +28,7 @@ const (
 
 	requestTimeout = time.Minute     // for a listing or a removal
 	abortTimeout   = 2 * time.Second // for giving up the parts of an upload that failed
-	partBytes      = 8 << 20         // of which a few lie in memory; S3 takes 10,000
+	partBytes      = 8 << 20         // of a multipart upload; a few parts lie in memory, and S3 takes 10,000
 	maxPages       = 100             // of a listing, each of 1000 names
 	maxFreed       = 100             // backups whose versions one removal deletes
 )
@@ -70,6 +70,7 @@ func (o Options) open(ctx context.Context, url string, settings ...func(*config.
 	rest, ok := strings.CutPrefix(url, scheme)
 	name, prefix, _ := strings.Cut(rest, "/")
 	prefix = strings.TrimSuffix(prefix, "/")
+	// Refuse a port, credentials, a query, a fragment, and a prefix with empty, "." or ".." elements.
 	if !ok || name == "" || strings.Contains(name, ":") || strings.ContainsAny(rest, "@?#") || prefix != "" && path.Clean("/"+prefix) != "/"+prefix {
 		return nil, dfs.Errorf(dfs.Invalid, "a bucket is written s3://BUCKET/PREFIX; the endpoint and the key go into AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or into the files of AWS")
 	}
@@ -168,7 +169,7 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 	if err == nil || errors.Is(err, backup.ErrUnreachable) && slices.Contains(before, name) {
 		return err
 	}
-	return errors.Join(err, b.Remove(ctx, name)) // or it would push out one that was checked
+	return errors.Join(err, b.Remove(ctx, name)) // else it would displace a checked backup from those that are kept
 }
 
 func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) error) error {
@@ -198,7 +199,8 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	if !aws.ToBool(deleted.DeleteMarker) {
 		return nil
 	}
-	// A rejection is the owner's choice: an object lock, or a key that may not delete versions.
+	// The bucket is versioned, so the bytes are still there. A 4xx rejection of their deletion is the owner's choice:
+	// an object lock, or a key that may not delete versions.
 	if err := b.free(ctx, name); err != nil && s3client.Status(err)/100 != 4 && s3client.Status(err) != http.StatusNotImplemented {
 		return b.failed("freed", name, err)
 	}
@@ -209,7 +211,7 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 // hidden earlier backups of that NameNode, whose object locks may have ended since. It leaves later backups alone, so
 // one that somebody else has hidden can still be recovered.
 func (b *Bucket) free(ctx context.Context, name string) error {
-	series := name[:strings.LastIndexByte(name, '-')+1] // of one NameNode
+	series := name[:strings.LastIndexByte(name, '-')+1] // the prefix of all backups of that NameNode
 	var hidden [][]s3client.Version
 	for versions, err := range s3client.Versions(ctx, b.client, b.name, b.prefix+series) {
 		if err != nil {
@@ -230,6 +232,7 @@ func (b *Bucket) free(ctx context.Context, name string) error {
 	return nil
 }
 
+// failed describes an error of S3. All but a missing key wrap backup.ErrUnreachable: the backup itself may be good.
 func (b *Bucket) failed(what, name string, err error) error {
 	if s3client.Code(err) == "NoSuchKey" {
 		return dfs.Errorf(dfs.NotFound, "there is no %s", b.URL(name))

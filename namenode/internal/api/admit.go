@@ -13,8 +13,8 @@ const (
 	maxRequests = 4096 // of clients at once; more are told to come back
 	MaxNodes    = 1024 // of DataNodes and NameNodes
 	maxProbes   = 256  // of probes and operators
-	maxWaiting  = 256  // that wait for something
-	maxFeeds    = 512
+	maxWaiting  = 256  // long polls and other long-running requests
+	maxFeeds    = 512  // event streams
 )
 
 // decodedFactor is how many bytes of memory are charged for each byte of a body: one for the body, and one for its

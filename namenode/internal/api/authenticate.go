@@ -33,7 +33,7 @@ const (
 // Admit finds out who sends a request, from its headers and its TLS connection, and rejects those who lack the
 // permission of the route. Even with an error it returns what it knows of the caller.
 func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
-	k := g.Keyring()
+	k := g.Keyring() // one consistent view of the secrets for the whole request
 	caller := Caller{Mode: k.TLSIdentity.Mode, AccessTokens: k.Mint}
 	reason, err := g.identify(k, r, route, &caller)
 	if code := dfs.CodeOf(err); code != dfs.Unauthenticated && code != dfs.Forbidden {
@@ -77,15 +77,17 @@ func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 // metrics.
 func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
 	switch {
-	case caller.Mode == dfs.ModeOpen && route.Is(protocol.Private):
+	case caller.Mode == dfs.ModeOpen && route.Is(protocol.Private): // no secret: private routes are still restricted
 		return notLocal, edge.CheckPrivate(r, g.Hosts)
 	case caller.Mode == dfs.ModeOpen:
 		return "", nil
-	case caller.Mode == dfs.ModeLocal:
+	case caller.Mode == dfs.ModeLocal: // no secret: only this machine is served
 		return notLocal, edge.CheckLocal(r, g.Hosts)
 	case *route == protocol.Unknown:
 		return "", nil // anybody may learn that there is no such route
 	}
+	// From here on the NameNode has a secret. Plain HTTP from another machine may carry no key, and in a secured
+	// cluster reaches only public routes.
 	caller.By.Key = dfs.Anonymous
 	hasKey := r.Header[protocol.HeaderAuthorization] != nil
 	if r.TLS == nil && (hasKey || caller.Mode == dfs.ModeSecured && route.Permission != protocol.Public) && edge.CheckLocal(r, g.Hosts) != nil {
@@ -98,13 +100,14 @@ func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, cal
 		}
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:
 		if who, _ := credential.Claimed(r.TLS.PeerCertificates); who.Role == dfs.RoleDataNode && route.Permission == protocol.Joining {
-			return "", nil
+			return "", nil // a DataNode that joins proves itself by its join string
 		}
 		// While the cluster is being secured, a DataNode that cannot enrol yet goes on.
 		if err := g.byCertificate(k, r, route, caller); err != nil && caller.Mode == dfs.ModeSecured {
 			return badCertificate, err
 		}
 	}
+	// A gateway acts for a user: see behalf.go.
 	if r.Header[protocol.HeaderOnBehalf] != nil {
 		if err := g.delegate(r, route, caller); err != nil {
 			return noPermission, err // not badKey: the users of a gateway share its address
@@ -126,9 +129,11 @@ func (g *Guard) isDisabledUser(by access.Caller) (disabled bool) {
 }
 
 // authorize checks that a caller has the permission of a route. In ModeMixed, while a cluster is being secured, a
-// caller without credentials is still served, and its address is noted for Unchecked.
+// caller without credentials is still served, and its address is noted for Unchecked. With an error, reason is its
+// label in the metrics.
 func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
-	free := route.Permission == protocol.Public || (*route == protocol.Metrics || *route == protocol.Profile) && caller.By == (access.Caller{}) // the operator
+	// These need no check: a public route, and metrics or profiles for the operator, whose By is zero.
+	free := route.Permission == protocol.Public || (*route == protocol.Metrics || *route == protocol.Profile) && caller.By == (access.Caller{})
 	if caller.Mode == dfs.ModeMixed && caller.IsStranger() {
 		if route.Is(protocol.Private) {
 			return notLocal, edge.CheckPrivate(r, g.Hosts)
@@ -161,7 +166,7 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *Caller
 	case permitted:
 		return "", nil
 	case route.Rule != protocol.AnyNode && (caller.By.Generation > 0 || route.Permission == protocol.Read) && g.Behind():
-		return "", NotLeader() // which may know of a grant
+		return "", NotLeader() // this state is behind, and the leader may know of a grant
 	case caller.IsStranger():
 		return noCredentials, dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with 'dfs login', source a server's env file ('. /var/lib/dfs/env'), set DFS_KEY_FILE or DFS_SECRET_FILE, or give a daemon -secret-file")
 	}
@@ -279,13 +284,13 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *Caller) error {
 		if err != nil {
 			return err
 		}
-		now := g.Keyring() // k may be older than the seal
+		now := g.Keyring() // k may lack the secret that has encrypted this key
 		if _, has := now.Secret(known.Secret.By); !has {
 			if err := g.confirmLeadership(r.Context()); err != nil {
 				return err // the leader may have sealed it anew
 			}
 		}
-		right, err := now.Open(known)
+		right, err := now.Open(known) // the genuine key, to compare the shown one with
 		p.by = access.Caller{Key: known.ID, Generation: known.Generation}
 		if login != nil {
 			right = right.Temporary(login.ID, login.Generation)
@@ -310,7 +315,7 @@ func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *acces
 		if t := s.Temporary(string(shown.ID)); t != nil && t.Login {
 			known, login = s.Key(t.Key), t
 		}
-		behind = s.AppliedIndex() < shown.Generation
+		behind = s.AppliedIndex() < shown.Generation // a key's Generation is a log index
 	}
 	if g.Machine.Read(look); behind {
 		if err := g.confirmLeadership(ctx); err != nil {

@@ -28,7 +28,7 @@ type Item[Q, A any] struct {
 // like the plain requests that they stand for.
 func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) error) Endpoint {
 	return Endpoint{kind.Route, func(c *Request) (Reply, error) {
-		kind := kind.Of(c.body)
+		kind := kind.Of(c.body) // the variant that this body uses
 		requests, err := kind.Decode(c.body)
 		if err != nil {
 			return Reply{}, err
@@ -64,6 +64,8 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 	}}
 }
 
+// itemEnded audits, logs and counts one item. It skips an item with frame.ErrAlone, which the client sends again as a
+// plain request, and the kinds of batch that have no plain route.
 func (s *Server) itemEnded(item *Request, place int, err error, took time.Duration) {
 	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return

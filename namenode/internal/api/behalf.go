@@ -22,6 +22,7 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *Caller)
 	case len(behalf.Context) > iam.MaxContext:
 		return dfs.Errorf(dfs.TooLarge, "the context of a request has at most %d bytes", iam.MaxContext)
 	case iam.Context(behalf.Context).Get(sealer) != "" && (behalf.Key == caller.By.Key || string(behalf.Key) == caller.By.Credential):
+		// The dashboard calls with its viewer's own key, and passes on what Vouch has sealed.
 		g.unseal(behalf, caller)
 		return nil
 	case behalf.Key != dfs.Anonymous && behalf == protocol.Behalf{Key: caller.By.Key}: // the gateway has shown its user's own key
@@ -32,6 +33,7 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *Caller)
 	case route.Permission != protocol.Read && route.Permission != protocol.Write && *route != protocol.Whoami:
 		return dfs.Errorf(dfs.Forbidden, "%s %s cannot be called on behalf of another key", route.Method, route.Pattern)
 	}
+	// The key may be newer than this state: its Generation is a log index. Then only a confirmed leader may refuse it.
 	behind := false
 	at := g.timeOfRequest(route)
 	look := func(s *fsm.State) {
@@ -56,6 +58,7 @@ func actFor(s *fsm.State, behalf protocol.Behalf, caller *Caller, at requestTime
 	if err != nil {
 		return err
 	}
+	// A key that the gateway may not act for is reported as unknown.
 	key := s.Key(behalf.Key)
 	if behalf.Key != dfs.Anonymous && !caller.By.Covers(behalf.Key, behalf.Credential) && !gateway.Manages(key) {
 		return access.Unknown(behalf.Key)
@@ -72,11 +75,13 @@ func actFor(s *fsm.State, behalf protocol.Behalf, caller *Caller, at requestTime
 	if facts.Get(iam.Operation) != "" || facts.Get(iam.Truncated) != "" {
 		by.Gateway = access.S3Gateway
 	}
+	// Keep the facts that the gateway states about its user's request, such as the address, as far as they are trusted
+	// and needed.
 	switch {
-	case !gateway.Admin(): // whoever has own can make a key and be its gateway, and could claim any address for it
-	case s.NeedsContext():
+	case !gateway.Admin(): // untrusted: with the right own, anybody can make a key and be its gateway
+	case s.NeedsContext(): // a policy, an ACL or a notification rule may read them
 		by.Context = iam.Context(strings.Clone(behalf.Context))
-	case by.Gateway == access.S3Gateway: // for listeners, of which the state knows nothing
+	case by.Gateway == access.S3Gateway: // event listeners may, and the state does not know of them
 		by.Context = facts.Brief()
 	}
 	*caller = Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, AccessTokens: caller.AccessTokens}

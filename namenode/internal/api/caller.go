@@ -16,9 +16,9 @@ import (
 type Caller struct {
 	By           access.Caller       // what the state authorizes by; dfs.Anonymous for strangers and DataNodes
 	Peer         credential.Identity // of a caller with a certificate
-	Root         dfs.Path            // that completes the paths of a key; the zero Path for none
+	Root         dfs.Path            // the directory that the key sees as "/"; the zero Path for none
 	Mode         dfs.Mode            // of this NameNode
-	AccessTokens *accesstoken.Mint
+	AccessTokens *accesstoken.Mint   // makes the tokens with which the caller reaches DataNodes
 
 	Delegated bool      // a gateway calls on behalf of By
 	Gateway   dfs.KeyID // its key; "" for the operator
@@ -50,7 +50,7 @@ func (c *Caller) SpeaksFor(id dfs.NodeID) error {
 func (c *Request) ParsePath(text string) (dfs.Path, error) {
 	path, err := dfs.ParsePath(text)
 	switch {
-	case err != nil || c.Root.IsZero():
+	case err != nil || c.Root.IsZero(): // there is no root to prepend
 	case path.IsRoot():
 		path = c.Root
 	default:

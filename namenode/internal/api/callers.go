@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	failuresPerSecond = 10 // of one address
-	failureBurst      = 50
-	maxAddresses      = 4096 // that are remembered
-	uncheckedAge      = 10 * time.Minute
+	failuresPerSecond = 10               // of one address
+	failureBurst      = 50               // failures that one address may have at once
+	maxAddresses      = 4096             // that are remembered
+	uncheckedAge      = 10 * time.Minute // how long Unchecked lists an address
 )
 
 // callers is what is remembered of the addresses that came without valid credentials.
@@ -32,10 +32,11 @@ type callers struct {
 
 type address struct {
 	failures  *rate.Limiter // of wrong credentials
-	lines     *rate.Limiter // in the audit log: a stranger is not to flush it
+	lines     *rate.Limiter // of its failures in the audit log, so that a stranger cannot flood that
 	unchecked atomic.Int64  // Unix time at which it was last served without credentials
 }
 
+// at returns the record of an address, and creates it if necessary. A full table is emptied.
 func (c *callers) at(remote string) *address {
 	host := dfs.HostOf(remote)
 	c.mu.Lock()
@@ -74,7 +75,7 @@ func (g *Guard) Audit(c *Request, route *protocol.Route, err error) {
 		*route == protocol.GetLeader || *route == protocol.GetLoginOptions || *route == protocol.BeginLogin ||
 		*route == protocol.GetConfig || *route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
 		*route == protocol.SyncSecretFile && c.Subject == "" // it has a subject when a secret is sent
-	unproved := c.Peer.Role == "" && c.By.Generation == 0
+	unproved := c.Peer.Role == "" && c.By.Generation == 0       // neither a certificate nor a verified key
 	ofStranger := unproved || *route == protocol.LoginWithToken // a gateway passes on anybody's token
 	if code == dfs.NotLeader || err == nil && routine || err != nil && ofStranger && !g.callers.at(c.RemoteAddr).lines.Allow() {
 		return

@@ -9,11 +9,12 @@ import (
 )
 
 // reach is how much of the namespace a route reads around the paths of a request. The zero reach, of a route that is
-// not in reaches, touches nothing. For delegations, see mount/internal/delegation/doc.go.
+// not in reaches, touches nothing. A write delegation is a lease under which a mount queues changes to a subtree; a
+// recall has the mount store them. See mount/internal/delegation/doc.go.
 type reach int
 
 const (
-	reachesNothing  reach = iota + 1 // that the holder of a write delegation can have queued
+	reachesNothing  reach = iota + 1 // it reads nothing that a mount can have queued
 	reachesPath                      // what is at the path
 	reachesChildren                  // and what is directly in it
 	reachesTree                      // all below it; without a path, everything

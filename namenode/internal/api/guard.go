@@ -28,23 +28,23 @@ type GuardConfig struct {
 	Hosts       []string        // under which this NameNode is known
 	TLSNames    func() []string // further hosts for its certificate, which may change; nil for none
 	SecretFile  string          // "" for none
-	Insecure    bool
-	AdoptSecret bool // the secret in use may be missing from the file
+	Insecure    bool            // serve callers without credentials too
+	AdoptSecret bool            // the secret in use may be missing from the file
 }
 
 // Guard authenticates requests, and authorizes them for their routes. It is safe for concurrent use.
 type Guard struct {
 	GuardConfig
 	audit    *audit.Log // nil for none; set by Open
-	callers  callers
+	callers  callers    // the addresses that came without valid credentials
 	failures *prometheus.CounterVec
 
 	changing    sync.Mutex // held while the next keyring is made
 	keyring     atomic.Pointer[Keyring]
-	clusterTime time.Time // zero until it is known; guarded by changing
+	clusterTime time.Time // the clock of the state, for certificates; zero until known; guarded by changing
 
 	settling sync.Mutex // taken before changing
-	settled  *Keyring   // guarded by settling
+	settled  *Keyring   // the last that Settle has acted on; guarded by settling
 }
 
 // NewGuard reads the secret file. Errors: dfs.Invalid.
@@ -114,7 +114,7 @@ func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
 
 // checkFile refuses a file that lacks the secret in use.
 func (g *Guard) checkFile(k *Keyring, file credential.Secrets) error {
-	if inUse := k.Trust.Believed; len(inUse) > 0 && !slices.Contains(file.Fingerprints(), inUse[0]) {
+	if inUse := k.Trust.Believed; len(inUse) > 0 && !slices.Contains(file.Fingerprints(), inUse[0]) { // the secret in use comes first
 		return g.Lacks(inUse[0])
 	}
 	return nil
@@ -133,6 +133,8 @@ func (g *Guard) Keyring() *Keyring {
 	return g.refresh()
 }
 
+// refresh returns the current keyring. It first builds and stores a new one if the policy has changed, or the
+// certificate no longer fits.
 func (g *Guard) refresh() *Keyring {
 	g.changing.Lock()
 	defer g.changing.Unlock()

@@ -23,8 +23,8 @@ type Keyring struct {
 	File        credential.Secrets // as it was read, with the lines that were dropped
 	Issuer      credential.Issuer  // its secrets are in the order of TLSIdentity.Believed
 	Trust       dfs.Trust          // to be kept for the next start
-	Mint        *accesstoken.Mint
-	Stamp       string // changes with what DataNodes have to know
+	Mint        *accesstoken.Mint  // makes the access tokens for DataNodes
+	Stamp       string             // changes with what DataNodes have to know
 
 	hosts []string // in the certificate
 }
@@ -113,6 +113,8 @@ func (k *Keyring) chooseSecrets(before *dfs.Trust) (believed []dfs.Fingerprint, 
 	if len(believed) == 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "the cluster has dropped every secret in the secret file; copy the file from another NameNode")
 	}
+	// The lineage is the certificates of the latest secrets, the newest first. While the policy is behind, or names a
+	// secret that is not believed, keep the lineage from before. Otherwise take it from the policy.
 	if believed[0] != k.Policy.InUse() {
 		if k.Trust.Believed, k.Trust.Lineage = before.Believed, before.Lineage; slices.Contains(before.Believed, believed[0]) {
 			k.Issuer.Lineage = before.Lineage

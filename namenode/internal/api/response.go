@@ -78,10 +78,10 @@ func (s *Server) sendWhole(c *Request, status int, encoded []byte) {
 	c.w.extend()
 	header := c.w.Header()
 	header.Set("Content-Type", "application/json")
-	header.Set("Content-Length", strconv.Itoa(len(encoded)+1))
+	header.Set("Content-Length", strconv.Itoa(len(encoded)+1)) // with the newline
 	c.w.WriteHeader(status)
 	encoded = append(encoded, '\n')
-	// The caller is gone when it fails.
+	// A write fails only when the caller is gone, so its error is dropped.
 	if len(encoded) > wholeBytes {
 		_, _ = admission.Calls.Response(c.w).Write(encoded)
 	} else {

@@ -40,12 +40,12 @@ type Request struct {
 	w         *statusRecorder
 	Query     protocol.Query
 	requestID dfs.RequestID // of a mutation; made up when the caller gave none
-	body      []byte
-	given     bool       // the caller gave the request ID
-	digest    uint64     // of what was asked, once it is needed
-	batched   bool       // it is an item of a batch, and Request is that of the batch
-	status    int        // of an item that succeeded; 0 means 200
-	reads     []dfs.Path // see Reads
+	body      []byte        // all of it; see Decode
+	given     bool          // the caller gave the request ID
+	digest    uint64        // of what was asked, once it is needed
+	batched   bool          // it is an item of a batch, and Request is that of the batch
+	status    int           // of an item that succeeded; 0 means 200
+	reads     []dfs.Path    // see Reads
 	server    *Server
 	route     *protocol.Route
 	Account   admission.Account // of what the body and the response take
@@ -212,7 +212,7 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	if c.ContentLength == 0 {
 		return nil
 	}
-	if route.MaxBody == 0 {
+	if route.MaxBody == 0 { // the route takes no body
 		return refuseBody(c.Request)
 	}
 	if long := c.ContentLength < 0 || c.ContentLength > admission.WorthReading; long && route.Rule == protocol.LeaderOnly && !s.Leads() {
@@ -225,7 +225,7 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 // takes as long as the caller likes.
 func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
 	defer s.leave(c.Request, class)
-	if key := c.By.Key; key != "" && c.Peer.Role == "" {
+	if key := c.By.Key; key != "" && c.Peer.Role == "" { // one key may take only a part of the slots; daemons are exempt
 		if err := s.entrance.shares[class].take(key); err != nil {
 			return Reply{}, err
 		}
@@ -244,10 +244,11 @@ func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol
 		}
 		return Reply{}, err
 	}
+	// Refuse a retry that is so old that the result of its first try may be forgotten.
 	if err := s.State.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
 		return Reply{}, err
 	}
-	return s.serveCurrent(c, route, serve)
+	return s.serveCurrent(c, route, serve) // runs the handler, again after a recall if need be; see delegations.go
 }
 
 // admit checks the header and the query.
@@ -288,7 +289,8 @@ func (s *Server) admit(c *Request, route *protocol.Route) (err error) {
 	return err
 }
 
-// checkGeneration refuses a caller that relies on a history which the cluster has given up.
+// checkGeneration refuses a caller that relies on a history which the cluster has given up. The generation rises with
+// each restore or recovery of the namespace.
 func (s *Server) checkGeneration(header string) error {
 	if header == "" {
 		return nil
@@ -312,9 +314,9 @@ func (s *Server) checkLead(c *Request, route *protocol.Route) error {
 		}
 	case protocol.Linearizable:
 		switch consistency := c.Query.Get(protocol.QueryConsistency); consistency {
-		case protocol.Stale:
+		case protocol.Stale: // the caller accepts this NameNode's state as it is
 			return nil
-		case "":
+		case "": // the default: confirm the leadership below
 		default:
 			return dfs.Errorf(dfs.Invalid, "consistency %.40q is not known; leave it out, or say %q", consistency, protocol.Stale)
 		}
@@ -362,6 +364,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if detail := dfs.DetailOf(err); detail != err.Error() { // more than the caller is told
 		s.Logger.Info("request refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "error", detail)
 	}
+	// Retry-After goes with the errors that a retry may cure, so not with a member.Final.
 	var lasting member.Final
 	err = unlessAbandoned(err)
 	switch code := dfs.CodeOf(err); {
@@ -402,7 +405,7 @@ func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
-	case nil:
+	case nil: // no panic
 	case http.ErrAbortHandler: // a response that has begun is to be cut off
 		panic(http.ErrAbortHandler)
 	default:

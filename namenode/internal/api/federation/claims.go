@@ -113,9 +113,9 @@ func (r *Remote) hasOverage(claims claimSet) bool {
 func (c claimSet) add(more claimSet) {
 	for name, names := range proofs {
 		for _, proof := range names {
-			if c.find(name) == nil {
+			if c.find(name) == nil { // the token's verification must not cover a value from UserInfo
 				delete(c, proof)
-			} else if c.text(name) != more.text(name) {
+			} else if c.text(name) != more.text(name) { // nor the other way round
 				delete(more, proof)
 			}
 		}
@@ -176,6 +176,7 @@ func (r *Remote) identify(claims claimSet) (Verified, error) {
 		Name: cmp.Or(claims.storable("name"), claims.storable("preferred_username")), Email: claims.storable("email"),
 		EmailVerified: r.believedText(claims, "email") != "",
 	}
+	// A missing claim gives no groups. One that is not believed gives none either, and Caveat tells the user why.
 	name := r.settings.GroupsClaim
 	switch r.statusOf(claims, name) {
 	case believed:

@@ -17,6 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// oauth returns the library's configuration for the authorization code flow. The secret is "" for a public client, and
+// where none is needed.
 func (r *Remote) oauth(found *metadata, redirectURI, secret string) *oauth2.Config {
 	scopes := []string{oidc.ScopeOpenID, oidc.ScopeProfile}
 	if r.settings.NameClaim == "email" || r.settings.GroupsClaim == "email" {
@@ -27,7 +29,7 @@ func (r *Remote) oauth(found *metadata, redirectURI, secret string) *oauth2.Conf
 			scopes = append(scopes, scope)
 		}
 	}
-	// Left to itself, the library would send a refused code a second time.
+	// Name the style of authentication. To detect it, the library would send a refused code a second time.
 	style := oauth2.AuthStyleInHeader
 	onlyPost := slices.Contains(found.AuthMethods, "client_secret_post") && !slices.Contains(found.AuthMethods, "client_secret_basic")
 	if secret == "" || onlyPost {
@@ -95,7 +97,7 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	if raw == "" {
 		return Verified{}, r.unreachable(errors.New("it has sent no ID token"))
 	}
-	token, claims, err := r.verify(ctx, raw, true) // the code is spent
+	token, claims, err := r.verify(ctx, raw, true) // the code is spent, so wait for new signing keys if need be
 	if err != nil {
 		return Verified{}, err
 	}
@@ -105,7 +107,7 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	if issuedTo := claims.text("azp"); issuedTo != "" && issuedTo != r.settings.ClientID {
 		return Verified{}, invalid("it was issued to the client %.80q", issuedTo)
 	}
-	forPolicies := r.forPolicies(claims) // before UserInfo, which not every login asks
+	forPolicies := r.forPolicies(claims) // from the token alone, because not every login asks UserInfo
 	if found.UserInfoURL != "" {
 		if err := r.complete(ctx, code, found.UserInfoURL, tokens.AccessToken, claims); err != nil {
 			return Verified{}, err
@@ -117,7 +119,7 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	}
 	v.Issued = issuedAt(r.now())
 	v.Live = true
-	v.GroupsUnknown = r.hasOverage(claims)
+	v.GroupsUnknown = r.hasOverage(claims) // the user is in too many groups for a token
 	v.GroupsOmitted = !v.GroupsUnknown && r.lacks(claims, r.settings.GroupsClaim)
 	v.Profile.ForPolicies = forPolicies
 	return v, nil
@@ -135,7 +137,7 @@ func (r *Remote) complete(ctx context.Context, code Code, address, accessToken s
 	switch {
 	case err == nil:
 		return r.addUserInfo(ctx, body, claims)
-	case needsGroups:
+	case needsGroups: // a missing name is tolerated below, missing groups are not
 		return r.failed(ctx, err)
 	}
 	return nil

@@ -32,9 +32,9 @@ const (
 	idleTimeout    = time.Minute
 
 	fetchTimeout    = 10 * time.Second
-	refetchInterval = 10 * time.Second
+	refetchInterval = 10 * time.Second // between fetches for a signature that no known key has made
 	retryInterval   = time.Second      // between fetches for logins, while the provider fails
-	probeInterval   = 30 * time.Second // so long a key that the provider has withdrawn may still count
+	probeInterval   = 30 * time.Second // between routine fetches; a withdrawn key may count for so long
 	failingInterval = 2 * time.Second  // between probes of a provider that fails
 )
 
@@ -48,7 +48,7 @@ type metadata struct {
 // libraries read responses without a limit, so it sets one.
 type boundedTransport struct {
 	*http.Transport
-	plain bool
+	plain bool // the issuer is an http:// URL
 }
 
 func newDialer(allowLinkLocal bool) *net.Dialer {
@@ -184,7 +184,7 @@ func parseKeys(text []byte) (keys []crypto.PublicKey, _ error) {
 }
 
 func hasPrivateKey(text []byte) bool {
-	type key struct{ D, K string }
+	type key struct{ D, K string } // in a JWK, "d" is a private key and "k" a symmetric one
 	var set struct{ Keys []key }
 	_ = json.Unmarshal(text, &set) // what cannot be read has no key
 	return slices.ContainsFunc(set.Keys, func(k key) bool { return k != key{} })
@@ -262,7 +262,7 @@ func (r *Remote) known(ctx context.Context) (*metadata, []crypto.PublicKey, erro
 	if keys != nil {
 		return found, keys, nil
 	}
-	if r.settings.JWKS != "" {
+	if r.settings.JWKS != "" { // the keys are fixed in the settings, and could not be parsed
 		return nil, nil, r.unreachable(problem)
 	}
 	if err := r.refresh(ctx, func() bool { return r.keys == nil && r.mayRetry() }); err != nil {

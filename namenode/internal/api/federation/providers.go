@@ -25,8 +25,9 @@ type Providers struct {
 	allowLinkLocal bool
 	now            func() time.Time
 
-	mu      sync.Mutex
-	remotes map[uint64][]*Remote // by generation, which commands in one log entry share; guarded by mu
+	mu sync.Mutex
+	// remotes is by Provider.Generation. Providers that were set in one log entry share theirs, hence the lists.
+	remotes map[uint64][]*Remote // guarded by mu
 }
 
 // New returns Providers that validate the dates of tokens against the clock now.
@@ -45,14 +46,14 @@ type Remote struct {
 	refetches *rate.Limiter       // for signatures that no known key has made
 
 	mu        sync.Mutex
-	metadata  *metadata // guarded by mu, as is the rest; nil before the first success, and with fixed keys
-	keys      []crypto.PublicKey
-	fetched   time.Time // when the last fetch ended
-	problem   error     // of the last request
-	nextProbe time.Time
+	metadata  *metadata          // guarded by mu, as is the rest; nil before the first success, and with fixed keys
+	keys      []crypto.PublicKey // its signing keys, fetched or fixed in settings.JWKS
+	fetched   time.Time          // when the last fetch ended
+	problem   error              // of the last request
+	nextProbe time.Time          // when the keys are next fetched in the background; see StartProbe
 }
 
-// Of returns the Remote for a provider whose settings have passed Check.
+// Of returns the Remote for a provider whose settings have passed Check, and creates it on first use.
 func (all *Providers) Of(p *access.Provider) *Remote {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -87,7 +88,7 @@ func (all *Providers) CheckIssuer(ctx context.Context, settings dfs.ProviderSett
 	return nil
 }
 
-// Retain forgets all other providers and earlier settings, and closes their idle connections.
+// Retain keeps the Remotes of the current providers. It forgets all others, and closes their idle connections.
 func (all *Providers) Retain(current []*access.Provider) {
 	all.mu.Lock()
 	defer all.mu.Unlock()

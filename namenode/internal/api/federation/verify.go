@@ -91,7 +91,7 @@ func (r *Remote) Verify(ctx context.Context, token string) (Verified, error) {
 	return v, nil
 }
 
-// issuedAt returns an access.Claims.Issued. It has whole seconds, as tokens do.
+// issuedAt returns an access.Claims.Issued: Unix milliseconds, rounded down to whole seconds as in tokens.
 func issuedAt(t time.Time) uint64 {
 	return uint64(max(0, t.Unix())) * 1000
 }
@@ -136,7 +136,7 @@ func (r *Remote) verify(ctx context.Context, token string, patient bool) (*oidc.
 // every bad signature. It saves its error in err, because the library keeps only the text.
 type keySet struct {
 	remote  *Remote
-	patient bool
+	patient bool // see Remote.verify
 	err     error
 }
 
@@ -146,6 +146,8 @@ func (s *keySet) VerifySignature(ctx context.Context, token string) (payload []b
 	return payload, s.err
 }
 
+// verifySignature returns the payload of a token that a key of the provider has signed. If no key fits, it fetches the
+// keys once more, unless they are fixed in settings.JWKS.
 func (r *Remote) verifySignature(ctx context.Context, token string, patient bool) ([]byte, error) {
 	for refetched := r.settings.JWKS != ""; ; refetched = true {
 		_, keys, err := r.known(ctx)
@@ -167,7 +169,7 @@ func (r *Remote) verifySignature(ctx context.Context, token string, patient bool
 // refetch looks for a new signing key, at most once in refetchInterval.
 func (r *Remote) refetch(ctx context.Context, patient bool) error {
 	if patient {
-		missing := 1 - r.refetches.Tokens()
+		missing := 1 - r.refetches.Tokens() // the part of refetchInterval until the limiter allows a fetch
 		select {
 		case <-time.After(time.Duration(missing*float64(refetchInterval)) + time.Millisecond):
 		case <-ctx.Done():

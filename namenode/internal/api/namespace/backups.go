@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// These handlers serve the backup of files: schedules of snapshots, and off-site copies of a directory. A point is one
+// restore point of such a copy. Backups of the namespace itself are in package backup.
+
 func scheduleCommand(p *parser, r *protocol.ScheduleRequest) fsm.Command {
 	return &fsm.ScheduleSnapshots{Path: p.path(r.Path), Schedule: r.Schedule}
 }
@@ -24,7 +27,8 @@ func reportOffsiteCommand(p *parser, r *protocol.OffsiteRequest) fsm.Command {
 	}
 }
 
-// getSettings returns what no listing of a directory shows, and an off-site copy needs.
+// getSettings returns what an off-site copy needs of a tree, and no listing shows: its snapshot schedules, its known
+// copies, and a page of its quotas.
 func (n *Namespace) getSettings(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
@@ -48,7 +52,7 @@ func (n *Namespace) getSettings(c *api.Request) (api.Reply, error) {
 				reply.Offsite = append(reply.Offsite, protocol.KnownCopy{Target: known.Target, Point: known.Point})
 			}
 		}
-		if from == 0 {
+		if from == 0 { // only on the first page
 			reply.Schedules, reply.MoreSchedules = schedulesWithin(c, v, s, path)
 		}
 		next, err := v.Quotas(path, from, protocol.DefaultListLimit, func(inode uint64, quota dfs.Quota) {
@@ -68,7 +72,7 @@ func schedulesWithin(c *api.Request, v fsm.View, s *fsm.State, top dfs.Path) (sh
 	all := slices.DeleteFunc(s.Schedules(), func(dir fsm.ScheduledDirectory) bool {
 		return !dir.Path.Within(top) || v.Authorize(dfs.RightRead, dir.Path) != nil || !v.Sees(top, dir.Path)
 	})
-	slices.SortFunc(all, func(a, b fsm.ScheduledDirectory) int {
+	slices.SortFunc(all, func(a, b fsm.ScheduledDirectory) int { // the shallowest first
 		first := a.Path.String()
 		second := b.Path.String()
 		return cmp.Or(strings.Count(first, "/")-strings.Count(second, "/"), strings.Compare(first, second))

@@ -9,6 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// These handlers create S3 buckets, and read and change their settings (iam.Setting), such as the bucket policy and
+// the notification rules.
+
 func (n *Namespace) createBucket(c *api.Request) (api.Reply, error) {
 	var request protocol.CreateBucketRequest
 	if err := c.Decode(&request); err != nil {
@@ -66,7 +69,7 @@ func (n *Namespace) setBucketAccess(c *api.Request) (api.Reply, error) {
 // field. The check is here because Apply must go on accepting such settings: old logs contain them.
 func checkNewSetting(setting iam.Setting, value string) error {
 	switch {
-	case value == "":
+	case value == "": // nothing to check
 	case setting == iam.SettingPolicy:
 		return iam.CheckNewBucketPolicy(value)
 	case setting == iam.SettingNotifications:
@@ -87,7 +90,7 @@ func checkNewLifecycle(set dfs.Attributes) error {
 	var lifecycle struct { // dfs.Lifecycle, whose rules may be null
 		Inode  uint64              `json:"inode"`
 		Rules  []dfs.LifecycleRule `json:"rules" dfs:"nullable"`
-		Rules6 []dfs.LifecycleRule `json:"rules6"`
+		Rules6 []dfs.LifecycleRule `json:"rules6"` // replaces Rules if a rule needs feature level 6
 	}
 	if err := cmp.Or(dfs.CheckJSON(text), protocol.Decode([]byte(text), true, &lifecycle)); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the lifecycle rules in the attribute %s cannot be used: %w", dfs.AttrLifecycle, err)

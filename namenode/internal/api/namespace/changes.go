@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// Most requests become exactly one command. The function change makes their handlers from a xxxCommand function, which
+// builds the command, and optionally a xxxReply function, which builds the response.
+
 // copyStep is how many names one log entry of a copy handles. That holds up other requests for a millisecond or two.
 const copyStep = 1000
 
@@ -44,6 +47,7 @@ func (p *parser) conditions(given *dfs.Conditions) *dfs.Conditions {
 		p.err = cmp.Or(p.err, given.Object.Check())
 		p.request.RecordObject(given.Object.Key, 0)
 	}
+	// Consume is a path as the caller means it, so it needs the same translation as other paths.
 	if given == nil || given.Consume.IsZero() {
 		return given
 	}
@@ -81,7 +85,7 @@ func copyCommand(p *parser, r *protocol.CopyRequest) fsm.Command {
 }
 
 func copyReply(_ *protocol.CopyRequest, result fsm.Result) any {
-	if result.More {
+	if result.More { // the copy is not finished: the client continues it with this job
 		return protocol.CopyReply{Job: result.ID}
 	}
 	return protocol.CopyReply{Version: result.ID}
@@ -118,7 +122,7 @@ func emptyTrashCommand(p *parser, r *protocol.EmptyTrashRequest) fsm.Command {
 
 func takeLeaseCommand(p *parser, r *protocol.LeaseRequest) fsm.Command {
 	lock := lease.Lock{Owner: p.text("the owner", r.Owner, lease.MaxOwner), Deep: r.Deep, Shared: r.Shared}
-	if r.Path != "" {
+	if r.Path != "" { // without a path the lease is only a session
 		lock.Path = p.path(r.Path)
 	}
 	if r.Exclusive {
@@ -134,8 +138,9 @@ func tokenReply(_ *protocol.LeaseRequest, result fsm.Result) any {
 	return protocol.Token{Token: result.ID}
 }
 
-// renewLeaseCommand first ends a session that has lost locks. Only KeepOpen reports those, so a caller that renews
-// here would go on relying on them. It can reclaim its other locks.
+// renewLeaseCommand builds the renewal of a lease. If locks of that session were revoked, it first ends the session,
+// so that the renewal fails. Only KeepOpen reports revoked locks, so a caller that renews here would go on relying on
+// them. The caller can reclaim its other locks.
 func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command {
 	renewal := &fsm.RenewLease{Token: r.Token}
 	var revoked bool

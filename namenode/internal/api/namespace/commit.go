@@ -82,7 +82,7 @@ type preallocated struct {
 	named       *protocol.CommittedChunk
 	replication int
 	maxSize     int64
-	badClaim    error // why the chunk is not the caller's
+	badClaim    error // why the chunk is not the caller's; a claim is the proof that it was handed out to it
 	retried     bool  // the caller does not know the result of an earlier try
 
 	stored fsm.StoredChunk // names DataNodes once they have confirmed it
@@ -146,7 +146,7 @@ func (n *Namespace) verifyPreallocated(ctx, asking context.Context, ask asker, c
 		switch {
 		case err == nil:
 			p.stored = stored
-		case p.retried:
+		case p.retried: // propose it without DataNodes, for a final rejection
 			n.Logger.Debug("the preallocated chunk of a retry cannot be verified", "chunk", p.named.ID, "error", err)
 		default:
 			n.notVerified(p, err)
@@ -178,8 +178,8 @@ func (n *Namespace) repairIfShort(p *preallocated) {
 // upload's own chunks in stored, with the adoptions in between. An adoption is a run of chunks of an existing file,
 // which goes before stored[a.Before].
 func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest, stored []fsm.StoredChunk) (parts []fsm.Command, last *fsm.Commit, err error) {
-	p, position, done := parser{request: c}, 0, 0 // in the file, and in stored
-	own := func(end int) {
+	p, position, done := parser{request: c}, 0, 0 // chunks placed so far: in the file, and of stored
+	own := func(end int) {                        // adds parts for stored[done:end]
 		for some := range slices.Chunk(stored[done:end], commitPart) {
 			parts, position = append(parts, &fsm.Commit{Upload: id, Position: position, Chunks: some}), position+len(some)
 		}
@@ -196,7 +196,7 @@ func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitReques
 			parts, position = append(parts, &fsm.Adopt{Upload: id, Position: position, Source: source, Version: a.Version, From: from, Count: count}), position+count
 		}
 	}
-	own(max(done, len(stored)-commitPart))
+	own(max(done, len(stored)-commitPart)) // leaves at most commitPart chunks for the last command
 	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Conditions: p.conditions(request.Conditions)}
 	return parts, last, p.err
 }

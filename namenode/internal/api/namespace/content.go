@@ -17,11 +17,15 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
+// This file serves compression and deduplication. To examine a chunk is to have DataNodes read it and report its
+// content: its uncompressed length and, for deduplication, its digest. A scope is the part of the namespace within
+// which files may share chunks. An upload claims a stored chunk in its scope instead of sending the same bytes.
+
 // reductionAt returns whether the storage policy wants an upload to a path compressed or deduplicated, and the
 // deepest directory that sets either. It returns nil if no directory does.
 func (n *Namespace) reductionAt(c *api.Request, path dfs.Path) (r *protocol.Reduction) {
 	var policy dfs.StoragePolicy
-	depth := -1
+	depth := -1 // of the deepest directory that sets either; -1 for none
 	n.State.Read(func(s *fsm.State) {
 		s.Policies(path, func(at int, own dfs.StoragePolicy) {
 			if policy = own.Over(policy); own[dfs.SettingCompression] != "" || own[dfs.SettingDedup] != "" {
@@ -62,10 +66,10 @@ func (n *Namespace) examineChunk(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	var content dfs.Content
-	if own.Scoped {
+	if own.Scoped { // the file will lie in a scope, so the chunk needs a digest
 		content, err = n.agreedContent(c.Context(), chunk, nodes, own.Targets)
 	}
-	if err == nil && content.Length == 0 && chunk.Form == protocol.FormCompressed {
+	if err == nil && content.Length == 0 && chunk.Form == protocol.FormCompressed { // no digest, but its length is needed
 		contents, errs := n.contentsOf(c.Context(), []*protocol.CommittedChunk{chunk}, nodes)
 		content, err = contents[0], errs[0]
 	}
@@ -207,6 +211,8 @@ func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes 
 		chunk := f.req.Chunk
 		switch r := orZero(n.reductionAt(f.request, f.command.Conditions.Target(f.command.Path))); {
 		case chunk.Form == "" && !knowsExtents(f.request): // a caller that knows no storage policies
+		// Reject: the policy wants deduplication, the client has assumed another policy on compression, or the form is
+		// invalid.
 		case r.Dedup, r.Compress != (chunk.Form != ""), chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil:
 			f.chunk.stored.Nodes = nil
 		case chunk.Form == protocol.FormCompressed:
@@ -265,12 +271,13 @@ func (n *Namespace) claimChunk(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	case l == nil:
 		return api.Reply{}, api.NotLeader()
-	case scope.ID == 0:
+	case scope.ID == 0: // no scope, or none that the caller may use
 		return unknown, nil
 	}
 	command := &fsm.ClaimChunk{Upload: id, Digest: request.Digest}
 	var chunk protocol.CommittedChunk
 	_, found := l.Digests.Find(c.Context(), scope.ID, request.Digest, func(e leader.DedupEntry) (err error) {
+		// The witness is a file that has such a chunk, at that position.
 		command.Witness, command.Position = *e.Witness, e.Position
 		n.State.Read(func(s *fsm.State) {
 			command.Chunk = s.ChunkWith(command.Digest, command.Witness, command.Position)
@@ -325,7 +332,7 @@ func claimable(s *fsm.State, id dfs.ChunkID, replication int) (protocol.Committe
 		}
 	}
 	chunk.Nodes = chunk.Nodes[:min(len(chunk.Nodes), dfs.MaxReplication)]
-	if s.Solitary() {
+	if s.Solitary() { // a cluster of one server acknowledges writes with one replica
 		replication = 1
 	}
 	if len(chunk.Nodes) < dfs.MinReplicas(replication) && !inWholeStripe(s, id, replication) {

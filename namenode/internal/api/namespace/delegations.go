@@ -28,7 +28,7 @@ func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, api.NotLeader()
 	}
 	result, err, known := n.State.Remembered(c.RequestInfo(), command)
-	if !known {
+	if !known { // not a retry whose result is remembered
 		if audited {
 			return api.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not delegated: the audit log would lack its opens; mount with --delegations to accept that", dir)
 		}
@@ -48,11 +48,11 @@ func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 	reply := protocol.Delegation{Token: result.ID, Index: result.Index, Recalled: isClosed(l.Delegations.Renew(result.ID))}
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		if r.Write {
-			conditions := v.DelegationConditions(dir)
+			conditions := v.DelegationConditions(dir) // the reserved inode numbers follow the token
 			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, conditions.Quota, conditions.Snapshots
 			reply.Replay = conditions.Replay
 		}
-		_, err := v.OperationsApplied(result.ID)
+		_, err := v.OperationsApplied(result.ID) // fails if the delegation has ended meanwhile
 		return err
 	})
 	return api.OK(reply), err
@@ -73,6 +73,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
+// operationsApplied returns how many queued operations of a delegation are applied. It fails if the delegation has
+// ended, so it also serves as that check.
 func (n *Namespace) operationsApplied(c *api.Request, token uint64) (applied uint64, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		applied, err = v.OperationsApplied(token)
@@ -130,7 +132,7 @@ func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*
 		command.Operations = append(command.Operations, fsm.Operation{Kind: kind, At: o.At, Attributes: o.Attributes, Session: o.Session})
 		conditions = append(conditions, fsm.OperationConditions{Time: o.Time, Version: o.Version, Previous: o.Previous})
 	}
-	if r.Replay {
+	if r.Replay { // apply them even after a revocation, on these conditions
 		command.Conditions = &conditions
 	}
 	return command, n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {

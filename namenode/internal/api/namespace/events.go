@@ -22,10 +22,10 @@ const (
 type watcher struct {
 	n       *Namespace
 	request *api.Request
-	dir     dfs.Path
-	index   uint64
+	dir     dfs.Path // the tree that is watched
+	index   uint64   // of the last event that it has passed
 
-	guarded bool // something may be closed to the caller
+	guarded bool // some paths may be hidden from the caller, so each event is checked
 }
 
 // watch returns a watcher that begins after the index that the caller names, and then resumed is true. Without an
@@ -46,6 +46,7 @@ func (n *Namespace) watch(c *api.Request) (w *watcher, resumed bool, err error) 
 	return w, since != "", err
 }
 
+// unread returns the events after w.index. It checks the caller's rights again, and updates w.guarded.
 func (w *watcher) unread() (events []event.Event, err error) {
 	err = w.n.State.ReadAs(w.request.By, func(v fsm.View, s *fsm.State) (err error) {
 		events, err = s.Events().Since(w.index, event.Max)
@@ -69,10 +70,11 @@ func (w *watcher) take(ctx context.Context, events []event.Event) (protocol.Even
 		}
 		shown := protocol.Event{Index: w.index, Type: e.Type.String(), Path: w.request.Shown(e.Path.String()), To: w.request.Shown(e.To.String()), Tree: e.Tree && e.Type == event.Mkdir}
 		shown.Directory = e.Tree && e.Type == event.Delete
+		// Each event counts a fixed share of shortPage besides its paths, which bounds a page to about MaxEvents.
 		page.Events, size = append(page.Events, shown), size+shortPage/protocol.MaxEvents+len(shown.Path)+len(shown.To)
 	}
 	page.Index = w.index
-	return page, w.request.Account.Take(ctx, 2*int64(size))
+	return page, w.request.Account.Take(ctx, 2*int64(size)) // the events, and their JSON
 }
 
 // see returns an event as the watcher may know it, and whether that is anything.
@@ -110,6 +112,8 @@ func (w *watcher) next(ctx context.Context) (protocol.EventPage, error) {
 	}
 }
 
+// nextEvents is the long poll for events. A first request, which names no index, gets an empty page at once, with the
+// index to go on from.
 func (n *Namespace) nextEvents(c *api.Request) (api.Reply, error) {
 	w, resumed, err := n.watch(c)
 	if err != nil {
@@ -126,7 +130,7 @@ func (n *Namespace) nextEvents(c *api.Request) (api.Reply, error) {
 // stay silent for ever.
 func (n *Namespace) events(c *api.Request) (api.Reply, error) {
 	w, _, err := n.watch(c)
-	begun := false
+	begun := false // the first page is empty, and only gives the index
 	return api.OK(api.Feed(func(ctx context.Context) (protocol.EventPage, error) {
 		switch {
 		case n.Leading() == nil:

@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// These handlers serve off-site copies: they export a snapshot with its S3 versions and bucket settings, restore
+// those, and record how a run of the copy has ended.
+
 // export returns a page of a snapshot or, with a bucket, of the versions that the snapshot misses.
 func (n *Namespace) export(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
@@ -74,7 +77,7 @@ func exportedOf(c *api.Request, e *fsm.Exported) (protocol.Exported, int64) {
 func (n *Namespace) restoreVersionCommand(p *parser, r *protocol.RestoreVersionRequest) fsm.Command {
 	p.err = cmp.Or(dfs.CheckKey(r.Key), r.Version.Check(), n.checkRetention(r.Version.Lock.Retention))
 	command := &fsm.RestoreVersion{Bucket: p.path(r.Path), Key: r.Key, Version: r.Version, ACL: p.text("the ACL", r.ACL, iam.MaxSetting), Replace: r.Replace}
-	if r.Staged != "" {
+	if r.Staged != "" { // "" for none
 		command.Staged = p.path(r.Staged)
 	}
 	return command

@@ -65,7 +65,7 @@ func (n *Namespace) rename(c *api.Request) (api.Reply, error) {
 	}
 	var command fsm.Command
 	switch {
-	case request.Trash:
+	case request.Trash: // what is replaced goes to the trash
 		command = &fsm.RenameWithTrash{From: from, To: to, Placing: request.Placing}
 	case request.Replaces() || !request.If.IsZero():
 		command = &fsm.Rename{From: from, To: to, Conditions: &request.Placing}
@@ -133,6 +133,8 @@ func (n *Namespace) stat(c *api.Request) (api.Reply, error) {
 	return api.OK(entry), err
 }
 
+// statAll serves a batch of Stat. An item with long attributes, or that is closed to the caller, gets frame.ErrAlone,
+// which has the client send it as a plain request.
 func (n *Namespace) statAll(c *api.Request, items []api.Item[string, protocol.Entry]) error {
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for i := range items {
@@ -210,7 +212,7 @@ func (n *Namespace) listAll(c *api.Request, items []api.Item[frame.Page, protoco
 		}
 		charged := c.Account.Used()
 		entries, more, err := n.entries(c, path, item.Args.Cursor, protocol.DefaultListLimit, api.PageBytes)
-		c.Account.Give(c.Account.Used() - charged) // that was a guess
+		c.Account.Give(c.Account.Used() - charged) // replace the estimate of entries by the real size
 		c.Account.Owe(sizeOf(entries))
 		left -= sizeOf(entries)
 		item.Err, item.Response.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
@@ -246,7 +248,7 @@ func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit 
 			return nil, false, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
 		}
 	}
-	var wanted int64
+	var wanted int64 // bytes of the whole page; 0 if the first few entries are all of it
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		if entries, more, err = v.List(path, cursor, min(limit, fewEntries)); more && len(entries) < limit {
 			wanted, err = listingBytes(v, path, cursor, limit, page)
@@ -258,7 +260,7 @@ func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit 
 	}
 	listed := sizeOf(entries)
 	for wanted > listed && c.Account.TryTake(2*wanted) != nil { // the entries, and their JSON
-		wanted /= 2
+		wanted /= 2 // memory is short: try half the page
 	}
 	if wanted <= listed {
 		return entries, more, nil
@@ -319,7 +321,7 @@ func listUpTo(v fsm.View, path dfs.Path, after string, limit int, bytes int64) (
 func encodeListing(entries []fsm.Entry, more bool, bytes int) (api.JSON, error) {
 	encoded := append(make(api.JSON, 0, min(int64(bytes), 64+sizeOf(entries))), `{"entries":[`...)
 	cursor := ""
-	var next protocol.Entry // one for all: what is encoded lies on the heap
+	var next protocol.Entry // reused, because what is marshalled escapes to the heap
 	for i := range entries {
 		if i > 0 {
 			encoded = append(encoded, ',')
@@ -354,6 +356,8 @@ func (n *Namespace) getFile(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
+	// An extent maps a part of a chunk into an edited file. An older client knows none, and getLargeFile converts
+	// them.
 	if file.Chunks > min(fewChunks, wanted.limit) || file.Extents != nil && !knowsExtents(c) {
 		return n.getLargeFile(c, target, wanted, min(file.Chunks, wanted.limit))
 	}

@@ -49,13 +49,13 @@ func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 		Problems: []protocol.Problem{},
 	}
 	if report.Chunks > 0 {
-		response.Margin = &report.Margin
+		response.Margin = &report.Margin // how many more DataNodes may be lost without loss of data
 	}
 	if view.Pairs.Used {
 		addPairs(&response, &view, report)
 	}
 	if report.Missing > 0 {
-		striping.NameDamaged(state, &response, api.PageBytes/8)
+		striping.NameDamaged(state, &response, api.PageBytes/8) // in an eighth of the page at most
 	}
 	size := 0
 	for i := range report.Problems {
@@ -89,7 +89,7 @@ func addPairs(response *protocol.FsckReply, view *repair.View, report *repair.Re
 
 // problemSize is about how many bytes a problem takes.
 func problemSize(p *protocol.Problem) int {
-	size := 200 + len(p.Action) + dfs.MaxNodeIDLength*(len(p.Live)+len(p.Lost))
+	size := 200 + len(p.Action) + dfs.MaxNodeIDLength*(len(p.Live)+len(p.Lost)) // 200 for the fields of fixed size
 	for _, path := range p.Files {
 		size += len(path)
 	}
@@ -100,10 +100,10 @@ func problemSize(p *protocol.Problem) int {
 type describer struct {
 	report   *repair.Report
 	locate   locator
-	nodes    []plan.Node // what the leader knows; nil elsewhere
-	random   *rand.Rand
-	targets  map[dfs.ChunkID][]fsm.NodeNum // of copies under way
-	copies   int64
+	nodes    []plan.Node                                            // what the leader knows; nil elsewhere
+	random   *rand.Rand                                             // for trial placements; its seed is fixed
+	targets  map[dfs.ChunkID][]fsm.NodeNum                          // of copies under way
+	copies   int64                                                  // how many are under way
 	obstacle func(*repair.Problem) (repair.Obstacle, []fsm.NodeNum) // of the leader
 }
 
@@ -175,9 +175,9 @@ func (d *describer) coded(p *repair.Problem) (action string, stuck bool) {
 		return action + "two shards of its stripe share a disk on " + d.list(p.OnOneDisk, " and ") + "; they are separated once a second disk there has free space", false
 	case len(p.Overloaded) > 0:
 		return action + "too many shards of its stripe are on " + d.list(p.Overloaded, " and ") + "; they are moved, or it is re-encoded if there is space; see 'dfs policy show'", false
-	case d.nodes == nil:
+	case d.nodes == nil: // this NameNode does not lead
 		return action + "the leader handles this", false
-	case d.report.MassLoss() && (p.Kind != repair.Under || p.Margin > 0):
+	case d.report.MassLoss() && (p.Kind != repair.Under || p.Margin > 0): // only a stripe without margin is repaired then
 		return action + d.partition(), false
 	case p.Kind == repair.Over:
 		return action + "its excess replicas will be removed soon", false
@@ -204,7 +204,7 @@ func (d *describer) copying(p *repair.Problem) (action string, stuck bool) {
 		return "copies to " + d.list(targets, " and ") + " are under way", false
 	case d.report.MassLoss() && (p.Kind != repair.Under || len(p.Live) > 1):
 		return d.partition() + "; until it clears only chunks with a single live replica are copied", false
-	case d.nodes == nil:
+	case d.nodes == nil: // this NameNode does not lead
 		return "the leader handles this", false
 	}
 	switch repair.OutlookOf(p, d.nodes, d.random) {

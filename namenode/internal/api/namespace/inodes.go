@@ -143,8 +143,8 @@ func (n *Namespace) changeNames(c *api.Request, command fsm.Command, expected []
 	return n.changeInodes(c, command, refs...)
 }
 
-// changeInodes proposes a command that names refs. It responds with what the refs and their
-// directories are afterwards, and the inode that the result names.
+// changeInodes proposes a command that names refs, of which the last is its target. It responds with what the refs and
+// their directories are afterwards, and the inode that the result names.
 func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...dfs.Ref) (api.Reply, error) {
 	if err := n.admitRefs(c, refs...); err != nil {
 		return api.Reply{}, err
@@ -157,14 +157,14 @@ func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...df
 	last := refs[len(refs)-1]
 	wanted := []dfs.Ref{{Dir: last.Dir, Name: last.Name, Inode: result.ID}}
 	switch command.(type) {
-	case *fsm.ExchangeNames:
+	case *fsm.ExchangeNames: // also the other name, and both directories
 		wanted = append(wanted, dfs.Ref{Dir: refs[0].Dir, Name: refs[0].Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
-	case *fsm.MoveName:
+	case *fsm.MoveName: // result.ID was replaced; also what was moved, and both directories
 		wanted = append(wanted, dfs.Ref{Dir: last.Dir, Name: last.Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
 	case *fsm.MakeNode, *fsm.LinkName, *fsm.RemoveName:
 		wanted = append(wanted, dfs.Ref{Dir: last.Dir})
 	}
-	var opensIn dfs.Path
+	var opensIn dfs.Path // the directory of a file that is made and opened; else zero
 	// The change has happened, also if the key is gone by now.
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		response.Index = s.AppliedIndex()
@@ -272,7 +272,7 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	}
 	waiting, cancel := waitingFor(c, r.Wait)
 	defer cancel()
-	var revoked uint64 // the last session; it still has its locks if it has just been renewed
+	var revoked uint64 // the session last revoked; not tried twice, as a renewal may have saved its locks
 	for {
 		var conflict *dfs.FileLock
 		look := func() error {
@@ -281,8 +281,9 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 				return err
 			})
 		}
-		unlocks := n.State.Unlocks()
+		unlocks := n.State.Unlocks() // taken before the look, so that no unlock is missed
 		err := look()
+		// Nothing is known to be in the way, so let Apply grant the lock or report the error.
 		if !r.Test && (err != nil || conflict == nil) {
 			return n.changeInodes(c, &fsm.LockFile{At: r.At, Lock: r.Lock}, r.At)
 		}
@@ -297,7 +298,7 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 			if err := look(); err != nil || r.Test || conflict != nil {
 				return api.OK(protocol.Inodes{Inodes: []protocol.Inode{}, Conflict: conflict}), err
 			}
-			continue
+			continue // the conflict has just ended
 		}
 		select {
 		case <-unlocks:
@@ -356,6 +357,7 @@ func (n *Namespace) invalidations(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 		if page.Index = through; len(page.Changes) > 0 || waiting.Err() != nil {
+			// A change takes about 64 bytes.
 			return api.OK(page), c.Account.Take(c.Context(), 64*int64(len(page.Changes)))
 		}
 		select {
@@ -378,6 +380,7 @@ func (n *Namespace) concerning(c *api.Request, top uint64, all []fsm.Invalidatio
 		if err := v.Authorize(dfs.RightRead, path); err != nil {
 			return err
 		}
+		// below caches whether a directory lies under top; place is the position of an inode in changes.
 		below, place := make(map[uint64]bool), make(map[uint64]int)
 		for _, change := range all {
 			concerns, known := below[change.Dir]

@@ -19,7 +19,7 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 		p.text("a name", ref.Name, dfs.MaxNameLength)
 	}
 	var edited dfs.Path
-	if r.Edit != "" {
+	if r.Edit != "" { // the path of the file that is opened for writing
 		edited = p.path(r.Edit)
 	}
 	if p.err != nil {
@@ -31,7 +31,7 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 		err = n.State.ReadIndex(c.Context())
 	} else {
 		command := &fsm.KeepOpen{Session: r.Session, Unpin: r.Unpin, Pin: r.Pin}
-		if r.Acknowledge != 0 {
+		if r.Acknowledge != 0 { // an inode whose revoked locks the mount has noticed
 			command.Acknowledge = &r.Acknowledge
 		}
 		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
@@ -40,7 +40,7 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
 		n.State.Read(func(s *fsm.State) {
 			reply.Revoked = s.RevokedLocks(r.Session)
-			if s.Level() >= dfs.Level012 {
+			if s.Level() >= dfs.Level012 { // the clock tells the mount that its writes may carry Late terms
 				reply.Clock = s.Clock().UnixMilli()
 			}
 		})

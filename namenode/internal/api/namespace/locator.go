@@ -21,7 +21,7 @@ const cachedAge = 10 * time.Minute
 // locator turns node numbers into addresses.
 type locator struct {
 	nodes map[fsm.NodeNum]fsm.Node
-	lot   uint64        // random, for each request or batch; see chunk
+	lot   uint64        // orders the replicas; random for each request or batch; see chunk
 	disks *leader.Disks // nil if they are not known
 }
 
@@ -84,7 +84,7 @@ func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
 	live := 0
 	for _, num := range nums {
 		switch node := l.nodes[num]; {
-		case node.Liveness == fsm.Down || node.URL == "":
+		case node.Liveness == fsm.Down || node.URL == "": // left out
 		case node.Liveness == fsm.Up:
 			targets = slices.Insert(targets, live, protocol.Target{ID: node.ID, URL: node.URL})
 			live++
@@ -113,7 +113,7 @@ func (l locator) chunk(file *fsm.File, i int, accessTokens *accesstoken.Mint) pr
 	switch {
 	case c.Size >= dfs.LargeChunk && time.Since(file.MTime) < cachedAge:
 		lot = uint64(c.ID)
-	case c.Size > frame.MaxChunk:
+	case c.Size > frame.MaxChunk: // too large for a batch, so it need not share the lot
 		lot = rand.Uint64()
 	}
 	locations := accessTokens.Targets(l.replicas(plan.ByLot(c.Replicas, lot)), accesstoken.Scope{Operation: accesstoken.Read, Chunk: c.ID})

@@ -33,10 +33,10 @@ type Config struct {
 // Namespace serves the requests for files, directories, and the chunks in them.
 type Namespace struct {
 	Config
-	commits      commitLocks
-	nodeRequests nodeRequests
-	slow         slowNodes
-	workers      batch.Workers // of requests
+	commits      commitLocks   // one commit of an upload at a time
+	nodeRequests nodeRequests  // the queries to DataNodes, which commits share
+	slow         slowNodes     // DataNodes that get no new chunks for now
+	workers      batch.Workers // run the queries to DataNodes
 }
 
 // New returns a Namespace; Close ends it.
@@ -46,7 +46,7 @@ func New(config Config) *Namespace {
 	return n
 }
 
-// Close waits for requests that are under way. Nobody is asked any more.
+// Close waits for the queries to DataNodes that are under way, and starts no more.
 func (n *Namespace) Close() { n.workers.Close() }
 
 // Endpoints returns the routes of this package with their handlers. The Namespace must come from New.

@@ -24,14 +24,14 @@ type Holding = map[dfs.ChunkID]protocol.ChunkInfo
 // so that a slow one delays only the commits that name it. A commit never joins a request that is already in flight,
 // so the response is never older than the commit.
 type nodeRequests struct {
-	start func(func()) bool                              // as that of a batcher
+	start func(func()) bool                              // runs work in the background; see batch.Batcher.Start
 	ask   func(fsm.Node, []dfs.ChunkID) (Holding, error) // ends by itself, in bounded time
 
 	mu     sync.Mutex
 	queues map[nodeAddress]*nodeRequestQueue // those in use; guarded by mu
 }
 
-// nodeAddress tells DataNodes apart, also from what they were before.
+// nodeAddress is the key of a queue. It includes the URL, so that a DataNode that has moved gets a new queue.
 type nodeAddress struct {
 	id  dfs.NodeID
 	url string
@@ -39,7 +39,7 @@ type nodeAddress struct {
 
 type nodeRequestQueue struct {
 	batch.Batcher[[]dfs.ChunkID, nodeResponse]
-	users int // guarded by nodeRequests.mu
+	users int // commits that use it; the last one deletes it; guarded by nodeRequests.mu
 }
 
 type nodeResponse struct {
@@ -75,7 +75,7 @@ func (q *nodeRequests) begin(ctx context.Context, node fsm.Node, ids []dfs.Chunk
 	}
 }
 
-// take returns the queue of a node.
+// take returns the queue of a node, which it creates if necessary. The caller must call giveBack.
 func (q *nodeRequests) take(node fsm.Node) *nodeRequestQueue {
 	q.mu.Lock()
 	defer q.mu.Unlock()

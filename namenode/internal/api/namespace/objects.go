@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// These handlers serve the S3 view of the namespace: buckets, object versions and object locks. In a batch,
+// frame.ErrAlone has the client send that item as a plain request.
+
 // objectPage is about how many bytes a page of a bucket has at most. The thousand objects of S3's
 // pages mostly fit.
 const objectPage = 512 << 10
@@ -74,7 +77,7 @@ func (n *Namespace) release(bypass bool) fsm.Release {
 func (n *Namespace) deleteObjectCommand(p *parser, r *protocol.DeleteObjectRequest) fsm.Command {
 	p.text("the ETag", r.Match.ETag, dfs.MaxETagLength)
 	command := &fsm.DeleteObject{ObjectRef: p.object(r.ObjectRef), Match: r.Match, Trash: r.Trash}
-	if r.VersionID != 0 { // else no lock matters
+	if r.VersionID != 0 { // only the deletion of a named version can meet an object lock
 		command.Release = n.release(r.Bypass)
 	}
 	return command
@@ -116,7 +119,8 @@ func (n *Namespace) getObject(c *api.Request) (api.Reply, error) {
 	return api.OK(object), err
 }
 
-// getObjects leaves the content of large objects, and what comes after batchChunks chunks, out.
+// getObjects serves a batch of GetObject. It leaves out the content of large objects, and all content after
+// batchChunks chunks.
 func (n *Namespace) getObjects(_ *api.Request, items []api.Item[frame.WantedObject, protocol.Object]) error {
 	locate, left := n.locatorForReaders(nil), batchChunks
 	for i := range items {
@@ -142,7 +146,7 @@ func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks in
 	c.Reads(dfs.KeyPath(ref.Bucket, ref.Key))
 	var found fsm.Object
 	var file fsm.File
-	var read *fsm.ObjectRead
+	var read *fsm.ObjectRead // the event for webhooks; nil if none wants it
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
 		if found, err = v.Object(ref); err != nil {
 			return err
@@ -163,7 +167,7 @@ func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks in
 	}
 	found.Path = c.Shown(found.Path)
 	object := objectOf(&found)
-	if file.Path != "" && file.Extents == nil {
+	if file.Path != "" && file.Extents == nil { // the content was read, and consists of whole chunks
 		n.recordDownload(c, &file)
 		object.Content = new(locate.file(c, &file))
 		object.Content.Attributes = ""
@@ -190,7 +194,7 @@ func (n *Namespace) listObjects(c *api.Request) (api.Reply, error) {
 
 // listObjectPages gives a batch as many bytes as one page has, and leaves the rest to plain requests.
 func (n *Namespace) listObjectPages(c *api.Request, items []api.Item[frame.ObjectQuery, protocol.ObjectPage]) error {
-	if err := c.Account.Take(c.Context(), 2*objectPage); err != nil {
+	if err := c.Account.Take(c.Context(), 2*objectPage); err != nil { // the last item may add a whole page
 		return err
 	}
 	used := int64(0)

@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
+// A storage policy is a directory's settings for redundancy (replicas or an erasure code), compression and
+// deduplication. It holds for all below that directory, unless a deeper one overrides it.
+
 // defaultReplication returns the replication of an upload that names none: that of the storage policy at its path.
 // New content for an existing file (by inode, or appended) gets dfs.DefaultReplication instead, because for such
 // content a client names none only if the file has that replication.
@@ -73,6 +76,9 @@ func (n *Namespace) getPolicy(c *api.Request) (api.Reply, error) {
 	return api.OK(policyReply(c, l, state, path)), nil
 }
 
+// policyReply describes the policy at a path: its settings with the directories that they come from, what the files
+// there take, and their margin, which is how many DataNodes may be lost. A pair is two shards of one stripe on one
+// server.
 func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
 	sources := make(map[string]string)
 	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
@@ -126,7 +132,7 @@ func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	defer leave() // so that no two change one directory from the same state
+	defer leave() // the slot keeps two requests from changing one directory from the same state
 	entry, err := state.Stat(path)
 	if err == nil && !entry.Directory {
 		err = dfs.Errorf(dfs.NotDirectory, "%s is not a directory, and only directories have storage policies; 'dfs setrep' sets the replication of a file", c.Shown(path.String()))
@@ -139,7 +145,8 @@ func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	if own, _ := entry.Attributes.StoragePolicy(); !request.Inherit { // what is no policy is replaced
+	// Validation ends here. Without Inherit, the directory's other settings stay; an unreadable policy counts as none.
+	if own, _ := entry.Attributes.StoragePolicy(); !request.Inherit {
 		set = set.Over(own)
 	}
 	command := &fsm.SetAttributes{Path: path, Remove: []string{dfs.AttrStorage}}
@@ -163,6 +170,8 @@ func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
+// applyPolicy gives the existing files below dir the replication of the policy. It lowers a replication only if lower
+// is set. More says that some files are left.
 func applyPolicy(c *api.Request, l *leader.Leader, dir dfs.Path, lower bool) (more bool, err error) {
 	mode := fsm.RaiseToDirectory
 	if lower {
@@ -203,7 +212,7 @@ func checkRedundancy(r dfs.Redundancy, account striping.Account, allowWeaker boo
 	if account.Bytes == 0 {
 		return nil
 	}
-	now := float64(account.Stored) / float64(account.Bytes)
+	now := float64(account.Stored) / float64(account.Bytes) // bytes on disk for each byte of data
 	if more := int64(float64(min(all, account.Bytes)) * (account.InUse.Cost() - now)); more > account.Free {
 		return dfs.Errorf(dfs.NoSpace, "redundancy %s would take %s more on this cluster, and %s are free: add a DataNode or a disk, or delete files",
 			r, health.Size(more), health.Size(account.Free))

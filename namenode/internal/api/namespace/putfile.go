@@ -16,6 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
+// A small file costs one log entry. The leader hands out a chunk ID that it has reserved in advance, the client stores
+// the chunk, and PutFile then creates the file. The pool is the upload that owns the reserved IDs, and the claim
+// proves that an ID was handed out to this caller.
+
 // handOut serves an upload of a single chunk from leader.Stock, the chunk IDs that the leader has reserved in
 // advance. That needs no log entry. It rejects what Apply would reject. Done is false if the stock is empty; the
 // caller then proposes an ordinary upload.
@@ -25,7 +29,7 @@ func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response 
 		return api.Reply{}, true, api.NotLeader()
 	}
 	targets := command.Targets[0]
-	var base uint64
+	var base uint64 // the version of the file that will be replaced; 0 for none
 	var pool dfs.UploadID
 	var id dfs.ChunkID
 	var nodes []fsm.Node
@@ -74,6 +78,8 @@ func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Res
 	return nil
 }
 
+// reserve places one chunk, and takes a reserved ID for it. If there is none, frame.ErrAlone has the client send a
+// plain request.
 func (n *Namespace) reserve(c *api.Request, l *leader.Leader, locate locator, replication int) (r frame.Reserved, err error) {
 	plan, err := n.placeAroundSlow(l, plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
 	if err != nil {
@@ -152,14 +158,14 @@ func putCommand(c *api.Request, request *protocol.PutRequest) (*fsm.PutFile, err
 // put stores those of the files that have no error yet. Their chunks are verified together, and all commands enter
 // the log at once. For asking and ask, see verifyPreallocated.
 func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFile) {
-	open := make([]*smallFile, 0, len(files))
+	open := make([]*smallFile, 0, len(files)) // the files that have no result yet
 	chunks := make([]*preallocated, 0, len(files))
 	for i := range files {
 		f := &files[i]
 		if f.Err != nil || n.prepareSmall(f) {
 			continue
 		}
-		if f.req.Replication != nil {
+		if f.req.Replication != nil { // an explicit replication needs that many DataNodes
 			if f.Err = n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) }); f.Err != nil {
 				continue
 			}

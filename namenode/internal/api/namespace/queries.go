@@ -41,6 +41,7 @@ func limitOf(c *api.Request) (int, error) {
 	return wanted, nil
 }
 
+// listTree returns a page of the paths below a directory, by prefix. With the delimiter "/" it does not descend.
 func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	limit, bad := limitOf(c)
@@ -51,7 +52,7 @@ func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	if err := cmp.Or(err, bad); err != nil {
 		return api.Reply{}, err
 	}
-	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
+	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil { // the entries, and their JSON
 		return api.Reply{}, err
 	}
 	entries, more, err := n.keys(c, path, frame.Keys{Prefix: c.Query.Get(protocol.QueryPrefix), Cursor: c.Query.Get(protocol.QueryCursor), Shallow: delimiter != "", Limit: limit})
@@ -77,7 +78,8 @@ func (n *Namespace) keys(c *api.Request, path dfs.Path, page frame.Keys) (entrie
 	return entries, more, err
 }
 
-// listTrees is listAll for trees.
+// listTrees serves a batch of ListTree. All items together get about shortPage bytes. The remaining items get
+// frame.ErrAlone, which has the client send them as plain requests.
 func (n *Namespace) listTrees(c *api.Request, items []api.Item[frame.Keys, protocol.Listing]) error {
 	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
 		return err
@@ -130,6 +132,8 @@ func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		seen, size := 0, 0
 		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
+			// With all, this includes what an admin has deleted from the caller's directories: the caller may restore
+			// that, but not destroy it.
 			if item.Path.Within(path) && (all || item.Key == v.Key()) && (v.OwnsTrashed(&item.Trashed) || all && v.LostToAdmin(&item.Trashed)) {
 				shown := n.trashed(c, v, item)
 				response.Items = append(response.Items, shown)
@@ -153,7 +157,7 @@ func (n *Namespace) trashed(c *api.Request, v fsm.View, item *fsm.Trashed) proto
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
 		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, RestoreOnly: !v.OwnsTrashed(&item.Trashed),
 	}
-	if shown.Snapshots == 0 {
+	if shown.Snapshots == 0 { // an item with snapshots has no expiry
 		shown.Expires = leader.TrashExpires(n.Settings(), shown.Deleted)
 	} else {
 		shown.SnapshotNames = strings.Join(v.TrashedSnapshots(item.ID, namedSnapshots), ", ")
@@ -161,6 +165,7 @@ func (n *Namespace) trashed(c *api.Request, v fsm.View, item *fsm.Trashed) proto
 	return shown
 }
 
+// listLocks returns the leases that overlap a path and that the caller may see, and then the file locks of mounts.
 func (n *Namespace) listLocks(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {

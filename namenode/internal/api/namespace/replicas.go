@@ -62,7 +62,7 @@ func (p *replicaPage) addPath(cursor string) error {
 		return err
 	}
 	count, key, whole := strings.Cut(cmp.Or(cursor, "0:"), ":")
-	behind, err := strconv.ParseUint(count, 10, 31)
+	behind, err := strconv.ParseUint(count, 10, 31) // chunks to skip; 31 bits fit an int
 	if err != nil || !whole {
 		return dfs.Errorf(dfs.Invalid, "%.80q is not a cursor: send the one from the previous page", cursor)
 	}
@@ -73,7 +73,7 @@ func (p *replicaPage) addPath(cursor string) error {
 	if !entry.Directory {
 		return p.addFile(top.String(), "", int(behind))
 	}
-	if behind > 0 {
+	if behind > 0 { // finish the file in which the last page ended
 		err := p.addFile(strings.TrimSuffix(top.String(), "/")+"/"+key, key, int(behind))
 		if err == nil && p.Cursor != "" {
 			return nil
@@ -164,8 +164,8 @@ func (p *replicaPage) findUses() {
 				offset = file.Extents[i].Offset
 			}
 			switch c := wanted[file.Contents[i].ID]; {
-			case c == nil:
-			case len(c.Uses) == protocol.MaxUses || len(c.Uses) > 0 && p.bytes > api.PageBytes:
+			case c == nil: // not asked for
+			case len(c.Uses) == protocol.MaxUses || len(c.Uses) > 0 && p.bytes > api.PageBytes: // no space: only count it
 				c.MoreUses++
 			default:
 				c.Uses, p.bytes = append(c.Uses, protocol.Use{Path: file.Path, Offset: offset, Replication: file.Replication}), p.bytes+len(file.Path)
@@ -176,6 +176,8 @@ func (p *replicaPage) findUses() {
 	})
 }
 
+// describe returns a chunk with its replicas and its uses, the places in files that refer to it. For an erasure-coded
+// chunk it adds the other shards of its stripe.
 func (p *replicaPage) describe(c *fsm.Chunk, uses ...protocol.Use) protocol.ReplicatedChunk {
 	shown := protocol.ReplicatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Uses: append([]protocol.Use{}, uses...), Replicas: p.replicasOf(c)}
 	if stripe := p.state.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {

@@ -22,7 +22,7 @@ const (
 	slowAfter  = 500 * time.Millisecond
 	slowFactor = 4
 
-	slowMemory   = 10 * time.Second // by then a frozen DataNode is suspect
+	slowMemory   = 10 * time.Second // how long a node counts as slow; by then a frozen one has missed heartbeats
 	slowLookRest = time.Second      // between two looks for slow DataNodes
 )
 
@@ -32,8 +32,8 @@ var errSlow = errors.New("it is much slower than the other DataNodes")
 // responded quickly since. They get no new chunks if others can. The zero value is ready.
 type slowNodes struct {
 	mu     sync.Mutex
-	since  map[dfs.NodeID]time.Time // guarded by mu
-	looked time.Time                // guarded by mu
+	since  map[dfs.NodeID]time.Time // when each was found slow; guarded by mu
+	looked time.Time                // the last lookForSlow; guarded by mu
 }
 
 func (s *slowNodes) mark(id dfs.NodeID) {
@@ -53,6 +53,7 @@ func (s *slowNodes) clear(id dfs.NodeID) {
 	delete(s.since, id)
 }
 
+// list returns the slow DataNodes, and forgets those that were marked more than slowMemory ago.
 func (s *slowNodes) list() []dfs.NodeID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +76,7 @@ func (s *slowNodes) grace(pending iter.Seq[dfs.NodeID], took time.Duration) time
 	return (slowFactor - 1) * took
 }
 
-// mayLook returns true once in slowLookRest.
+// mayLook returns true once in slowLookRest, and notes the time when it does.
 func (s *slowNodes) mayLook() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,10 +92,10 @@ func (n *Namespace) timedStat(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
 	began := time.Now()
 	held, err := n.DataNodes.Stat(node, ids)
 	switch {
-	case err != nil:
+	case err != nil: // says nothing about its speed
 	case time.Since(began) < slowAfter:
 		n.slow.clear(node.ID)
-	case slices.Contains(n.slow.list(), node.ID): // no commit will name it, so ask again
+	case slices.Contains(n.slow.list(), node.ID): // it gets no new chunks, so no commit would ask it again
 		n.workers.Start(func() {
 			_, _ = n.nodeRequests.begin(context.Background(), node, ids[:1])() // only the time counts
 		})
@@ -128,7 +129,7 @@ func oneHolder(int) int { return 1 }
 
 // placeAroundSlow places chunks without the slow DataNodes, if that is possible.
 func (n *Namespace) placeAroundSlow(l *leader.Leader, request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
-	request.Replication = n.durable(request.Replication, nil)
+	request.Replication = n.durable(request.Replication, nil) // 1 in a cluster of one server
 	if slow := n.slow.list(); len(slow) > 0 {
 		around := request
 		around.Exclude = slices.Concat(request.Exclude, slow)

@@ -36,7 +36,7 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 		command.Replication = n.defaultReplication(command.Path, command.Conditions)
 	}
 	result, err, known := n.State.Remembered(c.RequestInfo(), command)
-	if !known {
+	if !known { // not a retry whose result is remembered
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
 			command.Targets, err = n.place(c, plan.PlaceRequest{
 				Chunks: int(request.NumChunks), ChunkSize: spaceFor(&request, command.ChunkSize),
@@ -88,7 +88,7 @@ func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
 		return
 	}
 	request.ChunkSize = &size
-	request.NumChunks = (request.NumChunks*dfs.DefaultChunkSize + size - 1) / size
+	request.NumChunks = (request.NumChunks*dfs.DefaultChunkSize + size - 1) / size // rounded up
 }
 
 // mayBegin refuses an upload that the caller may not begin, before space is reserved for it.
@@ -98,9 +98,8 @@ func (n *Namespace) mayBegin(c *api.Request, command *fsm.BeginUpload) error {
 	})
 }
 
-// spaceFor is how many bytes a DataNode must have free for a chunk. A file that is put
-// with a single entry is small: it is not refused where there is room for it and not
-// for a chunk of the full size.
+// spaceFor is how many bytes a DataNode must have free for a chunk. A Single file is a small one (putfile.go), so it
+// needs only a block, and not a chunk of the full size.
 func spaceFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 	if request.Single {
 		return min(chunkSize, dfs.BlockSize)
@@ -187,7 +186,7 @@ func (n *Namespace) allocation(c *api.Request, result fsm.Result) (api.Reply, er
 	if err != nil {
 		return api.Reply{}, err
 	}
-	end := result.First + dfs.ChunkID(result.Count)
+	end := result.First + dfs.ChunkID(result.Count) // the command's chunks have consecutive IDs
 	upload.Allocated = slices.DeleteFunc(upload.Allocated, func(a fsm.Allocation) bool { return a.ID < result.First || a.ID >= end })
 	response := n.describe(c, &upload, nodes)
 	response.UploadID = upload.ID
@@ -303,7 +302,7 @@ func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 // unless the caller may add files there.
 func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 	c.RecordObject("", result.Version)
-	path, unreachable := dfs.ParsePath(result.Path)
+	path, unreachable := dfs.ParsePath(result.Path) // fails if the result has no path
 	if unreachable == nil {
 		c.Paths = append(c.Paths, path)
 	} else {
@@ -325,10 +324,10 @@ func (n *Namespace) commit(c *api.Request, id dfs.UploadID, request *protocol.Co
 	}
 	result, err := n.State.Propose(c.Context(), last, c.RequestInfo())
 	if err == nil {
-		n.index(result.Path)
+		n.index(result.Path) // for deduplication
 	}
-	if short || len(request.Adopt) > 0 {
-		n.unsettle()
+	if short || len(request.Adopt) > 0 { // chunks adopted from another file may lack replicas too
+		n.unsettle() // has the leader scan for repairs
 	}
 	return result, err
 }

@@ -65,6 +65,8 @@ func splitShared(chunks []protocol.CommittedChunk) (stored []fsm.StoredChunk, fr
 	return stored, fresh, at
 }
 
+// lacksReplicas returns a test for a verified chunk with too few replicas. One without DataNodes is shared, and is
+// skipped; see splitShared.
 func lacksReplicas(replication int) func(fsm.StoredChunk) bool {
 	return func(c fsm.StoredChunk) bool { return len(c.Nodes) > 0 && len(c.Nodes) < replication }
 }
@@ -81,12 +83,12 @@ func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk, content fu
 		if _, found := slices.BinarySearch(claimed, chunk.ID); found != (chunk.Form == protocol.FormClaimed) {
 			return dfs.Errorf(dfs.Invalid, "chunk %s must have the form %q if upload %s has claimed it, and only then", chunk.ID, protocol.FormClaimed, upload.ID)
 		} else if found {
-			continue
+			continue // a claimed chunk is stored already (deduplication)
 		}
 		switch twice, known := ours[chunk.ID]; {
 		case !known:
 			return dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", chunk.ID, upload.ID)
-		case twice && content(chunk.ID).Digest.IsZero():
+		case twice && content(chunk.ID).Digest.IsZero(): // only a chunk with a digest may repeat, by deduplication
 			return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", chunk.ID)
 		}
 		if err := checkChunk(chunk, upload.ChunkSize); err != nil {
@@ -159,7 +161,7 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 			responses <- response{id, held, err}
 		}()
 	}
-	var deadline <-chan time.Time
+	var deadline <-chan time.Time // the end of the grace period; nil until that begins
 	for gaveUp := false; len(pending) > 0; {
 		select {
 		case <-deadline:
@@ -180,8 +182,8 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 	return h
 }
 
-// suffice tells whether each chunk is confirmed by as many DataNodes as it needs, not counting
-// those that may be switched off.
+// suffice tells whether each chunk is confirmed by as many DataNodes as it needs. Drained ones do not count, because
+// they may be switched off.
 func (h *holdings) suffice(chunks []protocol.CommittedChunk, needed func(int) int) bool {
 	for i := range chunks {
 		count := 0

@@ -9,6 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// A write edits an existing file in place. Its new bytes come as one preallocated chunk (Pool), as the chunks of an
+// Upload, or from another file (Source). A mount marks its writes as Unfinished while a program is saving the file,
+// and sends Finish afterwards, so that webhooks hear only of whole files.
+
 func (p *parser) target(file protocol.FileRef) fsm.Target {
 	return fsm.Target{Path: p.path(file.Path), Inode: file.Inode}
 }
@@ -62,6 +66,7 @@ func (n *Namespace) write(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, chunk.rejection(err)
 	}
+	// For a write, result.More means that the file was not at version Base: another writer has changed it.
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since
 		completeForMount(c, v, s, &request, command.Target, &reply)
@@ -73,7 +78,7 @@ func (n *Namespace) write(c *api.Request) (api.Reply, error) {
 		return err
 	})
 	if e := reply.Entry; e != nil && slices.ContainsFunc(command.Chunks, func(s fsm.StoredChunk) bool { return len(s.Nodes) < e.Replication }) {
-		n.unsettle() // the file's replication may have been raised meanwhile
+		n.unsettle() // scan for repairs: the file's replication may have been raised meanwhile
 	}
 	return api.OK(reply), nil
 }
@@ -108,7 +113,7 @@ func preallocatedOfWrite(c *api.Request, request *protocol.WriteRequest) (*preal
 
 // proposeWrite gives the command its payload: the chunk, unless that is nil, or those of its upload.
 func (n *Namespace) proposeWrite(c *api.Request, command *fsm.Write, request *protocol.WriteRequest, chunk *preallocated) (fsm.Result, error) {
-	mayLackReplicas := command.Source != nil
+	mayLackReplicas := command.Source != nil // the source may have a lower replication
 	switch {
 	case chunk != nil:
 		n.verifyPreallocated(c.Context(), c.Context(), n.askerFor(c), []*preallocated{chunk})
@@ -117,6 +122,7 @@ func (n *Namespace) proposeWrite(c *api.Request, command *fsm.Write, request *pr
 		}
 		if chunk.named.Size > dfs.BlockSize {
 			if r := orZero(n.reductionAt(c, command.Path)); r.Compress || r.Dedup {
+				// Apply rejects a chunk without DataNodes.
 				chunk.stored.Nodes = nil // the client then opens an upload, and learns of the policy
 			}
 		}
@@ -136,7 +142,7 @@ func (n *Namespace) proposeWrite(c *api.Request, command *fsm.Write, request *pr
 		n.unsettle()
 	}
 	if err == nil && request.Upload != 0 {
-		n.index(command.Path.String())
+		n.index(command.Path.String()) // for deduplication
 	}
 	return result, err
 }
