@@ -15,21 +15,21 @@ const (
 	maxBucketBytes = 64 << 20 // of all settings
 )
 
-// Buckets has the buckets, and counts those of each kind, so that a request need not look for a kind
-// of which there is none.
+// Buckets has the owner and the S3 settings (policy, ACL, notifications) of each bucket, by the ID of its
+// directory. It indexes and counts each kind, so that a request need not look for a kind of which there is none.
 type Buckets struct {
 	BucketCount
 	all        ordered.Map[uint64, *iam.Bucket]
-	denying    ordered.Map[uint64, *iam.Bucket]
-	restricted ordered.Map[uint64, *iam.Bucket]
-	notifying  ordered.Map[uint64, *iam.Bucket]
-	bytes      int
+	denying    ordered.Map[uint64, *iam.Bucket] // those whose policy has a deny
+	restricted ordered.Map[uint64, *iam.Bucket] // those with RestrictPublicBuckets
+	notifying  ordered.Map[uint64, *iam.Bucket] // those with notification rules
+	bytes      int                              // of all settings
 }
 
 // BucketCount counts the buckets that have a policy, that are open, and that allow ACLs on objects.
 type BucketCount struct {
 	Policies   int
-	Open       int // see iam.Bucket.Open
+	Open       int // that may allow something to a caller without a key
 	ObjectACLs int
 }
 
@@ -93,6 +93,7 @@ func (t *Buckets) Admit(old, b *iam.Bucket) error {
 	if old != nil {
 		growth -= old.Bytes()
 	}
+	// A change that does not grow the table always passes, even if the table is full.
 	if old == nil && t.Len() >= maxBuckets || growth > 0 && t.bytes+growth > maxBucketBytes {
 		return dfs.TableFull("a cluster has at most %d buckets, with %d bytes of policies and other settings: delete some", maxBuckets, maxBucketBytes)
 	}
@@ -124,6 +125,7 @@ func (t *Buckets) Delete(dir uint64) {
 	}
 }
 
+// count adds b to the counters, or takes it out of them for the sign -1.
 func (t *Buckets) count(b *iam.Bucket, sign int) {
 	add := func(counter *int, has bool) {
 		if has {

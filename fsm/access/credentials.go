@@ -73,12 +73,13 @@ func (k *Keys) CheckAttach(id dfs.KeyID, policy *KeyPolicy, credentials []Creden
 			return err
 		}
 		switch bytes += c.Session.bytes(); {
-		case old == nil:
+		case old == nil: // a new credential; any other replaces one of this key
 			count++
 		case old.Key != id:
 			return dfs.Errorf(dfs.Exists, "the access key ID %s stands for key %s; remove it first with 'dfs admin credential rm'", c.ID, old.Key)
 		}
 	}
+	// A table that is above maxPolicyBytes already accepts changes that do not grow it.
 	if count > maxCredentials || bytes > max(maxPolicyBytes, k.policyBytes) {
 		return dfs.TableFull("a cluster has at most %d S3 credentials, and %d bytes of policies on keys: remove some", maxCredentials, maxPolicyBytes)
 	}
@@ -113,7 +114,8 @@ func (k *Keys) setCredential(c *Credential) (replaced bool) {
 	return replaced
 }
 
-// ResealCredential keeps the secret of a credential under another seal, unless it has changed.
+// ResealCredential stores the secret of a credential encrypted with another secret of the cluster. It does nothing
+// unless sealed is still the stored text, because the credential may have been replaced meanwhile.
 func (k *Keys) ResealCredential(id, sealed string, secret Sealed) {
 	if old := k.Credential(id); old != nil && old.Secret.Text == sealed {
 		c := *old

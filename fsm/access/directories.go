@@ -33,21 +33,21 @@ func (k *Keys) PrepareLogin(id dfs.KeyID, grants []dfs.Grant, exists func(dfs.Pa
 	for _, rule := range p.Rules {
 		for _, template := range rule.Grants {
 			g, err := grantFor(template, id)
-			if err != nil || !g.Right.OnPaths() || g.Right == dfs.RightRead {
+			if err != nil || !g.Right.OnPaths() || g.Right == dfs.RightRead { // only writers need a directory
 				continue
 			}
 			shared := sharedPart(template.Path)
 			granted := slices.Contains(grants, g)
 			sharedBefore := slices.Contains(stored.prepared, shared.String())
 			personalBefore := slices.Contains(key.prepared, g.Path.String())
-			deleted := personalBefore || sharedBefore && !exists(shared)
+			deleted := personalBefore || sharedBefore && !exists(shared) // then it is not made again
 			if granted && !deleted && !exists(g.Path) {
 				missing = append(missing, g.Path)
 			}
 			if granted {
 				p.prepared = withText(p.prepared, shared.String())
 			}
-			if g.Path != shared && (personalBefore || granted && !deleted) {
+			if g.Path != shared && (personalBefore || granted && !deleted) { // a personal one that has existed, or will
 				personal = withText(personal, g.Path.String())
 			}
 		}
@@ -74,7 +74,7 @@ func (k *Keys) PrepareRule(provider string, granted []dfs.Grant, exists func(dfs
 			}
 			shared := sharedPart(g.Path)
 			anew := slices.Contains(granted, g)
-			if exists(shared) || !anew && slices.Contains(stored.prepared, shared.String()) {
+			if exists(shared) || !anew && slices.Contains(stored.prepared, shared.String()) { // a new grant forgets the deletion
 				p.prepared = withText(p.prepared, shared.String())
 			}
 		}

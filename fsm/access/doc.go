@@ -15,7 +15,9 @@
 //
 // A key is a named identity with a secret, not an S3 object key. A grant gives a key a right, mostly at a path. A key
 // with the right own can make other keys, and is then their maker. A sealed secret is one that is encrypted with a
-// secret of the cluster. A level is a feature level of the state (package fsm).
+// secret of the cluster. A level is a feature level of the state (package fsm). A credential stands in for a key, and
+// its session policy, if it has one, narrows what it may do. A workload is a job that signs in with a token.
+// Methods called code or Code write and read Raft snapshots (package document); take stores a record that was read.
 //
 // The package holds no secret that can be read, and computes no cryptography: a NameNode finds out
 // who calls, and the state decides whether their request is allowed.

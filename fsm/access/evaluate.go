@@ -28,12 +28,12 @@ type Request struct {
 	// Name is the resource: the path of a bucket, and behind a slash the key of an object or the
 	// prefix of a listing. It is not cleaned, and lies in no snapshot.
 	Name      string
-	Below     bool // the request is also for all that begins with Name, which ends with a slash
-	Delimiter string
+	Below     bool            // the request is also for all that begins with Name, which ends with a slash
+	Delimiter string          // of a listing
 	Object    *dfs.Attributes // nil when they are unknown
 	NewTags   string          // that the object is to get; "" leaves that to the caller's context
 	Version   dfs.VersionID   // of the object; 0 when it is unknown
-	Brings    string          // see iam.Request.Brings
+	Brings    string          // PutObjectACL or PutObjectTagging, for a write that sets that too
 
 	Above  []Scope       // the buckets that Name is or lies in
 	Inside []*iam.Bucket // with Below, the buckets under Name whose policy has a deny
@@ -62,7 +62,8 @@ func (r Rights) Allows(q *Request) bool {
 	if r.Denies(q) || r.OutsideSession(q) {
 		return false
 	}
-	if q.Versions || r.blocks != nil && BlockOf(q.Above).RestrictPublicBuckets { // for an event, those of its time
+	// Grants to everybody count neither for old versions, nor in a bucket that blocks public access.
+	if q.Versions || r.blocks != nil && BlockOf(q.Above).RestrictPublicBuckets { // for an event, the blocks of its time
 		r = r.unpublished()
 	}
 	if r.May(q.Right, q.Path) {
@@ -71,6 +72,7 @@ func (r Rights) Allows(q *Request) bool {
 	if r.own == nil { // whoever changes something needs a key
 		return q.Right == dfs.RightRead && r.allowedWithoutGrant(q, nil)
 	}
+	// A key that another has made can do no more than its maker.
 	return r.allowedWithoutGrant(q, r.own) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, q.Path) || r.allowedWithoutGrant(q, r.maker))
 }
 
@@ -132,11 +134,11 @@ func (r Rights) claimsOf(key *Key) (claims iam.Claims, unknown bool) {
 func (q *Request) setResource(request *iam.Request, name, dir string) (exact bool) {
 	rest, inside := strings.CutPrefix(q.Name, strings.TrimSuffix(dir, "/")+"/")
 	switch request.Resource = name; {
-	case iam.Lists(q.Action):
+	case iam.Lists(q.Action): // the resource is the bucket, and the rest is the prefix
 		request.Listing, request.Prefix = inside, rest
 	case iam.OnBucket(q.Action):
 		return q.Name == dir
-	case inside:
+	case inside: // an object, or all objects below a prefix
 		request.Resource, request.Below = name+"/"+rest, q.Below
 		return rest != "" || q.Below
 	}
@@ -191,6 +193,8 @@ func (r Rights) allowedWithoutGrant(q *Request, key *Key) bool {
 	for _, s := range q.Above {
 		request := base
 		exact := q.setResource(&request, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
+		// An owner may act on the bucket itself and on all inside it. Anybody else needs the policy or an ACL, and
+		// an ACL never covers a whole subtree.
 		if key.owns(s) && (q.Name == s.Dir.String() && !iam.Lists(q.Action) || strings.HasPrefix(q.Name, s.Dir.String()+"/")) ||
 			exact && (s.Bucket.Policy.Allows(&request) || !q.Below && s.Bucket.ACLAllows(request.Principal, r.actionInACLs(q, request.Principal), q.attributes(), !block.IgnorePublicAcls)) {
 			return true
@@ -333,6 +337,7 @@ func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
 		return false
 	}
 	s := scopes[len(scopes)-1]
+	// It suffices that the caller owns the bucket, or that its policy (for any action) or its ACL names the caller.
 	request.Action, request.Resource, request.NoPublic = "", s.Bucket.Name, BlockOf(scopes).RestrictPublicBuckets
 	return r.own.owns(s) || s.Bucket.Policy.Mentions(&request) || r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, func(g iam.Grant) bool { return g.Grantee == request.Principal })
 }

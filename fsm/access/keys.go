@@ -25,7 +25,7 @@ type Key struct {
 	Root       dfs.Path      // the directory that its holder sees as /
 	Grants     []dfs.Grant   // never changed, only replaced
 	Policy     KeyPolicy     // from level 6 on
-	Forms      []KeyForm     // of a restored key, until it is renewed; from level 8 on
+	Forms      []KeyForm     // how a restored key was printed in earlier clusters, until renewed; from level 8 on
 	Unix       *dfs.UnixUser // never changed, only replaced; from level 13 on
 
 	Disabled bool               // with the keys that it has made; from level 8 on
@@ -50,13 +50,13 @@ type Sealed struct {
 // Keys is all keys.
 type Keys struct {
 	byID        ordered.Map[dfs.KeyID, *Key]
-	credentials ordered.Map[string, *Credential]
-	policyBytes int // of the policies of keys and of credentials
+	credentials ordered.Map[string, *Credential] // by access key ID
+	policyBytes int                              // of the policies of keys and of credentials
 	providers   ordered.Map[string, *Provider]
 	temporary   temporaries
-	removed     ordered.Map[dfs.KeyID, removedKey]
-	perToken    bool  // see UseTokenRights
-	frozen      *Keys // see Frozen; nil after a change
+	removed     ordered.Map[dfs.KeyID, removedKey] // the names of removed keys; see removed.go
+	perToken    bool                               // each credential of a workload has its own groups; see UseTokenRights
+	frozen      *Keys                              // the cached copy that Frozen returns; nil after a change
 }
 
 // NewKeys returns Keys without any.
@@ -177,6 +177,7 @@ func (k *Keys) give(key Key, given []dfs.Grant) error {
 			return dfs.Errorf(dfs.Invalid, "%s can be granted read:PATH and metrics, and nothing else: whoever changes something needs a key", key.ID)
 		case key.Maker != "" && k.Get(key.Maker).isWorkload() && !k.Get(key.Maker).has(dfs.RightOwn, g.Path):
 			return dfs.Errorf(dfs.Forbidden, "a key that the workload %s makes can have grants only where a rule for its subject gives own, so not %s", key.Maker, g)
+			// The rights up to RightWrite are read, add and write.
 		case key.Maker != "" && (g.Right > dfs.RightWrite || !k.Get(key.Maker).has(dfs.RightOwn, g.Path)):
 			return dfs.Errorf(dfs.Forbidden, "a key that %s makes can have read, add and write where %s has own, so not %s", key.Maker, key.Maker, g)
 		}
@@ -191,7 +192,8 @@ func (k *Keys) give(key Key, given []dfs.Grant) error {
 	return nil
 }
 
-// grantsFit does not count dfs.AllUsers, which an upgrade gives to keys that may be full.
+// grantsFit tells whether one key may have so many grants. It does not count dfs.AllUsers, which an upgrade gives
+// to keys that may be full.
 func grantsFit(grants []dfs.Grant) bool {
 	count, size := 0, 0
 	for _, g := range grants {

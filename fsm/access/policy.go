@@ -16,12 +16,12 @@ const (
 // Policy is how a cluster is secured. A Policy never changes: its methods return a new one,
 // so a NameNode can use it without a lock, and sees a change by the pointer.
 type Policy struct {
-	Required  bool     // nobody is served without credentials
-	Encrypted bool     // chunks travel only over TLS
-	Epoch     uint64   // of access tokens
-	Secrets   []Secret // all that the cluster has had; the last is in use
-	Nodes     []Enrolment
-	Tokens    []Token // for joining servers; they yield the secret, so each step of a rotation ends them
+	Required  bool        // nobody is served without credentials
+	Encrypted bool        // chunks travel only over TLS
+	Epoch     uint64      // of access tokens
+	Secrets   []Secret    // all that the cluster has had; the last is in use
+	Nodes     []Enrolment // the keys of the DataNodes
+	Tokens    []Token     // for joining servers; a token yields the secret, so Use and Drop end all tokens
 
 	EncryptedAtRest bool // nodes with plain directories are refused
 }
@@ -30,7 +30,7 @@ type Policy struct {
 type Secret struct {
 	Fingerprint dfs.Fingerprint
 	Certificate string // of its CA, signed by the secret before it or by itself; DER in base64
-	Dropped     bool
+	Dropped     bool   // it is no longer accepted
 }
 
 // Enrolment says which key speaks for a DataNode: the one that came first.
@@ -68,7 +68,7 @@ func (p *Policy) Use(secret Secret, previous dfs.Fingerprint, lost bool) (*Polic
 		return nil, dfs.Errorf(dfs.Conflict, "secret %s was in use before, and there is no way back to it; make another with 'dfs secret new'", secret.Fingerprint.Short())
 	}
 	next := *p
-	next.Secrets = slices.Clone(p.Secrets[max(0, len(p.Secrets)+1-maxSecrets):])
+	next.Secrets = slices.Clone(p.Secrets[max(0, len(p.Secrets)+1-maxSecrets):]) // a full list forgets its oldest
 	for i := range next.Secrets {
 		next.Secrets[i].Dropped = next.Secrets[i].Dropped || lost
 	}
@@ -76,7 +76,7 @@ func (p *Policy) Use(secret Secret, previous dfs.Fingerprint, lost bool) (*Polic
 	return &next, nil
 }
 
-// Drop ends a secret that was in use, and all before it: those vouch for it.
+// Drop ends a secret that was in use, and all before it, because each secret has signed the certificate of the next.
 func (p *Policy) Drop(f dfs.Fingerprint) (*Policy, error) {
 	last := p.secret(f)
 	switch {
@@ -90,7 +90,8 @@ func (p *Policy) Drop(f dfs.Fingerprint) (*Policy, error) {
 	for i := range last + 1 {
 		next.Secrets[i].Dropped = true
 	}
-	// The join strings of those that are locked out are worthless now, so their IDs are free.
+	// The join strings of the DataNodes that are locked out are worthless now, so their IDs are free. That holds
+	// only if the secret was not dropped before.
 	next.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), func(e Enrolment) bool { return e.Key == "" && !p.Secrets[last].Dropped })
 	return &next, nil
 }
@@ -115,9 +116,9 @@ func (p *Policy) Enroll(id dfs.NodeID, key dfs.Fingerprint) (*Policy, error) {
 	switch {
 	case !known && len(p.Nodes) >= maxEnrolments:
 		return nil, dfs.Errorf(dfs.OverLimit, "%d DataNodes have enrolled, which is as many as can be; use the ID of one that is gone", maxEnrolments)
-	case !known:
+	case !known: // the first key for an ID is trusted
 		e.Key = key
-	case e.Key != key && !slices.Contains(e.Waiting, key):
+	case e.Key != key && !slices.Contains(e.Waiting, key): // it waits; a full list forgets its oldest
 		e.Waiting = append(slices.Clone(e.Waiting[max(0, len(e.Waiting)+1-maxWaiting):]), key)
 	}
 	return p.with(e), nil
@@ -146,7 +147,7 @@ func (p *Policy) Revoke(id dfs.NodeID) (*Policy, error) {
 	return p.with(Enrolment{ID: id}), nil
 }
 
-// Advance moves on to an epoch, unless the policy has come further.
+// Advance raises the epoch of access tokens. It never lowers it.
 func (p *Policy) Advance(epoch uint64) *Policy {
 	next := *p
 	next.Epoch = max(p.Epoch, epoch)

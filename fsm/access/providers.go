@@ -37,7 +37,7 @@ func (r *Rule) matches(user *dfs.FederatedUser) bool {
 	return matchesPattern(r.Subject, user.Subject)
 }
 
-// matchesPattern knows only *, which stands for any text.
+// matchesPattern tells whether text matches a pattern, whose only wildcard is *, for any text.
 func matchesPattern(pattern, text string) bool {
 	first, rest, wild := strings.Cut(pattern, "*")
 	if !wild {
@@ -75,8 +75,8 @@ func (k *Keys) Provider(name string) (*Provider, error) {
 	return nil, dfs.Errorf(dfs.NotFound, "there is no identity provider %.40q; 'dfs admin oidc ls' lists them", name)
 }
 
-// SetProvider adds a provider, or replaces its settings and keeps its rules. With another issuer it has
-// other users. Errors: dfs.Invalid, dfs.Exists, dfs.TooLarge.
+// SetProvider adds a provider, or replaces its settings and keeps its rules. If the issuer changes, the users from
+// the old issuer lose their grants and their logins. Errors: dfs.Invalid, dfs.Exists, dfs.TooLarge.
 func (k *Keys) SetProvider(p Provider) error {
 	if err := dfs.CheckProviderName(p.Name); err != nil {
 		return err
@@ -126,7 +126,8 @@ func (k *Keys) endLoginsOfFormerUsers(p *Provider) {
 	})
 }
 
-// ResealProvider keeps a client secret under another seal, unless it has changed.
+// ResealProvider stores a client secret encrypted with another secret of the cluster. It does nothing unless
+// sealed is still the stored text.
 func (k *Keys) ResealProvider(name, sealed string, secret Sealed) {
 	if old, err := k.Provider(name); err == nil && old.ClientSecret.Text == sealed {
 		p := *old

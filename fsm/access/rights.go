@@ -41,29 +41,30 @@ func (c Caller) Covers(key dfs.KeyID, credential string) bool {
 type Rights struct {
 	id                 dfs.KeyID
 	admin              bool
-	own, maker, public *Key       // the caller's key, its maker, and dfs.Anonymous; each may be nil
-	temporary          *Temporary // the temporary credential that was shown, or nil
-	privateSnapshots   bool       // see WithPrivateSnapshots
-	blocks             Blocks     // see WithBlocks
-	guardsACLs         bool       // see WithGuardedACLs
-	session            KeyPolicy
-	strict             bool // see Strict
-	limited            bool // the credential expires, or has a session policy
-	context            iam.Context
-	mount              dfs.Session
+	own, maker, public *Key            // the caller's key, its maker, and dfs.Anonymous; each may be nil
+	temporary          *Temporary      // the temporary credential that was shown, or nil
+	privateSnapshots   bool            // see WithPrivateSnapshots
+	blocks             Blocks          // see WithBlocks
+	guardsACLs         bool            // see WithGuardedACLs
+	session            KeyPolicy       // of the credential; it must allow a request too
+	strict             bool            // the credential is temporary and has a session policy; see Strict
+	limited            bool            // the credential expires, or has a session policy
+	context            iam.Context     // what the conditions of policies may test
+	mount              dfs.Session     // the session of a mount; unrelated to the session policy
 	lock               *dfs.ObjectLock // see WithLock
 }
 
 // RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was
 // removed or renewed.
 func (k *Keys) RightsOf(by Caller) (Rights, error) {
-	if by == (Caller{Session: by.Session}) {
+	if by == (Caller{Session: by.Session}) { // the operator, perhaps through a mount
 		return Rights{admin: true, mount: by.Session}, nil
 	}
 	r := Rights{id: by.Key, public: k.Get(dfs.Anonymous), context: by.Context, mount: by.Session}
 	if by.Key == dfs.Anonymous {
 		return r, nil
 	}
+	// With a credential, by.Generation is the credential's, and SessionOf compares it below.
 	if r.own = k.Get(by.Key); r.own == nil || r.own.Generation != by.Generation && by.Credential == "" {
 		return Rights{}, Unknown(by.Key)
 	}
@@ -86,6 +87,7 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 			return Rights{}, err
 		}
 	}
+	// A session policy restricts even an admin's key.
 	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root) && r.session.Policy == nil, k.Get(r.own.Maker)
 	if r.own.Disabled || r.maker != nil && r.maker.Disabled {
 		return Rights{}, dfs.Errorf(dfs.Unauthenticated, "key %s, or the key that made it, is disabled; ask an operator", by.Key)
@@ -93,7 +95,7 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 	return r, nil
 }
 
-// Session returns the session that the caller has named. It may have ended, or be another's.
+// Session returns the mount session that the caller has named. It may have ended, or be another's.
 func (r Rights) Session() dfs.Session { return r.mount }
 
 // SessionOf returns the session policy and the expiry of the credential that a caller has shown.
@@ -225,7 +227,7 @@ func (r Rights) Authorize(right dfs.Right, path dfs.Path) error {
 		return nil
 	case r.id == dfs.Anonymous:
 		return dfs.Errorf(dfs.Unauthenticated, "this needs a key with %s:%s; log in with 'dfs login'", right, path)
-	case right != dfs.RightRead && (r.May(dfs.RightRead, path) || r.May(dfs.RightAdd, path)):
+	case right != dfs.RightRead && (r.May(dfs.RightRead, path) || r.May(dfs.RightAdd, path)): // it may know of the path
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s:%s", r.id, right, path)
 	}
 	return dfs.NotVisible("there is no %s that key %s may see", path, r.id)

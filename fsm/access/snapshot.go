@@ -127,13 +127,14 @@ func (k *Keys) Code(x *document.Coder) {
 		document.SomeNumber(x, "uid", &r.uid, math.MaxUint32)
 		document.SomeNumbers(x, "gids", &r.gids, math.MaxUint32)
 	})
-	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
+	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ { // only when reading
 		if err := k.take(records[i]); err != nil {
 			x.Fail(fmt.Errorf("keys, record %d: %w", i, err))
 		}
 	}
 }
 
+// take validates a key that was read, and stores it.
 func (k *Keys) take(r keyRecord) (err error) {
 	key := r.Key
 	if _, err = dfs.ParseKeyID(string(key.ID)); err != nil {
@@ -152,7 +153,7 @@ func (k *Keys) take(r keyRecord) (err error) {
 		key.User = new(r.user)
 		key.User.LastLogin = dfs.TimeOfMillis(r.login)
 	}
-	if r.uid != 0 {
+	if r.uid != 0 { // 0 stands for no Unix user
 		key.Unix = &dfs.UnixUser{UID: r.uid}
 		for _, gid := range r.gids {
 			key.Unix.Groups = append(key.Unix.Groups, uint32(gid))

@@ -36,7 +36,7 @@ type Temporary struct {
 	Login      bool   // it is accepted wherever a key is; else by S3 only
 	Name       string // of the session, for the audit log
 	Session    KeyPolicy
-	Token      *IssuedFor // for which it was issued; from level 9 on
+	Token      *IssuedFor // the provider's token for which it was issued, or nil; from level 9 on
 }
 
 // IssuedFor is what a credential keeps of the token for which it was issued. It is never changed.
@@ -71,8 +71,8 @@ func Ended(id string) error {
 // temporaries is the table of temporary credentials. All else follows from byID.
 type temporaries struct {
 	byID                ordered.Map[dfs.TemporaryID, *Temporary]
-	perKey              ordered.Map[dfs.KeyID, int]
-	ofKeys, ofWorkloads tally
+	perKey              ordered.Map[dfs.KeyID, int] // how many each key has
+	ofKeys, ofWorkloads tally                       // workloads have bounds of their own
 }
 
 // tally is the number and the size of some credentials.
@@ -114,11 +114,11 @@ func (all *temporaries) admit(t *Temporary, fromSnapshot bool) error {
 	}
 	used, bytes := all.tallyOf(t), t.Session.bytes()+t.tokenBytes()
 	switch {
-	case taken || t.ID == 0:
+	case taken || t.ID == 0: // 0 is no ID
 		return dfs.Errorf(dfs.Conflict, "the ID %s is taken; try again", t.ID)
 	case count >= maxTemporaryPerKey:
 		return dfs.Errorf(dfs.OverQuota, "key %s has %d temporary credentials, which is its share; use each until it expires", t.Key, count)
-	case used.count >= maxCount, bytes > 0 && used.bytes()+bytes > maxBytes:
+	case used.count >= maxCount, bytes > 0 && used.bytes()+bytes > maxBytes: // one without texts needs no bytes
 		return dfs.Errorf(dfs.OverQuota, "the cluster has reached its limit of %d temporary credentials or %d bytes of session policies, and key %s has %d; end some, or wait until they have expired",
 			MaxTemporary, maxSessionBytes, t.Key, count)
 	}

@@ -25,7 +25,7 @@ type Claims struct {
 	Groups        []string
 	Issued        uint64 // Unix milliseconds; 0 for a token that does not say
 	Live          bool   // the provider has just been asked, so these are newer than all that are recorded
-	GroupsUnknown bool   // the token is silent about them, and the provider may tell them elsewhere
+	GroupsUnknown bool   // the token has no claim for groups; the provider may tell them elsewhere
 
 	Profile *Profile // from level 9 on
 }
@@ -67,12 +67,13 @@ func grantFor(g dfs.Grant, id dfs.KeyID) (_ dfs.Grant, err error) {
 	return g, err
 }
 
-// groupsOf returns the groups that a credential of a user has, and whether those are not the key's.
+// groupsOf returns the groups that a credential of a user has. own is true if the credential has groups of its
+// own, and false if it has the present groups of its key.
 func groupsOf(t *Temporary, key *Key) (groups []string, own bool) {
 	switch {
 	case t.ofWorkload():
 		return t.Token.Groups, true
-	case t.Generation < key.EarlierUntil:
+	case t.Generation < key.EarlierUntil: // it was issued before the key got its present groups
 		return key.EarlierGroups, true
 	}
 	return key.User.Groups, false
@@ -186,7 +187,7 @@ func (k *Keys) nameUser(user *dfs.FederatedUser, name string) (dfs.KeyID, error)
 		return id, nil
 	}
 	cleaned := strings.Map(func(r rune) rune {
-		if _, err := dfs.ParseKeyID("a" + string(r)); err != nil {
+		if _, err := dfs.ParseKeyID("a" + string(r)); err != nil { // tests r as a later character of an ID
 			return '-'
 		}
 		return r
@@ -229,7 +230,7 @@ func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 	case claims.GroupsUnknown && key.User != nil && len(key.User.Groups) > 0:
 		return key, dfs.Errorf(dfs.Forbidden, "the token has no claim %q, so it does not show that %s is still in the groups of the last login; "+
 			"sign in with 'dfs login --oidc', or have the provider put that claim into its ID tokens", p.GroupsClaim, key.ID)
-	case claims.GroupsUnknown:
+	case claims.GroupsUnknown: // the user had no groups, and gets none
 		user.Groups = nil
 	case claims.Live: // fresh from the provider, so these groups replace the stored ones
 		key.GroupsAt = max(claims.Issued, key.GroupsAt+1)
@@ -238,7 +239,7 @@ func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 		}
 	case claims.Issued < key.GroupsAt && key.User != nil: // an old token must not bring old groups back
 		user.Groups = key.User.Groups
-	default:
+	default: // the token is the newest, so its groups hold for all credentials
 		key.GroupsAt = claims.Issued
 		key.EarlierGroups, key.EarlierUntil = nil, 0
 	}
@@ -266,7 +267,7 @@ func (p *Profile) describe(user *dfs.FederatedUser) {
 func (k *Keys) LogIn(key Key, t *Temporary) (err error) {
 	old := k.Get(key.ID)
 	switch {
-	case old != nil || k.hasCapacityFor(&key):
+	case old != nil || k.hasCapacityFor(&key): // the key exists or fits
 	case key.isWorkload():
 		return dfs.Errorf(dfs.OverQuota, "a cluster has at most %d workloads that have a credential or own something; "+
 			"wait until credentials have expired, or ask an operator to remove some of those that 'dfs admin key ls' lists", maxWorkloads)
@@ -288,6 +289,7 @@ func (k *Keys) LogIn(key Key, t *Temporary) (err error) {
 			return err
 		}
 	}
+	// All checks have passed, and the changes begin.
 	if old != nil && old.Generation != key.Generation {
 		k.temporary.removeIf(func(t *Temporary) bool { return t.Key == key.ID })
 	}
@@ -310,7 +312,7 @@ func (k *Keys) prepareRestoredUser(key *Key) (err error) {
 	if key.isWorkload() {
 		*key = key.withGroups(nil)
 	}
-	if p, missing := k.Provider(key.User.Provider); missing == nil {
+	if p, missing := k.Provider(key.User.Provider); missing == nil { // without its provider, a user has no grants
 		*key = k.classified(p, *key)
 		key.Grants, err = p.grantsFor(key.ID, key.User)
 	}

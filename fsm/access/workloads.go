@@ -33,7 +33,7 @@ func (k *Keys) classified(p *Provider, key Key) Key {
 	}
 	key.EarlierGroups, key.EarlierUntil = nil, 0
 	if len(key.User.Groups) > 0 {
-		key.EarlierGroups, key.EarlierUntil = key.User.Groups, math.MaxUint64
+		key.EarlierGroups, key.EarlierUntil = key.User.Groups, math.MaxUint64 // whatever their generation
 	}
 	key = key.withGroups(nil)
 	key.User.Workload, key.GroupsAt = workload, 0
@@ -72,7 +72,7 @@ func (k *Keys) countWorkloads() (count int) {
 func (k *Keys) hasCapacityFor(key *Key) bool {
 	all := k.byID.Len()
 	switch {
-	case all < min(maxKeys, maxWorkloads):
+	case all < min(maxKeys, maxWorkloads): // neither kind can be full, so nothing need be counted
 		return true
 	case all >= maxKeys+maxWorkloads:
 		return false
@@ -82,8 +82,8 @@ func (k *Keys) hasCapacityFor(key *Key) bool {
 	return all-k.countWorkloads() < maxKeys
 }
 
-// restoreGrace is how long a workload from an archive is kept unless the table is full, in milliseconds: the
-// buckets and files that it owns are restored after it.
+// restoreGrace is how long a workload from an archive is kept unless the table is full: a week, in milliseconds.
+// It looks idle at first, because the buckets and files that it owns are restored later than its key.
 const restoreGrace = 7 * 24 * 60 * 60 * 1000
 
 // IdleWorkloads returns, by ID, the workloads that have no credential, have made no key, and have nothing that an

@@ -15,7 +15,7 @@ type NodeNum uint32
 // MaxNodes is above every NodeNum: a chunk keeps each in 16 bits.
 const MaxNodes = 1 << 16
 
-// FewReplicas is how many replicas a chunk holds in place.
+// FewReplicas is how many replicas fit into the Chunk itself. A longer list is allocated apart, in rareChunk.
 const FewReplicas = 6
 
 // StuckRefs is the reference count that neither rises nor falls: rather than wrap, it keeps its chunk for ever.
@@ -27,7 +27,7 @@ const StuckRefs = math.MaxUint32
 // A cluster has very many chunks, so they are kept small (40 bytes), and by value. Table.Get returns a copy,
 // and the caller must Set it again after a change.
 type Chunk struct {
-	Upload   dfs.UploadID // that allocated it, or pool; 0 once it has left a pool for a file
+	Upload   dfs.UploadID // the upload or pool (IDs reserved for small files) it came from; 0 once a file took it from a pool
 	Size     int32        // bytes, at most dfs.MaxChunkSize
 	Checksum dfs.Checksum
 	Refs     uint32              // files that use it
@@ -37,9 +37,9 @@ type Chunk struct {
 
 // rareChunk is what few chunks have. It is never changed, only replaced.
 type rareChunk struct {
-	replicas []NodeNum // sorted; all of them when there are more than FewReplicas, else none
-	damaged  []NodeNum // sorted; had a replica that was found damaged, and no new one has taken its place
-	content  dfs.Content
+	replicas []NodeNum   // sorted; all of them when there are more than FewReplicas, else none
+	damaged  []NodeNum   // sorted; had a replica that was found damaged, and no new one has taken its place
+	content  dfs.Content // zero unless the chunk is compressed or has a digest
 }
 
 func (c *Chunk) getRare() rareChunk {
@@ -80,7 +80,7 @@ func (c *Chunk) SetContent(content dfs.Content) {
 }
 
 // Length returns how many bytes readers get.
-func (c *Chunk) Length() int32 { return max(c.Size, c.Content().Length) }
+func (c *Chunk) Length() int32 { return max(c.Size, c.Content().Length) } // Content has length 0 for a plain chunk
 
 // inPlace tells whether few has the replicas.
 func (c *Chunk) inPlace() bool { return c.rare == nil || len(c.rare.replicas) == 0 }
@@ -126,7 +126,7 @@ func (c *Chunk) HeldBy(num NodeNum) bool {
 	}
 	for _, known := range c.few {
 		if NodeNum(known) == num {
-			return num != 0
+			return num != 0 // 0 marks an unused slot
 		}
 	}
 	return false
@@ -171,7 +171,7 @@ func (c *Chunk) AddReplica(num NodeNum) bool {
 		return false
 	}
 	if count := c.ReplicaCount(); count < FewReplicas {
-		for ; count > 0 && NodeNum(c.few[count-1]) > num; count-- {
+		for ; count > 0 && NodeNum(c.few[count-1]) > num; count-- { // keeps few sorted
 			c.few[count] = c.few[count-1]
 		}
 		c.few[count] = uint16(num)

@@ -15,7 +15,7 @@ const (
 	pageSlots = 1 << pageBits
 )
 
-// What a chunk takes in memory, in a page that may be half empty, and what a rareChunk adds with its lists.
+// The bytes that a chunk takes in memory, in a page that may be half empty, and what a rareChunk adds with its lists.
 const (
 	chunkBytes = 80
 	rareBytes  = 112
@@ -38,8 +38,8 @@ type pageOwner struct{ _ byte }
 // chunkPage holds chunks whose IDs differ only in their low bits.
 type chunkPage struct {
 	owner   *pageOwner
-	present uint64  // which of the slots are taken
-	chunks  []Chunk // those, in order
+	present uint64  // a bit for each slot that is taken
+	chunks  []Chunk // of the taken slots only, in order
 }
 
 // NewTable returns a table without chunks.
@@ -73,7 +73,7 @@ func pageOf(id dfs.ChunkID) (page uint64, slot uint) {
 
 // find returns where in chunks the slot is, or would be, and whether it is taken.
 func (p *chunkPage) find(slot uint) (at int, taken bool) {
-	return bits.OnesCount64(p.present & (1<<slot - 1)), p.present&(1<<slot) != 0
+	return bits.OnesCount64(p.present & (1<<slot - 1)), p.present&(1<<slot) != 0 // counts the taken slots below
 }
 
 // Get returns the chunk with an ID.
@@ -105,7 +105,7 @@ func (t *Table) Set(id dfs.ChunkID, c Chunk) (replaced bool) {
 		return true
 	}
 	if full := cap(p.chunks); len(p.chunks) == full {
-		p.resize(min(pageSlots, max(4, 2*full)))
+		p.resize(min(pageSlots, max(4, 2*full))) // doubles, from 4 up to a whole page
 	}
 	p.chunks = slices.Insert(p.chunks, at, c)
 	p.present |= 1 << slot
@@ -133,12 +133,12 @@ func (t *Table) Delete(id dfs.ChunkID) {
 	p = t.own(number, p)
 	p.chunks = slices.Delete(p.chunks, at, at+1)
 	p.present &^= 1 << slot
-	if len(p.chunks) <= cap(p.chunks)/4 {
+	if len(p.chunks) <= cap(p.chunks)/4 { // a page that is three quarters empty frees half its memory
 		p.resize(cap(p.chunks) / 2)
 	}
 }
 
-// own returns a page that may be changed in place: p, or a copy in its stead.
+// own returns a page that may be changed in place: p, or else a copy, which replaces p in the table.
 func (t *Table) own(number uint64, p *chunkPage) *chunkPage {
 	if p.owner == t.owner {
 		return p
@@ -166,7 +166,7 @@ func (t *Table) Ascend(from dfs.ChunkID, fn func(dfs.ChunkID, *Chunk) bool) {
 			at, _ = p.find(slot)
 			present &^= 1<<slot - 1
 		}
-		for ; present != 0; present &= present - 1 {
+		for ; present != 0; present &= present - 1 { // clears the lowest bit
 			id := dfs.ChunkID(number<<pageBits) + dfs.ChunkID(bits.TrailingZeros64(present))
 			if !fn(id, &p.chunks[at]) {
 				return false

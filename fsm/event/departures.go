@@ -25,11 +25,11 @@ const (
 
 // Departure is a deletion or a move. It never changes once it is in Departures.
 type Departure struct {
-	Parent uint64
+	Parent uint64 // inode of the directory that had the name
 	Name   string
 	Serial uint64    // later records have higher ones
 	Time   int64     // Unix milliseconds
-	Key    dfs.KeyID // "" for the operator and the cluster
+	Key    dfs.KeyID // the access key that did it; "" for the operator and the cluster
 	To     dfs.Path  // zero for a deletion
 
 	Directory   uint64         // its inode; 0 for a file
@@ -40,7 +40,7 @@ func (r *Departure) text() int { return len(r.Name) + len(r.To.String()) + len(r
 
 func (r *Departure) slots() int { return 1 + r.text()/slotBytes }
 
-// share is the slots of one key.
+// share is how many slots the records of one access key take.
 type share struct {
 	slots int
 	key   dfs.KeyID
@@ -57,7 +57,7 @@ type Departures struct {
 	shares  ordered.Set[share] // the largest first
 	slots   int
 	bytes   int64
-	last    uint64 // serial
+	last    uint64 // the highest Serial so far
 }
 
 // NewDepartures returns an empty table.
@@ -93,7 +93,7 @@ func (t *Departures) Add(r *Departure) {
 	t.insert(r)
 	for {
 		var largest share
-		for largest = range t.shares.Scan {
+		for largest = range t.shares.Scan { // takes the first
 			break
 		}
 		if t.slots <= MaxDepartures && largest.slots <= MaxDeparturesPerKey {
@@ -123,6 +123,7 @@ func (t *Departures) insert(r *Departure) (twice bool) {
 	return replaced || twice
 }
 
+// count adds r to the totals and to the share of its key, or takes it out of them for the sign -1.
 func (t *Departures) count(r *Departure, sign int) {
 	t.slots += sign * r.slots()
 	t.bytes += int64(sign * (departureBytes + r.text()))

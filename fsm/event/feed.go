@@ -41,7 +41,8 @@ type Event struct {
 	Type Type
 	Tree bool // of a Mkdir: the directory came with content that has no events; of a Rename, and of a Delete from level 10 on: it is a directory
 
-	// The IDs of the innermost private directories above Path and To, or 0; from level 13 on.
+	// The IDs of the innermost private directories (those whose permissions exclude others) above Path and To,
+	// or 0; from feature level 13 on.
 	Private, PrivateTo uint64
 }
 
@@ -52,17 +53,18 @@ func (e *Event) bytes() int { return len(e.Path.String()) + len(e.To.String()) }
 func (e Event) SeenFrom(dir dfs.Path) (Event, bool) {
 	inside, arrives := e.Path.Within(dir), e.Type == Rename && e.To.Within(dir)
 	switch {
-	case inside && (e.Type != Rename || arrives):
+	case inside && (e.Type != Rename || arrives): // all of it happens inside dir
 		return e, true
-	case arrives && e.Tree:
+	case arrives && e.Tree: // a directory moves in
 		return Event{Type: Mkdir, Path: e.To, Tree: true}, true
-	case arrives:
+	case arrives: // a file moves in
 		return Event{Type: Create, Path: e.To}, true
-	case inside:
+	case inside: // something moves out
 		return Event{Type: Delete, Path: e.Path}, true
-	case dir.Within(e.Path) && (e.Type == Delete || e.Type == Rename):
+	case dir.Within(e.Path) && (e.Type == Delete || e.Type == Rename): // a directory above dir goes away
 		return Event{Type: Delete, Path: dir}, true
 	}
+	// Otherwise the event is seen only if a whole tree arrives above dir, and so may have brought dir.
 	return Event{Type: Mkdir, Path: dir, Tree: true}, e.Tree && dir.Within(cmp.Or(e.To, e.Path))
 }
 
@@ -80,6 +82,7 @@ func (f *Feed) Copy() Feed { return Feed{f.Forgotten, slices.Clip(f.events), f.b
 // Last returns the index of the latest event.
 func (f *Feed) Last() uint64 { return f.Forgotten + uint64(len(f.events)) }
 
+// privateCount returns 1 if either path lies in a private directory, else 0.
 func (e *Event) privateCount() int { return int(min(e.Private|e.PrivateTo, 1)) }
 
 // HasPrivate tells whether any event has happened in a private directory.
@@ -116,7 +119,7 @@ func (f *Feed) Code(x *document.Coder) {
 			}
 		}
 	}, (*Event).code, func(e *Event) error {
-		if e.Path.IsZero() || e.To.IsZero() == (e.Type == Rename) {
+		if e.Path.IsZero() || e.To.IsZero() == (e.Type == Rename) { // exactly the renames have a To
 			return errors.New("it does not say where it happened")
 		}
 		f.Add(*e)

@@ -5,11 +5,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// SetLiveness takes note of what the leader thinks of a DataNode, if that is known.
+// SetLiveness records whether a DataNode is up, suspect or down. It ignores an unknown or forgotten DataNode.
 func (t *Table) SetLiveness(num chunk.NodeNum, liveness Liveness) {
 	if old, ok := t.Present(num); ok {
 		n := *old
-		n.Liveness, n.Healed = liveness, n.Healed && liveness == Down
+		n.Liveness, n.Healed = liveness, n.Healed && liveness == Down // only a node that is down can be Healed (see Settle)
 		t.Rows.Set(n.Num, &n)
 	}
 }
@@ -39,7 +39,7 @@ func (t *Table) SetMaintenance(num chunk.NodeNum, until int64, restart bool) err
 		n.MaintenanceUntil, n.RestartUntil = 0, 0
 	case restart:
 		n.RestartUntil = until
-	default:
+	default: // maintenance replaces a restart
 		n.MaintenanceUntil, n.RestartUntil = until, 0
 	}
 	t.Rows.Set(n.Num, &n)
@@ -72,7 +72,8 @@ func (t *Table) Forget(num chunk.NodeNum) error {
 	return nil
 }
 
-// Renew makes all DataNodes suspect until they report, and has them asked for their inventory.
+// Renew follows a restore or a recovery of the cluster. It makes all DataNodes suspect until they report, and has
+// them asked for their inventory: the full list of their chunks.
 func (t *Table) Renew(clock int64) {
 	var rows []Row
 	t.Rows.Scan(func(_ chunk.NodeNum, n *Row) bool {

@@ -19,12 +19,12 @@ type Registration struct {
 	ID          dfs.NodeID
 	URL         string
 	Rack        string
-	Instance    string
-	Incarnation uint64
+	Instance    string // the random ID of its directory
+	Incarnation uint64 // counts its starts from that directory
 }
 
 // Register makes a DataNode known, or takes note of a new start or another address, and returns
-// its number. bounded says that the rules of level 2 hold.
+// its number. bounded says that Max and MaxUnaddressed hold, as they do from level 2 on.
 func (t *Table) Register(r *Registration, clock int64, bounded bool) (chunk.NodeNum, error) {
 	num, known := t.ByID.Get(r.ID)
 	if !known {
@@ -72,7 +72,7 @@ func (t *Table) freeNumber(bounded bool) chunk.NodeNum {
 	if !bounded {
 		return 0 // no row has ever gone
 	}
-	free := chunk.NodeNum(1)
+	free := chunk.NodeNum(1) // the scan finds the first gap in the numbers
 	t.Rows.Scan(func(num chunk.NodeNum, _ *Row) bool {
 		if num != free {
 			return false

@@ -77,6 +77,7 @@ func (r *Roster) Set(m Member) error {
 	if old.Removed && old.Instance == m.Instance && m.Instance != "" {
 		return dfs.Errorf(dfs.Forbidden, "NameNode %s was removed; move its meta-dir away, and start it with -join and a new one", m.ID)
 	}
+	// A new member, or a meta-dir that was not known, begins without an incarnation, a term and a log.
 	if !present || m.Instance != "" && m.Instance != old.Instance {
 		old = Member{ID: m.ID, Instance: m.Instance}
 	}
@@ -114,7 +115,7 @@ func (r *Roster) Advance(id dfs.NodeID, nonce, term, index uint64) {
 // Remove marks a NameNode as removed, also one that was never announced.
 func (r *Roster) Remove(id dfs.NodeID) { r.remove(id, false) }
 
-// Replace is Remove for a NameNode whose vote the leader has moved.
+// Replace is Remove for a NameNode whose vote the leader has moved to another server.
 func (r *Roster) Replace(id dfs.NodeID) { r.remove(id, true) }
 
 func (r *Roster) remove(id dfs.NodeID, replaced bool) {
@@ -123,7 +124,8 @@ func (r *Roster) remove(id dfs.NodeID, replaced bool) {
 	r.members.Set(id, m)
 }
 
-// Renew removes all members and makes own the only one, which has acknowledged nothing yet.
+// Renew follows a restore or a recovery. It removes all members and makes own the only one, which has
+// acknowledged nothing yet.
 func (r *Roster) Renew(own Member) {
 	for _, m := range r.All() {
 		r.Remove(m.ID)

@@ -34,9 +34,9 @@ type Row struct {
 	URL           string
 	Rack          string
 	Instance      string // the random ID of its directory
-	Incarnation   uint64
-	Seq           uint64 // of the last report taken in
-	Capacity      int64
+	Incarnation   uint64 // counts its starts from that directory
+	Seq           uint64 // sequence number of the last report taken in; 0 before the first of this start
+	Capacity      int64  // bytes, like Used and Free
 	Used          int64
 	Free          int64
 	Writable      bool
@@ -48,8 +48,8 @@ type Row struct {
 	Digest        dfs.Digest  // of the Held chunks
 	Inventoried   bool        // Held and Digest matched the last report of this incarnation
 	Healed        bool        // it is down, and what it held has its replicas elsewhere
-	Forgotten     bool        // the row only stands for what still refers to it
-	Swept         dfs.ChunkID // of a forgotten one: no chunk up to here refers to it
+	Forgotten     bool        // its ID is free again; the row stays while chunks still refer to it
+	Swept         dfs.ChunkID // of a forgotten one: it was removed from all chunks up to this ID
 	Orphans       int         // chunks that the node has reported and the state does not know
 
 	MaintenanceUntil int64 // clock; 0 for none
@@ -84,9 +84,9 @@ type Node struct {
 	Liveness      Liveness
 	Service       Service
 	LastHeartbeat time.Time
-	Chunks        int64
-	Inventoried   bool // its reports and the state agree
-	Healed        bool // it is down, and what it held has its replicas elsewhere
+	Chunks        int64 // that it said it holds
+	Inventoried   bool  // its reports and the state agree
+	Healed        bool  // it is down, and what it held has its replicas elsewhere
 
 	MaintenanceUntil time.Time // zero for none; it may have passed
 	RestartUntil     time.Time // likewise

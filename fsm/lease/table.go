@@ -12,8 +12,8 @@ import (
 // Bounds. There are few enough leases for a command to look at all of them.
 const (
 	Max          = 4096
-	MaxOfKey     = Max / 4
-	maxPins      = 1024 // of a session
+	MaxOfKey     = Max / 4 // leases of one tenant; see Admit
+	maxPins      = 1024    // of a session
 	maxPinsOfKey = 8 * maxPins
 	maxAllPins   = 4 * maxPinsOfKey
 	MaxSeconds   = 24 * 60 * 60
@@ -27,23 +27,24 @@ type Lease struct {
 	Token    uint64    // higher than all before it, so it can fence
 	Key      dfs.KeyID // that holds it; "" for the operator
 	Seconds  int       // that it lasts without a sign of life
-	Renewals uint64
-	Silent   bool // a session that a leader has found past its time, and that was not renewed since
+	Renewals uint64    // how often its client has renewed it
+	Silent   bool      // a session that a leader has found past its time, and that was not renewed since
 	Lock
-	Pins   []Pin
+	Pins   []Pin    // of a session
 	Source dfs.Path // of a copy
 	Root   uint64   // of an exclusive session: the inode of the directory that it has locked
 
 	Delegation Delegation // zero unless it is one
 }
 
-// Delegation is a subtree that the session of a mount holds.
+// Delegation is a subtree that the session of a mount holds. With Write, the mount may queue changes of the
+// subtree locally, and store them later.
 type Delegation struct {
 	Dir     dfs.Path
-	Session uint64
+	Session uint64 // the token of the holder
 	Write   bool
 	Revoked bool   // it keeps nobody out, and stays only so that the holder can store its queue
-	Applied uint64 // operations of the holder
+	Applied uint64 // how many operations of the holder's queue are stored
 	// The numbers from NextInode up to, and without, EndInode are reserved for new inodes.
 	NextInode, EndInode uint64
 }
@@ -101,7 +102,8 @@ func Gone(token uint64) error {
 	return dfs.Errorf(dfs.Conflict, "lease %d was released or has expired; what it protected may have changed, so begin again", token)
 }
 
-// Admit tells whether a new lease may be added. Keys with the same tenant have one share.
+// Admit tells whether a new lease may be added. tenant maps a key to the key whose limit it counts
+// toward, so keys with the same tenant have MaxOfKey together. The operator has only the limit Max.
 // Errors: dfs.Invalid, dfs.Locked, dfs.OverLimit.
 func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 	if l.Seconds < 1 || l.Seconds > MaxSeconds {
@@ -109,6 +111,7 @@ func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 	}
 	own, all := 0, 0
 	for _, other := range t.Scan {
+		// Two locks that overlap exclude each other, unless both are shared.
 		if !l.Path.IsZero() && other.Overlaps(l.Path, l.Deep) && !(l.Shared && other.Shared) {
 			return locked(l.Path)
 		}

@@ -9,10 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// record is a remembered response. leveled tells whether it is of level 2 or above.
+// record is a remembered response as a snapshot stores it. leveled says that the snapshot is of feature level 2 or
+// above, which has further fields.
 type record struct {
 	*Response
-	rejection dfs.Error
+	rejection dfs.Error       // a copy of Response.Err; zero for none
 	quota     dfs.QuotaExcess // of the rejection
 	leveled   bool
 }

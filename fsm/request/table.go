@@ -21,13 +21,13 @@ type table struct {
 	seed  maphash.Seed
 	pages []*page // by the low bits of the hash; nil when empty
 	count int
-	owner *pageOwner
+	owner *pageOwner // pages with another owner are shared with a copy
 }
 
 // page holds requests in no order.
 type page struct {
 	owner *pageOwner
-	tags  []uint32 // high bits of the hash of each
+	tags  []uint32 // the high 32 bits of the hash of each row, which spare most comparisons of IDs
 	rows  []*Response
 }
 
@@ -99,13 +99,13 @@ func (t *table) Delete(id dfs.RequestID) {
 	}
 	p := t.own(number)
 	last := len(p.rows) - 1
-	p.tags[at], p.rows[at] = p.tags[last], p.rows[last]
+	p.tags[at], p.rows[at] = p.tags[last], p.rows[last] // the last row fills the gap
 	p.rows[last] = nil
 	p.tags, p.rows = p.tags[:last], p.rows[:last]
 	t.count--
 }
 
-// own returns a page that may be changed in place.
+// own returns a page that may be changed in place. It makes a missing page, and replaces a shared one by a copy.
 func (t *table) own(number int) *page {
 	p := t.pages[number]
 	switch {

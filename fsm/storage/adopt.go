@@ -29,7 +29,7 @@ func (l *ChunkMap) AdoptStripe(now Moment, data, parity []Stored) error {
 	for _, shard := range parity {
 		l.adoptChunk(shard)
 	}
-	l.Lost = chunk.Without(l.Lost, s.Shards()[len(data):])
+	l.Lost = chunk.Without(l.Lost, s.Shards()[len(data):]) // the parity chunks are known again
 	l.stripes.set(s)
 	return nil
 }
@@ -48,7 +48,7 @@ func (l *ChunkMap) adoptChunk(shard Stored) chunk.Chunk {
 		old, _ := l.Nodes.Rows.Get(num)
 		row := *old
 		row.Orphans--
-		if row.Forgotten { // its sweep may have passed this ID
+		if row.Forgotten { // it gets no replica: the sweep that removes its replicas may have passed this ID
 			row.LetGo(shard.ID)
 		} else {
 			c.AddReplica(num)
@@ -115,7 +115,7 @@ func (r Reader) CheckAdoption(data, parity []Stored) error {
 func (l *ChunkMap) superseded(s *Stripe) bool {
 	for _, id := range s.Shards()[len(s.Data):] {
 		if slices.ContainsFunc(l.Reader().Holders(id), func(num chunk.NodeNum) bool { return l.holds(num, id) }) {
-			return s.Phase == Encoding
+			return s.Phase == Encoding // some parity is left
 		}
 	}
 	return true

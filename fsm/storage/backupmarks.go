@@ -77,7 +77,7 @@ func (t *backupTable) shortenMarks(now Moment) {
 		t.marks = t.marks[1:]
 		return
 	}
-	span := func(i int) int64 { return t.marks[i+1].recorded - t.marks[i-1].recorded }
+	span := func(i int) int64 { return t.marks[i+1].recorded - t.marks[i-1].recorded } // of marks i and i+1 merged
 	best := 1
 	for i := 2; i+1 < len(t.marks); i++ {
 		if span(i) < span(best) {
@@ -101,6 +101,8 @@ func (t *backupTable) recordDeleted(id dfs.ChunkID, since uint64) {
 	t.incomplete = max(t.incomplete, min(mark.last, since-1))
 }
 
+// newestMayHave tells whether the newest complete backup may refer to a chunk that has been garbage since a log
+// index. Without a mark for that backup, it falls back on the coarser MayHave.
 func (t *backupTable) newestMayHave(id dfs.ChunkID, since uint64) bool {
 	at, _ := t.markFrom(t.Complete)
 	if at == len(t.marks) {
@@ -116,6 +118,7 @@ func (l *ChunkMap) MarkBackups(now Moment) {
 	if t.Begun == 0 {
 		return
 	}
+	// That mark reaches back to before the garbage that is still held back, and to the newest complete backup.
 	first := min(Reader{l}.YoungGarbage(time.UnixMilli(now.Clock))-1, t.Begun)
 	if t.Complete > 0 {
 		first = min(first, t.Complete)

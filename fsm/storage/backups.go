@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Backups is what the state knows of the namespace backups of all NameNodes.
+// Backups is what the state knows of the namespace backups of all NameNodes. Such a backup has the metadata but no
+// chunks, so it is complete only while the chunks that it refers to are not deleted.
 type Backups struct {
 	Begun, Complete uint64      // log indexes of the newest begun and the newest finished backup; 0 for none
 	Noted           int64       // the clock when Begun or Complete last rose
@@ -31,8 +32,8 @@ type backupTable struct {
 	replaced ordered.Map[dfs.ChunkID, uint64]
 
 	// These are kept from level 10 on; see backupmarks.go.
-	marked     bool
-	marks      []backupMark // replaced, never changed
+	marked     bool         // the state keeps marks
+	marks      []backupMark // the log index, next chunk ID and time of each backup; replaced, never changed
 	incomplete uint64       // the log index up to which backups may refer to chunks that are gone
 }
 
@@ -48,7 +49,7 @@ func (t *backupTable) needs(id dfs.ChunkID) bool {
 	return index > t.Complete && id < t.NextChunk
 }
 
-// forget is told of a chunk that no DataNode holds any more.
+// forget drops a chunk that no DataNode holds any more, and counts it as Lost if the newest backup needs it.
 func (t *backupTable) forget(id dfs.ChunkID) {
 	if t.needs(id) {
 		t.Lost++
@@ -56,7 +57,7 @@ func (t *backupTable) forget(id dfs.ChunkID) {
 	t.replaced.Delete(id)
 }
 
-// RecordReplaced is told of a chunk that compaction is about to take out of a file. It may become
+// RecordReplaced notes when compaction takes a chunk out of a file, just before it does. The chunk may become
 // garbage only later, when a snapshot or a copy goes.
 func (l *ChunkMap) RecordReplaced(now Moment, id dfs.ChunkID) {
 	if c, _ := l.Chunks.Get(id); c.Refs > 0 {

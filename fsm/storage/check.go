@@ -45,7 +45,8 @@ func repeats(nodes []chunk.NodeNum) bool {
 	return false
 }
 
-// CheckCommit makes sure that every chunk can be part of u, before anything changes.
+// CheckCommit makes sure that every chunk can be part of u, before anything changes. A long file is committed in
+// several steps: position is the index of chunks[0] in the file, and 0 begins anew.
 func (l *ChunkMap) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, chunks []Stored) error {
 	if err := u.CheckPosition(id, position, len(chunks)); err != nil {
 		return err
@@ -55,7 +56,7 @@ func (l *ChunkMap) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, 
 	for i := range chunks {
 		stored := &chunks[i]
 		_, twice := named[stored.ID]
-		if shared.allows(l, stored, twice) {
+		if shared.allows(l, stored, twice) { // a deduplicated chunk, which may be named twice
 			continue
 		}
 		if twice {
@@ -74,7 +75,7 @@ func (l *ChunkMap) checkChunk(id dfs.UploadID, u *upload.Upload, position int, s
 	switch {
 	case !ok || known.Upload != id:
 		return dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", stored.ID, id)
-	case known.Refs > 0 && position > 0:
+	case known.Refs > 0 && position > 0: // an earlier step of this commit has sealed it
 		return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", stored.ID)
 	}
 	return l.CheckStored(stored, u.Replication, u.ChunkSize)
@@ -84,10 +85,11 @@ func (l *ChunkMap) checkChunk(id dfs.UploadID, u *upload.Upload, position int, s
 // chunk size.
 func (l *ChunkMap) CheckStored(stored *Stored, replication int, chunkSize int64) error {
 	needed := dfs.MinReplicas(replication)
-	if l.Nodes.Servers {
+	if l.Nodes.Servers { // 'dfs server' stores files from its first machine on
 		needed = 1 // the leader knows whether the write began with one DataNode
 	}
 	switch known, _ := l.Chunks.Get(stored.ID); {
+	// DataNodes have examined a compressed or deduplicated chunk before (content.go), and the commit must agree.
 	case known.Content().Length > 0 && (int64(known.Size) != stored.Size || known.Checksum != stored.Checksum || int64(known.Length()) > chunkSize):
 		return dfs.Errorf(dfs.Invalid, "chunk %s is not the one that was examined, or holds more than %d bytes, the chunk size", stored.ID, chunkSize)
 	case stored.Size < 1 || stored.Size > chunkSize:

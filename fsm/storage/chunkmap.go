@@ -14,9 +14,9 @@ import (
 // the uploads that bring them. Its methods keep the fields in step; package fsm reads the fields.
 type ChunkMap struct {
 	Nodes fleet.Table
-	Open  upload.Table
+	Open  upload.Table // the open uploads and pools
 
-	NextChunk   dfs.ChunkID
+	NextChunk   dfs.ChunkID // the lowest ID that was not issued yet
 	Chunks      *chunk.Table
 	Unconfirmed ordered.Set[Replica] // known from a commit, not yet from the node itself
 	Orphans     ordered.Set[OrphanReplica]
@@ -26,7 +26,7 @@ type ChunkMap struct {
 
 	stripes stripeTable
 	backups backupTable
-	ages    []ageMark // oldest first; replaced, never changed
+	ages    []ageMark // date the garbage by its log index; oldest first; replaced, never changed
 }
 
 // Moment describes the log entry that is being applied: its index, its time, and the rules of the feature
@@ -123,16 +123,16 @@ func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	switch since, garbage := l.Garbage.Get(id); {
 	case !l.Open.Unused(c): // still in use
 	case l.stripes.of(id) != nil: // an unused shard stays, because it protects the other shards
-	case l.IsLost(id): // it came with an adopted stripe, and only the operator gives it up
+	case l.IsLost(id): // AdoptStripe has brought it back after a restore; only the operator may delete it
 		l.makeOrphan(now, id)
-	case c.ReplicaCount() == 0:
+	case c.ReplicaCount() == 0: // unused and stored nowhere: forget it
 		if garbage && c.Size > 0 { // a chunk without a size was never in a file
 			l.backups.recordDeleted(id, since)
 		}
 		l.Garbage.Delete(id)
 		l.Chunks.Delete(id)
 		l.backups.forget(id)
-	case !garbage:
+	case !garbage: // unused and still stored
 		l.Garbage.Set(id, now.Index)
 		l.recordGarbage(now)
 	}

@@ -40,6 +40,7 @@ func (e *Examined) Code(x *codec.Coder) {
 func (l *ChunkMap) SetContent(e *Examined) {
 	c, ok := l.Chunks.Get(e.ID)
 	u, _ := l.Open.Uploads.Get(e.Upload)
+	// The chunk must belong to that open upload or pool, have no size yet, and be no larger than its content.
 	if !ok || c.Upload != e.Upload || u == nil && !l.Open.PoolOpen(e.Upload) || c.Size != 0 || e.Size < 1 || e.Size > int64(e.Content.Length) {
 		return
 	}
@@ -53,7 +54,8 @@ func (l *ChunkMap) SetContent(e *Examined) {
 	}
 }
 
-// Length returns how many bytes a chunk that is being committed adds to its file.
+// Length returns how many bytes a chunk that is being committed adds to its file. For an examined chunk, and for a
+// deduplicated one (which names no DataNodes), that is the length on record and not the size in the commit.
 func (l *ChunkMap) Length(stored *Stored) int64 {
 	if c, _ := l.Chunks.Get(stored.ID); c.Content().Length > 0 || len(stored.Nodes) == 0 {
 		return int64(c.Length())
@@ -71,7 +73,7 @@ func (l *ChunkMap) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed 
 	l.Open.Uploads.Set(id, changed)
 }
 
-// releaseClaims is part of the end of an upload.
+// releaseClaims gives back the references that Claim has taken, when the upload ends.
 func (l *ChunkMap) releaseClaims(now Moment, u *upload.Upload) {
 	l.Release(now, u.Claimed)
 	l.Open.Sealed -= len(u.Claimed)
@@ -99,6 +101,7 @@ func (s sharing) allows(l *ChunkMap, stored *Stored, again bool) bool {
 		return true
 	}
 	c, _ := l.Chunks.Get(stored.ID)
+	// A repetition is of a chunk that this command has named, or that an earlier step of the commit has sealed.
 	return c.Upload == s.id && !c.Content().Digest.IsZero() && (again || c.Refs > 0 && s.position > 0)
 }
 

@@ -12,7 +12,10 @@
 //   - A pool is a run of chunk IDs that are reserved in advance for files of one chunk.
 //   - A restore or a recovery gives up the cluster's history after some point. Chunk IDs that this history may
 //     have issued are lost. Orphans with a lost or unissued ID are kept aside: only an operator deletes them.
-//   - A level is a feature level of the state (package fsm).
+//   - A stripe is data chunks and the parity chunks computed from them. Both kinds are its shards.
+//   - A chunk is promised while it is allocated to an open upload, and no DataNode holds it.
+//   - To settle a chunk is to turn it into garbage, or forget it, if nothing uses it any more.
+//   - A level is a feature level of the state (package fsm). A clock is its time, in Unix milliseconds.
 //
 // Files:
 //

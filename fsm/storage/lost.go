@@ -25,7 +25,7 @@ func (l *ChunkMap) Renew(now Moment, jump func(counter uint64) uint64) {
 // of a lost history from then on.
 func (l *ChunkMap) closeUploads(now Moment) (lost []chunk.Range) {
 	for _, u := range l.Open.Uploads.Scan {
-		l.unseal(now, new(*u)) // it may have adopted chunks of others
+		l.unseal(now, new(*u)) // it may hold references to chunks of existing files
 		l.releaseClaims(now, u)
 	}
 	ids := l.closeStripes()

@@ -22,7 +22,7 @@ func (r Reader) Node(id dfs.NodeID) (fleet.Node, bool) { return r.chunkMap.Nodes
 // NodeByNum returns the row with a number.
 func (r Reader) NodeByNum(num chunk.NodeNum) (fleet.Node, bool) { return r.chunkMap.Nodes.Get(num) }
 
-// Forgotten returns the numbers of forgotten DataNodes that are to be swept.
+// Forgotten returns the numbers of forgotten DataNodes whose replicas have yet to be removed from the chunks.
 func (r Reader) Forgotten() []chunk.NodeNum { return r.chunkMap.Nodes.Forgotten() }
 
 // OpenUploads calls fn with each open upload, and then with each open pool.
@@ -54,7 +54,8 @@ func (c *Chunk) Length() int64 {
 	return int64(c.Content.Length)
 }
 
-// ToRead returns the ID, size and checksum that readers of its content go by.
+// ToRead returns the ID, size and checksum that readers of its content go by. For a compressed chunk, that is
+// another form of its ID, which stands for the decompressed bytes.
 func (c *Chunk) ToRead() (dfs.ChunkID, int64, dfs.Checksum) {
 	if c.Length() == c.Size {
 		return c.ID, c.Size, c.Checksum
@@ -93,7 +94,7 @@ func (r Reader) Reported(num chunk.NodeNum, id dfs.ChunkID) bool {
 // through that the node itself reported to hold. Replicas that are known only
 // from a commit are left out: their report may still be on its way.
 func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, fn func(dfs.ChunkID)) {
-	if after == ^dfs.ChunkID(0) {
+	if after == ^dfs.ChunkID(0) { // the highest ID: after+1 would wrap
 		return
 	}
 	r.chunkMap.Chunks.Ascend(after+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {

@@ -34,11 +34,11 @@ const UnconfirmedGrace = 30_000
 // Report is what one DataNode reported in a heartbeat.
 type Report struct {
 	Node          chunk.NodeNum
-	Incarnation   uint64
-	Seq           uint64
-	Capacity      int64 // bytes
-	Used          int64 // bytes
-	Free          int64 // bytes
+	Incarnation   uint64 // counts the node's starts
+	Seq           uint64 // numbers the reports of one start
+	Capacity      int64  // bytes
+	Used          int64  // bytes
+	Free          int64  // bytes
 	Writable      bool
 	Count         int64      // chunks the node says it holds
 	Digest        dfs.Digest // of those chunks
@@ -122,7 +122,7 @@ func (l *ChunkMap) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	if now.Bounded && count >= MaxReplicas && !c.HeldBy(n.Num) {
 		return
 	}
-	if !c.AddReplica(n.Num) {
+	if !c.AddReplica(n.Num) { // the replica was known: the report may confirm it
 		if _, waiting := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); waiting {
 			n.Hold(id)
 		}
@@ -130,7 +130,7 @@ func (l *ChunkMap) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	}
 	l.Chunks.Set(id, c)
 	n.Hold(id)
-	if count == 0 {
+	if count == 0 { // its first replica, so it is promised no longer
 		l.Open.Promise(c.Upload, -1)
 	}
 }
@@ -201,7 +201,7 @@ func (l *ChunkMap) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
 		n.LetGo(id)
 	}
 	l.Chunks.Set(id, c)
-	if c.ReplicaCount() == 0 {
+	if c.ReplicaCount() == 0 { // its last replica, so an open upload counts it as promised again
 		l.Open.Promise(c.Upload, 1)
 	}
 	l.settle(now, id, &c)
@@ -223,7 +223,8 @@ func (l *ChunkMap) dropUnconfirmed(now Moment, n *fleet.Row) {
 	}
 }
 
-// olderThan also holds for a date in the future, which is from before the clock was set back.
+// olderThan tells whether the replica has been unconfirmed for longer than so many milliseconds. It also holds for
+// a date in the future, which is from before the clock was set back.
 func (r Replica) olderThan(milliseconds int64, now Moment) bool {
 	return r.Since+milliseconds < now.Clock || r.Since > now.Clock
 }

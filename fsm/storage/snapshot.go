@@ -87,9 +87,10 @@ type chunkRecord struct {
 	damaged  []chunk.NodeNum
 	since    uint64 // log index at which it became garbage; 0 if it is not garbage
 	content  dfs.Content
-	replaced uint64
+	replaced uint64 // log index at which compaction took it out of a file; 0 except at level 8
 }
 
+// of fills r with a chunk that is to be written, and returns r.
 func (r *chunkRecord) of(l *ChunkMap, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
 	r.id, r.chunk, r.replicas, r.damaged, r.since = id, *c, c.AppendReplicas(r.replicas[:0]), c.Damaged(), 0
 	if r.content = c.Content(); c.Refs == 0 {
@@ -107,7 +108,7 @@ func (r *chunkRecord) code(x *document.Coder) {
 		document.Number(x, "refs", &r.chunk.Refs, math.MaxUint32)
 		document.Number(x, "upload", &r.chunk.Upload, math.MaxUint64)
 		nodeNums(x, "replicas", &r.replicas)
-		if !x.More() {
+		if !x.More() { // most chunks have none of the other fields
 			continue
 		}
 		nodeNums(x, "damaged", &r.damaged)

@@ -32,7 +32,7 @@ type Stripe struct {
 	ID     dfs.ChunkID // that of its first parity chunk; the others follow it
 	Data   []dfs.ChunkID
 	Unused int64 // the clock when the first data chunk lost its last reference; 0 before
-	Parity uint8
+	Parity uint8 // how many parity chunks there are
 	Phase  Phase
 	// Replaces is the ID of the old stripe that protects the data chunks until this stripe is sealed; 0 for
 	// none. Until then, looking up a data chunk finds the old stripe. Sealing this stripe drops the old one.
@@ -69,7 +69,7 @@ func (t stripeTable) copy() stripeTable {
 	return stripeTable{t.byID.Copy(), t.byData.Copy(), t.encoding.Copy(), t.replacement.Copy()}
 }
 
-// What a stripe takes in memory, and what each of its data chunks adds, with their entries in the trees.
+// The bytes that a stripe takes in memory, and what each of its data chunks adds, with their entries in the trees.
 const (
 	stripeBytes    = 104
 	dataShardBytes = 44
@@ -213,7 +213,7 @@ func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, retained []chunk.Nod
 		l.Chunks.Set(shard, c)
 	}
 	if s.Replaces != 0 {
-		l.stripes.delete(&s)
+		l.stripes.delete(&s) // so that set, below, enters it anew with its data chunks
 		l.dropStripe(now, l.stripes.of(s.Replaces))
 		s.Replaces = 0
 	}
@@ -305,7 +305,7 @@ func (l *ChunkMap) recordUnused(now Moment, id dfs.ChunkID) {
 		return c.Refs > 0
 	}
 	switch {
-	case s == nil:
+	case s == nil: // the chunk is in no stripe
 	case s.Phase == Encoding || !slices.ContainsFunc(s.Data, used):
 		l.dropStripe(now, s)
 	case s.Unused == 0:

@@ -21,14 +21,14 @@ type Orphan struct {
 // OrphansAfter calls fn with the orphans on a node of IDs above after, in order,
 // until it returns false.
 func (r Reader) OrphansAfter(num chunk.NodeNum, after dfs.ChunkID, fn func(Orphan) bool) {
-	if after == ^dfs.ChunkID(0) {
+	if after == ^dfs.ChunkID(0) { // the highest ID: after+1 would wrap
 		return
 	}
 	r.chunkMap.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
 		if o.Node != num {
 			return false
 		}
-		if _, known := r.chunkMap.Chunks.Get(o.Chunk); known {
+		if _, known := r.chunkMap.Chunks.Get(o.Chunk); known { // old snapshots list some known chunks as orphans
 			return true
 		}
 		_, unissued := r.chunkMap.Unissued.Get(o.Chunk)

@@ -112,14 +112,14 @@ func (l *ChunkMap) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position
 
 // seal makes a stored chunk the next of the file.
 func (l *ChunkMap) seal(now Moment, u *upload.Upload, stored *Stored) {
-	sealed, _ := l.Chunks.Get(stored.ID) // it was checked
-	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 && len(stored.Nodes) > 0 {
+	sealed, _ := l.Chunks.Get(stored.ID)                                           // it was checked
+	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 && len(stored.Nodes) > 0 { // it was promised until now
 		u.Promised--
 		l.Open.Promised--
 	}
 	if len(stored.Nodes) > 0 {
 		sealed.Size, sealed.Checksum, sealed.Refs = int32(stored.Size), stored.Checksum, 1
-	} else if sealed.Refs < chunk.StuckRefs { // it is shared
+	} else if sealed.Refs < chunk.StuckRefs { // a deduplicated chunk names no DataNodes, and only gains a reference
 		sealed.Refs++
 	}
 	for _, num := range stored.Nodes {
@@ -147,6 +147,7 @@ func (l *ChunkMap) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed)
 // settles them, so that they become garbage.
 func (l *ChunkMap) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 	l.Open.End(id, u)
+	// A Late or Dedup upload may have sealed chunks of other files, so its two counts prove nothing.
 	if l.releaseClaims(now, u); len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() || u.Dedup {
 		l.settleAllocated(now, u)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// FindGarbage takes up the garbage that an older snapshot does not mark as such.
+// FindGarbage enters into Garbage the unused chunks that an older snapshot does not mark as such.
 func (l *ChunkMap) FindGarbage(now Moment) {
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if c.Refs == 0 && c.ReplicaCount() > 0 {
@@ -122,6 +122,7 @@ func (l *ChunkMap) validateUpload(id dfs.UploadID, u *upload.Upload) error {
 		}
 	}
 	for _, sealed := range slices.Concat(u.Sealed, u.Claimed) {
+		// Each needs a reference. Only a Late or Dedup upload may hold chunks that another upload has allocated.
 		if c, ok := l.Chunks.Get(sealed); !ok || c.Upload != id && u.Late.IsZero() && !u.Dedup || c.Refs == 0 {
 			return fmt.Errorf("upload %s refers to chunk %s, which is not its own", id, sealed)
 		}

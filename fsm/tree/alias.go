@@ -35,7 +35,7 @@ func aliasOf(rest string) string {
 	for _, r := range rest {
 		switch {
 		case name.Len() >= maxEscaped:
-			fmt.Fprintf(&name, "%%%%%.8x", sha256.Sum256([]byte(rest)))
+			fmt.Fprintf(&name, "%%%%%.8x", sha256.Sum256([]byte(rest))) // "%%" and 8 bytes of the hash, in hex
 			return name.String()
 		case r == '/' || r == '%' || unicode.IsControl(r):
 			for _, b := range []byte(string(r)) {
@@ -54,7 +54,7 @@ func (n *Inode) restUnder(name string) string {
 		return ""
 	}
 	if rest := n.getObject().rest; rest != "" {
-		if number, ok := strings.CutPrefix(name, aliasOf(rest[1:])); ok && (number == "" || number[0] == '-') {
+		if number, ok := strings.CutPrefix(name, aliasOf(rest[1:])); ok && (number == "" || number[0] == '-') { // rest[0] is a slash
 			return rest
 		}
 	}
@@ -131,15 +131,15 @@ func (t *Tree) prefixOf(top, dir uint64) string {
 type Slot struct {
 	Top     uint64   // the directory that the key is relative to
 	Dir     dfs.Path // that holds the object; it may be missing
-	Rest    string
-	Current *Inode // a file; Dir itself when that stands for a key that ends in a slash; or nil
-	Blocker *Inode // a file or a link that has the name of the first missing directory
+	Rest    string   // the part of the key below Dir
+	Current *Inode   // a file; Dir itself when that stands for a key that ends in a slash; or nil
+	Blocker *Inode   // a file or a link that has the name of the first missing directory
 
-	deepest uint64 // the deepest directory on the way to Dir that exists
-	missing []string
-	plain   bool    // Rest can be a name
-	bucket  *bucket // nil unless versioned
-	key     string  // in that bucket
+	deepest uint64   // the deepest directory on the way to Dir that exists
+	missing []string // the names from there down to Dir
+	plain   bool     // Rest can be a name
+	bucket  *bucket  // nil unless versioned
+	key     string   // in that bucket
 }
 
 // Bucket finds the directory at path. Errors: dfs.NoSuchBucket, dfs.IsSymlink.
@@ -176,6 +176,7 @@ func (t *Tree) Locate(top dfs.Path, key string) (s Slot, _ error) {
 	if s.missing == nil {
 		s.Current = t.fileOf(dir.ID, s.Rest)
 	}
+	// A key that ends in a slash may be stored as the directory itself, if somebody has made that on purpose.
 	if s.Current == nil && s.missing == nil && s.Rest == "" && !dir.Implicit && dir.ID != s.Top {
 		if s.bucket == nil || s.bucket.dir != dir.ID && t.standsForKey(dir, s.bucket, s.key) {
 			s.Current = dir
@@ -230,10 +231,10 @@ func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 		}
 	}
 	switch {
-	case s.Blocker == nil:
+	case s.Blocker == nil: // nothing is in the way
 	case s.Blocker.Symlink:
 		return at, path, isSymlink(s.BlockerPath().String())
-	case len(s.Dir.String())+1+dfs.MaxNameLength > dfs.MaxPathLength:
+	case len(s.Dir.String())+1+dfs.MaxNameLength > dfs.MaxPathLength: // the Blocker's alias might make too long a path
 		return at, path, notDirectory(s.Blocker, s.BlockerPath().String())
 	}
 	path, err = s.Dir.Join(at.name)

@@ -57,6 +57,7 @@ func (t *Tree) InsertVersion(s *Slot, content *Inode, v dfs.ArchivedVersion) *In
 		n = t.duplicate(content)
 		place.payers = t.quotasWithin(s.bucket.dir, s.deepest)
 	}
+	// A null version with a serial was written while versioning was suspended; one without is from before versioning.
 	return t.addNoncurrent(n, object{serial: v.Serial, suspended: v.Null && v.Serial != 0, lock: v.Lock, noncurrent: place})
 }
 
@@ -74,7 +75,7 @@ func (t *Tree) SetModified(dir uint64, clock int64) {
 	times.Modified = clock
 	times.Changed = t.moment.Clock
 	t.times.Set(dir, times)
-	t.record(dir, dir)
+	t.record(dir, dir) // outdates what readers have cached
 }
 
 // Way returns what each name of a path leads to, as far as that is a directory.
@@ -83,7 +84,7 @@ func (t *Tree) Way(path dfs.Path) (way []Ref) {
 	for _, name := range path.Names() {
 		next := t.stepByPath(current, name)
 		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
-			next = Ref{Inode: current.Inode, epoch: present, snapshotDir: true}
+			next = Ref{Inode: current.Inode, epoch: present, snapshotDir: true} // the virtual list of snapshots
 		}
 		if next.Inode == nil || !next.Directory {
 			break

@@ -36,6 +36,7 @@ func (bt bucketTable) get(dir uint64) *bucket {
 // CodeBuckets is the section that files.json has from level 6 on.
 func (t *Tree) CodeBuckets(x *document.Coder) {
 	document.Records(x, "buckets", document.Values(t.buckets.Scan), (*bucket).code, func(b *bucket) error {
+		// With KeepsOrigins, the settings may outlive their directory; see origins.go.
 		if _, there := t.dirs.Get(b.dir); !there && !t.KeepsOrigins || b.Versioning == "" {
 			return fmt.Errorf("directory %d cannot be a versioned bucket", b.dir)
 		}
@@ -202,6 +203,7 @@ func (t *Tree) CheckDeparture(n *Inode, path dfs.Path) error {
 	if !n.Directory || t.buckets.Len() == 0 {
 		return nil
 	}
+	// Each file of a directory inside a versioned bucket would need a delete marker.
 	if t.buckets.get(n.ID) == nil && t.Versioned(n.ID) && t.firstChild(n.ID) != nil {
 		return fileByFile(path)
 	}

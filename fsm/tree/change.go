@@ -14,7 +14,7 @@ type Location struct {
 	name    string
 	Missing []string // names of the missing directories between deepest and the place
 	Old     *Inode   // what is at the place now, or nil
-	byKey   bool     // Claim has made it
+	byKey   bool     // Claim has made it, for an S3 key
 	rest    string   // with byKey, the object.rest that the file gets
 
 	parents []dfs.Attributes // attributes for the Missing directories, or nil
@@ -47,7 +47,7 @@ func (t *Tree) locationAt(path dfs.Path) (Location, error) {
 func (t *Tree) LocationOf(path dfs.Path, overwrite bool) (Location, error) {
 	at, err := t.locationAt(path)
 	switch {
-	case at.Old == nil:
+	case at.Old == nil: // the place is free, or err says why there is none
 	case at.Old.Directory:
 		return Location{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", path)
 	case !overwrite:
@@ -74,7 +74,7 @@ func (t *Tree) LocationKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Loca
 	switch old := at.Old; {
 	case old == nil:
 		return at, cmp.Or(err, t.checkArrival(n, at, to))
-	case how.ReplaceAll:
+	case how.ReplaceAll: // whatever stands there may be replaced
 	case !how.Replace:
 		return Location{}, dfs.Errorf(dfs.Exists, "%s exists; delete it first, or choose another name", to)
 	case old.Directory && !n.Directory:
@@ -94,6 +94,7 @@ func (t *Tree) LocationBelow(path dfs.Path, parents bool) (Location, error) {
 	deepest, names, err := t.missing(path)
 	switch {
 	case err != nil:
+		// If the obstacle is at path itself, the error is that it exists. mkdir -p on a link keeps the first error.
 		if n, lookupErr := t.Lookup(path); lookupErr == nil && !n.Directory && !(n.Symlink && parents) {
 			return Location{}, dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
 		}
@@ -127,7 +128,7 @@ func (t *Tree) MakeParents(at Location, now int64, implicit bool) uint64 {
 		}
 		dir.SetAttributes(attributes[i])
 		if t.measured {
-			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}
+			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))} // one name and one slash less
 			dir.Below = below
 		}
 		t.index.add(dir)

@@ -117,13 +117,13 @@ func (n *Inode) Positions(yield func(int64, dfs.ChunkID) bool) {
 // ChunkAt returns the first chunk of a file from a position on, or 0, in O(log n).
 func (n *Inode) ChunkAt(position int64) (id dfs.ChunkID) {
 	switch {
-	case position < 0 || position >= n.Size:
+	case position < 0 || position >= n.Size: // outside the file
 	case n.Mapped():
 		n.rare.extents.Ascend(dfs.Extent{Offset: position + 1}, func(e dfs.Extent) bool {
 			id = e.Chunk
 			return false
 		})
-	case position >= int64(n.ChunkCount()):
+	case position >= int64(n.ChunkCount()): // behind the end of a plain list
 	case n.hasList():
 		id = n.rootPage().chunkAt(int(position))
 	default:
@@ -216,7 +216,7 @@ func (t *Tree) Fragmented(id uint64) *Inode {
 // AllFragmented calls fn with each such file, until it returns false.
 func (t *Tree) AllFragmented(fn func(*Inode) bool) { document.Values(t.fragments.byID.Scan)(fn) }
 
-// contentRecord is what a record says of edits and links.
+// contentRecord is what a record in files.json says of edits and links.
 type contentRecord struct {
 	mapped            bool
 	extents           []dfs.Extent
@@ -225,6 +225,7 @@ type contentRecord struct {
 	links             uint16
 }
 
+// of fills r from an inode that is to be written. The extents of a packed list are written with its pages instead.
 func (r *contentRecord) of(n *Inode) {
 	m := n.getMore()
 	*r = contentRecord{n.Mapped() && n.rootPage() == nil, r.extents[:0], m.layout, m.grownFrom, m.linked, m.links}
@@ -260,9 +261,10 @@ func (r *contentRecord) complete(n *Inode) error {
 		n.setMore(m)
 	}
 	switch {
+	// A directory has neither extents nor links, and a file has either a plain list or extents.
 	case n.Directory && (r.mapped || r.linked), r.mapped && n.ChunkCount() > 0, !r.mapped && len(r.extents) > 0:
 		return errors.New("it has extents or links that it cannot have")
-	case !r.mapped:
+	case !r.mapped: // a plain list is complete already
 		return nil
 	}
 	set := newExtentSet()

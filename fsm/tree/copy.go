@@ -15,8 +15,9 @@ type copying struct {
 	stack      []copyLevel // the directories that are begun, the deepest last
 }
 
+// copyLevel is a directory that is being copied.
 type copyLevel struct {
-	from, to uint64
+	from, to uint64 // the IDs of the original and of its copy
 	after    string // the last name that is done
 }
 
@@ -56,7 +57,7 @@ func (j copyJobs) end(id uint64) *Snapshot {
 }
 
 // duplicate returns a new inode, still in no directory, with the chunks, the time and the
-// attributes of n. Owning pages are retained only when it is inserted.
+// attributes of n. It retains the chunks; those of owning pages are retained only when it is inserted.
 func (t *Tree) duplicate(n *Inode) *Inode {
 	c := *t.pages.packed(n)
 	c.ID, c.Below = 0, Extent{}
@@ -65,7 +66,7 @@ func (t *Tree) duplicate(n *Inode) *Inode {
 	if o := c.getObject(); o != (object{rest: o.rest}) { // a copy is no version, and has no lock
 		c.setObject(object{rest: o.rest})
 	}
-	if t.moment.Clock != 0 && !c.Directory {
+	if t.moment.Clock != 0 && !c.Directory { // below level 6 there is no clock, and no ctime
 		c.setCTime(t.moment.Clock)
 	}
 	if c.Directory && t.StripsCopies && c.Attributes().HasSettings() {
@@ -145,6 +146,7 @@ func (t *Tree) AdvanceAdaptedCopy(job uint64, limit int, adapt func(original *In
 			}
 			if level.after, limit = f.Name, limit-1; f.livedIn(c.epoch) {
 				found, done = append(found, f.Inode), !f.Directory
+				// As much as a name cost: 4 levels of depth, 64 bytes of attributes and lists, or 8 packed chunks.
 				limit -= len(c.stack)/4 + int(f.rareBytes()/64) + f.packedCount()/8
 			}
 			return done

@@ -35,13 +35,13 @@ func (t *Tree) Prunable(dir *Inode) bool {
 	return dir.Implicit && t.accounts.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{} && t.buckets.get(dir.ID) == nil
 }
 
-// Discard ends a record at once, or keeps it below Unlinked while it is pinned; what takes long
-// is left to Purge. Commands use Supersede.
+// Discard deletes a record for good. Commands call it through Supersede. Purge, which runs in later commands,
+// does whatever would take long.
 func (t *Tree) Discard(n *Inode) {
 	switch {
-	case t.Pinned(n.ID) != nil:
+	case t.Pinned(n.ID) != nil: // a session has it open, so it stays without a name
 		t.hide(n, Unlinked)
-	case n.ChunkCount() > MaxDirectRelease, n.Directory && t.firstChild(n.ID) != nil:
+	case n.ChunkCount() > MaxDirectRelease, n.Directory && t.firstChild(n.ID) != nil: // too much for one step
 		t.hide(n, Discarded)
 	default:
 		t.unlink(n)
@@ -57,7 +57,7 @@ func (t *Tree) DiscardContent(old *Inode) {
 		t.refs.Release(old.Chunks())
 		return
 	}
-	rest := &Inode{Parent: Discarded, Name: hiddenName(t.NextID)}
+	rest := &Inode{Parent: Discarded, Name: hiddenName(t.NextID)} // holds the chunks until Purge releases them
 	rest.SetChunks(old.Chunks())
 	t.Link(rest)
 }
@@ -71,7 +71,7 @@ func (t *Tree) Purge(limit int) {
 	t.history.resetSearchWork()
 	for work := 0; work+t.history.searchWork() < limit; {
 		n := t.firstChild(Discarded)
-		if n == nil {
+		if n == nil { // nothing discarded is left, so go on with the past
 			for _, f := range t.history.sweep(&t.index, limit-work) {
 				t.DiscardContent(f.Inode)
 				t.releasePages(f.Inode)
@@ -80,7 +80,7 @@ func (t *Tree) Purge(limit int) {
 		}
 		below := t.firstChild(n.ID)
 		switch {
-		case below == nil:
+		case below == nil: // a file, or an empty directory
 			work += t.purgeLeaf(n, limit-work)
 		case below.Directory: // move it directly below Discarded, so that no step has to descend far
 			t.hide(below, Discarded)
@@ -108,7 +108,7 @@ func (t *Tree) purgeLeaf(n *Inode, limit int) int {
 	switch rest := len(chunks) - limit; {
 	case t.Pinned(n.ID) != nil:
 		t.hide(n, Unlinked)
-	case rest > 0:
+	case rest > 0: // release the last limit chunks, and keep the others for the next step
 		shorter := *n
 		shorter.SetChunks(chunks[:rest:rest])
 		t.Update(n, &shorter)

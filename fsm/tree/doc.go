@@ -9,6 +9,11 @@
 //   - A hidden root is a parent ID that no path leads to, such as Trash or Discarded (tree.go).
 //   - A place is a Location: a name in a directory, whose parents may be missing (change.go).
 //   - An alias is the name of a file whose S3 key cannot be its path. Its rest is the end of that key (alias.go).
+//   - A slot is where the object with an S3 key is or would be (alias.go).
+//   - An epoch is the time between two snapshots of directories (history.go).
+//   - An implicit directory is one that nobody has made on purpose, such as the parent of an S3 key.
+//   - A payer of a record is a directory whose usage and quota count that record (usage.go).
+//   - A long list of chunks is packed into shared pages. Owning pages also hold the chunk references (pageowners.go).
 //   - A clock is a time of the replicated state, in Unix milliseconds.
 //   - "A snapshot of the state" is Raft's snapshot. Any other snapshot is that of a directory.
 //

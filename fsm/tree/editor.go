@@ -11,7 +11,7 @@ import (
 // Editor works out the next content of a file. Each edit takes O(log n) for each extent that it
 // touches. Nothing changes until Tree.Rewrite, so a command may still refuse.
 type Editor struct {
-	old          *Inode
+	old          *Inode // the file before the edits
 	sizes        ChunkSizes
 	extents      extentSet
 	size, stored int64         // bytes of the file, and of its extents
@@ -126,11 +126,12 @@ func (e *Editor) Relocate(old dfs.Extent, chunk dfs.ChunkID, skip int32) {
 	if gap >= end {
 		return
 	}
+	// gap is where the hole before x begins. The empty extent at the end closes the last hole.
 	for _, x := range append(e.between(gap, end), dfs.Extent{Offset: end}) {
 		switch {
-		case old.Chunk == 0 && gap < x.Offset:
+		case old.Chunk == 0 && gap < x.Offset: // this part is still a hole
 			e.Put(moved.Clip(gap, x.Offset))
-		case old.Chunk != 0 && x.InLine(old):
+		case old.Chunk != 0 && x.InLine(old): // this part still has the old bytes
 			e.Put(moved.Clip(x.Offset, x.End()))
 		}
 		gap = x.End()
@@ -156,7 +157,7 @@ func (e *Editor) Into(file *Inode, thorough bool) {
 
 // Rewrite makes file, which Into has filled, the next version of the edited one.
 func (t *Tree) Rewrite(e *Editor, file *Inode) {
-	if file.SetVersion(t.NewID()); e.old.Size > 0 && e.lowest >= e.old.Size {
+	if file.SetVersion(t.NewID()); e.old.Size > 0 && e.lowest >= e.old.Size { // the edits only appended
 		m := file.getMore()
 		m.grownFrom = cmp.Or(e.old.GrownFrom(), e.old.Version())
 		file.setMore(m)
@@ -189,7 +190,7 @@ func (t *Tree) swapContent(e *Editor, file *Inode, replace func()) {
 func (t *Tree) Rearrange(e *Editor, file *Inode) {
 	if e.Work() > 0 {
 		file.SetLayout(t.NewID())
-	} else if file.Mapped() || !e.old.Mapped() {
+	} else if file.Mapped() || !e.old.Mapped() { // nothing moved, and no extent map became plain
 		return
 	}
 	t.swapContent(e, file, func() { t.updateAll(t.Records(e.old), file) })

@@ -18,15 +18,15 @@ type Entry struct {
 	Replication int
 	ChunkSize   int64 // bytes
 	Chunks      int
-	Version     uint64
+	Version     uint64 // changes with the content
 	Symlink     bool
-	Implicit    bool
+	Implicit    bool // a directory that nobody has made on purpose
 	Attributes  dfs.Attributes
-	Layout      uint64 // see Inode.Layout; 0 while it is the Version
+	Layout      uint64 // like Version, but compaction changes it too; 0 while it is the Version
 	Mapped      bool   // it has an extent map, and Chunks counts the extents
 	Holes       int64  // bytes
-	Links       int    // see Inode.Links
-	Closed      bool   // to the reader, who gets only dfs.Attributes.OfStat
+	Links       int    // the names of a file with hard links, else 0
+	Closed      bool   // the reader may not open it, and gets only dfs.Attributes.OfStat
 }
 
 // Entry shows the inode as it stands at path.
@@ -85,7 +85,7 @@ func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, enter
 	deep := func(key string, dir *Inode) bool {
 		return (!shallow || strings.HasPrefix(prefix, key)) && (enters == nil || enters(dir))
 	}
-	t.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r Ref) bool {
+	t.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r Ref) bool { // after+"\x00" is the first key behind after
 		entry := r.Entry(above + strings.TrimSuffix(key, "/"))
 		entry.Name = key
 		return strings.HasPrefix(key, prefix) && fn(entry)
@@ -94,7 +94,7 @@ func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, enter
 }
 
 // DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for
-// a frozen state.
+// a copy of the state, which holds up no command.
 func (ix *index) DirectoriesWith(attribute string) (found []dfs.Path) {
 	for n := range ix.Directories {
 		if _, has := n.Attributes().Get(attribute); has {

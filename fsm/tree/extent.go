@@ -75,7 +75,8 @@ func (ix *index) widen(dir uint64, by Extent) {
 func (ix *index) Measure() {
 	ix.measured = true
 	found := make(map[uint64]Extent)
-	// Mostly what lies deeper was made later: so each way up is walked once.
+	// What lies deeper was mostly made later. Going backwards thus meets the deepest entries first, and most later
+	// walks up stop at once.
 	ix.inodes.Reverse(func(n *Inode) bool {
 		by := found[n.ID].Under(n.Name)
 		for dir := n.Parent; dir != Root; {
@@ -125,7 +126,7 @@ func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 			return nil, false
 		}
 	}
-	for i := len(all) - 1; i > 0; i-- {
+	for i := len(all) - 1; i > 0; i-- { // children before their parents
 		m := &all[i]
 		above := &all[m.above]
 		above.below = above.below.Or(m.below.Under(m.dir.Name))
@@ -133,7 +134,7 @@ func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 	return all, true
 }
 
-// recordMeasured makes what was measured known.
+// recordMeasured stores the true extents in their directories, in place of the upper bounds.
 func (ix *index) recordMeasured(all []reach) {
 	for _, m := range all {
 		if m.dir.Below != m.below {
@@ -161,6 +162,7 @@ func (ix *index) checkExtent(n *Inode, from, to dfs.Path) error {
 		from, below.Names, below.Bytes, dfs.MaxPathDepth, dfs.MaxPathLength)
 }
 
+// bringsNearer tells whether to is neither deeper nor longer than from.
 func bringsNearer(from, to string) bool {
 	return depthOf(to) <= depthOf(from) && len(to) <= len(from)
 }

@@ -98,7 +98,7 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 }
 
 // AddLink gives a file another name, at a place that is free and has its parents. A file that is
-// deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
+// deleted but still open (pinned) gets a first name again. Errors: dfs.TooLarge, dfs.OverQuota.
 func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	if file.Parent == Unlinked || file.Parent == Discarded { // purged from the trash, it is in Discarded until Purge sees its pin
 		err := t.CheckSpace(at, file, file)
@@ -114,7 +114,7 @@ func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	if err := cmp.Or(t.checkLink(file, at), checkLinkedChunks(names, file), t.CheckSpace(at, file, nil)); err != nil {
 		return err
 	}
-	if !file.Linked() {
+	if !file.Linked() { // the checks have passed; the first link also marks the original record
 		first := *file
 		first.setLinks(true, 1)
 		t.Update(file, &first)
@@ -126,7 +126,7 @@ func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
 	t.namesChanged(record.Parent)
 	t.widen(record.Parent, Extent{}.Under(record.Name))
 	t.countLinks(record.ID)
-	t.resetArrival(&record)
+	t.resetArrival(&record) // lifecycle rules count its age from now
 	return nil
 }
 
@@ -156,7 +156,7 @@ func (t *Tree) countLinks(id uint64) {
 
 // updateAll makes each record what changed is, at its own place.
 func (t *Tree) updateAll(records []*Inode, changed *Inode) {
-	if len(records) > mostUnpackedLinks {
+	if len(records) > mostUnpackedLinks { // so many records share the pages of one chunk list
 		changed = t.pages.packed(changed)
 	}
 	for _, old := range records {

@@ -27,8 +27,8 @@ const present Epoch = math.MaxUint32
 type Snapshot struct {
 	Name       string // "" for the one that a copy reads from
 	Taken      int64  // clock
-	Undo       bool   // see undo.go
-	id, dir    uint64
+	Undo       bool   // a hidden snapshot of the root, which the leader takes by default; see undo.go
+	id, dir    uint64 // its own ID, and that of the directory
 	epoch      Epoch
 	attributes dfs.Attributes // that the directory had
 }
@@ -47,7 +47,7 @@ func (f former) bytes() int64 { return recordBytes + int64(len(f.Name)) + f.rare
 // history holds the snapshots, and the inodes that only they still show. A snapshot also shows
 // present inodes, so the methods that follow one are given the index.
 type history struct {
-	epoch     Epoch
+	epoch     Epoch                 // the current one
 	snapshots ordered.Set[Snapshot] // by directory and epoch
 	past      ordered.Set[former]   // by parent, name and death
 	pastDirs  ordered.Set[former]   // the directories of those, by ID and death
@@ -109,7 +109,7 @@ func (h *history) endEpoch(top Ref, s *Snapshot) error {
 	if h.epoch == present-1 {
 		return dfs.Errorf(dfs.TooLarge, "this cluster has used up its %d snapshots and copies of trees", h.epoch)
 	}
-	s.dir, s.epoch = top.ID, min(top.epoch, h.epoch)
+	s.dir, s.epoch = top.ID, min(top.epoch, h.epoch) // a top inside a snapshot keeps that snapshot's epoch
 	h.epoch++
 	return nil
 }
@@ -147,7 +147,7 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 	if found || there && h.shown(live, now.Parent, max(from, now.born), until, searched) {
 		return true
 	}
-	if there && now.born <= from {
+	if there && now.born <= from { // dir has had no other record in that time
 		return false
 	}
 	key := live.keys.Get().(*Inode) // pooled: allocating for each name would make Purge wait for the GC
@@ -227,6 +227,7 @@ func (h *history) sweep(live *index, limit int) (unseen []former) {
 		}
 		return true
 	})
+	// next stays zero if the pass has reached the end. The following pass then starts from the beginning.
 	if h.swept.parent, h.swept.name, h.swept.died = next.Parent, next.Name, next.died; next.died == 0 {
 		h.sweeps--
 	}

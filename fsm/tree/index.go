@@ -14,12 +14,12 @@ type index struct {
 	inodes     ordered.Set[*Inode]         // by parent and name: a listing is a range
 	dirs       ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
 	subdirs    ordered.Map[uint64, int]    // how many each directory has
-	byKey      keyIndex
-	keys       *sync.Pool // inodes to search with
-	nameBytes  int64      // of all inodes
-	rareBytes  int64      // of memory that their attributes and lists of chunks take
-	measured   bool       // directories know their extent
-	hadPrivate bool       // see Tree.MayHoldPrivate
+	byKey      keyIndex                    // aliases and noncurrent versions, by their S3 keys
+	keys       *sync.Pool                  // scratch inodes to search with, so that a lookup allocates nothing
+	nameBytes  int64                       // of all inodes
+	rareBytes  int64                       // of memory that their attributes and lists of chunks take
+	measured   bool                        // directories know how deep they reach; see extent.go
+	hadPrivate bool                        // some inode has excluded others by its permissions; see Tree.MayHoldPrivate
 }
 
 func newIndex() index {
@@ -109,7 +109,7 @@ func (ix *index) firstChild(dir uint64) (first *Inode) {
 // PathOf returns where a directory is; ok is false when it was deleted. Renames
 // can make the path much longer than one that a caller may give.
 func (ix *index) PathOf(dir uint64) (path string, ok bool) {
-	var few [16]string
+	var few [16]string          // most paths need no allocation
 	names, length := few[:0], 0 // from the end to the beginning
 	for dir != Root {
 		n, found := ix.dirs.Get(dir)
@@ -149,6 +149,7 @@ func (ix *index) Put(n *Inode) {
 	}
 }
 
+// add is Put for a new record, whose memory it also counts.
 func (ix *index) add(n *Inode) {
 	ix.Put(n)
 	ix.rareBytes += n.weight()

@@ -36,12 +36,12 @@ type rare struct {
 
 // more is what few files have. It is comparable, and never changed, so copies share it.
 type more struct {
-	layout         uint64 // 0 while it is the version
-	grownFrom      uint64
-	links          uint16
-	linked         bool
-	ownReplication bool
-	object         *object
+	layout         uint64  // 0 while it is the version
+	grownFrom      uint64  // the version since which the file was only appended to, or 0
+	links          uint16  // its names, without those directly in the trash
+	linked         bool    // it has hard links
+	ownReplication bool    // a user has chosen the Replication
+	object         *object // what only S3 needs, or nil
 }
 
 func (n *Inode) getMore() more {
@@ -62,11 +62,12 @@ func (n *Inode) setMore(m more) {
 // recordBytes is about what a small record and its place in a B-tree take.
 const recordBytes = 160
 
+// rareBytes estimates the memory behind n.rare. onlyOwnReplication is one value that many inodes share, so it is free.
 func (n *Inode) rareBytes() int64 {
 	if n.rare == nil || n.rare == onlyOwnReplication {
 		return 0
 	}
-	bytes := 48 + 8*len(n.rare.chunks) + len(n.rare.attributes)
+	bytes := 48 + 8*len(n.rare.chunks) + len(n.rare.attributes) // 48 for the struct, 8 for a chunk ID
 	if n.rootPage() != nil {
 		bytes += extentBytes // the pageTable counts the rest
 	} else if n.Mapped() {
@@ -133,7 +134,7 @@ func (n *Inode) SetChunks(ids []dfs.ChunkID) {
 	} else if len(ids) > 1 {
 		r.chunks = ids
 	}
-	if offsets := newOffsetIndex(len(ids)); offsets != nil {
+	if offsets := newOffsetIndex(len(ids)); offsets != nil { // only a long list gets an index of its offsets
 		r.extents = &extentMap{plain: true, offsets: offsets}
 	}
 	n.setRare(r)

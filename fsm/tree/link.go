@@ -32,13 +32,13 @@ func (t *Tree) insert(n *Inode) {
 	t.index.add(n)
 	t.retainPages(n)
 	t.accounts.add(&t.index, &t.trash, n)
-	t.pins.follow(n)
+	t.pins.follow(n) // the pins of an open file point at its new record
 	t.links.add(n)
 	t.fragments.add(n)
 }
 
 func (t *Tree) remove(n *Inode) {
-	if t.history.retire(&t.index, &t.pages, n) {
+	if t.history.retire(&t.index, &t.pages, n) { // a snapshot shows n, so the past keeps it
 		t.refs.Retain(n.heldChunks())
 	}
 	t.accounts.remove(&t.index, &t.trash, n)
@@ -46,7 +46,7 @@ func (t *Tree) remove(n *Inode) {
 	t.releasePages(n)
 	t.links.remove(n)
 	t.fragments.remove(n)
-	t.record(n.ID, n.Parent)
+	t.record(n.ID, n.Parent) // outdates what readers have cached
 }
 
 func (t *Tree) move(n *Inode, parent uint64, name string) {
@@ -55,7 +55,7 @@ func (t *Tree) move(n *Inode, parent uint64, name string) {
 	t.Update(n, &moved)
 }
 
-// hide moves n below a hidden root. If its inode has other records, those keep it.
+// hide moves n below a hidden root. A hard link is only removed, because the file lives on under its other names.
 func (t *Tree) hide(n *Inode, root uint64) {
 	if n.Linked() {
 		t.unlink(n)
@@ -85,7 +85,7 @@ func (t *Tree) unlink(n *Inode) {
 	t.times.Delete(n.ID)
 	t.accounts.forget(n.ID)
 	t.removed.forgetBucket(n.ID)
-	if t.buckets.get(n.ID) != nil && !t.Remembers(n.ID) {
+	if t.buckets.get(n.ID) != nil && !t.Remembers(n.ID) { // else a snapshot or the trash needs the settings
 		t.buckets.Delete(n.ID)
 	}
 }

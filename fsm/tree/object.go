@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has what S3 adds to a record (its key, version and object lock), and the index that finds aliases and
+// noncurrent versions by key.
+
 // object is what a record has only for the sake of S3. One that is in a record is never changed.
 type object struct {
 	rest       string // of an alias: a slash, and the part of its key below its directory
@@ -20,16 +23,16 @@ type object struct {
 	lock       dfs.ObjectLock
 	noncurrent *noncurrent // of a record below Versions
 	writer     uint64      // the open file that made this version by an edit in place; see SetWriter
-	nextWriter uint64      // only in a record on its way to Modify
+	nextWriter uint64      // the writer of an edit that is not applied yet; Modify makes it the new version's writer
 }
 
 // noncurrent says to which bucket and key a noncurrent version or a delete marker belongs.
 type noncurrent struct {
 	bucket uint64
 	key    string
-	since  int64    // clock
+	since  int64    // the clock when it became noncurrent
 	marker bool     // a delete marker
-	payers []uint64 // the directories between bucket and key that had a quota then
+	payers []uint64 // directories between bucket and key that had a quota then, and keep counting it
 }
 
 func (n *Inode) getObject() object {
@@ -47,6 +50,8 @@ func (n *Inode) setObject(o object) {
 	n.setMore(m)
 }
 
+// objectBytes estimates the memory of n's object: 112 bytes for the structs, or 192 with a noncurrent, plus the
+// texts and 8 bytes for each payer's ID.
 func (n *Inode) objectBytes() int64 {
 	switch o := n.getMore().object; {
 	case o == nil:
@@ -136,10 +141,10 @@ func (s keySet) first(dir uint64, key string, upTo uint64) (found *Inode) {
 // keyIndex finds the records whose keys do not follow from their places. It is derived from the
 // records, so no snapshot of the state has it.
 type keyIndex struct {
-	prefixed keySet // all whose name begins with aliasPrefix, by directory and rest
-	versions keySet // noncurrent versions and delete markers, by bucket and whole key
-	nulls    keySet // those of them that have dfs.NullVersion
-	counts   versionCounts
+	prefixed keySet        // all whose name begins with aliasPrefix, by directory and rest
+	versions keySet        // noncurrent versions and delete markers, by bucket and whole key
+	nulls    keySet        // those of them that have dfs.NullVersion
+	counts   versionCounts // of the noncurrent records of each bucket
 }
 
 func newKeyIndex() keyIndex {
@@ -150,17 +155,19 @@ func (k keyIndex) copy() keyIndex {
 	return keyIndex{keySet{k.prefixed.Copy()}, keySet{k.versions.Copy()}, keySet{k.nulls.Copy()}, versionCounts{k.counts.Copy()}}
 }
 
+// bytes estimates the memory of the index, at 64 bytes for an entry.
 func (k *keyIndex) bytes() int64 { return 64 * int64(k.prefixed.Len()+k.versions.Len()+k.nulls.Len()) }
 
 func (k *keyIndex) add(n *Inode) {
-	k.each(n, ordered.Set[keyed].Set)
+	k.update(n, ordered.Set[keyed].Set)
 	k.counts.add(n, 1)
 }
 
-func (k *keyIndex) drop(n *Inode) { k.each(n, ordered.Set[keyed].Delete) }
+func (k *keyIndex) drop(n *Inode) { k.update(n, ordered.Set[keyed].Delete) }
 
-// each calls change for the sets that n belongs into.
-func (k *keyIndex) each(n *Inode, change func(ordered.Set[keyed], keyed) (keyed, bool)) {
+// update applies change, which is Set or Delete, to the sets that n belongs into. A version that change has
+// replaced or deleted leaves the counts.
+func (k *keyIndex) update(n *Inode, change func(ordered.Set[keyed], keyed) (keyed, bool)) {
 	if v := n.asNoncurrent(); v != nil {
 		entry := keyed{v.bucket, v.key, n.getObject().serial, n}
 		if old, found := change(k.versions.Set, entry); found {
@@ -170,7 +177,7 @@ func (k *keyIndex) each(n *Inode, change func(ordered.Set[keyed], keyed) (keyed,
 			change(k.nulls.Set, entry)
 		}
 	} else if strings.HasPrefix(n.Name, aliasPrefix) {
-		change(k.prefixed.Set, keyed{n.Parent, n.rest(), 0, n})
+		change(k.prefixed.Set, keyed{n.Parent, n.rest(), 0, n}) // aliases need no serial
 	}
 }
 
@@ -188,7 +195,7 @@ func (k *keyIndex) anyVersion(bucket uint64) (found *Inode) {
 // objectFields are those of an object in files.json.
 type objectFields struct {
 	object
-	version noncurrent
+	version noncurrent // *object.noncurrent, or zero
 }
 
 func objectFieldsOf(n *Inode) objectFields {
@@ -216,11 +223,11 @@ func (f *objectFields) code(x *document.Coder) {
 
 // complete stores the fields that were read in n, and validates them.
 func (f *objectFields) complete(n *Inode) error {
-	if f.version.bucket != 0 {
+	if f.version.bucket != 0 { // only noncurrent records name a bucket
 		f.noncurrent = new(f.version)
 	}
 	switch {
-	case f.rest != "" && f.rest[0] != '/', f.object != object{} && !n.isObject():
+	case f.rest != "" && f.rest[0] != '/', f.object != object{} && !n.isObject(): // a malformed rest, or not a file
 		return errors.New("it cannot be an object")
 	case f.object != object{}:
 		n.setObject(f.object)

@@ -75,13 +75,13 @@ type objectListing struct {
 	bucket *bucket // nil unless versioned
 	above  string  // the key of the listed directory in that bucket
 
-	from    string // the lowest key that is still wanted
-	before  uint64 // the serials of q.After.Key that are wanted are below this
-	latest  *Inode // of q.After.Key
-	again   bool   // the pass has ended to jump to from
-	skipped int
-	last    ObjectCursor
-	next    *ObjectCursor
+	from    string        // the lowest key that is still wanted
+	before  uint64        // the serials of q.After.Key that are wanted are below this
+	latest  *Inode        // the newest version of q.After.Key
+	again   bool          // the pass has ended to jump to from
+	skipped int           // records that were no objects
+	last    ObjectCursor  // behind the last item that fn took
+	next    *ObjectCursor // where the next page begins; nil until this page ends early
 }
 
 // resume finds the position among the versions of the key that the page comes after. If that is a
@@ -107,7 +107,7 @@ func (l *objectListing) pass(top *Inode) {
 		if l.from == l.q.After.Key && l.before > 0 {
 			start.serial = l.before - 1
 		} else if l.from == l.q.After.Key {
-			start.key += "\x00"
+			start.key += "\x00" // the first key behind it
 		}
 		next = l.t.byKey.versions.Cursor(start)
 		version, more = next()
@@ -141,20 +141,21 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 		return false
 	}
 	common := dfs.CommonPrefix(key, l.q.Prefix, l.q.Delimiter)
-	if l.q.Closed != nil {
+	if l.q.Closed != nil { // skip all below a directory that the caller may not enter
 		if dir := l.q.Closed(key); dir != "" && len(cmp.Or(common, key)) > len(dir) {
 			l.from, l.again = dir+aboveUTF8, true
 			return false
 		}
 	}
 	switch {
+	// Links are never listed, special files only among versions, and a directory only if it was put through S3.
 	case n.Symlink, n.IsSpecial() && (!l.q.Versions || l.bucket == nil), common == "" && n.Directory && !l.t.standsForKey(n, l.bucket, l.above+key):
 		// The record is no object. After maxSkipped of those the page ends, so that its cost stays bounded.
 		if l.skipped++; l.skipped > maxSkipped && common == "" {
-			l.next = &ObjectCursor{key, math.MaxUint64}
+			l.next = &ObjectCursor{key, math.MaxUint64} // go on with all versions of this key
 		}
 		return l.next == nil
-	case common != "":
+	case common != "": // list the common prefix once, and skip all keys that have it
 		if l.from = common + aboveUTF8; !l.take(Object{Key: common}, 0) {
 			return false
 		}
@@ -163,7 +164,7 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 		return !l.again
 	}
 	o := n.getObject()
-	if key == l.q.After.Key && o.serial >= l.before {
+	if key == l.q.After.Key && o.serial >= l.before { // an earlier page has listed it
 		return true
 	}
 	item := Object{Key: key, Record: n, Latest: !n.IsNoncurrent()}
@@ -174,7 +175,7 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 		item.Since, item.Latest = o.noncurrent.since, key != l.last.Key || n == l.latest
 	}
 	if !l.q.Versions {
-		o.serial = 0
+		o.serial = 0 // the cursor then goes on with the next key
 	}
 	return l.take(item, o.serial)
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Snapshots and the trash hold files of directories that were since moved or deleted. The settings
-// of a bucket go by the ID of its directory, so they must outlive it for as long.
+// This file finds the directories that things in snapshots and in the trash came from. Those directories may since
+// have been moved or deleted. The settings of a bucket go by the ID of its directory, so with KeepsOrigins they
+// outlive the directory for as long as a snapshot or the trash holds something of it.
 
 // Remembers tells whether a directory exists or, with KeepsOrigins, whether a snapshot or the trash
 // may still hold something of it.
@@ -53,7 +54,7 @@ func (t *Tree) directoryIn(e Epoch, id uint64) (found *Inode) {
 	if dir, there := t.dirs.Get(id); there && dir.born <= e || e == present {
 		return dir
 	}
-	t.history.pastDirs.Ascend(former{&Inode{ID: id}, e + 1}, func(f former) bool {
+	t.history.pastDirs.Ascend(former{&Inode{ID: id}, e + 1}, func(f former) bool { // the first that died after e
 		if f.ID == id && f.livedIn(e) {
 			found = f.Inode
 		}
@@ -84,7 +85,7 @@ func (t *Tree) WayTo(top Ref, dir uint64) (names []string, found bool) {
 	return names, true
 }
 
-// CopyOf returns the ID of the copy that a complete job has made of a directory, or 0.
+// CopyOf returns the ID of the copy that a complete copy job (copy.go) has made of a directory, or 0.
 func (t *Tree) CopyOf(job, dir uint64) uint64 {
 	c, _ := t.copies.byID.Get(job)
 	names, found := t.WayTo(Ref{Inode: &Inode{ID: c.source}, epoch: c.epoch}, dir)

@@ -12,8 +12,9 @@ const (
 	mergeBelow = minPage
 )
 
-// pageEditor edits a tree of owning pages as a B+tree. It copies each sealed page that it changes,
-// and changes its own copies, which have no key yet, in place.
+// pageEditor edits the extents of a file that has owning pages (pageowners.go), as a B+tree. A sealed page has a
+// key, the hash of its content, and may be shared, so the editor copies it before a change. Its own copies have no
+// key yet, and it changes those in place.
 type pageEditor struct{ root *page }
 
 // Len implements extentSet.
@@ -68,16 +69,16 @@ func (p *page) changed(x dfs.Extent, edit func(leaf *page, at int)) *page {
 	for at < len(p.children)-1 && p.children[at].end < x.End() {
 		at++
 	}
-	child, from, to := p.children[at].changed(x, edit), at, at+1
+	child, from, to := p.children[at].changed(x, edit), at, at+1 // child will replace p.children[from:to]
 	switch {
 	case child.entries() == 0: // an only child cannot be merged before it is empty
 		p.children = slices.Delete(p.children, from, to)
 		return p.summarize()
-	case child.entries() >= mergeBelow:
-	case from > 0:
+	case child.entries() >= mergeBelow: // large enough as it is
+	case from > 0: // merge with the left neighbor
 		from--
 		child = merged(p.children[from], child)
-	case to < len(p.children):
+	case to < len(p.children): // or else with the right one
 		child = merged(child, p.children[to])
 		to++
 	}

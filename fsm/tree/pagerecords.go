@@ -8,13 +8,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file writes the pages of packed chunk lists (pages.go) into files.json, and validates them when they are
+// read. Children come before their parents, which refer to them by number.
+
 // maxPageHeight is more than the longest list needs.
 const maxPageHeight = 8
 
 // pageNumbers numbers the pages of a snapshot of the state from 1 on, in the order of their section.
 type pageNumbers struct {
-	written map[string]uint32
-	read    []*page
+	written map[string]uint32 // by page.key
+	read    []*page           // page number n is at n-1
 }
 
 type pageRecord struct {

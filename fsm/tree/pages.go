@@ -55,9 +55,9 @@ func (p *page) summarize() *page {
 	return p
 }
 
-// seal computes all that follows from the entries.
+// seal computes the key and the sums of a page. The page must not change afterwards.
 func (p *page) seal() *page {
-	text := make([]byte, 0, 2048)
+	text := make([]byte, 0, 2048) // what is hashed
 	if p.owning {
 		text = append(text, maxPage+1) // no other text begins so
 	}
@@ -83,10 +83,11 @@ func (p *page) seal() *page {
 
 func (p *page) height() byte { return p.key[0] }
 
+// plain tells whether the page lists whole chunks, and not extents.
 func (p *page) plain() bool { return p.end == 0 }
 
 func (p *page) bytes() int64 {
-	return int64(pageBytes + 8*len(p.chunks) + 24*len(p.extents) + 8*len(p.children))
+	return int64(pageBytes + 8*len(p.chunks) + 24*len(p.extents) + 8*len(p.children)) // IDs, extents, pointers
 }
 
 // walk visits the entries of the pages that enter accepts, and returns false if visit did. An entry
@@ -158,7 +159,7 @@ func (n *Inode) setRootPage(root *page) {
 // pageTable has exactly the pages that can be reached from a record, present or past.
 type pageTable struct {
 	enabled bool
-	owning  bool // see UseOwningPages
+	owning  bool // edits in versioned buckets make owning pages
 	byKey   ordered.Map[string, pageRow]
 	bytes   int64
 }
@@ -318,7 +319,7 @@ func (t *Tree) CountHolders() (unpacked []dfs.ChunkID, packed map[dfs.ChunkID]ui
 			uses[child.key] += count
 		}
 		if p.owning {
-			count = min(count, 1) * leafRefs
+			count = min(count, 1) * leafRefs // an owning leaf holds its chunks itself, however many records share it
 		}
 		if p.height() == 0 {
 			for e := range p.Scan {

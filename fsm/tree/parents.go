@@ -15,8 +15,9 @@ import (
 // made anew with default permissions, the file would be exposed. So with KeepsParents, such directories get the
 // permissions that they last had. Where those are unknown, they let in only the file's owner.
 
-// ParentsFromTrash returns the place at to, with the permissions of its missing parents, for the
-// inode n of an item. A directory that has gone into the trash, or has moved, still has them.
+// ParentsFromTrash prepares the restore of a trash item, whose inode is n, to the path to. It returns the place at
+// with permissions for each missing parent: those of the original directory, if that still exists in the trash or
+// elsewhere, and otherwise permissions that let in only the owner of n.
 func (t *Tree) ParentsFromTrash(at Location, to dfs.Path, item *Trashed, n *Inode) Location {
 	if !t.KeepsParents {
 		return at
@@ -34,8 +35,9 @@ func (t *Tree) ParentsFromTrash(at Location, to dfs.Path, item *Trashed, n *Inod
 	return at
 }
 
-// ParentsOfVersion is ParentsFromTrash for a file that takes the place of a delete marker. MakeParents
-// finds those that the bucket has removed. Any other was a folder of S3, or was removed too long ago.
+// ParentsOfVersion is ParentsFromTrash for a file that takes the place of a delete marker. It closes all
+// missing parents to others, and MakeParents overrides that for the directories that the bucket remembers as
+// removed. Any other parent was a folder of S3, or was removed too long ago.
 func (t *Tree) ParentsOfVersion(at Location, file *Inode) Location {
 	if t.KeepsParents && file.Attributes().HasPermissions() {
 		at.parents = slices.Repeat([]dfs.Attributes{file.Attributes().ClosedParent()}, len(at.Missing))
@@ -43,7 +45,8 @@ func (t *Tree) ParentsOfVersion(at Location, file *Inode) Location {
 	return at
 }
 
-// takeParents returns the attributes of the directories that are about to be made above a place.
+// takeParents returns the attributes of the directories that are about to be made above a place. Those that it
+// finds in t.removed leave that table.
 func (t *Tree) takeParents(at Location) []dfs.Attributes {
 	parents := make([]dfs.Attributes, len(at.Missing))
 	copy(parents, at.parents)
@@ -70,7 +73,7 @@ type removedDirectory struct {
 }
 
 func (d removedDirectory) size() int64 {
-	return recordBytes/2 + int64(len(d.prefix)+len(d.permissions))
+	return recordBytes/2 + int64(len(d.prefix)+len(d.permissions)) // an estimate: it is smaller than an inode
 }
 
 type removedDirectories struct {

@@ -18,7 +18,8 @@ func (t *Tree) MayHoldPrivate() bool { return t.hadPrivate }
 
 func (ix *index) recordPrivate(n *Inode) { ix.hadPrivate = ix.hadPrivate || n.Private() }
 
-// RecordPrivatePast comes after a tree was read. All else that is private has passed through the index.
+// RecordPrivatePast completes MayHoldPrivate after a tree was read from a snapshot of the state. The index has
+// noted the present inodes, so it looks at the root, the past, the snapshots and the removed directories.
 func (t *Tree) RecordPrivatePast() {
 	t.recordPrivate(t.root())
 	t.history.past.Scan(func(f former) bool {
@@ -43,17 +44,17 @@ func (t *Tree) RecordPrivatePast() {
 func (t *Tree) PrivateOn(path dfs.Path, fn func(n *Inode, length int) bool) {
 	text, length := path.String(), 0
 	dir := Present(t.root())
-	if dir.Private() && !fn(dir.Inode, 0) || len(text) <= 1 {
+	if dir.Private() && !fn(dir.Inode, 0) || len(text) <= 1 { // fn has stopped at the root, or the path is "/"
 		return
 	}
 	for length < len(text) {
 		name, _, _ := strings.Cut(text[length+1:], "/") // with an iterator, fn would escape to the heap
 		next := t.step(dir, name)
 		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !dir.InSnapshot() {
-			next = Ref{&Inode{ID: dir.ID, Directory: true}, present, true}
+			next = Ref{&Inode{ID: dir.ID, Directory: true}, present, true} // the virtual list of snapshots
 		}
 		end := length + 1 + len(name)
-		if next.Inode == nil || !next.Directory && end < len(text) {
+		if next.Inode == nil || !next.Directory && end < len(text) { // the path ends early, or a file is in its way
 			if !dir.InSnapshot() {
 				t.privateRemoved(dir.ID, text, length, fn)
 			}

@@ -39,7 +39,7 @@ func (t *Tree) Resolve(path dfs.Path) (Ref, error) {
 		}
 		next := t.stepByPath(current, name)
 		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
-			next = Ref{&Inode{ID: current.ID, Name: name, Directory: true, MTime: current.MTime}, present, true}
+			next = Ref{&Inode{ID: current.ID, Name: name, Directory: true, MTime: current.MTime}, present, true} // the list of snapshots
 		}
 		if current = next; current.Inode == nil {
 			return Ref{}, notFound(path)
@@ -156,7 +156,7 @@ func (w *keyWalk) directory(dir Ref, prefix string) bool {
 	// The listing resumes behind the name first. So take first itself, and each beginning of it whose key may
 	// still be due: when first is "a-b", the directory "a" has the later key "a/".
 	for end := 1; end <= min(len(first), dfs.MaxNameLength); end++ {
-		if end < len(first) && first[end] > '/' {
+		if end < len(first) && first[end] > '/' { // the key first[:end]+"/" sorts before first, so it is done
 			continue
 		}
 		if r := w.t.step(dir, first[:end]); r.Inode != nil {
@@ -240,7 +240,7 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 		case f.IsNoncurrent():
 			above, top := t.whereabouts(f.asNoncurrent().bucket)
 			h.Path, h.Wanted = "(version "+f.VersionID().String()+") "+above+"/"+f.asNoncurrent().key, top != Discarded
-		case root == Discarded && !f.Linked():
+		case root == Discarded && !f.Linked(): // deleted for good, but it may be open or in a snapshot
 			h.Wanted = t.Pinned(f.ID) != nil || kept
 		}
 		going = fn(h)
@@ -259,7 +259,7 @@ func (t *Tree) AppendNames(names []string, h Holding) []string {
 		}
 	}
 	switch {
-	case h.Died != 0:
+	case h.Died != 0: // no path leads to a file of the past
 	case h.IsNoncurrent():
 		add(h.asNoncurrent().bucket, h.asNoncurrent().key)
 	case !h.Linked() && strings.HasPrefix(h.Path, "/"):

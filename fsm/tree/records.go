@@ -23,18 +23,19 @@ const (
 type record struct {
 	*Inode
 	kind           string
-	ids            []dfs.ChunkID
+	ids            []dfs.ChunkID // the chunks of a plain list that is not packed
 	version        uint64
 	attributes     dfs.Attributes
-	died           Epoch
+	died           Epoch // of a record of the past, else 0
 	object         objectFields
-	rich           bool // it is of level 4 or above
+	rich           bool // the snapshot is of feature level 4 or above, and so has the further fields
 	content        contentRecord
 	ownReplication bool
-	page           uint32 // the root of a packed list
+	page           uint32 // the number of the root page of a packed list; 0 for none
 	pages          *pageNumbers
 }
 
+// of fills r with an inode that is to be written, and returns r.
 func (r *record) of(n *Inode) *record {
 	r.Inode, r.ids, r.kind = n, nil, typeFile
 	r.content.of(n)
@@ -139,7 +140,7 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 		t.fragments.add(r.Inode)
 		return once(t.load(r.Inode))
 	})
-	if t.Reserved {
+	if t.Reserved { // from level 4 on
 		t.history.code(x, &t.pages, pages)
 		t.accounts.code(x)
 		t.trash.code(x)
@@ -178,7 +179,7 @@ func (t *Tree) CodeHeader(x *document.Coder) {
 func (h *history) codeHeader(x *document.Coder) {
 	document.Number(x, "epoch", &h.epoch, maxEpoch)
 	document.SomeNumber(x, "last_death", &h.lastDeath, maxEpoch)
-	document.SomeNumber(x, "sweeps", &h.sweeps, 2)
+	document.SomeNumber(x, "sweeps", &h.sweeps, 2) // at most two are ever due; see history.drop
 	document.SomeNumber(x, "swept_parent", &h.swept.parent, math.MaxUint64)
 	document.SomeText(x, "swept_name", &h.swept.name)
 	document.SomeNumber(x, "swept_died", &h.swept.died, maxEpoch)

@@ -8,10 +8,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file computes what deleting snapshots would free, without deleting any.
+
 // ID tells a snapshot from all others. Later ones have higher IDs.
 func (s *Snapshot) ID() uint64 { return s.id }
 
-// goesBefore is the order in which RehearseDeletion deletes snapshots: the zero one, those for undo, the others.
+// goesBefore is the order in which RehearseDeletion deletes snapshots: first the zero Snapshot, which stands
+// for none, then the undo snapshots, then the others. Within each group the oldest goes first.
 func goesBefore(a, b Snapshot) int {
 	stays := func(s Snapshot) uint64 {
 		if s.Undo {
@@ -52,7 +55,7 @@ func (t *Tree) RehearseDeletion(release func(last *Snapshot, dir uint64, chunks 
 func (t *Tree) pastByLastSnapshot() map[Snapshot][]*Inode {
 	type life struct{ born, died Epoch }
 	type fate struct {
-		copied bool
+		copied bool // a copy of a tree, whose snapshot has no name, still reads the file
 		last   Snapshot
 	}
 	files := make(map[Snapshot][]*Inode)
@@ -110,7 +113,7 @@ func (t *Tree) Climb(dir uint64, visit func(dir uint64)) { t.climb(dir, visit) }
 // DirectoriesWithSnapshots calls fn with those whose ID is above after, in order, until it returns false. The
 // label is the path, "" for the root, or says where a directory without one is.
 func (t *Tree) DirectoriesWithSnapshots(after uint64, fn func(dir uint64, label string) bool) {
-	for more := after+1 > after; more; {
+	for more := after+1 > after; more; { // false if after is the highest ID
 		more = false
 		t.history.snapshots.Ascend(Snapshot{dir: after + 1}, func(s Snapshot) bool {
 			label, _ := t.whereabouts(s.dir)

@@ -4,19 +4,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Snapshots returns those of a directory, the oldest first, without those for undo.
+// Snapshots returns the snapshots of a directory, the oldest first. It leaves out the undo snapshots, which the
+// leader takes of the root and which are hidden (undo.go).
 func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir, false) }
 
 // RecordSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
 // The path is for people, like that of a Holding.
 func (t *Tree) RecordSnapshots(h Holding, found map[uint64]string) {
 	note := func(s Snapshot) {
-		if s.Name != "" && found[s.id] == "" {
+		if s.Name != "" && found[s.id] == "" { // one without a name belongs to a running copy
 			dir, _ := t.whereabouts(s.dir)
 			found[s.id] = dir + "/" + dfs.SnapshotDir + "/" + s.Name
 		}
 	}
-	if h.Died != 0 {
+	if h.Died != 0 { // a record of the past
 		t.history.showing(&t.index, h.Parent, h.born, h.Died, note)
 		return
 	}

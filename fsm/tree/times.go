@@ -19,8 +19,8 @@ type Change struct {
 // no times but Inode.MTime, and notes no changes.
 type Moment struct {
 	Clock   int64
-	Changes *[]Change
-	Owners  Owners // nil for none
+	Changes *[]Change // collects what the command outdates; nil for none
+	Owners  Owners    // nil for none
 }
 
 // At sets the Moment of the changes that follow.
@@ -43,14 +43,14 @@ func (n *Inode) CTime() int64 {
 		return n.MTime
 	}
 	lag := uint32(n.Below.Names)<<16 | uint32(n.Below.Bytes)
-	return n.MTime + int64(lag&(1<<lagBits-1))<<(4*(lag>>lagBits))
+	return n.MTime + int64(lag&(1<<lagBits-1))<<(4*(lag>>lagBits)) // the units times 16 to the power of the top two bits
 }
 
 // setCTime is for a file that is in no tree. It rounds up, so that no change seems older than it is.
 func (n *Inode) setCTime(clock int64) {
 	units, scale := max(0, clock-n.MTime), uint32(0)
 	for ; units >= 1<<lagBits && scale < 3; scale++ {
-		units = (units + 15) / 16
+		units = (units + 15) / 16 // the next larger unit, rounded up
 	}
 	lag := scale<<lagBits | uint32(min(units, 1<<lagBits-1))
 	n.Below = Extent{uint16(lag >> 16), uint16(lag)}
@@ -108,7 +108,7 @@ func (t *Tree) namesChanged(dir uint64) {
 // stampChange gives changed, which is about to replace old, a new ctime.
 func (t *Tree) stampChange(old, changed *Inode) {
 	switch now := t.moment.Clock; {
-	case now == 0:
+	case now == 0: // the zero Moment keeps no times
 	case !old.Directory:
 		changed.setCTime(now)
 		t.keepArrival(old, changed)
@@ -116,7 +116,7 @@ func (t *Tree) stampChange(old, changed *Inode) {
 		times := t.TimesOf(old.ID)
 		before, _ := old.Attributes().Get(dfs.AttrMTime)
 		if after, set := changed.Attributes().Get(dfs.AttrMTime); set && after != before {
-			times.Modified = 0
+			times.Modified = 0 // the time that was set shows again
 		}
 		t.times.Set(old.ID, DirTimes{times.Modified, now})
 		t.record(old.ID, old.ID)
@@ -140,13 +140,13 @@ func (t *Tree) TimeWasSet(n *Inode) {
 func (t *Tree) leaving(n *Inode) {
 	t.recordRemoved(n)
 	if t.namesChanged(n.Parent); t.moment.Changes != nil && n.Directory && t.firstChild(n.ID) != nil {
-		t.record(0, n.Parent)
+		t.record(0, n.Parent) // 0 stands for all inodes
 	}
 }
 
 // arriving stamps what is about to get a name, and returns its record.
 func (t *Tree) arriving(n *Inode) *Inode {
-	if t.moment.Clock == 0 || n.ID == 0 {
+	if t.moment.Clock == 0 || n.ID == 0 { // no times are kept, or n is new and has no old name
 		return n
 	}
 	n = t.Child(n.Parent, n.Name) // what it replaces may have been another of its names

@@ -16,10 +16,10 @@ type Trashed struct {
 	Path    dfs.Path
 	Key     dfs.KeyID // the access key that deleted it; "" for the operator
 	Deleted int64     // clock
-	payers  []uint64  // the directories above it that had a quota then, and the root
-	origin  []uint64  // see Origin
+	payers  []uint64  // keep counting it: the root, and the directories above it that had a quota then
+	origin  []uint64  // the IDs of the directories on Path; see Origin
 
-	Expendable bool // set by the entries of earlier releases, which read it
+	Expendable bool // only earlier releases act on it; their log entries still set it
 }
 
 func (item *Trashed) bytes() int64 {
@@ -30,8 +30,8 @@ func (item *Trashed) bytes() int64 {
 type trashBin struct {
 	items   ordered.Map[string, *Trashed]
 	origins ordered.Map[uint64, int] // how many items have a directory in their origin
-	byPayer ordered.Set[payment]
-	bytes   int64 // of memory that the items take
+	byPayer ordered.Set[payment]     // by directory, access key and age
+	bytes   int64                    // of memory that the items take
 }
 
 // payment says that an item counts toward a directory.
@@ -116,17 +116,17 @@ func (b *trashBin) validate(live *index) error {
 func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	item := &Trashed{ID: fmt.Sprintf("%016x", t.NewID()), Path: path, Key: key, Deleted: now}
 	switch v := n.asNoncurrent(); {
-	case v == nil:
+	case v == nil: // not a noncurrent version
 		item.payers = t.accounts.trashPayers(&t.index, n.Parent)
 	case n.Size > 0: // no quota counts an empty version, and deleting it must not exceed one
 		item.payers = slices.Concat(v.payers, t.accounts.trashPayers(&t.index, v.bucket))
 	}
-	if t.KeepsParents || t.KeepsOrigins && key != "" {
+	if t.KeepsParents || t.KeepsOrigins && key != "" { // level 13 notes every origin, level 8 only for keys
 		item.origin = t.directoriesOn(path.Parent())
 	}
 	t.trash.add(item)
 	t.move(n, Trash, item.ID)
-	t.countLinks(n.ID)
+	t.countLinks(n.ID) // a name in the trash is not counted as a link
 }
 
 // MarkExpendable marks what went into the trash from path since NextID was first. An alias that
@@ -156,7 +156,7 @@ func (t *Tree) TrashedFrom(n *Inode) dfs.Path {
 			if path, err := dfs.ParsePath(top.String() + below); err == nil {
 				return path
 			}
-			return top // no path is as long
+			return top // the whole path would be too long
 		}
 		below = "/" + n.Name + below
 	}

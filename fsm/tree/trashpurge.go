@@ -79,6 +79,7 @@ func (a *accounts) shareOf(live *index, trash *trashBin, id string, dir uint64) 
 	return share
 }
 
+// allows tells whether a quota holds when used grows by growth.
 func allows(q dfs.Quota, used, growth dfs.Usage) bool {
 	unit, _, _ := q.Exceeded(used, growth)
 	return unit == ""
@@ -111,7 +112,8 @@ func (a *accounts) planPurge(live *index, trash *trashBin, dir uint64, growth df
 	return true
 }
 
-// purge is step 2. It goes from the newest item to the oldest, so that of two that would do, the newer stays.
+// purge is step 2. It goes from the newest item to the oldest, and spares each that all quotas can do without. So
+// if purging either of two items would suffice, the newer stays.
 func (t *Tree) purge(plan *purgePlan) {
 	a := &t.accounts
 	ids := slices.Sorted(maps.Keys(plan.items))

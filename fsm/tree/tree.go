@@ -15,7 +15,7 @@ const Root = 1
 // The hidden roots. They are parents without an inode, and no path leads into them.
 const (
 	Discarded = 2         // what is deleted for good and waits for Purge
-	Trash     = 1 << 52   // what can be restored
+	Trash     = 1 << 52   // what can be restored; far above any ID that the counter reaches
 	Unlinked  = Trash + 1 // files that are deleted and still pinned
 	Staged    = Trash + 2 // copies of trees that are not complete
 	Versions  = Trash + 3 // noncurrent versions and delete markers of all buckets
@@ -43,8 +43,8 @@ type Tree struct {
 	KeepsCTime   bool // files may have a ctime; see times.go
 	// KeepsOrigins has the tree note when things arrive, and from which directories they go into the trash.
 	KeepsOrigins bool
-	DatesObjects bool // see LastModified
-	KeepsParents bool // see parents.go
+	DatesObjects bool // objects may show their arrival as their time of change; see LastModified
+	KeepsParents bool // directories that a restore makes anew get their old permissions; see parents.go
 	refs         References
 
 	index
@@ -59,10 +59,10 @@ type Tree struct {
 	pages     pageTable
 	buckets   bucketTable
 	times     dirTimes
-	arrivals  ordered.Map[uint64, int64] // see arrivals.go
-	removed   removedDirectories
-	moment    Moment
-	reserved  uint64 // see UseReservedID
+	arrivals  ordered.Map[uint64, int64] // when things got their S3 keys, for lifecycle rules; see arrivals.go
+	removed   removedDirectories         // the permissions of directories that versioned buckets have lost
+	moment    Moment                     // the command that is being applied
+	reserved  uint64                     // the ID for the next new inode, or 0; see UseReservedID
 }
 
 // New returns a tree with an empty root.
@@ -107,7 +107,8 @@ func (t *Tree) newInodeID() uint64 {
 	return id
 }
 
-// RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
+// RareBytes estimates the memory that the tree takes beyond plain inodes and their names. An entry of
+// times, subdirs or arrivals counts as a quarter of a record.
 func (t *Tree) RareBytes() int64 {
 	return t.index.rareBytes + t.pages.bytes + t.history.bytes + t.trash.bytes + t.removed.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
 }

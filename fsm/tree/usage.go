@@ -55,12 +55,12 @@ type accounts struct {
 	below    totals // what lies in each directory
 	versions totals // the noncurrent versions that came from each directory with a quota inside a bucket
 	trashed  totals // what went into the trash from the root, and from each directory with a quota
-	folders  totals // the files in below that are folders; only queries read it
+	folders  totals // the files in below that are S3 folder objects; only queries read it
 	holes    totals // the bytes in below that are holes; only queries read it
 	quotas   ordered.Map[uint64, *quota]
 
 	trashedBy  ordered.Map[dfs.KeyID, int64] // the bytes in the trash, unless 0; only queries read it
-	freesTrash bool                          // see Tree.FreeTrash
+	freesTrash bool                          // the trash counts toward no quota
 	plan       *purgePlan                    // nil except in Tree.Purging
 }
 
@@ -100,7 +100,7 @@ func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
 func (a *accounts) book(live *index, trash *trashBin, n *Inode, by dfs.Usage) {
 	a.payers(live, trash, n, func(in totals, dir uint64) {
 		in.add(dir, by)
-		if dir != Root || in != a.trashed {
+		if dir != Root || in != a.trashed { // each item has the root as a payer once
 			return
 		}
 		key := trash.itemWith(live, n).Key
@@ -182,7 +182,7 @@ func (a *accounts) setQuota(dir uint64, path dfs.Path, q dfs.Quota) error {
 	switch unit, limit, needed := q.Exceeded(dfs.Usage{}, used); {
 	case min(q.Bytes, q.Raw, q.Files) < 0:
 		return dfs.Errorf(dfs.Invalid, "a quota cannot be negative")
-	case unit != "":
+	case unit != "": // the directory exceeds the new quota already
 		return dfs.Errorf(dfs.Invalid, "%s uses %d %s, which is more than a quota of %d; delete something first, or allow more", path, needed, unit, limit)
 	case q == dfs.Quota{}:
 		a.quotas.Delete(dir)
@@ -285,13 +285,13 @@ func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth d
 		return nil
 	}
 	unit, limit, needed := q.Exceeded(a.used(dir), growth)
-	if unit == "" || a.planPurge(live, trash, dir, growth) {
+	if unit == "" || a.planPurge(live, trash, dir, growth) { // it fits, or will after a purge (trashpurge.go)
 		return nil
 	}
 	reason, advice := dfs.Reason(""), "delete something"
 	switch { // the message is remembered with its request, so below level 13 it must stay as it is
-	case a.freesTrash:
-	case a.used(dir).Files > a.below.of(dir).Files:
+	case a.freesTrash: // any deletion frees space
+	case a.used(dir).Files > a.below.of(dir).Files: // the quota counts more than the live files
 		advice = "the trash counts, so try 'dfs trash empty'"
 	default:
 		advice += " with 'dfs rm --permanent'"

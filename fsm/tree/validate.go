@@ -15,7 +15,7 @@ func (t *Tree) Validate(check func(*Inode) error) error {
 	var fault error
 	ids := make([]uint64, 0, t.Len())
 	t.Scan(func(n *Inode) bool {
-		if t.links.first(n) == n {
+		if t.links.first(n) == n { // hard links share an ID, which counts once
 			ids = append(ids, n.ID)
 		}
 		if fault = t.validateInode(n); fault == nil {
@@ -46,6 +46,7 @@ func (t *Tree) validateInode(n *Inode) error {
 	if n.born > t.history.epoch || max(n.Version(), n.Layout()) >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
 		return fmt.Errorf("inode %d is not within the counter", n.ID)
 	}
+	// Only a measured tree uses Below: in directories, and with KeepsCTime for the ctime of files.
 	if n.Below != (Extent{}) && (!n.Directory && !t.KeepsCTime || !t.measured) {
 		return fmt.Errorf("inode %d has something below it that it cannot have", n.ID)
 	}
@@ -78,7 +79,7 @@ func (ix *index) findCycle() error {
 	ix.dirs.Scan(func(id uint64, _ *Inode) bool {
 		var way []uint64
 		for !good[id] {
-			if len(way) > ix.dirs.Len() {
+			if len(way) > ix.dirs.Len() { // more steps than directories: the walk has looped
 				fault = fmt.Errorf("directory %d lies in itself", id)
 				return false
 			}
@@ -100,6 +101,7 @@ func (ix *index) findCycle() error {
 func (h *history) validateSnapshots(live *index) error {
 	for s := range h.snapshots.Scan {
 		_, there := live.dirs.Get(s.dir)
+		// A snapshot is of an ended epoch. One with a name needs its directory, and an undo snapshot is of the root.
 		if s.epoch >= h.epoch || !s.attributes.Valid() || s.Name != "" && (!there || dfs.CheckName(s.Name) != nil) || s.Undo && (s.dir != Root || !dfs.IsUndoSnapshot(s.Name)) {
 			return fmt.Errorf("snapshot %d of directory %d cannot have been taken", s.id, s.dir)
 		}

@@ -56,14 +56,14 @@ func (t *Tree) makeVersions(at Location, next *Inode, how *Supersession) *Inode 
 	if !next.isObject() {
 		return next
 	}
-	if from := t.bucketAt(next.Location()); from != nil && next.ID != 0 {
+	if from := t.bucketAt(next.Location()); from != nil && next.ID != 0 { // next is moved, and so leaves its old key
 		t.archive(from, next, how.Now)
 		t.addMarker(from, t.KeyOf(from.dir, next), how.Now)
 	}
 	o, rest := object{rest: t.restAt(at, next)}, at.name
 	if o.rest != "" {
 		rest = o.rest[1:]
-	} else if twin := t.fileIn(at, rest); twin != nil && twin != old && twin != next {
+	} else if twin := t.fileIn(at, rest); twin != nil && twin != old && twin != next { // an alias has this key
 		t.displace(b, twin, how.Now)
 		if twin.ID == next.ID { // a hard link, whose count may have changed
 			next = t.Child(next.Parent, next.Name)
@@ -108,7 +108,7 @@ func (t *Tree) fileIn(at Location, rest string) *Inode {
 // over its key, and one that comes back under its alias has its own again.
 func (t *Tree) restAt(at Location, file *Inode) string {
 	switch own := file.restUnder(at.name); {
-	case at.byKey:
+	case at.byKey: // Claim has chosen it
 		return at.rest
 	case at.Old.isObject():
 		return at.Old.restUnder(at.name)
@@ -222,7 +222,7 @@ func (t *Tree) duplicateVersion(n *Inode) *Inode {
 func (t *Tree) addMarker(b *bucket, key string, now int64) *Inode {
 	o := object{noncurrent: &noncurrent{bucket: b.dir, key: key, since: now, marker: true}}
 	t.stamp(b, key, &o, dfs.ObjectLock{}, now)
-	o.lock = dfs.ObjectLock{}
+	o.lock = dfs.ObjectLock{} // a delete marker gets no default retention
 	return t.addNoncurrent(&Inode{MTime: now}, o)
 }
 
@@ -282,7 +282,7 @@ func (t *Tree) Latest(s *Slot) *Inode {
 // Predecessor returns the version or delete marker that came before n, or nil.
 func (t *Tree) Predecessor(s *Slot, n *Inode) *Inode {
 	serial := n.getObject().serial
-	if s.bucket == nil || serial == 0 {
+	if s.bucket == nil || serial == 0 { // nothing comes before a file from before versioning
 		return nil
 	}
 	return t.byKey.versions.first(s.bucket.dir, s.key, serial-1)
@@ -335,7 +335,7 @@ func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
 // noncurrent does not count the version yet.
 func (t *Tree) CheckPromotion(at Location, n *Inode) error {
 	current := *n
-	current.Parent = 0
+	current.Parent = 0 // so that it weighs as a current file, not as a noncurrent version
 	return t.CheckSpaceExactly(at, &current, n)
 }
 

@@ -14,7 +14,7 @@ const (
 	maxCopies    = 256
 )
 
-// Scheduled is the schedule of the directory with an ID.
+// Scheduled is the snapshot schedule of the directory with an ID.
 type Scheduled struct {
 	Dir uint64
 	dfs.Schedule
@@ -23,12 +23,12 @@ type Scheduled struct {
 // Copy is an off-site copy whose lag is watched. Times are those of the state's clock.
 type Copy struct {
 	Dir     dfs.Path
-	Target  string
+	Target  string // where the copy goes
 	Seconds int64  // between two runs; 0 when they follow no schedule
 	Point   string // the last complete restore point; "" before the first
 	Taken   int64  // when its snapshot was taken, or else when the first run began
 	Problem string // why the last run has failed; from level 8 on
-	Lease   uint64 // of a run whose result is not reported yet; likewise
+	Lease   uint64 // token of the lease of a run whose result is not reported yet; from level 8 on
 
 	// Whole has the sorted inodes of the directories that Point holds with all their content. It is valid only
 	// if Surveyed says that the runner has reported it. From level 13 on.
@@ -106,7 +106,7 @@ func (t Table) Report(c Copy, now int64) error {
 		return dfs.Errorf(dfs.Invalid, "a report needs a target, an interval of at most a year, and a time after 1970")
 	case !known && t.copies.Len() >= maxCopies:
 		return dfs.Errorf(dfs.TooLarge, "a cluster watches at most %d off-site copies; remove one with 'dfs offsite forget'", maxCopies)
-	case !known:
+	case !known: // the first report: the lag counts from now
 		old = &Copy{Taken: now}
 	}
 	if c.Point == "" {

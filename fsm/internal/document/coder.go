@@ -22,20 +22,20 @@ import (
 type Coder struct {
 	reader
 	record
-	reads    bool
+	reads    bool // the direction: false while it writes
 	sections []section
 
 	// While it writes:
 	w      io.Writer
-	sum    hash.Hash32
-	text   []byte
-	inside bool // a section, whose records stand on lines of their own
+	sum    hash.Hash32 // of all that was flushed
+	text   []byte      // not flushed yet
+	inside bool        // it is in a section, whose records stand on lines of their own
 }
 
 // record is the Coder's position within one JSON object. Between fields, a reader stands before the name of the
 // next field, or behind the last field.
 type record struct {
-	begun bool
+	begun bool   // the loop of Fields has entered this object
 	taken bool   // reading: this round of Fields has consumed a field; writing: a field was written
 	done  bool   // reading: there is no further field
 	key   []byte // reading: the name, if that was read already; good until its value is read
@@ -153,6 +153,7 @@ func (x *Coder) Header() bool {
 			x.failf("it ends within its header")
 		}
 	}
+	// A reader begins a new round. A writer stays in the object that Begin has opened.
 	x.begun, x.taken = true, x.taken && !x.reads
 	return x.err == nil
 }
@@ -227,7 +228,7 @@ func (x *Coder) counts() {
 	}
 	for i, s := range x.sections {
 		switch {
-		case x.err != nil:
+		case x.err != nil: // only the first fault is reported
 		case said[i] == missing:
 			x.fail(errors.New("its counts are not complete"))
 		case said[i] != s.count:
@@ -264,9 +265,10 @@ func (x *Coder) Fields() bool {
 // atUnknownField tells whether a whole round of Fields has consumed nothing, although a field comes next.
 func (x *Coder) atUnknownField() bool { return x.key != nil && !x.taken }
 
+// writeFields is Fields for a writer. Its first call begins a record, and its second call ends it.
 func (x *Coder) writeFields() bool {
 	if x.begun {
-		if !x.taken {
+		if !x.taken { // a record without fields: the first field would have opened the brace
 			x.text = append(x.text, '{')
 		}
 		x.text = append(x.text, '}')
@@ -286,7 +288,7 @@ func (x *Coder) writeFields() bool {
 	return true
 }
 
-// before writes the name of a field.
+// before returns the text with the name of a field appended, behind a comma or the record's opening brace.
 func (x *Coder) before(name string) []byte {
 	between := byte(',')
 	if !x.taken {

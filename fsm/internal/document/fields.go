@@ -159,7 +159,7 @@ func IDs[T ~uint64](x *Coder, name string, v *[]T) {
 		for _, id := range *v {
 			text = append(appendHex(text, uint64(id), IDDigits), ',')
 		}
-		text[len(text)-1] = ']'
+		text[len(text)-1] = ']' // in place of the last comma
 		x.text = text
 	}
 }
@@ -219,7 +219,7 @@ func List[T any](x *Coder, name string, v *[]T, code func(*T, *Coder)) {
 		code(&(*v)[i], x)
 		x.text = append(x.text, ',')
 	}
-	x.text[len(x.text)-1] = ']'
+	x.text[len(x.text)-1] = ']' // in place of the last comma
 	x.record, x.inside = around, inside
 }
 

@@ -47,17 +47,17 @@ func Pipelined[T any](x *Coder, name string, write func(), parse func(*T), take 
 type pipeline[T any] struct {
 	name  string
 	take  func(*T) error
-	fault atomic.Pointer[error] // the first of take
+	fault atomic.Pointer[error] // the first error that take has returned
 
 	// These belong to the parser.
-	filling    *batch[T]
+	filling    *batch[T]      // nil between two batches
 	parsed     uint64         // records in full batches
-	made       int            // batches
+	made       int            // batches allocated so far
 	full, free chan *batch[T] // nil until the first batch is full
-	ended      chan struct{}
+	ended      chan struct{}  // closed when the goroutine has taken all batches
 }
 
-// next returns the place of the next record.
+// next returns the memory for the next record. If all batches are in use, it waits for a free one.
 func (p *pipeline[T]) next() *T {
 	if p.filling == nil {
 		if p.made < batchCount {

@@ -105,7 +105,7 @@ func (d *reader) peek() byte {
 
 // skip skips white space and a byte, if it is the next, and tells whether it was.
 func (d *reader) skip(c byte) bool {
-	if d.pos < d.end && d.buf[d.pos] > ' ' { // after a fault nothing is left in buf
+	if d.pos < d.end && d.buf[d.pos] > ' ' { // fast path without white space; after a fault nothing is left in buf
 		if d.buf[d.pos] != c {
 			return false
 		}
@@ -140,7 +140,7 @@ func (d *reader) rest() {
 // text reads a string. The bytes are good until the next call.
 func (d *reader) text() []byte {
 	d.expect('"')
-	var escaped, wide bool
+	var escaped, wide bool // the string has a backslash; it has a byte beyond ASCII
 	for i := d.pos; ; i++ {
 		if i += ordinaryBytes(d.buf[i:d.end]); i == d.end {
 			seen := i - d.pos
@@ -247,10 +247,10 @@ func (d *reader) uint(limit uint64) uint64 {
 	v, digits := uint64(0), 0
 	for d.pos < d.end || d.more() {
 		c := d.buf[d.pos] - '0'
-		if c > 9 {
+		if c > 9 { // no digit; a byte below '0' wraps around
 			break
 		}
-		if v > (limit-uint64(c))/10 || uint64(c) > limit || digits > 0 && v == 0 {
+		if v > (limit-uint64(c))/10 || uint64(c) > limit || digits > 0 && v == 0 { // above limit, or a leading zero
 			d.failf("a number that is not from 0 to %d", limit)
 			return 0
 		}
@@ -264,13 +264,13 @@ func (d *reader) uint(limit uint64) uint64 {
 // shortNumber returns the number that s begins with. Digits is 0 unless that number is well formed,
 // ends within s, and is too short to overflow.
 func shortNumber(s []byte) (v uint64, digits int) {
-	const maxDigits = 19
+	const maxDigits = 19 // so many always fit a uint64
 	for i, c := range s {
 		if c -= '0'; c <= 9 {
 			v = v*10 + uint64(c)
 			continue
 		}
-		if i > maxDigits || i > 1 && s[0] == '0' {
+		if i > maxDigits || i > 1 && s[0] == '0' { // it may have overflowed, or has a leading zero
 			break
 		}
 		return v, i
@@ -311,7 +311,7 @@ func (d *reader) bool() bool {
 // hexValues has the value of each lower-case hexadecimal digit, and notHex for all other bytes.
 var hexValues = func() (values [256]byte) {
 	for c := range values {
-		values[c] = byte(strings.IndexByte("0123456789abcdef", byte(c)))
+		values[c] = byte(strings.IndexByte("0123456789abcdef", byte(c))) // -1 becomes notHex
 	}
 	return values
 }()
@@ -321,7 +321,7 @@ const notHex = 0xff
 func parseHex(s []byte) (v uint64, ok bool) {
 	var all byte
 	for _, c := range s {
-		all |= hexValues[c]
+		all |= hexValues[c] // one notHex sets all bits
 		v = v<<4 | uint64(hexValues[c])
 	}
 	return v, all != notHex
@@ -329,6 +329,7 @@ func parseHex(s []byte) (v uint64, ok bool) {
 
 // hex reads a string of so many lower-case hexadecimal digits.
 func (d *reader) hex(digits int) uint64 {
+	// The fast path is for a whole string in the buffer, with its two quotes.
 	if next := d.buf[d.pos:d.end]; len(next) > digits+1 && next[0] == '"' && next[digits+1] == '"' {
 		if v, ok := parseHex(next[1 : digits+1]); ok {
 			d.pos += digits + 2

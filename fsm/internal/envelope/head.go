@@ -35,8 +35,8 @@ type Head struct {
 	Number  uint64        // of the command
 	Stamp   int64         // the proposer's time, in Unix milliseconds
 	Request dfs.RequestID // may be empty
-	Digest  uint64        // of what was asked; 0 when it is not known
-	Caller  access.Caller
+	Digest  uint64        // a hash of what was asked; 0 when it is not known
+	Caller  access.Caller // who has asked; zero for the cluster itself and its operator
 }
 
 // code writes or reads what stands between the format and the command.
@@ -46,7 +46,7 @@ func (h *Head) code(x *codec.Coder, format byte) {
 	x.RequestID(&h.Request)
 	switch format {
 	case RequestDigestFormat:
-		if x.Uint64(&h.Digest); h.Digest == 0 {
+		if x.Uint64(&h.Digest); h.Digest == 0 { // Begin would have chosen PlainFormat
 			x.Fail()
 		}
 	case KeyedFormat, ContextFormat, PurgingFormat:
@@ -65,7 +65,7 @@ func (h *Head) code(x *codec.Coder, format byte) {
 	if format == SessionFormat {
 		x.Uint(&h.Caller.Session.Token)
 		x.Bool(&h.Caller.Session.Exclusive)
-		if h.Caller.Session.Token == 0 {
+		if h.Caller.Session.Token == 0 { // this format is only for callers with a session
 			x.Fail()
 		}
 	}
@@ -86,7 +86,7 @@ func (h *Head) Begin() *codec.Coder {
 	} else if h.Digest != 0 {
 		format = RequestDigestFormat
 	}
-	x := codec.Writer(append(make([]byte, 0, 128), format))
+	x := codec.Writer(append(make([]byte, 0, 128), format)) // 128 is only a first capacity
 	h.code(x, format)
 	return x
 }

@@ -22,7 +22,8 @@ type expiredLock struct {
 	version uint64 // of the file's content then
 }
 
-// Expire remembers the locks of a session on a file. A full table forgets those of the oldest files.
+// Expire remembers the locks of an expired session on a file, unless they are more than maxExpiredOfPin. version
+// is that of the file's content. A full table forgets the locks of the oldest files, which have the lowest inodes.
 func (t *Table) Expire(session, inode, version uint64) {
 	var own []dfs.FileLock
 	for _, l := range t.LocksOf(inode) {

@@ -11,7 +11,7 @@ import (
 // MaxLocksOfFile bounds the work of a command, which looks at all locks of its file.
 const MaxLocksOfFile = 4096
 
-// lock is one range of a file. The ranges of one holder do not overlap.
+// lock is one range of a file, with Start and End included. The ranges of one holder do not overlap.
 type lock struct {
 	inode uint64
 	dfs.FileLock
@@ -28,6 +28,7 @@ func sameHolder(a, b *dfs.FileLock) bool {
 
 func overlap(a, b *dfs.FileLock) bool { return a.Start <= b.End && b.Start <= a.End }
 
+// conflict tells whether two locks exclude each other. Locks of flock(2) never conflict with those of fcntl(2).
 func conflict(a, b *dfs.FileLock) bool {
 	return a.Flock == b.Flock && !sameHolder(a, b) && overlap(a, b) && (a.Kind == dfs.LockExclusive || b.Kind == dfs.LockExclusive)
 }
@@ -86,11 +87,11 @@ func (t *Table) PlanLock(inode uint64, wanted dfs.FileLock) Plan {
 	p, merged, all := Plan{inode: inode}, wanted, t.LocksOf(inode)
 	for _, l := range all {
 		switch {
-		case !sameHolder(&l, &wanted):
-		case l.Kind == wanted.Kind && l.Start-1 <= wanted.End && wanted.Start-1 <= l.End:
+		case !sameHolder(&l, &wanted): // the locks of others stay
+		case l.Kind == wanted.Kind && l.Start-1 <= wanted.End && wanted.Start-1 <= l.End: // overlaps or adjoins: merge
 			p.removed = append(p.removed, l)
 			merged.Start, merged.End = min(merged.Start, l.Start), max(merged.End, l.End)
-		case overlap(&l, &wanted):
+		case overlap(&l, &wanted): // of another kind: only the parts outside wanted stay
 			p.removed = append(p.removed, l)
 			if before := l; l.Start < wanted.Start {
 				before.End = wanted.Start - 1

@@ -25,8 +25,8 @@ const recordBytes = 160
 type Pin struct {
 	Inode, Session uint64
 	Path           dfs.Path // where it was opened
-	// Missed is one more than the renewals that the session had when somebody else last edited the file.
-	// It is 0 if nobody has since the session wrote to the file or locked it.
+	// Missed dates the last edit of the file by somebody else: it is the session's count of lease renewals at that
+	// time, plus one. It is 0 if nobody else has edited the file since the session wrote to it or locked it.
 	Missed uint64
 	Saving bool // the session has made or changed the file, and no event has told of that
 }
@@ -39,13 +39,13 @@ func (a pinKey) before(b pinKey) bool {
 
 // Table is all pins and locks.
 type Table struct {
-	pins      ordered.Set[Pin] // by inode and session
-	bySession ordered.Set[pinKey]
+	pins      ordered.Set[Pin]    // by inode and session
+	bySession ordered.Set[pinKey] // the same pins, by session and inode
 	locks     ordered.Set[lock]
-	expired   ordered.Set[expiredLock]
-	revoked   ordered.Set[pinKey]
+	expired   ordered.Set[expiredLock] // locks of expired sessions, which may be reclaimed; see expired.go
+	revoked   ordered.Set[pinKey]      // pins whose session has not acknowledged the loss of its locks; see revoked.go
 	counts    ordered.Map[uint64, int] // of pins and locks, by session
-	pathBytes int64
+	pathBytes int64                    // of all pins
 }
 
 // NewTable returns an empty Table.
@@ -79,6 +79,7 @@ func (t *Table) Count(session uint64) int {
 	return count
 }
 
+// count changes the number that Count returns.
 func (t *Table) count(session uint64, by int) {
 	if count := t.Count(session) + by; count == 0 {
 		t.counts.Delete(session)

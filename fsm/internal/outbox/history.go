@@ -18,7 +18,7 @@ const (
 
 // Position is a place in the events of the log. It means the same at every NameNode.
 type Position struct {
-	Generation uint64 // of the log
+	Generation uint64 // of the log; a position from another generation is not valid in this one
 	Index      uint64 // of a log entry
 	Count      uint64 // how many events of that entry lie before the place
 }
@@ -50,13 +50,13 @@ type Record struct {
 	// Above and Keys say who had which rights at the time.
 	Above   []access.Scope // the directories with settings that the object lay in
 	Keys    *access.Keys
-	newKeys bool // the record before it has others
+	newKeys bool // the record before it has other Keys, so Bytes counts these
 
 	Guards      []Guard        // the private directories that it lay in
 	Permissions dfs.Attributes // of the object, if it was private
 }
 
-// Guard is a private directory above a Record.
+// Guard is a private directory above a Record: one whose permissions exclude others.
 type Guard struct {
 	Length      int // of its path; 0 for the root
 	Permissions dfs.Attributes
@@ -64,7 +64,7 @@ type Guard struct {
 
 // Bytes returns about how much memory the record takes.
 func (r *Record) Bytes() int {
-	const scopeBytes = 32
+	const scopeBytes = 32 // of a Scope or a Guard
 	bytes := recordBytes + r.bytes() + len(r.Tags) + scopeBytes*len(r.Above) + len(r.Permissions)
 	for _, g := range r.Guards {
 		bytes += scopeBytes + len(g.Permissions)
@@ -108,7 +108,7 @@ func (h *History) Add(r Record) {
 		oldest := &h.records[0]
 		h.bytes -= oldest.Bytes()
 		h.first = oldest.At
-		h.first.Count++
+		h.first.Count++ // just behind the record that is dropped
 		*oldest = Record{}
 		h.records = h.records[1:]
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Bounds. Beyond those of one webhook, its oldest events are dropped.
+// Bounds. MaxEvents and maxBytes hold for each webhook: beyond either, its oldest events are dropped.
 const (
 	maxWebhooks = 32
 	MaxEvents   = 100_000
@@ -22,15 +22,15 @@ type Event struct {
 	Sequence  uint64 // rises with each event of the cluster
 	Time      int64  // Unix milliseconds
 	Name      string // like "ObjectCreated:Put"
-	Rule      string // its ID
+	Rule      string // the ID of the notification rule that has matched
 	Bucket    string
 	Owner     string // of the bucket
-	Key       string
+	Key       string // of the object
 	Size      int64
 	ETag      string
 	VersionID string
-	Principal string         // the key that has caused it
-	Address   string         // from which; "" when unknown
+	Principal string         // the access key that has caused it
+	Address   string         // of that caller; "" when unknown
 	Metadata  dfs.Attributes // of the object, from level 8 on
 }
 
@@ -41,8 +41,8 @@ func (e *Event) bytes() int {
 // Webhook is where events go.
 type Webhook struct {
 	Name, URL string
-	Token     access.Sealed // not sealed when By is "": the cluster had no secret
-	Dropped   uint64        // events, since it was added
+	Token     access.Sealed // encrypted with the cluster's secret; plain if By is "": the cluster had none
+	Dropped   uint64        // events that it never got, since its last Set
 	Events    []Event       // the oldest first; only appended to, so copies share them
 	bytes     int
 }
@@ -184,6 +184,7 @@ func (w *Webhook) code(x *document.Coder) {
 	}
 }
 
+// queued is an event as a snapshot stores it, with the name of its webhook.
 type queued struct {
 	webhook string
 	Event

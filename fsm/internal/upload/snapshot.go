@@ -31,8 +31,8 @@ func (t *Table) Code(x *document.Coder) {
 	})
 }
 
-// record is an upload or a pool. What tells a pool from an upload is its reserved,
-// which is never 0. What one of them does not have is zero.
+// record is an upload or a pool. It is a pool exactly if pool.Reserved is not 0. The fields of the other kind are
+// zero, except that a pool stores its time in Upload.Touched.
 type record struct {
 	id dfs.UploadID
 	Upload
@@ -71,6 +71,7 @@ func (a *Allocation) code(x *document.Coder) {
 	}
 }
 
+// take puts a record that was read into the table.
 func (t *Table) take(r *record) error {
 	var twice bool
 	switch {

@@ -9,12 +9,12 @@ import (
 // Table is the open uploads and pools. Its fields are for the packages of the state, which keep
 // them in step with the chunks.
 type Table struct {
-	Next     dfs.UploadID // of uploads and pools alike
+	Next     dfs.UploadID // the next ID, of uploads and pools alike
 	Uploads  ordered.Map[dfs.UploadID, *Upload]
 	Pools    ordered.Map[dfs.UploadID, *Pool]
 	Promised int // chunks of open uploads that no node holds
 	Pooled   int // chunks left in pools
-	Sealed   int // chunks that open uploads have named or adopted
+	Sealed   int // chunks that open uploads have sealed (see doc.go), or claimed for deduplication
 }
 
 // NewTable returns a Table in which nothing is open.
@@ -37,8 +37,8 @@ func (t *Table) Get(id dfs.UploadID) (*Upload, error) {
 	return u, nil
 }
 
-// Promise counts chunks of an open upload that no DataNode holds, or does not hold
-// any more; fewer when by is negative.
+// Promise adds by to the Promised counters of an open upload and of the table. by is -1 when one of its chunks
+// gets its first replica, and 1 when one loses its last. It does nothing if the upload is not open.
 func (t *Table) Promise(id dfs.UploadID, by int) {
 	u, ok := t.Uploads.Get(id)
 	if !ok {
@@ -74,9 +74,9 @@ func (t *Table) PoolOpen(id dfs.UploadID) bool {
 	return open
 }
 
-// Unused tells whether no file and no open upload or pool refers to c. Nothing
-// will then: only an open one names its chunks, none is opened twice, and only a chunk
-// with a reference can be copied or adopted.
+// Unused tells whether no file and no open upload or pool refers to c. An unused chunk stays unused, so it
+// is safe to delete: only an open upload or pool can commit its chunks, none is ever reopened, and another file
+// can share only a chunk that still has a reference.
 func (t *Table) Unused(c *chunk.Chunk) bool {
 	if c.Refs > 0 {
 		return false
